@@ -119,9 +119,12 @@ func (w *World) run(ctx context.Context, o Options) (*Report, error) {
 	defer cancel()
 	netDone := make(chan error, 1)
 	go func() { netDone <- w.net.Run(ctx) }()
-	err := w.play(ctx, o)
+	playing, over := context.WithCancel(ctx)
+	err := w.play(playing, o)
+	// Both ask the nodes, which end with the play.
 	w.sample()
-	behind := w.behind() // asks the nodes why, so before they stop
+	behind := w.behind()
+	over()
 	w.stop()
 	cancel()
 	if err := errors.Join(err, <-netDone); err != nil {
@@ -130,9 +133,8 @@ func (w *World) run(ctx context.Context, o Options) (*Report, error) {
 	return w.report(behind), nil
 }
 
+// play returns when the scenario is over. The nodes and the story go on until ctx ends.
 func (w *World) play(ctx context.Context, o Options) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	failed := make(chan error, 2)
 	told := make(chan struct{}) // closed when the story is over
 	go func() {
