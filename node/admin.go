@@ -219,7 +219,7 @@ func (n *Node) Rollback(ctx context.Context, component, reason string) (*Compone
 	}
 	s, v := r.Status(), n.view()
 	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && v.Order.Quarantined(s.Before.Digest) {
-		return nil, fmt.Errorf("what ran before, %s %s, was taken back by the swarm and is blocked", r.Name(), s.Before.Version)
+		return nil, fmt.Errorf("what ran before, %s %s, %w", r.Name(), s.Before.Version, ErrBlocked)
 	}
 	if err := r.Act(ctx, update.Back{Reason: text.Clip(reason, member.MaxReason), ByHand: true}); err != nil {
 		return nil, err

@@ -57,6 +57,9 @@ var (
 	// ErrNeeded is returned for the release that the swarm runs, goes to or may go back to.
 	// Its images stay until another has taken its place.
 	ErrNeeded = errors.New("node: still needed")
+	// ErrBlocked is returned by Rollback when it would lead to a release that the swarm has taken
+	// back. Stop the program, or ship another release.
+	ErrBlocked = errors.New("was taken back by the swarm and is blocked")
 	// ErrNoWay is returned when no listed releases lead from what a robot runs to what
 	// the swarm runs: the operator must list one that does.
 	ErrNoWay = errors.New("node: no intermediate releases lead to the active release")

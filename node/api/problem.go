@@ -125,6 +125,7 @@ var causes = []struct {
 	{node.ErrNoImage, Usage, "give the agent the image: starling release import FILE.star"},
 	{node.ErrNoRelease, Usage, "starling release ls"},
 	{node.ErrNeeded, Refused, "it can go when another release has taken its place"},
+	{node.ErrBlocked, Refused, "ask the operator for another release; to keep this robot still until then: starling program stop"},
 	{node.ErrNoDocument, Usage, "try again when more members are reachable"},
 	{node.ErrNotJoined, Usage, "starling join FILE"},
 	{node.ErrLocked, Locked, "ask that node: starling status; to end it, if it is the service: sudo systemctl stop starlingd"},
