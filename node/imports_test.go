@@ -33,7 +33,7 @@ var layers = map[string]int{
 	"artifacts": adapter, "artifacts/bundle": adapter, "artifacts/trust": adapter, "artifacts/store": adapter, "artifacts/store/storetest": adapter,
 	"artifacts/p2p": adapter, "gossip": adapter, "consensus": adapter, "consensus/hostile": adapter, "node/install": adapter, "node/install/recordfile": adapter,
 	"node/install/installtest": adapter, "node/join": adapter, "node/halt": adapter, "node/config": adapter, "node/internal/netif": adapter, "node/internal/nearby": adapter, "node/internal/netnstest": adapter, "cmd/internal/machines": leaf, "cmd/internal/badlink": leaf, "cmd/internal/archives": room, "cmd/internal/compose": room, "cmd/internal/contract": room,
-	"node/internal/statedir": room, "node/internal/electorate": room, "node/internal/images": room, "node/internal/reports": room, "node/internal/verified": room, "node/internal/component": room, "node/internal/text": leaf,
+	"node/internal/statedir": room, "node/internal/electorate": room, "node/internal/images": room, "node/internal/reports": room, "node/internal/verified": room, "node/internal/component": room, "node/internal/text": leaf, "node/internal/systemd": adapter,
 	"node": composition, "node/api": composition, "node/daemon": composition,
 	"netsim":       simulator,
 	"cmd/starling": command, "cmd/starlingd": command, "cmd/netsim": command,
@@ -42,6 +42,7 @@ var layers = map[string]int{
 // within says which packages of one layer may still import each other.
 var within = map[string][]string{
 	"artifacts/store/storetest": {"artifacts/store"},
+	"node/install":              {"node/internal/systemd"},
 	"node/install/installtest":  {"node/install"},
 	"node/internal/verified":    {"node/internal/statedir"},
 	"node/internal/images":      {"node/internal/statedir", "node/internal/verified"},
@@ -61,6 +62,7 @@ var owners = map[string]string{
 	"github.com/goccy/go-yaml":        "node/config netsim/scenario/strict cmd/internal/compose",
 	"github.com/secure-systems-lab/":  "artifacts/trust",
 	"github.com/hashicorp/mdns":       "node/internal/nearby",
+	"github.com/godbus/":              "node/internal/systemd",
 	"github.com/miekg/dns":            "node/internal/nearby",
 }
 

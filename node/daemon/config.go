@@ -7,13 +7,13 @@ package daemon
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -144,31 +144,35 @@ func placeOf(name, dir string) place {
 }
 
 func component(c *config.Config, name string, cc config.Component, log *slog.Logger) (node.Component, error) {
-	out := node.Component{Name: name, Hooks: install.Hooks{Dir: cc.Hooks}, MinHealthy: cc.MinHealthy, HealthyDeadline: cc.HealthyDeadline}
+	by := launcher(name, cc.Dir, log.With("component", name))
+	if by == (install.Launcher{}) && len(cc.Service) > 0 {
+		log.Warn("the program runs without the properties that service has: systemd does not run it", "component", name)
+	}
+	out := node.Component{Name: name, Hooks: install.Hooks{Dir: cc.Hooks, Launcher: by}, MinHealthy: cc.MinHealthy, HealthyDeadline: cc.HealthyDeadline}
 	p := placeOf(name, cc.Dir)
 	var err error
 	switch {
 	case cc.Driver == "exec":
 		// The script keeps its own current slot; the folders a and b are all there is.
 		p = place{root: cc.Dir, current: cc.Dir, data: filepath.Join(cc.Dir, "data"), cache: filepath.Join(cc.Dir, "cache")}
-		out.Installer, err = install.NewScript(install.ScriptConfig{Path: cc.Script, Root: cc.Dir, Component: name})
+		out.Installer, err = install.NewScript(install.ScriptConfig{Path: cc.Script, Root: cc.Dir, Component: name, Launcher: by})
 	case cc.Driver == "data":
 		out.MinHealthy = cmp.Or(cc.MinHealthy, time.Second) // nothing runs that could prove itself
-		out.Installer, err = install.NewData(install.DataConfig{Root: p.root, Component: name, Reload: cc.Reload, Logger: log})
+		out.Installer, err = install.NewData(install.DataConfig{Root: p.root, Component: name, Reload: cc.Reload, Launcher: by, Logger: log})
 	case cc.Unit != "":
 		out.Installer, err = install.NewUnit(install.UnitConfig{Root: p.root, Component: name, Unit: cc.Unit, Logger: log})
 	default:
 		out.Installer, err = install.NewDirSlot(install.DirSlotConfig{
 			Root: p.root, Component: name, Run: cc.Run, Data: p.data, Cache: p.cache, RestoreData: cc.RestoreData,
-			Service: service(cc.Service, log.With("component", name)),
-			Engine:  cc.Container.Engine, ContainerOptions: cc.Container.Options, Grace: cc.Grace, Logger: log,
+			Launcher: by, Service: cc.Service,
+			Engine: cc.Container.Engine, ContainerOptions: cc.Container.Options, Grace: cc.Grace, Logger: log,
 		})
 	}
 	if err != nil {
 		return out, err
 	}
 	for _, probe := range cc.Probes {
-		out.Watches = append(out.Watches, watch(name, p, probe))
+		out.Watches = append(out.Watches, watch(name, p, probe, by))
 	}
 	if out.Gate, err = gate(c, name, cc.Gate.Mode, log); err != nil {
 		return out, err
@@ -176,20 +180,26 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 	return out, nil
 }
 
-// service are the properties of the service that a program is; nil where systemd does not run this node.
-func service(properties map[string]string, log *slog.Logger) map[string]string {
-	_, noSystemd := os.Stat("/run/systemd/system") // sd_booted(3)
-	_, noCommand := exec.LookPath("systemd-run")
-	if underSystemd(os.Environ()) && os.Getuid() == 0 && noSystemd == nil && noCommand == nil {
-		if properties == nil {
-			properties = map[string]string{}
-		}
-		return properties
+// systemdWithin bounds what systemd is asked before programs start.
+const systemdWithin = 10 * time.Second
+
+// launcher is systemd where that runs this node. One that does not answer now is asked again at each start: a
+// child of this process would be in its sandbox.
+func launcher(component, dir string, log *slog.Logger) install.Launcher {
+	if !underSystemd(os.Environ()) || os.Getuid() != 0 || !isThere("/run/systemd/system") { // sd_booted(3)
+		return install.Launcher{}
 	}
-	if len(properties) > 0 {
-		log.Warn("the program runs without the properties that service has: systemd does not run this node")
+	ctx, cancel := context.WithTimeout(context.Background(), systemdWithin) // Config has none
+	defer cancel()
+	if err := install.CheckSystemd(ctx); errors.Is(err, install.ErrOldSystemd) {
+		log.Info("programs run as processes of the node", "err", err)
+		return install.Launcher{}
 	}
-	return nil
+	l := install.SystemdLauncher(component, dir)
+	if err := l.Sweep(ctx); err != nil {
+		log.Warn("scripts of the daemon before may still run", "err", err)
+	}
+	return l
 }
 
 // gate is the interlock; a hold is kept beside the updater's record.
@@ -205,11 +215,11 @@ func gate(c *config.Config, name, mode string, log *slog.Logger) (*install.Gate,
 
 // watch makes a probe's question. A command runs in the current slot, so that a
 // relative one comes with the release; a relative file lies under $STARLING_DATA.
-func watch(component string, p place, c config.Probe) install.Watch {
+func watch(component string, p place, c config.Probe, by install.Launcher) install.Watch {
 	w := install.Watch{Name: c.Name, Every: c.Every, Timeout: c.Timeout, FailAfter: c.FailAfter, StartAfter: c.StartAfter}
 	switch {
 	case len(c.Exec) > 0:
-		w.Prober = install.ExecProbe{Argv: c.Exec, Dir: p.current, Env: []string{
+		w.Prober = install.ExecProbe{Argv: c.Exec, Dir: p.current, Launcher: by, Env: []string{
 			"STARLING_COMPONENT=" + component, "STARLING_SLOT=" + p.current, "STARLING_DATA=" + p.data, "STARLING_CACHE=" + p.cache,
 		}}
 	case c.HTTP != "":

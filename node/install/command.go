@@ -6,11 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/starling-swarm/starling/node/internal/systemd"
 )
 
 const (
@@ -85,6 +84,8 @@ type call struct {
 	env     []string // beside the environment of this process
 	input   any      // becomes one JSON object on stdin
 	timeout time.Duration
+	by      Launcher
+	quiet   bool // as in job
 }
 
 // run executes the call in a process group of its own, which is killed when the
@@ -99,20 +100,11 @@ func (c *call) run(ctx context.Context) ([]byte, error) {
 	}
 	timed, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	cmd := exec.CommandContext(timed, c.argv[0], c.argv[1:]...)
-	cmd.Dir, cmd.Env = c.dir, append(environ(), c.env...)
-	cmd.Stdin = bytes.NewReader(append(stdin, '\n'))
 	stdout, stderr := &head{max: MaxStdout}, &tail{max: MaxStderr}
-	cmd.Stdout, cmd.Stderr = stdout, stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return killGroup(cmd.Process.Pid) }
-	cmd.WaitDelay = waitDelay
-	err = cmd.Run()
-	if cmd.Process != nil {
-		// What the script left behind in its group ends with it.
-		_ = killGroup(cmd.Process.Pid) // an error says that nothing was left
-	}
-	if err == nil || (errors.Is(err, exec.ErrWaitDelay) && timed.Err() == nil) {
+	err = c.by.run(timed, job{
+		argv: c.argv, dir: c.dir, env: c.env, quiet: c.quiet, stdin: bytes.NewReader(append(stdin, '\n')), stdout: stdout, stderr: stderr,
+	})
+	if err == nil {
 		return stdout.data, nil
 	}
 	return nil, c.explain(ctx, timed, err, string(stderr.data))
@@ -121,24 +113,17 @@ func (c *call) run(ctx context.Context) ([]byte, error) {
 // explain turns the end of a script into an error that says whose fault it was.
 func (c *call) explain(ctx, timed context.Context, err error, stderr string) error {
 	e := &ScriptError{Name: c.name, Reason: err.Error(), Stderr: stderr}
-	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
 		e.Reason, e.cause = "interrupted", ctx.Err()
 	case timed.Err() != nil:
 		e.Reason = fmt.Sprintf("timed out after %v", c.timeout)
-	case errors.As(err, &exit) && exit.ExitCode() == exitLater:
+	case errors.Is(err, systemd.ErrManager): // no fault of the script
+		e.cause = errors.Join(ErrLater, errNotYet)
+	case exitCode(err) == exitLater:
 		e.Reason, e.cause = "later", ErrLater
-	case errors.As(err, &exit) && exit.ExitCode() == exitUnsafe:
+	case exitCode(err) == exitUnsafe:
 		e.Reason, e.cause = "unsafe now", ErrUnsafe
 	}
 	return e
-}
-
-func killGroup(pgid int) error {
-	err := syscall.Kill(-pgid, syscall.SIGKILL)
-	if errors.Is(err, syscall.ESRCH) {
-		return os.ErrProcessDone
-	}
-	return err
 }

@@ -35,22 +35,40 @@ func (d *DirSlot) composed() bool {
 	return composeIn(d.SlotDir(update.A)) != "" || composeIn(d.SlotDir(update.B)) != ""
 }
 
-// findComposer is the command that understands compose files, and its engine.
-func findComposer(name string) ([]string, *engine, error) {
-	if e, err := findEngine("podman"); err == nil && name != "docker" {
-		if path, err := exec.LookPath("podman-compose"); err == nil {
-			return []string{path}, e, nil
-		}
+// composer is the command that understands compose files, and its engine.
+func (d *DirSlot) composer() ([]string, *engine, error) {
+	names := engines
+	if d.cfg.Engine != "" {
+		names = []string{d.cfg.Engine}
 	}
-	if e, err := findEngine("docker"); err == nil && name != "podman" {
-		if exec.Command(e.path, "compose", "version").Run() == nil {
-			return []string{e.path, "compose"}, e, nil
+	for _, name := range names {
+		e, err := findEngine(name, d.cfg.Launcher)
+		if err != nil {
+			continue
 		}
-		if path, err := exec.LookPath("docker-compose"); err == nil {
-			return []string{path}, e, nil
+		if argv := e.composer(); argv != nil {
+			return argv, e, nil
 		}
 	}
 	return nil, nil, refuse("neither docker compose nor podman-compose is here, and the release is a compose file", ErrUnable)
+}
+
+// composer is nil if the engine has none.
+func (e *engine) composer() []string {
+	if strings.Contains(filepath.Base(e.path), "podman") {
+		if path, err := exec.LookPath("podman-compose"); err == nil {
+			return []string{path, "--podman-path", e.path}
+		}
+		return nil
+	}
+	// Bounded by engineTimeout; it needs no daemon.
+	if _, err := e.ask(context.Background(), "compose", "version"); err == nil {
+		return []string{e.path, "compose"}
+	}
+	if path, err := exec.LookPath("docker-compose"); err == nil {
+		return []string{path}
+	}
+	return nil
 }
 
 // project is how compose calls the payload. Its volumes outlive each release under that name.
@@ -58,7 +76,7 @@ func (d *DirSlot) project() string { return strings.ReplaceAll(d.hostedName(), "
 
 // composeCommand is what runs the payload in the foreground.
 func (d *DirSlot) composeCommand(dir string) ([]string, error) {
-	argv, _, err := findComposer(d.cfg.Engine)
+	argv, _, err := d.composer()
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +86,7 @@ func (d *DirSlot) composeCommand(dir string) ([]string, error) {
 // nameImages has the engine know the images of a slot by the names that its compose file has for them: the
 // other slot's may have the same.
 func (d *DirSlot) nameImages(ctx context.Context, dir string) error {
-	_, e, err := findComposer(d.cfg.Engine)
+	_, e, err := d.composer()
 	if err != nil {
 		return err
 	}
@@ -94,7 +112,10 @@ func (d *DirSlot) nameImages(ctx context.Context, dir string) error {
 
 // stopComposed ends the payload's containers, and removes them.
 func (d *DirSlot) stopComposed(ctx context.Context) error {
-	_, e, err := findComposer(d.cfg.Engine)
+	if !d.composed() {
+		return nil
+	}
+	_, e, err := d.composer()
 	if err != nil {
 		return nil // none runs then
 	}

@@ -3,8 +3,6 @@ package install
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -27,9 +25,9 @@ import (
 // Capabilities are those of two directories and a link, and containers where an engine is here.
 func (d *DirSlot) Capabilities() Capabilities {
 	c := d.slots.Capabilities()
-	_, err := findEngine(d.cfg.Engine)
+	_, err := d.engine()
 	c.Container = err == nil
-	_, _, err = findComposer(d.cfg.Engine)
+	_, _, err = d.composer()
 	c.Compose = err == nil
 	return c
 }
@@ -39,12 +37,8 @@ func (d *DirSlot) contained() bool {
 	return containerIn(d.SlotDir(update.A)) != nil || containerIn(d.SlotDir(update.B)) != nil
 }
 
-// hostedName is how systemd, or the engine, calls the payload: "starling-nav-3fa9c1". Other nodes on this
-// machine have others.
-func (d *DirSlot) hostedName() string {
-	sum := sha256.Sum256([]byte(d.dir))
-	return "starling-" + d.component + "-" + hex.EncodeToString(sum[:3])
-}
+// hostedName is how systemd, or the engine, calls the payload: "starling-nav-3fa9c1".
+func (d *DirSlot) hostedName() string { return "starling-" + placeName(d.component, d.dir) }
 
 // containerArgs is the command that starts the payload: as people run containers on robots, with the
 // network of the machine, and the folders that every payload has.
@@ -68,7 +62,7 @@ func (d *DirSlot) containerArgs(dir string, i *containerImage, words []string, p
 
 // startContainer starts the payload from the image in its slot.
 func (d *DirSlot) startContainer(ctx context.Context, dir string, i *containerImage, words []string, pl Payload) (*process, error) {
-	e, err := findEngine(d.cfg.Engine)
+	e, err := d.engine()
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +109,7 @@ func (d *DirSlot) findContainer(ctx context.Context) *process {
 	if !d.contained() {
 		return nil
 	}
-	e, err := findEngine(d.cfg.Engine)
+	e, err := d.engine()
 	if err != nil {
 		return nil // it cannot run then
 	}
@@ -140,7 +134,7 @@ func (d *DirSlot) findContainer(ctx context.Context) *process {
 
 // stopContainer ends the payload's container, if there is one, and removes it.
 func (d *DirSlot) stopContainer(ctx context.Context) error {
-	e, err := findEngine(d.cfg.Engine)
+	e, err := d.engine()
 	if err != nil {
 		return nil // none runs then
 	}
@@ -176,7 +170,7 @@ func (d *DirSlot) keepOutput(ctx context.Context, e *engine, name string) error 
 // containerExit says how the payload's container has ended.
 func (d *DirSlot) containerExit(ctx context.Context, p *process) Exit {
 	exit := Exit{Slot: p.slot, Code: -1, Reason: "gone"}
-	e, err := findEngine(d.cfg.Engine)
+	e, err := d.engine()
 	if err != nil {
 		return exit
 	}
@@ -188,7 +182,7 @@ func (d *DirSlot) containerExit(ctx context.Context, p *process) Exit {
 		}
 		exit.Reason = "exit status " + code
 		if oom == "true" {
-			exit.Why = "it took more memory than it may have"
+			exit.Why = outOfMemory
 		}
 	}
 	exit.Why = cmp.Or(exit.Why, p.why(exit))
@@ -254,9 +248,9 @@ func (d *DirSlot) imagesOf(s update.Slot) (out []string, err error) {
 // engineOf is the engine for the release in a folder: compose may have another.
 func (d *DirSlot) engineOf(dir string) (*engine, error) {
 	if composeIn(dir) == "" {
-		return findEngine(d.cfg.Engine)
+		return d.engine()
 	}
-	_, e, err := findComposer(d.cfg.Engine)
+	_, e, err := d.composer()
 	return e, err
 }
 

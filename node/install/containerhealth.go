@@ -3,7 +3,6 @@ package install
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -37,7 +36,7 @@ func (d *DirSlot) Watches() []Watch {
 	if p.container == "" {
 		return d.composeWatches(p.slot)
 	}
-	e, err := findEngine(d.cfg.Engine)
+	e, err := d.engine()
 	if err != nil {
 		return nil
 	}
@@ -67,7 +66,7 @@ func (d *DirSlot) composeWatches(s update.Slot) []Watch {
 	if composeIn(d.SlotDir(s)) == "" {
 		return nil
 	}
-	_, e, err := findComposer(d.cfg.Engine)
+	_, e, err := d.composer()
 	if err != nil {
 		return nil
 	}
@@ -82,11 +81,8 @@ type containerCheck struct {
 
 // Probe runs it. What it prints says why, wherever it prints that.
 func (c containerCheck) Probe(ctx context.Context) error {
-	cmd := exec.CommandContext(ctx, c.engine.path, c.args...)
-	cmd.WaitDelay = waitDelay
 	out := &tail{max: MaxStderr}
-	cmd.Stdout, cmd.Stderr = out, out
-	err := cmd.Run()
+	err := c.engine.call(ctx, nil, out, out, c.args...)
 	if err == nil {
 		return nil
 	}

@@ -15,6 +15,8 @@ type DataConfig struct {
 	// Reload is a command that is run when another release is there: it tells those who use the
 	// data. Exit code 0 is done, 21 later, 22 unsafe now; anything else and the release goes back.
 	Reload []string
+	// Launcher starts that command.
+	Launcher Launcher
 	// Logger hears what the driver does; nil discards.
 	Logger *slog.Logger
 }
@@ -71,7 +73,7 @@ func (d *Data) reload(ctx context.Context, p Payload) error {
 		return nil
 	}
 	c := call{
-		name: "reload " + filepath.Base(d.cfg.Reload[0]), argv: d.cfg.Reload, dir: d.dir,
+		name: "reload " + filepath.Base(d.cfg.Reload[0]), argv: d.cfg.Reload, dir: d.dir, by: d.cfg.Launcher,
 		env: []string{
 			"STARLING_SLOT=" + d.SlotDir(p.Slot), "STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + p.Release.Version,
 			"STARLING_VERB=reload", // else it would be taken for a payload

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 
@@ -42,9 +41,9 @@ func (d *DirSlot) copyData(ctx context.Context, of update.Slot) error {
 		return err
 	}
 	// Blocks that both share cost neither time nor room.
-	err := copyTree(ctx, data, tmp, shareBlocks)
+	err := d.copyTree(ctx, data, tmp, shareBlocks)
 	if err != nil {
-		err = errors.Join(os.RemoveAll(tmp), copyTree(ctx, data, tmp))
+		err = errors.Join(os.RemoveAll(tmp), d.copyTree(ctx, data, tmp))
 	}
 	if err == nil {
 		err = syncDisk(tmp)
@@ -90,16 +89,16 @@ func (d *DirSlot) takeData(s update.Slot) error {
 }
 
 // copyTree has cp do it: it knows about owners, links, holes and extended attributes.
-func copyTree(ctx context.Context, from, to string, options ...string) error {
-	cmd := exec.CommandContext(ctx, "cp", append(append([]string{"-a"}, options...), from, to)...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("cp: %w: %s", err, plain(lastLine(string(out))))
+func (d *DirSlot) copyTree(ctx context.Context, from, to string, options ...string) error {
+	out := &tail{max: MaxStderr}
+	if err := d.cfg.Launcher.run(ctx, job{argv: append(append([]string{"cp", "-a"}, options...), from, to), quiet: true, stdout: out, stderr: out}); err != nil {
+		return fmt.Errorf("cp: %w: %s", err, plain(lastLine(string(out.data))))
 	}
 	return nil
 }
 
 // roomToCopy reports whether the disk has room for another copy of the folder, and half as much again.
-func roomToCopy(ctx context.Context, dir string) error {
+func (d *DirSlot) roomToCopy(ctx context.Context, dir string) error {
 	var size int64
 	largest, most := "", int64(-1)
 	err := filepath.WalkDir(dir, func(p string, e fs.DirEntry, err error) error {
@@ -128,7 +127,7 @@ func roomToCopy(ctx context.Context, dir string) error {
 		return nil
 	}
 	probe := dir + dataNew
-	if copyTree(ctx, largest, probe, shareBlocks) == nil { // copies take no room here
+	if d.copyTree(ctx, largest, probe, shareBlocks) == nil { // copies take no room here
 		return os.Remove(probe)
 	}
 	return errors.Join(fmt.Errorf("it has %d MiB, and %d are free", size>>20, free>>20), os.RemoveAll(probe))
@@ -159,7 +158,7 @@ func (d *DirSlot) mayKeepData(ctx context.Context, p Payload, back bool) error {
 	if from, linked := d.read(linkCurrent); !linked || from == p.Slot || !d.copies(from, p, back) {
 		return nil
 	}
-	if err := roomToCopy(ctx, d.cfg.Data); err != nil {
+	if err := d.roomToCopy(ctx, d.cfg.Data); err != nil {
 		return refuse("no room to copy the program's data: "+err.Error(), ErrLater)
 	}
 	return nil

@@ -122,14 +122,14 @@ func TestDataThatShares(t *testing.T) {
 	d := r.driver()
 	large := filepath.Join(d.cfg.Data, "map")
 	require.NoError(t, os.WriteFile(large, make([]byte, 1<<20), 0o644))
-	if copyTree(t.Context(), large, large+".copy", shareBlocks) != nil {
+	if d.copyTree(t.Context(), large, large+".copy", shareBlocks) != nil {
 		t.Skip("files do not share blocks on this disk (TMPDIR)")
 	}
 	require.NoError(t, os.Remove(large+".copy"))
 	var disk unix.Statfs_t
 	require.NoError(t, unix.Statfs(d.cfg.Data, &disk))
 	require.NoError(t, os.Truncate(large, 2*int64(disk.Bavail)*int64(disk.Bsize))) // a hole, and so no room of its own
-	require.NoError(t, roomToCopy(t.Context(), d.cfg.Data))
+	require.NoError(t, d.roomToCopy(t.Context(), d.cfg.Data))
 	require.NoError(t, d.copyData(t.Context(), update.A))
 	info, err := os.Stat(filepath.Join(d.cfg.Data+dataOf+"a", "map"))
 	require.NoError(t, err)

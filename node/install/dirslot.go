@@ -47,8 +47,9 @@ type DirSlotConfig struct {
 	// is the first of them that is here. ContainerOptions are added to its command run.
 	Engine           string
 	ContainerOptions []string
-	// Service has systemd run the payload as a service of its own, with these properties beside ours:
-	// "MemoryMax": "512M". Nil runs it as a process of this one's.
+	// Launcher starts the payload, and the engine's commands.
+	Launcher Launcher
+	// Service are properties beside ours, where the payload is a service of systemd's: "Nice": "-5".
 	Service map[string]string
 	// Env is added to the payload's environment.
 	Env []string
@@ -65,6 +66,7 @@ type DirSlot struct {
 	cfg    DirSlotConfig
 	log    *slog.Logger
 	exited chan Exit     // sent by watch, unbuffered: a payload that was stopped meanwhile is not told
+	turns  chan Turn     // likewise
 	comes  chan *process // sent by Start and Find, read by Run; one deep, newest replaces older
 
 	mu   sync.Mutex
@@ -96,7 +98,7 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	}
 	d := &DirSlot{
 		slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component),
-		exited: make(chan Exit), comes: make(chan *process, 1),
+		exited: make(chan Exit), turns: make(chan Turn), comes: make(chan *process, 1),
 	}
 	folders := []string{cfg.Cache, cfg.Data}
 	if missing(cfg.Data) && !(missing(d.dataOf(update.A)) && missing(d.dataOf(update.B))) {
@@ -141,6 +143,9 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 		p = d.findContainer(ctx)
 	}
 	if p == nil {
+		if d.Stopping(ctx) {
+			f.Stopped = d.byHand()
+		}
 		return f, nil
 	}
 	d.took(p)
@@ -175,7 +180,7 @@ func (d *DirSlot) search(f Found) *process {
 	}
 	p := newProcess(found.pid, found.started, found.slot, nil)
 	if d.inService(found.pid) {
-		p.service = d.serviceName()
+		p.unit = d.serviceName()
 	}
 	if err := d.writePid(p); err != nil {
 		d.log.Warn("pid file not written", "err", err)
@@ -186,8 +191,13 @@ func (d *DirSlot) search(f Found) *process {
 // took makes p the payload and hands it to Run.
 func (d *DirSlot) took(p *process) {
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.proc = p
-	d.mu.Unlock()
+	d.hand(p)
+}
+
+// hand has Run watch p. It does not wait.
+func (d *DirSlot) hand(p *process) {
 	for {
 		select {
 		case d.comes <- p:
@@ -245,8 +255,15 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 		return d.tell(ctx, p, d.containerExit(ctx, p))
 	}
 	e := p.exit()
-	if p.service != "" {
-		e = serviceExit(ctx, p)
+	if p.unit != "" {
+		s := settled(ctx, p)
+		if d.turned(ctx, p, s) {
+			return nil
+		}
+		if s["ActiveState"] == "failed" || s["SubState"] == "exited" {
+			e = s.exit()
+			e.Slot = p.slot
+		}
 	}
 	if left := d.family(p); len(left) > 0 {
 		e.Left = named(left)
@@ -255,7 +272,7 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 			d.log.Error("what the payload had started still runs", "err", err)
 		}
 	}
-	e.Why = p.why(e)
+	e.Why = cmp.Or(e.Why, p.why(e))
 	var err error
 	if e.Said, err = lastWords(d.cfg.Log, p.logAt, d.SlotDir(p.slot)); err != nil {
 		d.log.Warn("payload log not read", "err", err)
@@ -266,10 +283,8 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 
 // tell hands on how p has ended, unless it was stopped.
 func (d *DirSlot) tell(ctx context.Context, p *process, e Exit) error {
-	select {
-	case <-p.dropped:
+	if p.isDropped() {
 		return nil
-	default:
 	}
 	d.log.Warn("payload ended", "pid", p.pid, "slot", p.slot, "err", e.Reason, "said", e.Said)
 	select {

@@ -37,10 +37,17 @@ type robot struct {
 }
 
 func (r robot) driver() *DirSlot {
-	d, err := NewDirSlot(DirSlotConfig{Root: r.root, Component: "app", Grace: 2 * time.Second, ContainerOptions: []string{"--pid=host"}, Service: r.service})
+	d, err := NewDirSlot(DirSlotConfig{Root: r.root, Component: "app", Grace: 2 * time.Second, ContainerOptions: []string{"--pid=host"}, Service: r.service, Launcher: r.launcher()})
 	require.NoError(r.t, err)
 	r.t.Cleanup(func() { require.NoError(r.t, d.Stop(context.Background())) })
 	return d
+}
+
+func (r robot) launcher() Launcher {
+	if r.service == nil {
+		return Launcher{}
+	}
+	return SystemdLauncher("app", r.root)
 }
 
 // run lets a driver watch, as a daemon does, until the test or stop ends it.

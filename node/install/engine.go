@@ -26,17 +26,23 @@ const (
 )
 
 // An engine is one of them.
-type engine struct{ path string }
+type engine struct {
+	path string
+	by   Launcher
+}
+
+// engine is the one that runs this component's containers.
+func (d *DirSlot) engine() (*engine, error) { return findEngine(d.cfg.Engine, d.cfg.Launcher) }
 
 // findEngine looks for the program that a configuration names, or the first that is here.
-func findEngine(name string) (*engine, error) {
+func findEngine(name string, by Launcher) (*engine, error) {
 	names := engines
 	if name != "" {
 		names = []string{name}
 	}
 	for _, name := range names {
 		if path, err := exec.LookPath(name); err == nil {
-			return &engine{path}, nil
+			return &engine{path, by}, nil
 		}
 	}
 	return nil, refuse("neither "+strings.Join(names, " nor ")+" is here, and the release is a container", ErrUnable)
@@ -46,16 +52,17 @@ func findEngine(name string) (*engine, error) {
 func (e *engine) run(ctx context.Context, timeout time.Duration, in io.Reader, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, e.path, args...)
-	cmd.Env, cmd.Stdin, cmd.WaitDelay = environ(notForPayloads...), in, waitDelay
 	var out bytes.Buffer
 	stderr := &tail{max: MaxStderr}
-	cmd.Stdout, cmd.Stderr = &out, stderr
-	if err := cmd.Run(); err != nil {
+	if err := e.call(ctx, in, &out, stderr, args...); err != nil {
 		words := plain(strings.TrimPrefix(lastLine(string(stderr.data)), "Error: "))
 		return "", fmt.Errorf("%s (%s %s: %w)", words, filepath.Base(e.path), args[0], err) // a report has room for the first words
 	}
 	return strings.TrimSpace(out.String()), nil
+}
+
+func (e *engine) call(ctx context.Context, in io.Reader, out, errOut io.Writer, args ...string) error {
+	return e.by.run(ctx, job{argv: append([]string{e.path}, args...), quiet: true, stdin: in, stdout: out, stderr: errOut})
 }
 
 // ask is a short command of the engine.
@@ -67,8 +74,9 @@ func (e *engine) ask(ctx context.Context, args ...string) (string, error) {
 func (e *engine) output(ctx context.Context, container string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, engineTimeout)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, e.path, "logs", "--tail", "1000", container).CombinedOutput()
-	return string(out), err
+	out := &tail{max: MaxStdout}
+	err := e.call(ctx, nil, out, out, "logs", "--tail", "1000", container)
+	return string(out.data), err
 }
 
 // A containerImage is what lies in a slot whose release is a container: see bundle.ContainerDriver.

@@ -16,7 +16,8 @@ func environ(without ...string) []string {
 }
 
 // notForPayloads is what systemd says to this process alone.
-var notForPayloads = []string{"NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES", "PWD"}
+var notForPayloads = []string{"NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES", "PWD",
+	"INVOCATION_ID", "JOURNAL_STREAM", "SYSTEMD_EXEC_PID", "MEMORY_PRESSURE_WATCH", "MEMORY_PRESSURE_WRITE"}
 
 // environ is the payload's environment: ours, what programs expect of a service where that says
 // nothing, and the words that tell a payload where it is.

@@ -63,6 +63,8 @@ type Hooks struct {
 	Dir string
 	// Timeout is for each script; zero means DefaultScriptTimeout.
 	Timeout time.Duration
+	// Launcher starts them.
+	Launcher Launcher
 }
 
 // Run runs the hooks of in.Point. A *ScriptError names the one that did not go on.
@@ -85,7 +87,7 @@ func (h Hooks) Run(ctx context.Context, in HookInput) error {
 	for _, e := range entries {
 		c := call{
 			name: string(in.Point) + "/" + e.Name(), argv: []string{filepath.Join(dir, e.Name())},
-			dir: h.Dir, input: in, timeout: h.Timeout,
+			dir: h.Dir, input: in, timeout: h.Timeout, by: h.Launcher, quiet: in.Point == Healthy,
 			env: []string{
 				"STARLING_POINT=" + string(in.Point), "STARLING_COMPONENT=" + in.Component,
 				"STARLING_VERSION=" + in.Version, "STARLING_SLOT=" + in.SlotDir,

@@ -39,6 +39,8 @@ type ExecProbe struct {
 	Argv []string
 	Dir  string
 	Env  []string // beside ours
+	// Launcher starts it.
+	Launcher Launcher
 }
 
 // Probe runs the command, and kills its process group when ctx ends.
@@ -50,7 +52,7 @@ func (p ExecProbe) Probe(ctx context.Context) error {
 	if end, ok := ctx.Deadline(); ok {
 		timeout = time.Until(end)
 	}
-	c := call{name: p.Argv[0], argv: p.Argv, dir: p.Dir, env: p.Env, input: struct{}{}, timeout: max(timeout, 1)}
+	c := call{name: p.Argv[0], argv: p.Argv, dir: p.Dir, env: p.Env, input: struct{}{}, timeout: max(timeout, 1), by: p.Launcher, quiet: true}
 	_, err := c.run(ctx)
 	return err
 }

@@ -72,8 +72,8 @@ type process struct {
 	program string    // what was started; empty if adopted
 	// container is the name of the container whose first process it is; empty if it is none.
 	container string
-	// service is the name of the systemd service whose main process it is; empty if it is none.
-	service string
+	// unit is the systemd service whose main process it is, and invocation which run of it; empty if it is none.
+	unit, invocation string
 
 	left atomic.Pointer[[]proc] // what ran in its session when it had ended; nil before
 
@@ -90,6 +90,15 @@ func newProcess(pid int, started string, slot update.Slot, cmd *exec.Cmd) *proce
 
 // drop says that the end of p is nobody's news.
 func (p *process) drop() { p.dropOnce.Do(func() { close(p.dropped) }) }
+
+func (p *process) isDropped() bool {
+	select {
+	case <-p.dropped:
+		return true
+	default:
+		return false
+	}
+}
 
 // alive reports whether the process still is the one we mean, and runs.
 func (p *process) alive() bool { return proc{pid: p.pid, started: p.started}.alive() }
@@ -168,12 +177,13 @@ type pidFile struct {
 	Slot    string `json:"slot"`
 	LogAt   int64  `json:"log_at"` // size of the log when it was started
 	// As in process.
-	Container string `json:"container,omitempty"`
-	Service   string `json:"service,omitempty"`
+	Container  string `json:"container,omitempty"`
+	Unit       string `json:"unit,omitempty"`
+	Invocation string `json:"invocation,omitempty"`
 }
 
 func (d *DirSlot) writePid(p *process) error {
-	data, err := json.Marshal(pidFile{Pid: p.pid, Started: p.started, Slot: p.slot.String(), LogAt: p.logAt, Container: p.container, Service: p.service})
+	data, err := json.Marshal(pidFile{Pid: p.pid, Started: p.started, Slot: p.slot.String(), LogAt: p.logAt, Container: p.container, Unit: p.unit, Invocation: p.invocation})
 	if err != nil {
 		return err
 	}
@@ -203,7 +213,7 @@ func (d *DirSlot) readPid() (*process, error) {
 		return nil, fmt.Errorf("%s names no process", d.pidPath())
 	}
 	p := newProcess(f.Pid, f.Started, slot, nil)
-	p.logAt, p.container, p.service = max(f.LogAt, 0), f.Container, f.Service
+	p.logAt, p.container, p.unit, p.invocation = max(f.LogAt, 0), f.Container, f.Unit, f.Invocation
 	return p, nil
 }
 

@@ -73,6 +73,8 @@ type ScriptConfig struct {
 	Every time.Duration
 	// Can is what the script promises beyond going back.
 	Can Capabilities
+	// Launcher starts the script.
+	Launcher Launcher
 }
 
 // Script is the driver "exec": a program of the user's does everything, with the
@@ -310,7 +312,7 @@ func (d *Script) call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 	}
 	c := call{
 		name: filepath.Base(d.cfg.Path) + " " + string(v), argv: []string{d.cfg.Path, string(v)},
-		dir: d.cfg.Root, input: in, timeout: d.cfg.Timeout,
+		dir: d.cfg.Root, input: in, timeout: d.cfg.Timeout, by: d.cfg.Launcher, quiet: v == VerbStatus,
 		env: []string{"STARLING_VERB=" + string(v), "STARLING_COMPONENT=" + d.cfg.Component, "STARLING_SLOT=" + in.Slot},
 	}
 	return c.run(ctx)

@@ -2,35 +2,33 @@ package install
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/starling-swarm/starling/node/internal/systemd"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // Where systemd runs this process, it runs the payload too: as a service that is there for as long as the
 // payload is. So each has its own cgroup and limits, a restart or a sandbox of the daemon is nothing to the
-// payload, and what the payload has started ends with it. systemd-run asks for it; it needs no message bus.
+// payload, and what the payload has started ends with it. systemd-run asks for it over D-Bus: it knows all
+// properties that people may write.
 
 // serviceScript is what such a payload's process runs first: as gateScript, without a gate, for systemd knows
 // the process.
-const serviceScript = `export ` + payloadPid + `=$$ && exec "$@" </dev/null`
+const serviceScript = "export " + payloadPid + "=$$\n"
 
 // serviceName is how systemd calls the payload.
 func (d *DirSlot) serviceName() string { return d.hostedName() + ".service" }
 
-// variable is a name that systemd takes for one.
-var variable = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
-
-// startService has systemd start the payload.
+// startService has systemd start the payload. What systemd refuses is no fault of a release: a shell starts
+// its program.
 func (d *DirSlot) startService(ctx context.Context, dir string, argv []string, pl Payload) (*process, error) {
 	out, logAt, err := d.openLog()
 	if err != nil {
@@ -43,101 +41,91 @@ func (d *DirSlot) startService(ctx context.Context, dir string, argv []string, p
 		return nil, fmt.Errorf("give its folders to the user %s: %w", d.cfg.Service["User"], err)
 	}
 	name := d.serviceName()
-	_, _ = systemctl(ctx, "reset-failed", name) // of the one before, if that has failed
-	properties := map[string]string{
-		"Description": "Starling runs " + d.component, "WorkingDirectory": dir,
-		"StandardOutput": "append:" + d.cfg.Log, "StandardError": "append:" + d.cfg.Log,
-		"TimeoutStopSec": strconv.Itoa(int(d.cfg.Grace.Seconds())), "RemainAfterExit": "yes", // else systemd forgets how it ended
+	files, err := systemd.WriteFiles(name, serviceScript, argv, d.environ(dir, pl))
+	if err != nil {
+		return nil, refuse("tell systemd what to run: "+err.Error(), ErrUnable)
 	}
-	maps.Copy(properties, d.cfg.Service)
-	environment := filepath.Join(serviceRun, name+".env")
-	if err := d.writeEnvironment(environment, dir, pl); err != nil {
-		return nil, fmt.Errorf("tell it its environment: %w", err)
+	properties := append(d.markProperties(),
+		"Description=Starling runs "+d.component, "WorkingDirectory="+dir, "EnvironmentFile="+files.Environment,
+		"StandardOutput=append:"+out.Name(), "StandardError=inherit", "IgnoreSIGPIPE=no",
+		fmt.Sprintf("TimeoutStopSec=%dms", max(d.cfg.Grace.Milliseconds(), 1)),
+		"RemainAfterExit=yes", // else systemd forgets how it ended
+	)
+	for _, k := range slices.Sorted(maps.Keys(d.cfg.Service)) {
+		properties = append(properties, k+"="+d.cfg.Service[k])
 	}
-	defer os.Remove(environment) // it has been read
-	properties["EnvironmentFile"] = environment
 	args := []string{"--quiet", "--unit=" + name, "--service-type=exec"}
-	for _, k := range slices.Sorted(maps.Keys(properties)) {
-		args = append(args, "--property="+k+"="+properties[k])
+	for _, p := range properties {
+		args = append(args, "--property="+p)
 	}
-	args = append(args, "--")
-	for _, word := range append([]string{"/bin/sh", "-c", serviceScript, "payload"}, argv...) {
-		args = append(args, strings.ReplaceAll(word, "$", "$$")) // systemd puts in variables
-	}
-	stderr := &tail{max: MaxStderr}
-	cmd := exec.CommandContext(ctx, "systemd-run", args...)
-	cmd.Stderr = stderr
-	if err := cmd.Run(); err != nil {
-		err = errors.New(plain(firstLine(stderr.data)) + " (systemd-run: " + err.Error() + ")")
-		if len(d.cfg.Service) > 0 || ctx.Err() != nil || d.stopService(ctx) != nil {
-			return nil, err // without its limits it must not run, nor twice
-		}
-		d.log.Warn("systemd does not run the payload; it runs as a process of the daemon's", "err", err)
-		return d.spawn(dir, argv, pl)
-	}
+	args = append(args, "--", systemd.Shell, files.Script)
+	d.forgetService(ctx)
+	said, refused := exec.CommandContext(ctx, "systemd-run", args...).CombinedOutput()
 	s, err := serviceState(ctx, name)
 	if err != nil {
-		return nil, err
+		return nil, refuse(err.Error(), ErrUnable)
 	}
-	pid := int(s.number("ExecMainPID")) // it may have ended already
+	// A program that ends at once may do so before systemd has seen it start.
+	if status := s.number("ExecMainStatus"); refused != nil && (s.number("ExecMainPID") == 0 || firstOfSystemd <= status && status <= lastOfSystemd) {
+		return nil, refuse(plain(firstLine(said))+" (systemd-run: "+refused.Error()+")", ErrUnable)
+	}
+	p := d.serviceProcess(s, pl.Slot, logAt)
+	p.program = argv[0]
+	return p, nil
+}
+
+// With these exit codes systemd says that it could not set a process up (systemd.exec(5)).
+const firstOfSystemd, lastOfSystemd = 200, 245
+
+// serviceProcess is the main process of the payload's service, which may have ended. It is written down.
+func (d *DirSlot) serviceProcess(s unitState, slot update.Slot, logAt int64) *process {
+	pid := int(s.number("ExecMainPID"))
 	started, _ := lookAt(pid)
-	p := newProcess(pid, started, pl.Slot, nil)
-	p.service, p.program, p.logAt = name, argv[0], logAt
+	p := newProcess(pid, started, slot, nil)
+	p.unit, p.invocation, p.logAt = d.serviceName(), s["InvocationID"], logAt
 	if p.alive() {
 		if err := d.writePid(p); err != nil { // its environment names it as well
 			d.log.Warn("pid file not written; the payload runs, and is found without it", "err", err)
 		}
 	}
-	return p, nil
+	return p
 }
 
-// serviceRun is where everything for systemd can be written, whatever the disk does.
-const serviceRun = "/run"
-
-// writeEnvironment writes the payload's environment for systemd alone: the properties of a service anybody
-// may ask for.
-func (d *DirSlot) writeEnvironment(path, dir string, p Payload) error {
-	var out strings.Builder
-	for _, kv := range d.environ(dir, p) {
-		if name, value, _ := strings.Cut(kv, "="); variable.MatchString(kv) {
-			fmt.Fprintf(&out, "%s=\"%s\"\n", name, quoted.Replace(value))
-		}
-	}
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return os.WriteFile(path, []byte(out.String()), 0o600)
+// forgetService frees the name of a service that has failed.
+func (d *DirSlot) forgetService(ctx context.Context) {
+	_, _ = systemctl(ctx, "reset-failed", d.serviceName()) // an error says that there is none
 }
 
 // serviceState asks systemd how a service is.
 func serviceState(ctx context.Context, name string) (unitState, error) {
-	out, err := systemctl(ctx, "show", "--property=ExecMainPID,"+strings.Join(unitProperties, ","), name)
+	out, err := systemctl(ctx, "show", "--property=ExecMainPID,Job,"+strings.Join(unitProperties, ","), name)
 	return properties(string(out)), err
 }
 
 // serviceEvery is how often systemd is asked about a service that is ending.
 const serviceEvery = 200 * time.Millisecond
 
-// serviceExit says how the main process of the payload's service has ended.
-func serviceExit(ctx context.Context, p *process) Exit {
+// settled is the state that p's service comes to after p's end: it has ended, or runs anew. It is nil if
+// systemd does not say, or nobody cares.
+func settled(ctx context.Context, p *process) unitState {
 	tick := time.NewTicker(serviceEvery)
 	defer tick.Stop()
-	for {
-		s, err := serviceState(ctx, p.service)
-		if err != nil || s["ActiveState"] == "inactive" { // somebody has stopped it
-			return Exit{Slot: p.slot, Code: -1, Reason: "gone"}
+	for !p.isDropped() {
+		s, err := serviceState(ctx, p.unit)
+		if err != nil {
+			return nil
 		}
-		if s["ActiveState"] == "failed" || s["SubState"] == "exited" {
-			e := s.exit()
-			e.Slot = p.slot
-			return e
+		anew := s["SubState"] == "running" && s.number("MainPID") != int64(p.pid)
+		if s.number("Job") == 0 && (s.down() || s["SubState"] == "exited" || anew) {
+			return s
 		}
 		select { // it ends what the payload has started, or has not seen the end yet
 		case <-tick.C:
 		case <-ctx.Done():
-			return Exit{Slot: p.slot, Code: -1, Reason: "gone"}
+			return nil
 		}
 	}
+	return nil
 }
 
 // stopService ends the payload's service and all that is in it.
@@ -147,13 +135,18 @@ func (d *DirSlot) stopService(ctx context.Context) error {
 	if err != nil || s.down() {
 		return err
 	}
+	if !d.Stopping(ctx) { // else that stop goes on counting
+		if err := d.unmark(markWanted); err != nil {
+			return err
+		}
+	}
 	_, err = systemctl(ctx, "stop", name)
 	return err
 }
 
 // inService reports whether a process that was found without its pid file is that of the service.
 func (d *DirSlot) inService(pid int) bool {
-	if d.cfg.Service == nil {
+	if !d.cfg.Launcher.services() {
 		return false
 	}
 	cgroup, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")

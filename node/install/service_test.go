@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-func needSystemd(t *testing.T) {
+func needSystemd(t testing.TB) {
 	t.Helper()
 	if os.Getenv("STARLING_TEST_SYSTEMD") == "" {
 		t.Skip("it starts services of systemd: set STARLING_TEST_SYSTEMD=1 on a machine that may be thrown away")
@@ -85,21 +85,60 @@ func TestSystemdService(t *testing.T) {
 	require.False(t, running(second))
 }
 
-// An older systemd knows less of what it is asked for. The payload runs all the same, unless it would run
-// without its limits.
+// A mistake in the robot's configuration is no release's fault.
 func TestSystemdRefuses(t *testing.T) {
 	needSystemd(t)
-	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "systemd-run"), []byte("#!/bin/sh\necho Unknown assignment >&2; exit 1\n"), 0o755))
-	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	r := robot{t: t, root: t.TempDir(), service: map[string]string{}}
-	d := r.driver()
-	require.NoError(t, d.Activate(bounded(t), r.write(update.A, ready), false))
-	pid := r.up()
-	require.NoError(t, d.Stop(bounded(t)))
-	require.False(t, running(pid))
-	r.service = map[string]string{"MemoryMax": "64M"}
-	require.ErrorContains(t, r.driver().Activate(bounded(t), r.write(update.A, ready), false), "Unknown assignment")
+	r := robot{t: t, root: t.TempDir(), service: map[string]string{"Niceness": "5"}}
+	err := r.driver().Activate(bounded(t), r.write(update.A, ready), false)
+	require.ErrorContains(t, err, "Unknown assignment: Niceness=5")
+	require.ErrorIs(t, err, ErrUnable)
+}
+
+// A technician who has stopped the service may have an arm in the machine.
+func TestSystemdServiceByHand(t *testing.T) {
+	needSystemd(t)
+	for _, script := range []string{ready, "trap 'exit 1' TERM; " + ready} {
+		r := robot{t: t, root: t.TempDir(), service: map[string]string{}}
+		d := r.driver()
+		stop := r.run(d)
+		byHand := func(verb string) Turn {
+			_, err := systemctl(bounded(t), "daemon-reload")
+			require.NoError(t, err)
+			_, err = systemctl(bounded(t), verb, d.serviceName())
+			require.NoError(t, err)
+			return next(t, d.Turns())
+		}
+		p := r.write(update.B, script)
+		require.NoError(t, d.Activate(bounded(t), p, false))
+		r.up()
+		require.Equal(t, Turn{On: true, Slot: update.B}, byHand("restart"))
+		pid := r.up()
+		require.Equal(t, Turn{Slot: update.B, Reason: "stopped by hand: starling program start app"}, byHand("stop"))
+		require.False(t, running(pid))
+		stop()
+
+		d = r.driver()
+		f, err := d.Find(bounded(t))
+		require.NoError(t, err)
+		require.Equal(t, d.byHand(), f.Stopped)
+		require.ErrorIs(t, d.Start(bounded(t), p), ErrStopped)
+		require.ErrorIs(t, d.Activate(bounded(t), r.write(update.A, ready), false), ErrStopped)
+		require.NoError(t, d.Allow(bounded(t)))
+		require.NoError(t, d.Start(bounded(t), p))
+		r.up()
+		require.NoError(t, d.Stop(bounded(t)))
+		require.False(t, d.Stopping(bounded(t)), "our own stop")
+	}
+}
+
+func next[T any](t *testing.T, c <-chan T) (v T) {
+	t.Helper()
+	select {
+	case v = <-c:
+	case <-bounded(t).Done():
+		t.Fatalf("no %T was told", v)
+	}
+	return v
 }
 
 // The daemon is cut before each step of an update, while systemd runs the payloads.

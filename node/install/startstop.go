@@ -2,6 +2,7 @@ package install
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +13,9 @@ import (
 
 // Activate stops the payload, flips the link and starts what it points to.
 func (d *DirSlot) Activate(ctx context.Context, p Payload, back bool) error {
+	if d.Stopping(ctx) {
+		return refuse(d.byHand(), ErrStopped)
+	}
 	p = d.known(p)
 	if _, _, err := d.command(p); err != nil {
 		return err // before anything is stopped
@@ -34,6 +38,9 @@ func (d *DirSlot) Activate(ctx context.Context, p Payload, back bool) error {
 // Start stops what still runs and starts the payload from the slot's own path, so
 // that a later flip of the link does not pull it from under the process.
 func (d *DirSlot) Start(ctx context.Context, p Payload) error {
+	if d.Stopping(ctx) {
+		return refuse(d.byHand(), ErrStopped)
+	}
 	p = d.known(p)
 	dir, argv, err := d.command(p)
 	if err != nil {
@@ -54,12 +61,12 @@ func (d *DirSlot) Start(ctx context.Context, p Payload) error {
 	switch i := containerIn(dir); {
 	case i != nil:
 		proc, err = d.startContainer(ctx, dir, i, argv, p)
-	case d.cfg.Service != nil:
+	case d.cfg.Launcher.services():
 		proc, err = d.startService(ctx, dir, argv, p)
 	default:
 		proc, err = d.spawn(dir, argv, p)
 	}
-	if err != nil && containerIn(dir) != nil {
+	if err != nil && (containerIn(dir) != nil || errors.Is(err, ErrUnable)) {
 		return err
 	}
 	if err != nil {
@@ -89,7 +96,7 @@ func (d *DirSlot) command(p Payload) (dir string, argv []string, err error) {
 		return "", nil, fmt.Errorf("slot %s: %w", p.Slot, err)
 	}
 	if containerIn(dir) != nil {
-		_, err := findEngine(d.cfg.Engine)
+		_, err := d.engine()
 		return dir, argv, err
 	}
 	if composeIn(dir) != "" {
@@ -146,15 +153,16 @@ func (d *DirSlot) endAll(ctx context.Context, p *process) error {
 			return err
 		}
 	}
-	if d.composed() {
-		if err := d.stopComposed(ctx); err != nil {
-			return err
-		}
+	if err := d.stopComposed(ctx); err != nil {
+		return err
 	}
-	if d.cfg.Service != nil {
+	if d.cfg.Launcher.services() {
 		if err := d.stopService(ctx); err != nil {
 			return err
 		}
 	}
-	return d.end(ctx, p, d.cfg.Grace, d.all)
+	if err := d.end(ctx, p, d.cfg.Grace, d.all); err != nil {
+		return err
+	}
+	return d.stopComposed(ctx) // what compose was still starting
 }

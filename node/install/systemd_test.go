@@ -91,7 +91,8 @@ func TestSystemd(t *testing.T) {
 	})
 }
 
-// realUnit is a unit of this machine, and its driver, which runs until the test ends.
+// realUnit is a unit of this machine, and its driver, which runs until the test ends. It learns nothing
+// by asking again and again.
 func realUnit(t *testing.T, service, run string) *Unit {
 	root := t.TempDir()
 	name := fmt.Sprintf("starling-test-%d.service", time.Now().UnixNano()) // systemd remembers what became of others
@@ -99,7 +100,7 @@ func realUnit(t *testing.T, service, run string) *Unit {
 	text := "[Service]\n" + service + "\nExecStart=/bin/sh " + filepath.Join(root, "run") + "\n"
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(root, "run"), []byte(run), 0o755))
-	d, err := NewUnit(UnitConfig{Root: root, Component: "test", Unit: name, UnitDirs: []string{"/run/systemd/system"}})
+	d, err := NewUnit(UnitConfig{Root: root, Component: "test", Unit: name, Every: time.Hour, UnitDirs: []string{"/run/systemd/system"}})
 	require.NoError(t, err)
 	require.NoError(t, exec.Command("systemctl", "daemon-reload").Run())
 	_, err = d.Find(bounded(t))

@@ -11,11 +11,12 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// unitEvery is how often systemd is asked about a unit that has no main process whose end
-// could be waited for.
+// unitEvery is how often a systemd that does not tell is asked about a unit that has no main process
+// whose end could be waited for.
 const unitEvery = 2 * time.Second
 
 // UnitConfig says which systemd unit runs a component. Its WorkingDirectory or
@@ -24,8 +25,8 @@ type UnitConfig struct {
 	Root      string
 	Component string
 	Unit      string // "nav.service"
-	// Every is how often the unit's state is asked for while it has no main process; zero is
-	// every 2 s.
+	// Every is how often the unit's state is asked for while it has no main process, where systemd does not
+	// tell over D-Bus: without root, or with a Systemctl of one's own. Zero is every 2 s.
 	Every time.Duration
 	// Systemctl runs systemctl with these arguments and returns its output; nil
 	// executes it.
@@ -48,6 +49,8 @@ type Unit struct {
 	exited chan Exit     // sent by Run, unbuffered
 	turns  chan Turn     // likewise
 	comes  chan struct{} // sent by each start and stop of ours, one deep, merging
+	news   chan struct{} // sent by listen, likewise; nil where Systemctl is somebody's own
+	told   atomic.Bool   // systemd tells of each change just now
 
 	mu    sync.Mutex // guards what is below
 	epoch uint64     // rises with each start and stop of ours
@@ -66,8 +69,9 @@ func NewUnit(cfg UnitConfig) (*Unit, error) {
 	if cfg.Every <= 0 {
 		cfg.Every = unitEvery
 	}
+	var news chan struct{}
 	if cfg.Systemctl == nil {
-		cfg.Systemctl = systemctl
+		cfg.Systemctl, news = systemctl, make(chan struct{}, 1)
 	}
 	if cfg.UnitDirs == nil {
 		cfg.UnitDirs = []string{"/etc/systemd/system", "/run/systemd/system"}
@@ -77,7 +81,7 @@ func NewUnit(cfg UnitConfig) (*Unit, error) {
 	}
 	return &Unit{
 		slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component, "unit", cfg.Unit),
-		exited: make(chan Exit), turns: make(chan Turn), comes: make(chan struct{}, 1),
+		exited: make(chan Exit), turns: make(chan Turn), comes: make(chan struct{}, 1), news: news,
 	}, nil
 }
 

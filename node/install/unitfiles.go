@@ -3,7 +3,6 @@ package install
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/node/internal/systemd"
 )
 
 // What the driver keeps for systemd:
@@ -53,14 +53,11 @@ func (d *Unit) environment(p *Payload) error {
 	if p == nil {
 		return nil
 	}
-	var out strings.Builder
-	for _, kv := range [][2]string{
-		{"STARLING_SLOT", d.SlotDir(p.Slot)}, {"STARLING_DATA", data}, {"STARLING_CACHE", cache},
-		{"STARLING_COMPONENT", d.component}, {"STARLING_VERSION", p.Release.Version},
-	} {
-		fmt.Fprintf(&out, "%s=\"%s\"\n", kv[0], quoted.Replace(kv[1]))
+	env := []string{
+		"STARLING_SLOT=" + d.SlotDir(p.Slot), "STARLING_DATA=" + data, "STARLING_CACHE=" + cache,
+		"STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + p.Release.Version,
 	}
-	_, err := writeAll(d.dir, [][2]string{{filepath.Base(d.environmentPath()), out.String()}})
+	_, err := writeAll(d.dir, [][2]string{{filepath.Base(d.environmentPath()), systemd.Environment(env)}})
 	return err
 }
 
@@ -95,9 +92,6 @@ func lend(name string, folders ...string) error {
 	}
 	return nil
 }
-
-// quoted is text between double quotes, as systemd.exec(5) has it in an EnvironmentFile.
-var quoted = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", "$", `\$`)
 
 // allowed is the target that runs as long as nobody has asked the unit to stop.
 func (d *Unit) allowed() string { return allowedOf(d.cfg.Unit) }

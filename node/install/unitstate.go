@@ -11,7 +11,7 @@ import (
 
 // unitProperties are what systemd is asked of a unit.
 var unitProperties = []string{
-	"LoadState", "LoadError", "ActiveState", "SubState", "Result", "MainPID", "ExecMainCode", "ExecMainStatus", "NRestarts", "InvocationID",
+	"Id", "LoadState", "LoadError", "ActiveState", "SubState", "Result", "MainPID", "ExecMainCode", "ExecMainStatus", "NRestarts", "InvocationID",
 	"User", sinceBoot,
 }
 
@@ -107,6 +107,9 @@ func (s unitState) exit() Exit {
 	}
 	if r := s["Result"]; slices.Contains([]string{"watchdog", "oom-kill", "timeout", "protocol", "start-limit-hit"}, r) {
 		e.Reason += ", " + r
+	}
+	if s["Result"] == "oom-kill" {
+		e.Why = outOfMemory
 	}
 	return e
 }

@@ -6,8 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/node/internal/systemd"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -112,18 +114,46 @@ func (d *Unit) Allow(ctx context.Context) error {
 	return nil
 }
 
-// Run waits for the end of the unit's main process, and asks systemd what became of it. So
-// a unit that runs for months costs nothing.
+// listen has systemd tell of each change of the unit, until ctx ends.
+func (d *Unit) listen(ctx context.Context) {
+	wake := func(told bool) {
+		d.told.Store(told)
+		select {
+		case d.news <- struct{}{}:
+		default:
+		}
+	}
+	for ctx.Err() == nil {
+		s, err := d.look(ctx) // for its true name: the configuration may have an alias
+		if err == nil {
+			err = systemd.Watch(ctx, func() { wake(true) }, s["Id"], d.allowed())
+		}
+		d.log.Debug("systemd does not tell of the unit, and is asked", "err", err)
+		wake(false)
+		select {
+		case <-ctx.Done():
+		case <-time.After(unitEvery):
+		}
+	}
+}
+
+// Run waits until systemd tells of a change, or the unit's main process ends, and asks what became of
+// it. So a unit that runs for months, or stands still, costs nothing.
 func (d *Unit) Run(ctx context.Context) error {
-	pid, ended := 0, 0
-	for d.wait(ctx, pid) {
+	var listener sync.WaitGroup
+	defer listener.Wait()
+	if d.news != nil && os.Getuid() == 0 {
+		listener.Go(func() { d.listen(ctx) })
+	}
+	pid, ended, unanswered := 0, 0, false
+	for d.wait(ctx, pid, unanswered) {
 		ended, pid = pid, 0
 		epoch, was := d.sight()
 		if !was.watched {
 			continue
 		}
 		s, err := d.look(ctx)
-		if err != nil {
+		if unanswered = err != nil; unanswered {
 			continue // a systemd that cannot say is not a payload that ended
 		}
 		now, news := was.next(s)
@@ -132,6 +162,8 @@ func (d *Unit) Run(ctx context.Context) error {
 		}
 		if d.tell(ctx, epoch, news) {
 			d.saw(epoch, now)
+		} else {
+			unanswered = true
 		}
 		if p := int(s.number("MainPID")); s.runs() && p != ended {
 			pid = p
@@ -141,14 +173,18 @@ func (d *Unit) Run(ctx context.Context) error {
 }
 
 // wait returns when a look at the unit is worth it; false says that ctx has ended. 0 is no
-// process that could be waited for.
-func (d *Unit) wait(ctx context.Context, pid int) bool {
+// process that could be waited for. again says that the last look has come to nothing.
+func (d *Unit) wait(ctx context.Context, pid int, again bool) bool {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ended := make(chan struct{}, 1)
 	after := d.cfg.Every
+	const never = time.Duration(1<<63 - 1)
+	if d.told.Load() && !again {
+		after = never
+	}
 	if started, running := lookAt(pid); pid > 0 && running {
-		after = time.Duration(1<<63 - 1)
+		after = never
 		go func() { // ends with this call
 			if newProcess(pid, started, update.A, nil).wait(waiting) == nil {
 				ended <- struct{}{}
@@ -161,13 +197,15 @@ func (d *Unit) wait(ctx context.Context, pid int) bool {
 	case <-ctx.Done():
 		return false
 	case <-d.comes:
+		return ctx.Err() == nil
 	case <-timer.C:
+		return ctx.Err() == nil
 	case <-ended:
-		select {
-		case <-ctx.Done():
-			return false
-		case <-time.After(min(settleTime, d.cfg.Every)):
-		}
+	case <-d.news:
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(min(settleTime, d.cfg.Every)):
 	}
 	return ctx.Err() == nil
 }

@@ -17,6 +17,9 @@ import (
 // cannotRun and notFound are what a shell ends with when it cannot start a program.
 const cannotRun, notFound = 126, 127
 
+// outOfMemory is why a payload has ended that the kernel killed for it.
+const outOfMemory = "it took more memory than it may have"
+
 // why says what somebody who reads "exit status 127" far away has to look for, as short as
 // a health report needs it; empty if nothing but the program's own words tells.
 func (p *process) why(e Exit) string {

@@ -1,0 +1,110 @@
+package install
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/internal/systemd"
+)
+
+func TestCalls(t *testing.T) { calls(t, Launcher{}) }
+
+func shell(t *testing.T, by Launcher, script string, args ...string) (string, error) {
+	c := call{name: "s", argv: append([]string{"sh", "-c", script, "sh"}, args...), dir: "/usr", env: []string{"ODD=a \"$b\"\n%i"}, input: 7, by: by, quiet: true}
+	out, err := c.run(bounded(t))
+	return strings.TrimSpace(string(out)), err
+}
+
+// calls is what a script may rely on, whoever starts it.
+func calls(t *testing.T, by Launcher) {
+	out, err := shell(t, by, `cat; pwd; printf '%s|' "$ODD" "$@"`, "$HOME", "${HOME}", "100%i", "", "';")
+	require.NoError(t, err)
+	require.Equal(t, "7\n/usr\na \"$b\"\n%i|$HOME|${HOME}|100%i||';|", out)
+	for script, want := range map[string]string{
+		"echo no fix >&2; exit 3": "s: exit status 3: no fix", "exit 21": "s: later", "exit 22": "s: unsafe now", "kill $$": "s: signal: terminated",
+	} {
+		_, err := shell(t, by, script)
+		require.EqualError(t, err, want)
+	}
+	number := func(text string) int {
+		pid, err := strconv.Atoi(strings.TrimSpace(text))
+		require.NoError(t, err)
+		return pid
+	}
+	ends := func(pid int) {
+		require.Eventually(t, func() bool { return !running(pid) }, patience, goneEvery)
+	}
+	out, err = shell(t, by, "sleep 600 >/dev/null 2>&1 & echo $!")
+	require.NoError(t, err)
+	ends(number(out))
+
+	if _, err := exec.LookPath("setsid"); err == nil { // as a driver script starts its program
+		out, err = shell(t, by, `echo $(setsid sh -c 'echo $$; exec sleep 600 >/dev/null 2>&1' &)`)
+		require.NoError(t, err)
+		require.True(t, running(number(out)))
+		require.NoError(t, killGroup(number(out)))
+	}
+
+	file := filepath.Join(t.TempDir(), "pid")
+	ctx, cancel := context.WithCancel(bounded(t))
+	defer cancel()
+	done := make(chan error, 1)
+	go func() {
+		_, err := (&call{argv: []string{"sh", "-c", `sleep 600 & echo $! >"$0.new"; mv "$0.new" "$0"; wait`, file}, by: by}).run(ctx)
+		done <- err
+	}()
+	require.Eventually(t, func() bool { return !missing(file) }, patience, goneEvery)
+	cancel()
+	require.ErrorIs(t, next(t, done), context.Canceled)
+	pid, err := os.ReadFile(file)
+	require.NoError(t, err)
+	ends(number(string(pid)))
+}
+
+func TestSystemdCalls(t *testing.T) {
+	needSystemd(t)
+	require.NoError(t, CheckSystemd(bounded(t)))
+	by := SystemdLauncher("app", t.TempDir())
+	calls(t, by)
+	out, err := shell(t, by, "echo $PPID; cat /proc/self/cgroup")
+	require.NoError(t, err)
+	require.Regexp(t, `(?s)^1\n.*/starling-call-app-`, out)
+
+	_, err = shell(t, by, "systemctl daemon-reload && systemctl daemon-reexec && exit 3")
+	require.EqualError(t, err, "s: exit status 3", "systemd is updated meanwhile")
+	_, err = shell(t, by, `systemctl stop "$1*"`, by.calls())
+	require.ErrorIs(t, err, ErrLater, "a hook that somebody stops has not consented")
+
+	// One whose caller has died; no process has this number.
+	require.NoError(t, exec.Command("systemd-run", "--unit="+by.calls()+"99999999-x", "sleep", "600").Run())
+	require.NoError(t, by.Sweep(bounded(t)))
+	require.Eventually(t, func() bool {
+		left, err := systemd.Units(t.Context(), by.calls()+"*")
+		return err == nil && len(left) == 0
+	}, patience, 50*time.Millisecond)
+	files, err := filepath.Glob(filepath.Join(systemd.RunDir, by.calls()+"*"))
+	require.NoError(t, err)
+	require.Empty(t, files)
+}
+
+// What one question of a probe costs.
+func BenchmarkCall(b *testing.B) {
+	for name, by := range map[string]Launcher{"child": {}, "service": SystemdLauncher("app", b.TempDir())} {
+		b.Run(name, func(b *testing.B) {
+			if by.services() {
+				needSystemd(b)
+			}
+			for b.Loop() {
+				require.NoError(b, ExecProbe{Argv: []string{"true"}, Launcher: by}.Probe(b.Context()))
+			}
+		})
+	}
+}

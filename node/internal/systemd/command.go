@@ -1,0 +1,232 @@
+package systemd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"syscall"
+	"time"
+
+	"github.com/godbus/dbus/v5"
+)
+
+const (
+	// removeWithin bounds the end of a command whose caller has no time left.
+	removeWithin = 10 * time.Second
+	// logErr is the level of syslog(3) below which systemd says nothing of a quiet command.
+	logErr = int32(3)
+	// exited is how waitid(2) says that no signal has ended a process.
+	exited = 1
+)
+
+// A Command is a program that PID 1 runs to its end: it has nothing of this process's cgroup, limits or
+// sandbox. Its process group ends with it; what it starts in another lives on.
+type Command struct {
+	Unit        string // name of the service, which nothing else has
+	Description string
+	Argv        []string // the first is an absolute path
+	Dir         string   // absolute
+	Env         []string
+	User        string // empty is root
+	Groups      []string
+	// Quiet keeps its start and end out of the journal: it runs every few seconds.
+	Quiet bool
+	// None of these is nil.
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+}
+
+// An ExitError is a command that has not ended well.
+type ExitError struct {
+	Code   int // -1 if a signal has ended it
+	Signal syscall.Signal
+}
+
+// Error is worded as package exec does it.
+func (e *ExitError) Error() string {
+	if e.Code < 0 {
+		return "signal: " + e.Signal.String()
+	}
+	return fmt.Sprintf("exit status %d", e.Code)
+}
+
+// ExitCode is Code.
+func (e *ExitError) ExitCode() int { return e.Code }
+
+// Run returns nil only if the command was seen to end with 0. Else it returns an *ExitError, an error that
+// wraps ErrManager, or that of ctx, at whose end the command is killed.
+func (c *Command) Run(ctx context.Context) error {
+	p, err := openPipes(c.Stdin, c.Stdout, c.Stderr)
+	if err != nil {
+		return fmt.Errorf("%w: %v", ErrManager, err)
+	}
+	defer p.close()
+	err = c.run(ctx, p)
+	if err != nil && ctx.Err() != nil {
+		err = ctx.Err()
+	}
+	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeWithin)
+	defer cancel()
+	if left := Remove(ending, c.Unit); left != nil && ctx.Err() != nil { // else only its name is left, which Units finds
+		return fmt.Errorf("%w, and it may still run: %v", ctx.Err(), left)
+	}
+	return err
+}
+
+func (c *Command) run(ctx context.Context, p *pipes) error {
+	m, err := dial(ctx, c.Unit)
+	if err != nil {
+		return err
+	}
+	defer func() { m.close() }()
+	if err := c.start(ctx, m, p); err != nil {
+		return fmt.Errorf("%w: %v", ErrManager, err)
+	}
+	for {
+		if over, err := m.result(c.Unit); over {
+			return err
+		}
+		select {
+		case <-m.changed:
+			continue
+		case <-m.lost():
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(redialAfter):
+		}
+		if again, err := dial(ctx, c.Unit); err == nil { // else the lost one leads here again
+			m = again
+		}
+	}
+}
+
+type property struct {
+	Name  string
+	Value any
+}
+
+// start makes the service. It remains when its command has ended, for else systemd forgets how, and it never
+// counts as failed: a probe that says no makes no system "degraded".
+func (c *Command) start(ctx context.Context, m *manager, p *pipes) error {
+	files, err := WriteFiles(c.Unit, "", c.Argv, c.Env)
+	if err != nil {
+		return err
+	}
+	type exec struct {
+		Path    string
+		Argv    []string
+		MayFail bool
+	}
+	type file struct {
+		Path     string
+		Optional bool
+	}
+	all := []property{
+		{"Description", c.Description}, {"ExecStart", []exec{{Shell, []string{Shell, files.Script}, true}}},
+		{"WorkingDirectory", c.Dir}, {"EnvironmentFiles", []file{{files.Environment, false}}},
+		{"RemainAfterExit", true}, {"CollectMode", "inactive-or-failed"}, {"IgnoreSIGPIPE", false},
+		{"KillMode", "process"}, {"KillSignal", int32(syscall.SIGKILL)},
+		{"DefaultDependencies", false}, // also while the machine shuts down
+		{"StandardInputFileDescriptor", dbus.UnixFD(p.theirs[0].Fd())},
+		{"StandardOutputFileDescriptor", dbus.UnixFD(p.theirs[1].Fd())},
+		{"StandardErrorFileDescriptor", dbus.UnixFD(p.theirs[2].Fd())},
+	}
+	if end, ok := ctx.Deadline(); ok { // should this process die
+		all = append(all, property{"RuntimeMaxUSec", uint64((max(time.Until(end), 0) + removeWithin).Microseconds())})
+	}
+	if c.Quiet {
+		all = append(all, property{"LogLevelMax", logErr})
+	}
+	if c.User != "" {
+		all = append(all, property{"User", c.User})
+	}
+	if len(c.Groups) > 0 {
+		all = append(all, property{"SupplementaryGroups", c.Groups})
+	}
+	var noOthers []struct {
+		Name       string
+		Properties []property
+	}
+	return m.call("StartTransientUnit", c.Unit, "fail", all, noOthers).Err
+}
+
+// result says whether a command is over, and how. Its process group is killed then.
+func (m *manager) result(unit string) (over bool, err error) {
+	var state string
+	var job []any // its number, 0 for none, and its object
+	var code, status int32
+	var pid uint32
+	err = errors.Join(m.get(unit, "Unit.Job", &job), m.get(unit, "Unit.SubState", &state))
+	if err == nil && state == "exited" {
+		err = errors.Join(m.get(unit, "Service.ExecMainPID", &pid), m.get(unit, "Service.ExecMainStatus", &status), m.get(unit, "Service.ExecMainCode", &code))
+	}
+	var refusal dbus.Error
+	switch {
+	case errors.As(err, &refusal):
+		return true, fmt.Errorf("%w: %v", ErrManager, refusal)
+	case err != nil:
+		m.close() // another connection will tell
+		return false, nil
+	case state == "dead" && job[0] == uint32(0) || state == "failed" || state == "exited" && code == 0:
+		return true, fmt.Errorf("%w has stopped %s", ErrManager, unit)
+	case state != "exited":
+		return false, nil
+	}
+	killGroup(pid)
+	switch {
+	case code != exited:
+		return true, &ExitError{Code: -1, Signal: syscall.Signal(status)}
+	case status != 0:
+		return true, &ExitError{Code: int(status)}
+	}
+	return true, nil
+}
+
+// killGroup kills the group that the main process of a service leads; 0 is none.
+func killGroup(pid uint32) {
+	if pid > 1 {
+		_ = syscall.Kill(-int(pid), syscall.SIGKILL) // an error says that nothing was left
+	}
+}
+
+// Remove kills a Command if it still runs, and has systemd forget it.
+func Remove(ctx context.Context, unit string) error {
+	if err := filesOf(unit).remove(); err != nil {
+		return err
+	}
+	m, err := dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer m.close()
+	var pid uint32
+	if err = m.get(unit, "Service.MainPID", &pid); err == nil {
+		killGroup(pid)
+		err = m.call("StopUnit", unit, "replace").Err
+	}
+	var refusal dbus.Error
+	if err != nil && (!errors.As(err, &refusal) || refusal.Name != destination+".NoSuchUnit") {
+		return fmt.Errorf("%w: %v", ErrManager, err)
+	}
+	return nil
+}
+
+// Units are the names of the active units that match a pattern, such as "starling-*".
+func Units(ctx context.Context, pattern string) (names []string, err error) {
+	m, err := dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer m.close()
+	var all [][]any
+	if err := m.call("ListUnitsByPatterns", []string{"active", "activating"}, []string{pattern}).Store(&all); err != nil {
+		return nil, fmt.Errorf("%w: %v", ErrManager, err)
+	}
+	for _, unit := range all {
+		names = append(names, fmt.Sprint(unit[0]))
+	}
+	return names, nil
+}
