@@ -187,7 +187,7 @@ func (n *Node) unwritten() string {
 // warnDisk looks at the reserve, and at what the disk has refused, here and elsewhere.
 func (n *Node) warnDisk(warn func(on bool, code, next, format string, args ...any)) {
 	why := n.unwritten()
-	warn(why != "", "disk_refuses", "make room there, or if it is read-only: sudo mount -o remount,rw DISK, and replace a card that turns so again",
+	warn(why != "", "disk_refuses", "make room there, or if it is read-only: sudo mount -o remount,rw DISK && sudo systemctl restart starlingd, and replace a card that turns so again",
 		"the disk of %s takes nothing: %s; what is installed runs, and nothing new can be", n.cfg.Dir, why)
 	if n.operator != nil {
 		for _, r := range n.health.All() {

@@ -42,7 +42,12 @@ func (c *cli) serve(ctx context.Context, i *join.Invite, o joinOptions) error {
 	if err := c.joinOrKeep(ctx, cfg, i, o.anew); err != nil {
 		return err
 	}
-	kept, err := m.writeUnit(unitText(argv))
+	confined := sandboxFor(cfg)
+	if err := m.runsServices(ctx); err != nil { // programs would be in the sandbox too
+		c.note("the node runs without a sandbox: %v", err)
+		confined = nil
+	}
+	kept, err := m.writeUnit(unitText(argv, confined...))
 	if err != nil {
 		return err
 	}

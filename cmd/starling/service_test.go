@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/config"
 )
 
 func TestSystemdFindsNothingToSayOfTheUnit(t *testing.T) {
@@ -19,7 +21,7 @@ func TestSystemdFindsNothingToSayOfTheUnit(t *testing.T) {
 	require.NoError(t, os.Mkdir(dir, 0o755))
 	program, file := filepath.Join(dir, "starlingd"), filepath.Join(t.TempDir(), serviceUnit)
 	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\n"), 0o755))
-	require.NoError(t, os.WriteFile(file, []byte(unitText([]string{program, "--config", serviceFile})), 0o644))
+	require.NoError(t, os.WriteFile(file, []byte(unitText([]string{program, "--config", serviceFile}, sandboxFor(&config.Config{Dir: "/usr/local/my state"})...)), 0o644))
 	out, err := exec.CommandContext(t.Context(), tool, "verify", "--man=no", file).CombinedOutput()
 	require.NoError(t, err, string(out))
 	require.Empty(t, string(out))
@@ -31,6 +33,13 @@ func TestTheUnitLetsTheRobotsProgramLive(t *testing.T) {
 		require.Contains(t, text, "\n"+line+"\n")
 	}
 	require.NotContains(t, text, "network")
+}
+
+func TestTheSandboxLetsTheNodeWrite(t *testing.T) {
+	lines := sandboxFor(&config.Config{Dir: "/usr/local/my state", API: "/run/api.sock", Components: map[string]config.Component{
+		"app": {Dir: "/usr/local/my state/slots/app"}, "maps": {Dir: "/data/maps"},
+	}})
+	require.Equal(t, []string{"ReadWritePaths=-/etc/starling\n", "ReadWritePaths=-/etc/systemd/system\n", "ReadWritePaths=\"-/usr/local/my state\"\n"}, lines[1:])
 }
 
 func TestOnlyRootChangesServices(t *testing.T) {

@@ -2,13 +2,18 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/install"
 )
 
 // unitMark starts a unit file that join --service has written.
@@ -16,8 +21,8 @@ const unitMark = "# Written by starling join --service, which replaces it. For c
 
 // unitText is the unit that runs argv. The robot's program outlives the node
 // (KillMode, OOMPolicy); the node starts without a network, and is started again for
-// as long as the machine is on.
-func unitText(argv []string) string {
+// as long as the machine is on. more are further lines of its service.
+func unitText(argv []string, more ...string) string {
 	words := make([]string, len(argv))
 	for i, w := range argv {
 		words[i] = unitWord(w)
@@ -34,10 +39,62 @@ RestartSec=5
 WatchdogSec=2min
 KillMode=process
 OOMPolicy=continue
-
+` + strings.Join(more, "") + `
 [Install]
 WantedBy=multi-user.target
 `
+}
+
+// sandbox takes from the node what it has no use for. Programs, probes and scripts have none of it, for PID 1
+// starts them. Left out on purpose:
+//   - what acts on the cgroup (PrivateDevices, ProtectClock): a program that an older node started lives there;
+//   - PrivateTmp, ProtectHome, ProtectProc: probes read files, and slots lie, wherever robot.yaml says;
+//   - SystemCallArchitectures: a 32-bit node runs on 64-bit systems.
+//
+// A refused call looks like one that the kernel lacks, so that Go falls back where systemd does not know a new one.
+const sandbox = `OOMScoreAdjust=-900
+NoNewPrivileges=yes
+CapabilityBoundingSet=CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_KILL CAP_SYS_PTRACE CAP_NET_BIND_SERVICE
+ProtectSystem=full
+ProtectControlGroups=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+LockPersonality=yes
+MemoryDenyWriteExecute=yes
+SystemCallFilter=@system-service
+SystemCallFilter=~@resources
+SystemCallErrorNumber=ENOSYS
+`
+
+// runsServices says why the node cannot have systemd start what it runs.
+func (m machine) runsServices(ctx context.Context) error {
+	if m.path(unitFolder) != unitFolder { // PID 1 is not that of these files
+		return nil
+	}
+	return install.CheckSystemd(ctx)
+}
+
+// sandboxFor is the sandbox, with the folders in it that a node with this configuration writes.
+func sandboxFor(cfg *config.Config) []string {
+	folders := []string{filepath.Dir(serviceFile), unitFolder, cfg.Dir, filepath.Dir(cfg.API)}
+	for _, c := range cfg.Components {
+		folders = append(folders, c.Dir)
+	}
+	slices.Sort(folders)
+	lines, last := []string{sandbox}, "-"
+	for _, dir := range folders {
+		top, _, _ := strings.Cut(strings.TrimPrefix(dir, "/"), "/")
+		if slices.Contains([]string{"usr", "etc", "boot", "efi"}, top) && !strings.HasPrefix(dir+"/", last+"/") {
+			lines, last = append(lines, "ReadWritePaths="+unitWord("-"+dir)+"\n"), dir
+		}
+	}
+	return lines
 }
 
 // unitWord writes a word as systemd reads it back (systemd.service(5), systemd.unit(5)).

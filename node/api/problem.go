@@ -185,7 +185,7 @@ func ProblemOf(err error) *Problem {
 		}
 	}
 	if errors.Is(err, syscall.EROFS) { // whatever was to be written
-		p.Next = "sudo mount -o remount,rw / (or the disk that findmnt -O ro names)"
+		p.Next = "sudo mount -o remount,rw / (or the disk that findmnt -O ro names), and on a robot: sudo systemctl restart starlingd"
 	}
 	p.status = p.Code.Info().HTTP
 	for _, e := range notFound {

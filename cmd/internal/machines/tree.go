@@ -14,7 +14,7 @@ import (
 	"syscall"
 )
 
-// The tree that all machines share: a small Debian with a user who may use sudo. dpkg need not
+// The tree that all machines share: a small Debian with podman, and a user who may use sudo. dpkg need not
 // sync what a power cut may take.
 const (
 	release  = "bookworm"
@@ -23,6 +23,9 @@ const (
 mkdir -p "$3/etc/dpkg/dpkg.cfg.d"
 echo force-unsafe-io >"$3/etc/dpkg/dpkg.cfg.d/unsafe-io"
 debootstrap --variant=minbase --include="$1" "$2" "$3" $4
+chroot "$3" apt-get update -qq
+chroot "$3" apt-get install -y -qq --no-install-recommends podman runc podman-compose containernetworking-plugins iptables busybox-static
+rm -f "$3"/etc/systemd/system/*.wants/podman* "$3"/etc/systemd/system/*.wants/cni-* "$3"/var/lib/apt/lists/*_*
 chroot "$3" useradd --create-home --shell /bin/bash user
 echo 'user ALL=(ALL) NOPASSWD: ALL' >"$3/etc/sudoers.d/user"
 rm -f "$3"/etc/machine-id "$3"/var/cache/apt/archives/*.deb
