@@ -42,6 +42,8 @@ type VariantSpec struct {
 	Driver string
 	// Requires and Run are as in manifest.Variant.
 	Requires, Run []string
+	// Settings are encoded manifest.Settings, which go into the image that is made of Path; nil is none.
+	Settings []byte
 }
 
 // A Spec says what a release is made of. Fields are as in manifest.Release.
@@ -110,13 +112,13 @@ func (v *VariantSpec) imageKey() string {
 		return "image\x00" + v.Image.Manifest().Digest().String()
 	}
 	if IsArchive(v.Path) {
-		key := v.Path + "\x00" + v.Match[platformLabel]
+		key := v.Path + "\x00" + string(v.Settings) + "\x00" + v.Match[platformLabel]
 		if v.Driver == ContainerDriver {
 			key += "\x00" + v.Driver
 		}
 		return key
 	}
-	return v.Path
+	return v.Path + "\x00" + string(v.Settings)
 }
 
 // Robots are the labels that a robot must have, as it says them itself: of its processor no more
@@ -193,6 +195,9 @@ func (b *build) open(spec Spec, out string) error {
 			return fmt.Errorf("variant %q: %w", v.Name, err)
 		}
 		b.images[v.imageKey()] = &image{tree: t}
+		if err := t.settle(v.Settings); err != nil {
+			return err
+		}
 		b.total += t.bytes
 	}
 	if len(all.Faults) > 0 {
@@ -269,6 +274,8 @@ func requires(v *VariantSpec, m *manifest.Manifest) []string {
 		}
 	}
 	need(manifest.BackslashRequirement, m.Format == manifest.BackslashFormat)
+	_, settled := settingsAt(m.Entries)
+	need(manifest.SettingsRequirement, settled)
 	need(ContainerDriver, v.Driver == ContainerDriver)
 	need(manifest.ComposeDriver, v.Driver == manifest.ComposeDriver)
 	return out

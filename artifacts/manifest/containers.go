@@ -11,5 +11,8 @@ const (
 // name is what tells such a release from a program that only has a compose file in it.
 const ComposeImages = "starling-images"
 
+// ComposeServices lists, as JSON, the services that compose starts: a release is not well while one is missing.
+const ComposeServices = ComposeImages + "/services.json"
+
 // ComposeFiles are what compose files are called.
 var ComposeFiles = []string{"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"}

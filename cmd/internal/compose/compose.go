@@ -31,6 +31,19 @@ type service struct {
 	Build   any
 	EnvFile any   `yaml:"env_file"`
 	Volumes []any // "./config:/config:ro", or type, source and target
+	// Of a service with profiles, or scaled to 0, compose may make no container.
+	Profiles []string
+	Scale    any
+	Deploy   struct{ Replicas any }
+}
+
+// started are the services that are sure to get a container, sorted.
+func (f *file) started() []string {
+	some := func(n any) bool { return n == nil || strings.IndexAny(fmt.Sprint(n), "123456789") == 0 }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.Services)), func(name string) bool {
+		s := f.Services[name]
+		return len(s.Profiles) > 0 || !some(s.Scale) || !some(s.Deploy.Replicas)
+	})
 }
 
 // images are those that the services name, sorted.

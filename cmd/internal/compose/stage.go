@@ -49,7 +49,14 @@ func Stage(ctx context.Context, path, dir string) error {
 			return fmt.Errorf("%s: copy %s: %s", path, name, strings.TrimSpace(string(out)))
 		}
 	}
-	return save(ctx, images, filepath.Join(dir, manifest.ComposeImages))
+	if err := save(ctx, images, filepath.Join(dir, manifest.ComposeImages)); err != nil {
+		return err
+	}
+	services, err := json.Marshal(f.started())
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, manifest.ComposeServices), services, 0o644)
 }
 
 // whoHas is the engine of this machine that has all images.

@@ -1,0 +1,211 @@
+package manifest
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// SettingsFile is where an image has its Settings. So they are signed with it, need no record to be
+	// found, and go back with their slot.
+	SettingsFile = ".starling-settings.json"
+	// SettingsRequirement is what the variant of such an image requires: robots that would run it without
+	// its probes and limits put it off. A further key needs a further requirement.
+	SettingsRequirement = "newer-starling.settings"
+	// MaxSettingsBytes bounds encoded Settings.
+	MaxSettingsBytes = 64 << 10
+	// LeastMemoryBytes is the lowest limit that container engines take.
+	LeastMemoryBytes = 6 << 20
+	// LeastLogBytes leaves room for a program's last words.
+	LeastLogBytes = 16 << 10
+)
+
+// Settings say how a release's program runs and is watched. A robot may have some too: see Narrow. What is
+// zero says nothing.
+type Settings struct {
+	Env    map[string]string `json:"env,omitempty"`
+	Limits Limits            `json:"limits,omitzero"`
+	// User and Groups are the robot's, by name or number.
+	User   string   `json:"user,omitempty"`
+	Groups []string `json:"groups,omitzero"`
+	// Devices are all that it may open, as patterns of path.Match. Empty, and not nil, is none.
+	Devices []string `json:"devices,omitzero"`
+	Probes  []Probe  `json:"probes,omitempty"`
+	// Beside lets the container before run until this one has passed its trial.
+	Beside bool `json:"beside,omitempty"`
+}
+
+// Limits bound a program with all that it starts; zero is no limit.
+type Limits struct {
+	MemoryBytes int64 `json:"memory_bytes,omitempty"`
+	CPUPercent  int64 `json:"cpu_percent,omitempty"` // of one core
+	Tasks       int64 `json:"tasks,omitempty"`
+	LogBytes    int64 `json:"log_bytes,omitempty"`
+}
+
+// A Probe asks one question of the program: just one of Exec, HTTP and File is set. Fields mean what those
+// of a robot's configuration do.
+type Probe struct {
+	Name       string        `json:"name"`
+	Exec       []string      `json:"exec,omitempty"`
+	HTTP       string        `json:"http,omitempty"`
+	File       string        `json:"file,omitempty"`
+	Contains   string        `json:"contains,omitempty"`
+	MaxAge     time.Duration `json:"max_age_ns,omitempty"`
+	Every      time.Duration `json:"every_ns,omitempty"`
+	Timeout    time.Duration `json:"timeout_ns,omitempty"`
+	FailAfter  int           `json:"fail_after,omitempty"`
+	StartAfter time.Duration `json:"start_after_ns,omitempty"`
+}
+
+// Encode gives equal bytes for equal settings. Errors are those of ParseSettings.
+func (s *Settings) Encode() ([]byte, error) {
+	data, err := json.MarshalIndent(s, "", " ")
+	if err != nil {
+		return nil, err
+	}
+	data = append(data, '\n')
+	_, err = ParseSettings(data)
+	return data, err
+}
+
+// ParseSettings reads a SettingsFile. Errors wrap ErrInvalid.
+func ParseSettings(data []byte) (Settings, error) {
+	if len(data) > MaxSettingsBytes {
+		return Settings{}, fmt.Errorf("%w: settings of more than %d bytes", ErrInvalid, MaxSettingsBytes)
+	}
+	var s Settings
+	in := json.NewDecoder(bytes.NewReader(data))
+	in.DisallowUnknownFields()
+	err := in.Decode(&s)
+	s.Check(func(_, format string, args ...any) { err = errors.Join(err, fmt.Errorf(format, args...)) })
+	if err != nil {
+		return Settings{}, fmt.Errorf("%w: settings: %v", ErrInvalid, err)
+	}
+	return s, nil
+}
+
+var (
+	variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+	accountPattern  = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
+)
+
+// Check tells bad of all that cannot be, with the key that says it: "limits/memory".
+func (s *Settings) Check(bad func(at, format string, args ...any)) {
+	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
+		switch {
+		case !variablePattern.MatchString(name) || strings.Contains(s.Env[name], "\x00"):
+			bad("env/"+name, "env %q: want a name of letters, digits and _, and text as its value", name)
+		case strings.HasPrefix(name, "STARLING_"):
+			bad("env/"+name, "env %s: names that begin with STARLING_ are the node's; take another", name)
+		}
+	}
+	s.Limits.check(bad)
+	if s.User != "" && !accountPattern.MatchString(s.User) {
+		bad("user", "user %q: want one name or number; its groups go under groups", s.User)
+	}
+	for _, g := range s.Groups {
+		if !accountPattern.MatchString(g) {
+			bad("groups", "group %q: want a name or number", g)
+		}
+	}
+	for _, d := range s.Devices {
+		if _, err := path.Match(d, ""); err != nil || !strings.HasPrefix(d, "/dev/") || d != path.Clean(d) || strings.ContainsAny(d, " \n") || strings.Contains(d, ":/") {
+			bad("devices", "device %q: want a path such as /dev/ttyUSB0 or /dev/video*", d)
+		}
+	}
+	checkProbes(s.Probes, bad)
+}
+
+func (l Limits) check(bad func(at, format string, args ...any)) {
+	if l.MemoryBytes != 0 && l.MemoryBytes < LeastMemoryBytes {
+		bad("limits/memory", "limits.memory: nothing runs in %d bytes; write it with a unit, such as 512MiB", l.MemoryBytes)
+	}
+	if l.LogBytes != 0 && l.LogBytes < LeastLogBytes {
+		bad("limits/log", "limits.log: want at least 16KiB, not %d bytes", l.LogBytes)
+	}
+	if l.CPUPercent < 0 || l.Tasks < 0 {
+		bad("limits", "limits: a negative number")
+	}
+}
+
+func checkProbes(all []Probe, bad func(at, format string, args ...any)) {
+	seen := map[string]bool{}
+	for i, p := range all {
+		at := fmt.Sprintf("probes/%d", i)
+		n := 0
+		for _, set := range []bool{len(p.Exec) > 0, p.HTTP != "", p.File != ""} {
+			if set {
+				n++
+			}
+		}
+		if n != 1 || !ValidName(p.Name) {
+			bad(at, "probe %d (%q): want a name of a-z 0-9 . - _ and one of exec, http, file", i+1, p.Name)
+		}
+		if p.Every < 0 || p.Timeout < 0 || p.FailAfter < 0 || p.StartAfter < 0 {
+			bad(at, "probe %q: a negative number", p.Name)
+		}
+		if seen[p.Name] {
+			bad(at+"/name", "two probes are called %q", p.Name)
+		}
+		seen[p.Name] = true
+	}
+}
+
+// Confines reports whether s says anything that the system must enforce.
+func (s *Settings) Confines() bool {
+	return s.Limits != Limits{LogBytes: s.Limits.LogBytes} || s.User != "" || len(s.Groups) > 0 || s.Devices != nil
+}
+
+// Narrow is what counts of a release's settings s on a robot that has its own. Where both say something, the
+// robot gives the program no more than the release does: the lower limit, the groups and devices that both
+// name, and its own user unless that is root. Its variables count, for they are true of this machine. Probes and
+// Beside stay those of s.
+func (s Settings) Narrow(robot Settings) Settings {
+	env := map[string]string{}
+	maps.Copy(env, s.Env)
+	maps.Copy(env, robot.Env)
+	s.Env, s.Limits = env, s.Limits.Narrow(robot.Limits)
+	if robot.User != "root" && robot.User != "0" {
+		s.User = cmp.Or(robot.User, s.User)
+	}
+	s.Groups, s.Devices = both(s.Groups, robot.Groups), both(s.Devices, robot.Devices)
+	return s
+}
+
+// Narrow is the lower of each limit.
+func (l Limits) Narrow(m Limits) Limits {
+	lower := func(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+	return Limits{lower(l.MemoryBytes, m.MemoryBytes), lower(l.CPUPercent, m.CPUPercent), lower(l.Tasks, m.Tasks), lower(l.LogBytes, m.LogBytes)}
+}
+
+// both is what two lists of patterns have in common; nil says nothing.
+func both(a, b []string) []string {
+	if a == nil {
+		return b
+	}
+	if b == nil {
+		return a
+	}
+	out := []string{}
+	for _, name := range slices.Concat(a, b) {
+		covers := func(pattern string) bool {
+			is, err := path.Match(pattern, name)
+			// Only a star covers another pattern: tty? matches the text tty*, and means less.
+			return pattern == name || err == nil && is && !(strings.ContainsAny(name, "*?[") && strings.ContainsAny(pattern, "?["))
+		}
+		if slices.ContainsFunc(a, covers) && slices.ContainsFunc(b, covers) && !slices.Contains(out, name) {
+			out = append(out, name)
+		}
+	}
+	return out
+}
