@@ -88,3 +88,23 @@ func TestHooksAreToldHowThingsStand(t *testing.T) {
 		"pre-revert 1.0.0 b>a 0", "post-revert 1.0.0 b>a 0", "commit 1.0.0 b>a 0",
 	}, got)
 }
+
+// A health hook is asked on trial: it says "later" once, lets the first release pass, and not the second.
+func TestAHealthHookFailsATrial(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, 0, "1.0.0")
+	s.hooks = filepath.Join(s.dir, "hooks.d")
+	require.NoError(t, os.MkdirAll(filepath.Join(s.hooks, "health"), 0o755))
+	require.NoError(t, os.WriteFile(filepath.Join(s.hooks, "health", "10-fix"),
+		[]byte("#!/bin/sh\nmkdir asked && exit 21\n[ $STARLING_VERSION = 1.0.0 ] || { echo no fix >&2; exit 1; }\n"), 0o755))
+	m := s.addRobot("r01")
+	s.wait("joined", m.taking)
+	require.NoError(t, s.op.Begin(s.ctx, 1))
+	s.wait("1.0.0", s.all("1.0.0"))
+	star := filepath.Join(s.dir, "1.1.0.star")
+	rel := s.build("1.1.0", star)
+	s.publish(rel, star)
+	s.rollOut(rel)
+	s.wait("gone back", func() bool { return m.here()[0].Phase == "reverted" })
+	require.Contains(t, m.here()[0].Reason, "health/10-fix: exit status 1: no fix")
+}

@@ -112,25 +112,5 @@ func (c *Component) faults() (all faults) {
 			all.bad("", "%v", err)
 		}
 	}
-	seen := map[string]bool{}
-	for i, p := range c.Probes {
-		at := fmt.Sprintf("probes/%d", i)
-		n := 0
-		for _, set := range []bool{len(p.Exec) > 0, p.HTTP != "", p.File != ""} {
-			if set {
-				n++
-			}
-		}
-		if n != 1 || !manifest.ValidName(p.Name) {
-			all.bad(at, "probe %d (%q): want a name of a-z 0-9 . - _ and one of exec, http, file", i+1, p.Name)
-		}
-		if p.Every < 0 || p.Timeout < 0 || p.FailAfter < 0 || p.StartAfter < 0 {
-			all.bad(at, "probe %q: a negative number", p.Name)
-		}
-		if seen[p.Name] {
-			all.bad(at+"/name", "two probes are called %q", p.Name)
-		}
-		seen[p.Name] = true
-	}
-	return all
+	return append(all, c.programFaults()...)
 }

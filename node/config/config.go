@@ -86,11 +86,26 @@ type Component struct {
 	Unit string `yaml:"unit"`
 	// Script is the driver script of driver "exec".
 	Script string `yaml:"script"`
+	// Can is what that script offers to a release that requires it, a list: atomic (a switch is whole through a
+	// power cut), ab (the release before stays whole), reboot (a switch takes one).
+	Can []string `yaml:"can"`
 	// Reload is a command, a list of words, that tells who uses the files of driver "data" that
 	// others lie in current there.
 	Reload []string `yaml:"reload"`
-	// Service has properties of the systemd service that the program is, where systemd runs the node:
-	// "MemoryMax: 512M", "CPUQuota: 150%", "User: robot" (systemd.resource-control(5), systemd.exec(5)).
+	// Env has variables that are true of this machine, for the program and its probes: "LIDAR: /dev/ttyUSB1".
+	// They count more than the release's.
+	Env Variables `yaml:"env"`
+	// Limits bound the program.
+	Limits Limits `yaml:"limits"`
+	// User runs the program, in place of root or of the one that the release names.
+	User string `yaml:"user"`
+	// Groups are further groups of the program; if the release names some, those that both name.
+	Groups []string `yaml:"groups"`
+	// Devices are all that the program may open, such as [/dev/ttyUSB0, /dev/video*]; if the release names some,
+	// those that both name.
+	Devices []string `yaml:"devices"`
+	// Service has further properties of the systemd service that the program is, where systemd runs the node:
+	// "Nice: -5", "LimitRTPRIO: 99" (systemd.exec(5)).
 	Service map[string]string `yaml:"service"`
 	// Container is for releases that are container images.
 	Container Container `yaml:"container"`
@@ -108,7 +123,7 @@ type Component struct {
 	// HealthyDeadline is how long after its start a release on trial that has not proved
 	// itself goes back; zero is 15 m. It must exceed MinHealthy.
 	HealthyDeadline time.Duration `yaml:"healthy_deadline"`
-	// Probes say whether the program is well; without any it is as long as it runs.
+	// Probes say whether the program is well, beside those of the release; without any it is as long as it runs.
 	Probes []Probe `yaml:"probes"`
 	// Gate is the update lock: the application says when the robot may switch.
 	Gate Gate `yaml:"gate"`
@@ -119,7 +134,7 @@ type Container struct {
 	// Engine is "podman", "docker" or the path of such a program; empty is the first of them that
 	// is here.
 	Engine string `yaml:"engine"`
-	// Options are added to its command run, a list of words: "--device=/dev/ttyUSB0".
+	// Options are added to its command run, a list of words: "--ipc=host".
 	Options []string `yaml:"options"`
 }
 

@@ -34,7 +34,7 @@ func (c *Config) resolve(base string) {
 			abs(p)
 		}
 		comp.Driver, comp.Gate.Mode = human.Word(comp.Driver), human.Word(comp.Gate.Mode)
-		if comp.Driver == "" || comp.Driver == "container" { // the release says which of both it is
+		if comp.Driver == "" || comp.Driver == "container" || comp.Driver == "compose" || comp.Driver == "unit" && comp.Unit != "" { // the release says which it is
 			comp.Driver = "dirslot"
 		}
 		if comp.Grace == 0 {

@@ -19,14 +19,10 @@ import (
 // hopeless says why a probe can never succeed, with the key that is to blame, and what must change
 // before it can; both are empty of a good one.
 func (p *Probe) hopeless(c *Component) (key, never, yet string) {
-	key = "file"
+	if key, never = p.senseless(); never != "" {
+		return key, never, ""
+	}
 	switch {
-	case p.File == "" && (p.Contains != "" || p.MaxAge != 0):
-		return key, "contains and max_age are about a file: name it with file, in a probe of its own", ""
-	case p.MaxAge < 0:
-		return "max_age", "no file is younger than nothing: write how old it may be, such as max_age: 10s", ""
-	case p.HTTP != "":
-		key, never = "http", p.noURL()
 	case len(p.Exec) > 0:
 		key, never = "exec", p.noProgram(c)
 	case filepath.IsAbs(p.File):
@@ -40,6 +36,23 @@ func (p *Probe) hopeless(c *Component) (key, never, yet string) {
 		yet = fmt.Sprintf("timeout %s is longer than a trial of %s: who waits so long does not see that a program hangs", p.Timeout, end)
 	}
 	return key, never, yet
+}
+
+// senseless is hopeless as far as it is so on every machine.
+func (p *Probe) senseless() (key, never string) {
+	switch {
+	case p.File == "" && (p.Contains != "" || p.MaxAge != 0):
+		return "file", "contains and max_age are about a file: name it with file, in a probe of its own"
+	case p.MaxAge < 0:
+		return "max_age", "no file is younger than nothing: write how old it may be, such as max_age: 10s"
+	case p.HTTP != "":
+		return "http", p.noURL()
+	}
+	return "file", ""
+}
+
+func (p *Probe) oneWord() string {
+	return fmt.Sprintf("%q is one word, and a command is a list of them: write [%s]", p.Exec[0], strings.Join(append(strings.Fields(p.Exec[0]), p.Exec[1:]...), ", "))
 }
 
 // noURL says why nothing can answer at the probe's URL; "" if something can.
@@ -70,7 +83,7 @@ func (p *Probe) noProgram(c *Component) string {
 	name := p.Exec[0]
 	if words := strings.Fields(name); len(words) > 1 {
 		if _, err := exec.LookPath(words[0]); err == nil || strings.Contains(name, " -") {
-			return fmt.Sprintf("%q is one word, and a command is a list of them: write [%s]", name, strings.Join(append(words, p.Exec[1:]...), ", "))
+			return p.oneWord()
 		}
 	}
 	if !strings.Contains(name, "/") {

@@ -24,7 +24,10 @@ type source struct {
 }
 
 // read reads the file data into c.
-func (c *Config) read(data []byte) (*source, error) {
+func (c *Config) read(data []byte) (*source, error) { return decode(data, c) }
+
+// decode reads a file into the struct that into points to.
+func decode(data []byte, into any) (*source, error) {
 	text := human.YAML(data)
 	src := &source{lines: strings.Split(string(text), "\n")}
 	f, err := parser.ParseBytes(text, 0)
@@ -36,11 +39,11 @@ func (c *Config) read(data []byte) (*source, error) {
 			continue
 		}
 		r := reader{src: src}
-		src.body = r.tidy(doc.Body, reflect.TypeFor[Config]())
+		src.body = r.tidy(doc.Body, reflect.TypeOf(into).Elem())
 		if len(r.errs) > 0 {
 			return nil, errors.Join(r.errs...)
 		}
-		if err := yaml.NewDecoder(bytes.NewReader(nil), yaml.Strict()).DecodeFromNode(src.body, c); err != nil {
+		if err := yaml.NewDecoder(bytes.NewReader(nil), yaml.Strict()).DecodeFromNode(src.body, into); err != nil {
 			return nil, src.syntax(err)
 		}
 		break
@@ -85,6 +88,9 @@ func (r *reader) tidy(n ast.Node, t reflect.Type) ast.Node {
 	case *ast.MappingNode:
 		r.mapping(n, t)
 	case *ast.SequenceNode:
+		if t.Kind() == reflect.Map {
+			r.bad(n, "want no list here: write NAME: value, without a dash")
+		}
 		for i := range n.Values {
 			if t.Kind() == reflect.Slice {
 				n.Values[i] = r.tidy(n.Values[i], t.Elem())
@@ -127,6 +133,9 @@ func (r *reader) mapping(n *ast.MappingNode, t reflect.Type) {
 	if t.Kind() == reflect.Map {
 		for _, v := range n.Values {
 			v.Value = r.tidy(v.Value, t.Elem())
+			if _, is := scalar(v.Value); is && t == reflect.TypeFor[Variables]() && v.Value.Type() != ast.LiteralType {
+				v.Value = ast.String(like(v.Value, v.Value.GetToken().Value))
+			}
 		}
 	}
 	if t.Kind() != reflect.Struct {

@@ -155,29 +155,37 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 	case cc.Driver == "exec":
 		// The script keeps its own current slot; the folders a and b are all there is.
 		p = place{root: cc.Dir, current: cc.Dir, data: filepath.Join(cc.Dir, "data"), cache: filepath.Join(cc.Dir, "cache")}
-		out.Installer, err = install.NewScript(install.ScriptConfig{Path: cc.Script, Root: cc.Dir, Component: name, Launcher: by})
+		out.Installer, err = script(name, cc, by)
 	case cc.Driver == "data":
 		out.MinHealthy = cmp.Or(cc.MinHealthy, time.Second) // nothing runs that could prove itself
-		out.Installer, err = install.NewData(install.DataConfig{Root: p.root, Component: name, Reload: cc.Reload, Launcher: by, Logger: log})
+		out.Installer, err = install.NewData(install.DataConfig{Root: p.root, Component: name, Reload: cc.Reload, Env: cc.Env, Launcher: by, Logger: log})
 	case cc.Unit != "":
-		out.Installer, err = install.NewUnit(install.UnitConfig{Root: p.root, Component: name, Unit: cc.Unit, Logger: log})
+		out.Installer, err = install.NewUnit(install.UnitConfig{Root: p.root, Component: name, Unit: cc.Unit, Env: cc.Env, Launcher: by, Logger: log})
 	default:
 		out.Installer, err = install.NewDirSlot(install.DirSlotConfig{
 			Root: p.root, Component: name, Run: cc.Run, Data: p.data, Cache: p.cache, RestoreData: cc.RestoreData,
-			Launcher: by, Service: cc.Service,
+			Launcher: by, Service: cc.Service, Settings: cc.Settings(),
 			Engine: cc.Container.Engine, ContainerOptions: cc.Container.Options, Grace: cc.Grace, Logger: log,
 		})
 	}
 	if err != nil {
 		return out, err
 	}
-	for _, probe := range cc.Probes {
-		out.Watches = append(out.Watches, watch(name, p, probe, by))
-	}
+	out.Watches = install.ProbePlace{Component: name, Slot: p.current, Data: p.data, Cache: p.cache, Launcher: by}.Watches(cc.Settings())
 	if out.Gate, err = gate(c, name, cc.Gate.Mode, log); err != nil {
 		return out, err
 	}
 	return out, nil
+}
+
+func script(name string, cc config.Component, by install.Launcher) (install.Driver, error) {
+	can := install.Capabilities{Atomic: slices.Contains(cc.Can, "atomic"), AB: slices.Contains(cc.Can, "ab"), Reboot: slices.Contains(cc.Can, "reboot")}
+	d, err := install.NewScript(install.ScriptConfig{Path: cc.Script, Root: cc.Dir, Component: name, Can: can, Launcher: by})
+	if err != nil {
+		return nil, err
+	}
+	d.SetEnv(cc.Env)
+	return d, nil
 }
 
 // systemdWithin bounds what systemd is asked before programs start.
@@ -211,27 +219,6 @@ func gate(c *config.Config, name, mode string, log *slog.Logger) (*install.Gate,
 		}
 	}
 	return install.NewGate(install.GateMode(mode), path)
-}
-
-// watch makes a probe's question. A command runs in the current slot, so that a
-// relative one comes with the release; a relative file lies under $STARLING_DATA.
-func watch(component string, p place, c config.Probe, by install.Launcher) install.Watch {
-	w := install.Watch{Name: c.Name, Every: c.Every, Timeout: c.Timeout, FailAfter: c.FailAfter, StartAfter: c.StartAfter}
-	switch {
-	case len(c.Exec) > 0:
-		w.Prober = install.ExecProbe{Argv: c.Exec, Dir: p.current, Launcher: by, Env: []string{
-			"STARLING_COMPONENT=" + component, "STARLING_SLOT=" + p.current, "STARLING_DATA=" + p.data, "STARLING_CACHE=" + p.cache,
-		}}
-	case c.HTTP != "":
-		w.Prober = install.HTTPProbe{URL: c.HTTP}
-	default:
-		file := c.File
-		if !filepath.IsAbs(file) {
-			file = filepath.Join(p.data, file)
-		}
-		w.Prober = install.FileProbe{Path: file, Contains: c.Contains, MaxAge: c.MaxAge}
-	}
-	return w
 }
 
 // Logger logs to w as the configuration says, and for people if w is systemd's journal. A

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -29,6 +30,7 @@ func TestAnAdoptedUnitIsLeftAlone(t *testing.T) {
 	require.NotContains(t, asked, "restart")
 
 	// UnitFiles names all that the driver has written by then.
+	require.NoError(t, d.limit(t.Context(), manifest.Limits{Tasks: 9}))
 	var files []string
 	require.NoError(t, filepath.WalkDir(systemd, func(path string, e os.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {

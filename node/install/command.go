@@ -85,6 +85,7 @@ type call struct {
 	input   any      // becomes one JSON object on stdin
 	timeout time.Duration
 	by      Launcher
+	as      account
 	quiet   bool // as in job
 }
 
@@ -102,7 +103,7 @@ func (c *call) run(ctx context.Context) ([]byte, error) {
 	defer cancel()
 	stdout, stderr := &head{max: MaxStdout}, &tail{max: MaxStderr}
 	err = c.by.run(timed, job{
-		argv: c.argv, dir: c.dir, env: c.env, quiet: c.quiet, stdin: bytes.NewReader(append(stdin, '\n')), stdout: stdout, stderr: stderr,
+		argv: c.argv, dir: c.dir, env: c.env, as: c.as, quiet: c.quiet, stdin: bytes.NewReader(append(stdin, '\n')), stdout: stdout, stderr: stderr,
 	})
 	if err == nil {
 		return stdout.data, nil

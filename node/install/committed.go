@@ -35,6 +35,9 @@ func (d *DirSlot) Commit(ctx context.Context, p Payload) error {
 			return fmt.Errorf("commit slot %s: %w", p.Slot, err)
 		}
 	}
+	if err := d.endBeside(ctx, p.Slot); err != nil { // before the mark: until that stands, Commit is called again
+		return err
+	}
 	if err := d.slots.Commit(ctx, p); err != nil {
 		return err
 	}

@@ -2,14 +2,11 @@ package install
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/update"
@@ -50,7 +47,7 @@ func (d *DirSlot) composer() ([]string, *engine, error) {
 			return argv, e, nil
 		}
 	}
-	return nil, nil, refuse("neither docker compose nor podman-compose is here, and the release is a compose file", ErrUnable)
+	return nil, nil, refuse("neither docker compose nor podman-compose is here, and the release is a compose file", ErrUnable, ErrLater)
 }
 
 // composer is nil if the engine has none.
@@ -97,7 +94,7 @@ func (d *DirSlot) nameImages(ctx context.Context, dir string) error {
 	}
 	for i := range all {
 		if !e.knows(ctx, all[i].id()) {
-			return e.load(ctx, dir, all) // it loads them by these names
+			return d.load(ctx, *e, dir, all) // it loads them by these names
 		}
 	}
 	for i := range all {
@@ -110,7 +107,11 @@ func (d *DirSlot) nameImages(ctx context.Context, dir string) error {
 	return nil
 }
 
-// stopComposed ends the payload's containers, and removes them.
+// ofProject is the filter for what compose has made for a project.
+func ofProject(project string) string { return "label=com.docker.compose.project=" + project }
+
+// stopComposed ends the payload's containers, and removes them with their networks: the next release may want
+// others of the same names. Volumes stay.
 func (d *DirSlot) stopComposed(ctx context.Context) error {
 	if !d.composed() {
 		return nil
@@ -119,71 +120,37 @@ func (d *DirSlot) stopComposed(ctx context.Context) error {
 	if err != nil {
 		return nil // none runs then
 	}
-	out, err := e.ask(ctx, "ps", "--all", "--quiet", "--filter", "label=com.docker.compose.project="+d.project())
-	if err != nil || out == "" {
-		return err
-	}
-	all, grace := strings.Fields(out), strconv.Itoa(int(d.cfg.Grace.Seconds()))
-	if _, err := e.run(ctx, d.cfg.Grace+engineTimeout, nil, append([]string{"stop", "--time", grace}, all...)...); err != nil {
-		return err
-	}
-	_, err = e.ask(ctx, append([]string{"rm", "--force"}, all...)...)
-	return err
-}
-
-// composeEvery is how often the services of a compose file are looked at.
-const composeEvery = 5 * time.Second
-
-// A composeWatch asks how the services are: all run and are healthy, or have ended well.
-type composeWatch struct {
-	engine   *engine
-	project  string
-	restarts map[string]int // by container, when it was last asked
-}
-
-// Probe looks at each container once.
-func (w *composeWatch) Probe(ctx context.Context) error {
-	out, err := w.engine.ask(ctx, "ps", "--all", "--quiet", "--filter", "label=com.docker.compose.project="+w.project)
+	out, err := e.ask(ctx, "ps", "--all", "--quiet", "--filter", ofProject(d.project()))
 	if err != nil {
 		return err
 	}
-	if out == "" {
-		return fmt.Errorf("%w: no service runs", errNotYet)
-	}
-	out, err = w.engine.ask(ctx, append([]string{"inspect"}, strings.Fields(out)...)...)
-	if err != nil {
-		return err
-	}
-	var all []struct {
-		Name         string
-		RestartCount int
-		State        struct {
-			Status   string
-			ExitCode int
-			Health   struct{ Status string }
-		}
-	}
-	if err := json.Unmarshal([]byte(out), &all); err != nil {
-		return err
-	}
-	for _, c := range all {
-		name := strings.TrimLeft(strings.TrimPrefix(strings.TrimPrefix(c.Name, "/"), w.project), "-_")
-		before, known := w.restarts[c.Name]
-		w.restarts[c.Name] = c.RestartCount
-		switch {
-		case known && c.RestartCount > before:
-			return fmt.Errorf("%s ends, and is started again and again", name)
-		case c.State.ExitCode != 0 && c.State.Status != "running":
-			err := fmt.Errorf("%s has ended with exit status %d", name, c.State.ExitCode)
-			if _, again := w.engine.ask(ctx, "start", strings.TrimPrefix(c.Name, "/")); again != nil { // as every program is
-				return fmt.Errorf("%w; it is not started again: %v", err, again)
-			}
+	if all := strings.Fields(out); len(all) > 0 {
+		d.askToStop(ctx, e, all...)
+		if err := e.remove(ctx, all); err != nil {
 			return err
-		case c.State.Health.Status == "unhealthy":
-			return fmt.Errorf("%s is unhealthy", name)
-		case c.State.Health.Status == "starting" || c.State.Status == "created" || c.State.Status == "configured":
-			return fmt.Errorf("%w: %s is starting", errNotYet, name)
 		}
+	}
+	if _, err := e.ask(ctx, "network", "prune", "--force", "--filter", ofProject(d.project())); err != nil {
+		d.log.Info("networks of the compose file not removed", "err", err)
 	}
 	return nil
+}
+
+// remove removes containers. podman keeps one while another depends on it, so it may take rounds.
+func (e *engine) remove(ctx context.Context, all []string) error {
+	for {
+		_, err := e.ask(ctx, append([]string{"rm", "--force"}, all...)...)
+		if err == nil {
+			return nil
+		}
+		there, unknown := e.ask(ctx, "ps", "--all", "--quiet")
+		before := len(all)
+		all = slices.DeleteFunc(all, func(id string) bool { return !strings.Contains(there, id) })
+		if unknown != nil || len(all) == before {
+			return err
+		}
+		if len(all) == 0 {
+			return nil
+		}
+	}
 }

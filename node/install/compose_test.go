@@ -1,9 +1,13 @@
 package install
 
 import (
+	"encoding/json"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -26,4 +30,31 @@ func TestAProgramWithAComposeFile(t *testing.T) {
 	require.Nil(t, containerIn(dir))
 	write(manifest.ComposeImages+"/manifest.json", "[]")
 	require.Equal(t, "compose.yaml", composeIn(dir))
+}
+
+func TestHowServicesAre(t *testing.T) {
+	now := time.Now()
+	watch := func() *composeWatch {
+		return &composeWatch{services: []string{"cam", "nav"}, restarts: map[string]int{}, due: now.Add(time.Minute)}
+	}
+	said := func(states ...string) []serviceContainer {
+		all := make([]serviceContainer, len(states))
+		for i, state := range states {
+			text := fmt.Sprintf(`{"Name":%[1]q,"Config":{"Labels":{"com.docker.compose.service":%[1]q}},"State":{%s}}`, watch().services[i], state)
+			require.NoError(t, json.Unmarshal([]byte(text), &all[i]))
+		}
+		return all
+	}
+	const runs, crashed = `"Status":"running"`, `"Status":"exited","ExitCode":4`
+	require.NoError(t, watch().judge(said(runs, `"Status":"exited","Health":{"Status":"starting"}`), now), "one has done its work")
+	w := watch()
+	require.ErrorIs(t, w.judge(said(runs), now), errNotYet)
+	require.EqualError(t, w.judge(said(runs), now.Add(time.Hour)), "nav has no container; the log says why")
+	require.EqualError(t, watch().judge(said(`"Status":"created"`, runs+`,"Healthcheck":{"Status":"unhealthy"}`), now), "nav is unhealthy", "who waits for it does not hide it")
+	for i := range DefaultFailAfter {
+		require.NoError(t, w.judge(said(runs, runs), now))
+		err := w.judge(said(runs, crashed), now)
+		require.EqualError(t, err, "nav has ended with exit status 4")
+		require.Equal(t, i == DefaultFailAfter-1, errors.Is(err, errAtOnce))
+	}
 }

@@ -5,12 +5,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -32,7 +34,9 @@ func needEngine(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root: containers of others hide their processes")
 	}
-	dir := t.TempDir()
+	dir, err := os.MkdirTemp("", "podman") // it takes no long path
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	write := func(variable, name, text string) {
 		path := filepath.Join(dir, name)
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
@@ -43,7 +47,8 @@ func needEngine(t *testing.T) {
 	if _, err := exec.LookPath("runc"); err == nil {
 		engine += "runtime = \"runc\"\n"
 	}
-	write("CONTAINERS_CONF", "containers.conf", "[containers]\ndefault_ulimits = [\"nofile=20000:20000\", \"nproc=32768:32768\"]\n"+engine)
+	engine += "[network]\nnetwork_config_dir = \"" + dir + "/networks\"\n"
+	write("CONTAINERS_CONF", "containers.conf", "[containers]\npidns = \"host\"\ndefault_ulimits = [\"nofile=20000:20000\", \"nproc=32768:32768\"]\n"+engine)
 	write("CONTAINERS_STORAGE_CONF", "storage.conf", "[storage]\ndriver = \"vfs\"\ngraphroot = \""+dir+"/store\"\nrunroot = \""+dir+"/run\"\n")
 	t.Cleanup(func() {
 		out, err := exec.Command("podman", "rm", "--all", "--force", "--time", "0").CombinedOutput()
@@ -77,6 +82,52 @@ func (r robot) writeContainer(slot update.Slot, script string) Payload {
 	return Payload{Slot: slot, Release: manifest.Ref{Version: "1.2.3", Counter: 1, Digest: manifest.Sum(config)}}
 }
 
+// writeCompose puts a compose file into a slot, with a service that runs a script.
+func (r robot) writeCompose(slot update.Slot, script string) Payload {
+	p := r.writeContainer(slot, script)
+	dir := filepath.Join(r.root, "app", slot.String())
+	image, images := containerIn(dir), filepath.Join(dir, manifest.ComposeImages)
+	config := p.Release.Digest.String() + ".json"
+	require.NoError(r.t, errors.Join(
+		os.Rename(filepath.Join(dir, image.Config), filepath.Join(dir, config)), os.Rename(dir, dir+".new"), os.Mkdir(dir, 0o755), os.Rename(dir+".new", images)))
+	image.Config = config
+	list, err := json.Marshal([]*containerImage{image})
+	require.NoError(r.t, err)
+	for name, text := range map[string]string{
+		manifest.ComposeImages + "/" + containerList: string(list), manifest.ComposeServices: `["nav"]`,
+		"compose.yaml": `services:
+  nav:
+    image: ` + image.tag() + `
+    pid: host
+    environment: {STARLING_DATA: "${STARLING_DATA}", STARLING_CACHE: "${STARLING_CACHE}", STARLING_VERSION: "${STARLING_VERSION}", RATE: "${RATE:-}"}
+    volumes: ["${STARLING_DATA}:${STARLING_DATA}", "${STARLING_CACHE}:${STARLING_CACHE}"]
+`} {
+		require.NoError(r.t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	return p
+}
+
+// needDocker has docker's command line talk to a podman of the test's own.
+func needDocker(t *testing.T) {
+	t.Helper()
+	needEngine(t)
+	if _, err := exec.LookPath("docker"); err != nil {
+		t.Skip("needs docker's command line")
+	}
+	dir, err := os.MkdirTemp("", "engine") // a socket's path is short
+	require.NoError(t, err)
+	socket := "unix://" + dir + "/socket"
+	t.Setenv("DOCKER_HOST", socket)
+	service := exec.Command("podman", "system", "service", "--time=0", socket)
+	require.NoError(t, service.Start())
+	t.Cleanup(func() {
+		require.NoError(t, service.Process.Kill())
+		require.ErrorContains(t, service.Wait(), "killed")
+		require.NoError(t, os.RemoveAll(dir))
+	})
+	require.Eventually(t, func() bool { return exec.Command("docker", "ps").Run() == nil }, patience, 100*time.Millisecond)
+}
+
 // toolsLayer is the layer of a container with a shell and little else.
 func toolsLayer(t *testing.T) []byte {
 	busybox, err := exec.LookPath("busybox")
@@ -91,7 +142,7 @@ func toolsLayer(t *testing.T) []byte {
 	require.NoError(t, w.WriteHeader(&tar.Header{Name: "bin/busybox", Mode: 0o755, Size: info.Size()}))
 	_, err = io.Copy(w, in)
 	require.NoError(t, err)
-	for _, tool := range []string{"sh", "mv", "sleep"} {
+	for _, tool := range []string{"sh", "mv", "sleep", "grep"} {
 		require.NoError(t, w.WriteHeader(&tar.Header{Name: "bin/" + tool, Typeflag: tar.TypeSymlink, Linkname: "busybox", Mode: 0o777}))
 	}
 	require.NoError(t, w.Close())
@@ -193,11 +244,44 @@ func TestAContainerFollowsAProgram(t *testing.T) {
 	require.False(t, running(container))
 }
 
-// The daemon is cut before each step of an update from one container to another.
-func TestDaemonDiesOverContainers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: starts some hundred containers")
-	}
+// Two run at once only where the release says so, and only while it is on trial.
+func TestAContainerBesideTheOneBefore(t *testing.T) {
 	needEngine(t)
-	daemonDies(t, robot{contained: true})
+	r := robot{t: t, root: t.TempDir(), contained: true}
+	d := r.driver()
+	a, b := r.write(update.A, ready), r.write(update.B, ready)
+	r.settle(update.B, manifest.Settings{Beside: true})
+	require.NoError(t, d.Activate(bounded(t), a, false))
+	old := r.up()
+	for _, well := range []bool{false, true} {
+		require.NoError(t, d.Activate(bounded(t), b, false))
+		tried := r.up()
+		require.NoError(t, d.Commit(bounded(t), a), "repeated, and late")
+		d = r.driver() // the daemon dies meanwhile
+		f, err := d.Find(bounded(t))
+		require.NoError(t, err)
+		require.Equal(t, update.B, f.Slot)
+		require.True(t, running(old) && running(tried))
+		if well {
+			require.NoError(t, d.Commit(bounded(t), b))
+		} else {
+			require.NoError(t, d.Activate(bounded(t), a, true))
+		}
+		require.Equal(t, []bool{!well, well}, []bool{running(old), running(tried)})
+	}
+}
+
+// docker's daemon may start after ours, or never.
+func TestAnEngineThatDoesNotAnswer(t *testing.T) {
+	r := robot{t: t, root: t.TempDir()}
+	r.engine = writeExecutable(t, filepath.Join(r.root, "docker"), `echo "docker: Cannot connect to the Docker daemon" >&2; echo "See 'docker ps --help'." >&2; exit 1`)
+	d := r.driver()
+	require.NoError(t, os.WriteFile(filepath.Join(d.SlotDir(update.B), containerList), []byte(`[{"RepoTags":["localhost/starling:1"]}]`), 0o644))
+	require.NoError(t, d.Activate(bounded(t), r.write(update.A, ready), false), "a program needs no engine")
+	pid := r.up()
+	for _, err := range []error{d.Install(bounded(t), Payload{Slot: update.B}), d.Activate(bounded(t), Payload{Slot: update.B}, false)} {
+		require.ErrorIs(t, err, ErrLater)
+		require.EqualError(t, err, "Cannot connect to the Docker daemon (docker ps: exit status 1)")
+	}
+	require.True(t, running(pid))
 }

@@ -4,16 +4,9 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
-
-	"github.com/starling-swarm/starling/node/update"
 )
-
-// A Watching driver knows of more questions to put to what it has started, besides those that the
-// configuration has.
-type Watching interface {
-	Watches() []Watch
-}
 
 // healthcheck is what an image says of its own check (moby, image/spec/v1.2.md). Times are in nanoseconds.
 type healthcheck struct {
@@ -25,26 +18,22 @@ type healthcheck struct {
 // usualHealthcheck is what engines take for what an image leaves out.
 var usualHealthcheck = healthcheck{Interval: 30 * time.Second, Timeout: 30 * time.Second, Retries: DefaultFailAfter}
 
-// Watches has the HEALTHCHECK of a container asked, as its image says.
-func (d *DirSlot) Watches() []Watch {
-	d.mu.Lock()
-	p := d.proc
-	d.mu.Unlock()
-	if p == nil {
-		return nil
-	}
-	if p.container == "" {
-		return d.composeWatches(p.slot)
-	}
+// containerWatches have the commands among all run in p's container, and its HEALTHCHECK asked, as its image says.
+func (d *DirSlot) containerWatches(p *process, all []Watch) []Watch {
 	e, err := d.engine()
 	if err != nil {
-		return nil
+		return unwatchable(err)
 	}
-	h := healthcheckIn(d.SlotDir(p.slot))
+	for i := range all {
+		if command, is := all[i].Prober.(ExecProbe); is {
+			all[i].Prober = containerCheck{e, append([]string{"exec", p.container}, command.Argv...)}
+		}
+	}
+	h := configIn(d.SlotDir(p.slot)).Healthcheck
 	var test []string
 	switch {
 	case len(h.Test) < 2:
-		return nil // none, or "NONE"
+		return all // none, or "NONE"
 	case h.Test[0] == "CMD-SHELL":
 		test = []string{"/bin/sh", "-c", h.Test[1]}
 	default:
@@ -55,22 +44,10 @@ func (d *DirSlot) Watches() []Watch {
 			*f.said = *f.usual
 		}
 	}
-	return []Watch{{
+	return append(all, Watch{
 		Name: "healthcheck", Prober: containerCheck{e, append([]string{"exec", p.container}, test...)},
 		Every: h.Interval, Timeout: h.Timeout, FailAfter: max(h.Retries, 0), StartAfter: max(h.StartPeriod, 0),
-	}}
-}
-
-// composeWatches ask how the services of a compose file are.
-func (d *DirSlot) composeWatches(s update.Slot) []Watch {
-	if composeIn(d.SlotDir(s)) == "" {
-		return nil
-	}
-	_, e, err := d.composer()
-	if err != nil {
-		return nil
-	}
-	return []Watch{{Name: "services", Prober: &composeWatch{e, d.project(), map[string]int{}}, Every: composeEvery, Timeout: time.Minute}}
+	})
 }
 
 // A containerCheck runs a command in a container; exit 0 is well.
@@ -92,17 +69,26 @@ func (c containerCheck) Probe(ctx context.Context) error {
 	return err
 }
 
-// healthcheckIn reads the check of the container image in a slot; empty is none.
-func healthcheckIn(dir string) (h healthcheck) {
-	i := containerIn(dir)
-	if i == nil || !filepath.IsLocal(i.Config) {
-		return h
+// imageConfig is what an image says of its containers.
+type imageConfig struct {
+	User        string
+	Healthcheck healthcheck
+}
+
+// configIn reads that of the container image in a slot. If it cannot, the engine says what is wrong.
+func configIn(dir string) imageConfig {
+	var file struct{ Config imageConfig }
+	if i := containerIn(dir); i == nil || !filepath.IsLocal(i.Config) || readDocument(filepath.Join(dir, i.Config), &file) != nil {
+		return imageConfig{}
 	}
-	var config struct {
-		Config struct{ Healthcheck healthcheck }
-	}
-	if readDocument(filepath.Join(dir, i.Config), &config) != nil { // the engine says what is wrong with it
-		return healthcheck{}
-	}
-	return config.Config.Healthcheck
+	return file.Config
+}
+
+// imageAccount is the USER of the image in a slot, if that is a number.
+func imageAccount(dir string) (a account) {
+	user, group, _ := strings.Cut(configIn(dir).User, ":")
+	a.user = user
+	a.uid, _ = idOf(user)
+	a.gid, _ = idOf(group)
+	return a
 }

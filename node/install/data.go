@@ -5,6 +5,8 @@ import (
 	"errors"
 	"log/slog"
 	"path/filepath"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
 // DataConfig says where a component lies that holds no program, and who uses it.
@@ -17,6 +19,8 @@ type DataConfig struct {
 	Reload []string
 	// Launcher starts that command.
 	Launcher Launcher
+	// Env are the robot's variables, which count more than the release's.
+	Env map[string]string
 	// Logger hears what the driver does; nil discards.
 	Logger *slog.Logger
 }
@@ -72,14 +76,18 @@ func (d *Data) reload(ctx context.Context, p Payload) error {
 	if len(d.cfg.Reload) == 0 {
 		return nil
 	}
+	s, err := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env})
+	if err != nil {
+		return err
+	}
 	c := call{
 		name: "reload " + filepath.Base(d.cfg.Reload[0]), argv: d.cfg.Reload, dir: d.dir, by: d.cfg.Launcher,
-		env: []string{
+		env: variables(s, []string{
 			"STARLING_SLOT=" + d.SlotDir(p.Slot), "STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + p.Release.Version,
 			"STARLING_VERB=reload", // else it would be taken for a payload
-		},
+		}),
 	}
-	_, err := c.run(ctx)
+	_, err = c.run(ctx)
 	return err
 }
 

@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -38,7 +40,7 @@ type DirSlotConfig struct {
 	// old release seldom reads what a new one has made of its database.
 	RestoreData bool
 	// Log is the file that the payload's output is appended to; empty is log in the
-	// component's folder. LogBytes bounds it; zero means DefaultLogBytes.
+	// component's folder. LogBytes bounds it where no settings do; zero means DefaultLogBytes.
 	Log      string
 	LogBytes int64
 	// Grace is from SIGTERM to SIGKILL; zero means DefaultGrace.
@@ -51,6 +53,8 @@ type DirSlotConfig struct {
 	Launcher Launcher
 	// Service are properties beside ours, where the payload is a service of systemd's: "Nice": "-5".
 	Service map[string]string
+	// Settings are the robot's own, which narrow those of each release. Their probes are not asked.
+	Settings manifest.Settings
 	// Env is added to the payload's environment.
 	Env []string
 	// Logger hears what the supervisor does; nil discards.
@@ -68,6 +72,8 @@ type DirSlot struct {
 	exited chan Exit     // sent by watch, unbuffered: a payload that was stopped meanwhile is not told
 	turns  chan Turn     // likewise
 	comes  chan *process // sent by Start and Find, read by Run; one deep, newest replaces older
+
+	logLimit atomic.Int64 // what the payload's settings say, in bytes; 0 is nothing
 
 	mu   sync.Mutex
 	proc *process // guarded by mu: the payload, or nil
@@ -120,12 +126,19 @@ func (d *DirSlot) Exited() <-chan Exit { return d.exited }
 
 // Output is the file that the program's output goes to, or the command that shows it.
 func (d *DirSlot) Output() string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.proc != nil && d.proc.container != "" {
-		return cmp.Or(d.cfg.Engine, engines[0]) + " logs " + d.proc.container
+	if p := d.payload(); p != nil && p.container != "" {
+		if e, err := d.engine(); err == nil {
+			return filepath.Base(e.path) + " logs " + p.container
+		}
 	}
 	return d.cfg.Log
+}
+
+// payload is nil if there is none.
+func (d *DirSlot) payload() *process {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.proc
 }
 
 // Find reads the links, and adopts the payload that runs: the one that the pid file names if it
@@ -140,13 +153,16 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 		p = d.search(f)
 	}
 	if p == nil {
-		p = d.findContainer(ctx)
+		p = d.findContainer(ctx, f.Link)
 	}
 	if p == nil {
 		if d.Stopping(ctx) {
 			f.Stopped = d.byHand()
 		}
 		return f, nil
+	}
+	if s, err := settingsIn(d.SlotDir(p.slot), d.cfg.Settings); err == nil { // else a probe says it
+		d.logLimit.Store(s.Limits.LogBytes)
 	}
 	d.took(p)
 	f.Running, f.Slot = true, p.slot
@@ -211,15 +227,21 @@ func (d *DirSlot) hand(p *process) {
 	}
 }
 
-// Install prepares what Python needs. An image lies in its slot as it is run.
+// Install looks whether this robot can heed the settings, loads containers, and prepares what Python needs.
+// An image lies in its slot as it is run.
 func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 	if err := d.slots.Install(ctx, p); err != nil {
+		return err
+	}
+	if _, err := d.settle(p); err != nil {
 		return err
 	}
 	if err := d.noteInstalled(p); err != nil {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
 	}
-	if err := d.installContainer(ctx, p); err != nil {
+	err := d.installContainer(ctx, p)
+	d.dropImages(ctx, p.Slot) // of what was in the slot: releases that fail in a row come to no commit
+	if err != nil {
 		return err
 	}
 	if err := d.preparePython(ctx, p); err != nil { // Python compiles its modules at each start then
@@ -251,6 +273,9 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 		return nil // ctx ended; the payload goes on
 	}
 	p.remember()
+	if p.container != "" && p.isDropped() {
+		return nil
+	}
 	if p.container != "" {
 		return d.tell(ctx, p, d.containerExit(ctx, p))
 	}
@@ -276,6 +301,9 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 	var err error
 	if e.Said, err = lastWords(d.cfg.Log, p.logAt, d.SlotDir(p.slot)); err != nil {
 		d.log.Warn("payload log not read", "err", err)
+	}
+	if composeIn(d.SlotDir(p.slot)) != "" && e.Code == 0 { // so it ends whatever has become of them
+		e.Reason, e.Why = "all services have ended", ""
 	}
 	e.Log = d.cfg.Log
 	return d.tell(ctx, p, e)

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -33,11 +34,15 @@ type robot struct {
 	t         *testing.T
 	root      string
 	contained bool
-	service   map[string]string
+	composed  bool
+	engine    string
+	service   map[string]string // not nil: systemd starts everything
+	own       manifest.Settings
 }
 
 func (r robot) driver() *DirSlot {
-	d, err := NewDirSlot(DirSlotConfig{Root: r.root, Component: "app", Grace: 2 * time.Second, ContainerOptions: []string{"--pid=host"}, Service: r.service, Launcher: r.launcher()})
+	d, err := NewDirSlot(DirSlotConfig{Root: r.root, Component: "app", Grace: 2 * time.Second, ContainerOptions: []string{"--pid=host"},
+		Engine: cmp.Or(r.engine, "podman"), Settings: r.own, Service: r.service, Launcher: r.launcher()})
 	require.NoError(r.t, err)
 	r.t.Cleanup(func() { require.NoError(r.t, d.Stop(context.Background())) })
 	return d
@@ -51,7 +56,7 @@ func (r robot) launcher() Launcher {
 }
 
 // run lets a driver watch, as a daemon does, until the test or stop ends it.
-func (r robot) run(d *DirSlot) (stop func()) {
+func (r robot) run(d Driver) (stop func()) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	done := make(chan error, 1)
 	go func() { done <- d.Run(ctx) }()
@@ -62,6 +67,9 @@ func (r robot) run(d *DirSlot) (stop func()) {
 }
 
 func (r robot) write(slot update.Slot, script string) Payload {
+	if r.composed {
+		return r.writeCompose(slot, script)
+	}
 	if r.contained {
 		return r.writeContainer(slot, script)
 	}

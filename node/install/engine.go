@@ -11,7 +11,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -29,6 +31,7 @@ const (
 type engine struct {
 	path string
 	by   Launcher
+	env  []string
 }
 
 // engine is the one that runs this component's containers.
@@ -42,10 +45,10 @@ func findEngine(name string, by Launcher) (*engine, error) {
 	}
 	for _, name := range names {
 		if path, err := exec.LookPath(name); err == nil {
-			return &engine{path, by}, nil
+			return &engine{path: path, by: by}, nil
 		}
 	}
-	return nil, refuse("neither "+strings.Join(names, " nor ")+" is here, and the release is a container", ErrUnable)
+	return nil, refuse("neither "+strings.Join(names, " nor ")+" is here, and the release is a container", ErrUnable, ErrLater)
 }
 
 // run returns what a command of the engine wrote.
@@ -55,14 +58,34 @@ func (e *engine) run(ctx context.Context, timeout time.Duration, in io.Reader, a
 	var out bytes.Buffer
 	stderr := &tail{max: MaxStderr}
 	if err := e.call(ctx, in, &out, stderr, args...); err != nil {
-		words := plain(strings.TrimPrefix(lastLine(string(stderr.data)), "Error: "))
+		said := string(stderr.data)
+		if strings.Contains(said, syscall.ENOSPC.Error()) {
+			err = syscall.ENOSPC
+		}
+		words := complaint(said)
 		return "", fmt.Errorf("%s (%s %s: %w)", words, filepath.Base(e.path), args[0], err) // a report has room for the first words
 	}
 	return strings.TrimSpace(out.String()), nil
 }
 
+// preamble is what engines say around the reason.
+var preamble = regexp.MustCompile(`(?m)^(Run|See) '.* --help'.*|^(docker: |Error: |Error response from daemon: )+`)
+
+// complaint is the reason in what an engine wrote.
+func complaint(said string) string {
+	return plain(brief(lastLine(preamble.ReplaceAllString(said, ""))))
+}
+
+// answers says why the engine does not work: docker's daemon starts after this one, or not at all.
+func (e *engine) answers(ctx context.Context) error {
+	if _, err := e.ask(ctx, "ps", "--quiet"); err != nil {
+		return refuse(err.Error(), ErrUnable, ErrLater)
+	}
+	return nil
+}
+
 func (e *engine) call(ctx context.Context, in io.Reader, out, errOut io.Writer, args ...string) error {
-	return e.by.run(ctx, job{argv: append([]string{e.path}, args...), quiet: true, stdin: in, stdout: out, stderr: errOut})
+	return e.by.run(ctx, job{argv: append([]string{e.path}, args...), env: e.env, quiet: true, stdin: in, stdout: out, stderr: errOut})
 }
 
 // ask is a short command of the engine.
@@ -126,8 +149,15 @@ func (e *engine) knows(ctx context.Context, image string) bool {
 	return err == nil
 }
 
-// load gives the engine the images in a folder.
-func (e *engine) load(ctx context.Context, dir string, all []containerImage) error {
+// load gives the engine the images in a folder. podman copies them to a temporary file first, which a cut would
+// leave in /var/tmp: it gets a folder that the next load clears.
+func (d *DirSlot) load(ctx context.Context, e engine, dir string, all []containerImage) (err error) {
+	tmp := filepath.Join(d.dir, "loading")
+	if err := errors.Join(os.RemoveAll(tmp), os.Mkdir(tmp, 0o700)); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(tmp)) }()
+	e.env = []string{"TMPDIR=" + tmp}
 	r, w := io.Pipe()
 	packed := make(chan error, 1)
 	go func() { // ends when the engine has read all, or has ended
@@ -135,7 +165,7 @@ func (e *engine) load(ctx context.Context, dir string, all []containerImage) err
 		packed <- err
 		w.CloseWithError(err)
 	}()
-	_, err := e.run(ctx, loadTimeout, r, "load")
+	_, err = e.run(ctx, loadTimeout, r, "load")
 	r.CloseWithError(io.ErrClosedPipe)
 	if bad := <-packed; bad != nil && !errors.Is(bad, io.ErrClosedPipe) {
 		return bad // the engine only saw its input end

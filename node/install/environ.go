@@ -21,9 +21,12 @@ var notForPayloads = []string{"NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", 
 
 // environ is the payload's environment: ours, what programs expect of a service where that says
 // nothing, and the words that tell a payload where it is.
-func (d *DirSlot) environ(dir string, p Payload) []string {
+func (d *DirSlot) environ(l *launch) []string {
 	env := environ(notForPayloads...)
-	env = append(env, d.cfg.Env...)
+	if l.as.uid != 0 {
+		env = environ(append([]string{"HOME", "USER", "LOGNAME"}, notForPayloads...)...)
+	}
+	env = append(env, d.variables(l)...)
 	said := func(names ...string) bool {
 		return slices.ContainsFunc(env, func(kv string) bool {
 			name, value, _ := strings.Cut(kv, "=")
@@ -39,16 +42,19 @@ func (d *DirSlot) environ(dir string, p Payload) []string {
 	if !said("LANG", "LC_ALL", "LC_CTYPE") {
 		env = append(env, "LANG=C.UTF-8")
 	}
-	if cache := d.pythonCache(p.Slot); cache != "" && !said("PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE") {
+	if cache := d.pythonCache(l.Slot); cache != "" && !said("PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE") {
 		env = append(env, "PYTHONPYCACHEPREFIX="+cache)
 	}
-	return append(append(env, "PWD="+dir), d.facts(dir, p)...)
+	if composeIn(l.dir) != "" { // else podman-compose says what it did long after what came of it
+		env = append(env, "PYTHONUNBUFFERED=1")
+	}
+	return append(env, "PWD="+l.dir)
 }
 
-// facts tell a payload where it is, and what.
-func (d *DirSlot) facts(dir string, p Payload) []string {
-	return []string{
-		"STARLING_SLOT=" + dir, "STARLING_DATA=" + d.cfg.Data, "STARLING_CACHE=" + d.cfg.Cache,
-		"STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + p.Release.Version,
-	}
+// variables are those that were set for the payload, and those that tell it where it is, and what.
+func (d *DirSlot) variables(l *launch) []string {
+	return slices.Concat(d.cfg.Env, variables(l.settings, []string{
+		"STARLING_SLOT=" + l.dir, "STARLING_DATA=" + d.cfg.Data, "STARLING_CACHE=" + d.cfg.Cache,
+		"STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + l.Release.Version,
+	}))
 }

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,4 +99,19 @@ func (h Hooks) Run(ctx context.Context, in HookInput) error {
 		}
 	}
 	return nil
+}
+
+// HealthWatches has the hooks of point Healthy count as a probe, if there is their folder. run runs them; "later"
+// and "unsafe now" are neither well nor failed.
+func (h Hooks) HealthWatches(run func(context.Context) error) []Watch {
+	if h.Dir == "" || missing(filepath.Join(h.Dir, string(Healthy))) {
+		return nil
+	}
+	return []Watch{{Name: "of hooks", Timeout: cmp.Or(h.Timeout, DefaultScriptTimeout), Prober: proberFunc(func(ctx context.Context) error {
+		err := run(ctx)
+		if errors.Is(err, ErrLater) || errors.Is(err, ErrUnsafe) {
+			return errNotYet
+		}
+		return err
+	})}}
 }

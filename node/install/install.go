@@ -11,6 +11,9 @@
 // What a person has stopped stays stopped until they start it, or switch the robot on
 // anew (Attended).
 //
+// A release may bring settings (manifest.Settings), which drivers read in its slot. A
+// Launcher starts whatever runs, under systemd as a service of PID 1.
+//
 //	d, err := install.NewDirSlot(install.DirSlotConfig{Root: root, Component: "app"})
 //	go d.Run(ctx)                       // watches what Start starts
 //	p := install.Payload{Slot: update.B, Run: []string{"bin/nav"}}
@@ -59,16 +62,22 @@ type Capabilities struct {
 	Container bool
 	// Compose says that it runs compose files.
 	Compose bool
+	// Settings says that it heeds the settings of a release; Limits, that it has the kernel enforce their limits.
+	Settings, Limits bool
 	// SpaceFactor is how many copies of an image lie on disk while it is installed,
 	// beside the one that runs.
 	SpaceFactor int
 }
 
 // Missing returns the first of the names that c cannot do ("atomic", "ab",
-// "revert", "container", "compose"), or empty. An unknown name cannot be done. What a release requires of
+// "revert", "no-reboot", "limits", "container", "compose"), or empty. An unknown name cannot be done. What a release requires of
 // starling itself every driver can.
 func (c Capabilities) Missing(names []string) string {
-	can := map[string]bool{"atomic": c.Atomic, "ab": c.AB, "revert": c.Revert, manifest.ContainerDriver: c.Container, manifest.ComposeDriver: c.Compose, manifest.BackslashRequirement: true}
+	can := map[string]bool{
+		"atomic": c.Atomic, "ab": c.AB, "revert": c.Revert, "no-reboot": !c.Reboot, "limits": c.Limits,
+		manifest.ContainerDriver: c.Container, manifest.ComposeDriver: c.Compose,
+		manifest.BackslashRequirement: true, manifest.SettingsRequirement: c.Settings,
+	}
 	for _, n := range names {
 		if !can[n] {
 			return n

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -85,6 +86,7 @@ var traces = []string{
 	" ", "\t", "at ", "}", "]", // calls, and the fields of an error
 	"goroutine ", "created by ", "exit status ", "[signal ", // Go
 	"note: ", "Node.js v", "Aborted", "Segmentation fault", // Rust, Node.js, the shell
+	"exit code: ", // podman-compose
 }
 
 func isTrace(line string) bool {
@@ -107,8 +109,12 @@ func telling(text string) string {
 	return lines[len(lines)-1]
 }
 
-// brief says in few words what the system's loader says in many.
+// notStartedBy is what engines and their runtimes say before they come to the reason.
+var notStartedBy = regexp.MustCompile(`^.*unable to start container ("?[0-9a-f]{64}"?|process): `)
+
+// brief says in few words what the system's loader, or an engine, says in many.
 func brief(line string) string {
+	line = notStartedBy.ReplaceAllString(line, "")
 	_, library, is := strings.Cut(line, "error while loading shared libraries: ")
 	if library, is2 := strings.CutSuffix(library, ": cannot open shared object file: No such file or directory"); is && is2 {
 		return library + " is not here (a shared library)"

@@ -73,8 +73,9 @@ func (l Launcher) Sweep(ctx context.Context) error {
 // A job is a command that runs to its end.
 type job struct {
 	argv           []string
-	dir            string    // empty is ours
-	env            []string  // beside the environment of this process
+	dir            string   // empty is ours
+	env            []string // beside the environment of this process
+	as             account
 	quiet          bool      // it runs every few seconds: the journal is not told
 	stdin          io.Reader // may be nil
 	stdout, stderr io.Writer
@@ -89,7 +90,7 @@ func (l Launcher) run(ctx context.Context, j job) error {
 	}
 	cmd := exec.CommandContext(ctx, j.argv[0], j.argv[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = j.dir, j.env, j.stdin, j.stdout, j.stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: j.as.credential()}
 	cmd.Cancel = func() error { return killGroup(cmd.Process.Pid) }
 	cmd.WaitDelay = waitDelay
 	err := cmd.Run()
@@ -123,7 +124,7 @@ func (l Launcher) runService(ctx context.Context, j job) error {
 	c := systemd.Command{
 		Unit:        fmt.Sprintf("%s%d-%s.service", l.calls(), os.Getpid(), strings.ToLower(rand.Text()[:10])),
 		Description: "Starling calls " + filepath.Base(program), Argv: append([]string{program}, j.argv[1:]...),
-		Dir: dir, Env: j.env, Quiet: j.quiet, Stdin: j.stdin, Stdout: j.stdout, Stderr: j.stderr,
+		Dir: dir, Env: j.env, User: j.as.user, Groups: j.as.groupNumbers(), Quiet: j.quiet, Stdin: j.stdin, Stdout: j.stdout, Stderr: j.stderr,
 	}
 	return c.Run(ctx)
 }

@@ -32,7 +32,7 @@ func (d *DirSlot) trim(ctx context.Context) error {
 	}
 	for {
 		told := watch != nil && watch.ask(d.cfg.Log) == nil // not before there is a log
-		if err := trimLog(d.cfg.Log, d.cfg.LogBytes); err != nil {
+		if err := trimLog(d.cfg.Log, d.logBytes()); err != nil {
 			d.log.Warn("payload log not trimmed", "err", err)
 		}
 		pause := lookAtLog
@@ -51,7 +51,7 @@ func (d *DirSlot) trim(ctx context.Context) error {
 // openLog opens the file for the payload's output, and says how long it is. A payload runs
 // whatever becomes of its log: what it says is lost if there is no file to put it in.
 func (d *DirSlot) openLog() (out *os.File, at int64, err error) {
-	if err := trimLog(d.cfg.Log, d.cfg.LogBytes); err != nil {
+	if err := trimLog(d.cfg.Log, d.logBytes()); err != nil {
 		d.log.Warn("payload log not trimmed", "err", err)
 	}
 	out, err = os.OpenFile(d.cfg.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640)

@@ -29,6 +29,9 @@ const (
 // errNotYet is wrapped by a question that came too early: the payload is not well yet, and has not failed.
 var errNotYet = errors.New("not yet")
 
+// errAtOnce is wrapped by a failure that counts though the next answer may be well: something has crashed.
+var errAtOnce = errors.New("failed at once")
+
 // A Prober asks one question of the payload: nil is well.
 type Prober interface {
 	Probe(ctx context.Context) error
@@ -41,6 +44,7 @@ type ExecProbe struct {
 	Env  []string // beside ours
 	// Launcher starts it.
 	Launcher Launcher
+	as       account
 }
 
 // Probe runs the command, and kills its process group when ctx ends.
@@ -52,7 +56,7 @@ func (p ExecProbe) Probe(ctx context.Context) error {
 	if end, ok := ctx.Deadline(); ok {
 		timeout = time.Until(end)
 	}
-	c := call{name: p.Argv[0], argv: p.Argv, dir: p.Dir, env: p.Env, input: struct{}{}, timeout: max(timeout, 1), by: p.Launcher, quiet: true}
+	c := call{name: p.Argv[0], argv: p.Argv, dir: p.Dir, env: p.Env, input: struct{}{}, timeout: max(timeout, 1), by: p.Launcher, as: p.as, quiet: true}
 	_, err := c.run(ctx)
 	return err
 }

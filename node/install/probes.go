@@ -37,6 +37,12 @@ func NewProbes(watches []Watch) (*Probes, error) {
 	return p, errors.Join(errs...)
 }
 
+// A Watching driver knows of more questions to put to what it has started, besides those that the
+// configuration has.
+type Watching interface {
+	Watches() []Watch
+}
+
 // Also has the probes ask what the driver adds, if it is Watching, at each start. Call it before Run.
 func (p *Probes) Also(d Driver) { p.more, _ = d.(Watching) }
 
@@ -106,7 +112,7 @@ func follow(ctx context.Context, i int, w *Watch, out chan<- answer) error {
 			failures, up = 0, true
 		case errors.Is(err, errNotYet), !up && time.Since(begin) < w.StartAfter:
 		default:
-			if failures++; failures >= w.FailAfter {
+			if failures++; failures >= w.FailAfter || errors.Is(err, errAtOnce) {
 				a.failed = fmt.Sprintf("probe %s: %v", w.Name, err)
 				failures = w.FailAfter // stays failed until it is well
 			}

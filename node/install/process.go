@@ -133,16 +133,19 @@ func (p *process) collect() {
 }
 
 // spawn starts the payload behind its gate, writes the pid file, opens the gate.
-func (d *DirSlot) spawn(dir string, argv []string, pl Payload) (*process, error) {
+func (d *DirSlot) spawn(l *launch) (*process, error) {
+	if s := l.settings; len(limitProperties(s.Limits)) > 0 || s.Devices != nil || s.Confines() && l.as.credential() == nil {
+		d.log.Warn("the program is less confined than its settings say: limits and devices need systemd, another user needs root")
+	}
 	out, logAt, err := d.openLog()
 	if err != nil {
 		return nil, err
 	}
 	defer out.Close()
 	// No context: a payload outlives whoever started it.
-	cmd := exec.Command("/bin/sh", append([]string{"-c", gateScript, "payload"}, argv...)...)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, d.environ(dir, pl), out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd := exec.Command("/bin/sh", append([]string{"-c", gateScript, "payload"}, l.argv...)...)
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = l.dir, d.environ(l), out, out
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: l.as.credential()}
 	gate, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -151,8 +154,8 @@ func (d *DirSlot) spawn(dir string, argv []string, pl Payload) (*process, error)
 		return nil, err
 	}
 	started, running := lookAt(cmd.Process.Pid)
-	p := newProcess(cmd.Process.Pid, started, pl.Slot, cmd)
-	p.logAt, p.program = logAt, argv[0]
+	p := newProcess(cmd.Process.Pid, started, l.Slot, cmd)
+	p.logAt, p.program = logAt, l.argv[0]
 	if !running {
 		err = errors.New("it ended before it began")
 	} else if err = d.writePid(p); err != nil && marksTell { // a hint: its environment names it as well
@@ -192,6 +195,16 @@ func (d *DirSlot) writePid(p *process) error {
 		return err
 	}
 	return os.Rename(tmp, d.pidPath()) // not synced: after a loss of power it names nobody
+}
+
+// notePid writes down a payload that systemd or the engine knows as well, unless it has ended.
+func (d *DirSlot) notePid(p *process) {
+	if !p.alive() {
+		return
+	}
+	if err := d.writePid(p); err != nil {
+		d.log.Warn("pid file not written; the payload runs, and is found without it", "err", err)
+	}
 }
 
 // readPid is the process that the pid file names, or nil if there is none.

@@ -99,28 +99,33 @@ func (d *DirSlot) preparePython(ctx context.Context, p Payload) error {
 	if err != nil {
 		return fmt.Errorf("give Python sources their times: %w", err)
 	}
+	cache, err := os.OpenRoot(d.cfg.Cache) // the payload's user may have put links there
+	if err != nil {
+		return err
+	}
+	defer cache.Close()
 	for old := d.pythonCache(p.Slot); old != ""; old = d.pythonCache(p.Slot) {
-		if err := os.RemoveAll(old); err != nil {
+		if err := cache.RemoveAll(filepath.Join(pythonFolder, filepath.Base(old))); err != nil {
 			return err
 		}
 	}
 	if !python {
 		return nil
 	}
-	into := filepath.Join(d.cfg.Cache, pythonFolder, p.Slot.String()+"-"+p.Manifest.Short())
-	if err := d.sharePython(into, slot); err != nil {
+	into := filepath.Join(pythonFolder, p.Slot.String()+"-"+p.Manifest.Short())
+	if err := sharePython(cache, into, slot); err != nil {
 		return err
 	}
 	made := ""
 	for _, b := range compiled {
 		dir := filepath.Join(into, filepath.Dir(b.source))
 		if dir != made {
-			if err := os.MkdirAll(dir, 0o755); err != nil {
+			if err := cache.MkdirAll(dir, 0o755); err != nil {
 				return err
 			}
 			made = dir
 		}
-		if err := os.Symlink(b.path, filepath.Join(dir, filepath.Base(b.path))); err != nil {
+		if err := cache.Symlink(b.path, filepath.Join(dir, filepath.Base(b.path))); err != nil {
 			return err
 		}
 	}
@@ -129,19 +134,19 @@ func (d *DirSlot) preparePython(ctx context.Context, p Payload) error {
 
 // sharePython has bytecode of what lies outside of the slot go to one folder for all releases:
 // Python's own library would be compiled anew for each.
-func (d *DirSlot) sharePython(into, slot string) error {
-	if err := os.MkdirAll(into, 0o755); err != nil {
+func sharePython(cache *os.Root, into, slot string) error {
+	if err := cache.MkdirAll(into, 0o755); err != nil {
 		return err
 	}
 	for _, top := range []string{"usr", "opt"} {
 		if strings.HasPrefix(slot, "/"+top+"/") {
 			continue
 		}
-		shared := filepath.Join(d.cfg.Cache, pythonFolder, sharedFolder, top)
-		if err := os.MkdirAll(shared, 0o755); err != nil {
+		shared := filepath.Join(pythonFolder, sharedFolder, top)
+		if err := cache.MkdirAll(shared, 0o755); err != nil {
 			return err
 		}
-		if err := os.Symlink(shared, filepath.Join(into, top)); err != nil {
+		if err := cache.Symlink(filepath.Join(cache.Name(), shared), filepath.Join(into, top)); err != nil {
 			return err
 		}
 	}

@@ -99,7 +99,7 @@ func TestServicesHaveAnEnvironment(t *testing.T) {
 	d := r.driver()
 	value := func(name string) string {
 		out := ""
-		for _, kv := range d.environ("/slot", Payload{}) {
+		for _, kv := range d.environ(&launch{dir: "/slot", Payload: Payload{}}) {
 			if n, v, _ := strings.Cut(kv, "="); n == name {
 				out = v // the last one counts
 			}

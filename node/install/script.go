@@ -82,11 +82,13 @@ type ScriptConfig struct {
 // unsafe now, anything else failed.
 type Script struct {
 	cfg    ScriptConfig
-	turns  chan Turn   // sent by Run, unbuffered
-	exited chan Exit   // sent by Run, unbuffered
-	watch  chan bool   // sent by the driver's methods: whether a payload should run
-	off    bool        // set by Find, before Run: somebody has stopped the payload
-	may    atomic.Bool // set by Allow: the next start does not ask whether somebody has
+	turns  chan Turn         // sent by Run, unbuffered
+	exited chan Exit         // sent by Run, unbuffered
+	watch  chan bool         // sent by the driver's methods: whether a payload should run
+	off    bool              // set by Find, before Run: somebody has stopped the payload
+	may    atomic.Bool       // set by Allow: the next start does not ask whether somebody has
+	slot   atomic.Uint32     // the update.Slot that was last seen to run
+	env    map[string]string // set by SetEnv
 }
 
 // NewScript checks cfg and makes the slots' folders.
@@ -105,7 +107,7 @@ func NewScript(cfg ScriptConfig) (*Script, error) {
 	if cfg.Can.SpaceFactor == 0 {
 		cfg.Can.SpaceFactor = 2
 	}
-	cfg.Can.Revert = true
+	cfg.Can.Revert, cfg.Can.Settings = true, true
 	d := &Script{cfg: cfg, turns: make(chan Turn), exited: make(chan Exit), watch: make(chan bool, 1)}
 	for _, s := range []update.Slot{update.A, update.B} {
 		if err := os.MkdirAll(d.SlotDir(s), 0o755); err != nil {
@@ -114,6 +116,9 @@ func NewScript(cfg ScriptConfig) (*Script, error) {
 	}
 	return d, nil
 }
+
+// SetEnv gives the script the robot's variables, which count more than the release's. Call it before Find.
+func (d *Script) SetEnv(env map[string]string) { d.env = env }
 
 // Capabilities is what the configuration says the script can do.
 func (d *Script) Capabilities() Capabilities { return d.cfg.Can }
@@ -135,6 +140,7 @@ func (d *Script) Find(ctx context.Context) (Found, error) {
 	if err := errors.Join(errs[:]...); err != nil {
 		return Found{}, fmt.Errorf("%s status: %w", d.cfg.Path, err)
 	}
+	d.slot.Store(uint32(f.Slot))
 	if f.Stopped = st.stopped(); f.Stopped != "" {
 		d.off = true
 	} else {
@@ -196,6 +202,7 @@ func (d *Script) Activate(ctx context.Context, p Payload, back bool) error {
 			return err
 		}
 	}
+	d.slot.Store(uint32(p.Slot))
 	d.expect(true)
 	return nil
 }
@@ -274,6 +281,9 @@ func (d *Script) Run(ctx context.Context) error {
 		s, running, err := optionalSlot(st.Running)
 		if running = running && err == nil; running {
 			last = s
+			if off {
+				d.slot.Store(uint32(s))
+			}
 		}
 		var turns chan Turn // nil: there is none to tell
 		var exits chan Exit
@@ -306,14 +316,19 @@ func (d *Script) Call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 
 func (d *Script) call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 	in := ScriptInput{API: Protocol, Verb: v, Component: d.cfg.Component}
+	s := manifest.Settings{Env: d.env}
 	if p.Slot != noSlot {
+		var err error
+		if s, err = settingsIn(d.SlotDir(p.Slot), s); err != nil {
+			return nil, err
+		}
 		in.Slot, in.SlotDir = p.Slot.String(), d.SlotDir(p.Slot)
 		in.Version, in.Release, in.Run = p.Release.Version, p.Release.Digest, p.Run
 	}
 	c := call{
 		name: filepath.Base(d.cfg.Path) + " " + string(v), argv: []string{d.cfg.Path, string(v)},
 		dir: d.cfg.Root, input: in, timeout: d.cfg.Timeout, by: d.cfg.Launcher, quiet: v == VerbStatus,
-		env: []string{"STARLING_VERB=" + string(v), "STARLING_COMPONENT=" + d.cfg.Component, "STARLING_SLOT=" + in.Slot},
+		env: variables(s, []string{"STARLING_VERB=" + string(v), "STARLING_COMPONENT=" + d.cfg.Component, "STARLING_SLOT=" + in.Slot}),
 	}
 	return c.run(ctx)
 }

@@ -1,16 +1,20 @@
 package install
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/systemd"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -27,9 +31,9 @@ const serviceScript = "export " + payloadPid + "=$$\n"
 // serviceName is how systemd calls the payload.
 func (d *DirSlot) serviceName() string { return d.hostedName() + ".service" }
 
-// startService has systemd start the payload. What systemd refuses is no fault of a release: a shell starts
-// its program.
-func (d *DirSlot) startService(ctx context.Context, dir string, argv []string, pl Payload) (*process, error) {
+// startService has systemd start the payload. What systemd refuses is no fault of a release without
+// settings: a shell starts its program.
+func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error) {
 	out, logAt, err := d.openLog()
 	if err != nil {
 		return nil, err
@@ -37,16 +41,14 @@ func (d *DirSlot) startService(ctx context.Context, dir string, argv []string, p
 	if err := out.Close(); err != nil {
 		return nil, err
 	}
-	if err := lend(d.cfg.Service["User"], d.cfg.Data, d.cfg.Cache); err != nil {
-		return nil, fmt.Errorf("give its folders to the user %s: %w", d.cfg.Service["User"], err)
-	}
 	name := d.serviceName()
-	files, err := systemd.WriteFiles(name, serviceScript, argv, d.environ(dir, pl))
-	if err != nil {
+	files, err := systemd.WriteFiles(name, serviceScript, l.argv, d.environ(l))
+	marks, unmarked := d.markProperties()
+	if err := cmp.Or(err, unmarked); err != nil {
 		return nil, refuse("tell systemd what to run: "+err.Error(), ErrUnable)
 	}
-	properties := append(d.markProperties(),
-		"Description=Starling runs "+d.component, "WorkingDirectory="+dir, "EnvironmentFile="+files.Environment,
+	properties := append(marks,
+		"Description=Starling runs "+d.component, "WorkingDirectory="+l.dir, "EnvironmentFile="+files.Environment,
 		"StandardOutput=append:"+out.Name(), "StandardError=inherit", "IgnoreSIGPIPE=no",
 		fmt.Sprintf("TimeoutStopSec=%dms", max(d.cfg.Grace.Milliseconds(), 1)),
 		"RemainAfterExit=yes", // else systemd forgets how it ended
@@ -55,7 +57,7 @@ func (d *DirSlot) startService(ctx context.Context, dir string, argv []string, p
 		properties = append(properties, k+"="+d.cfg.Service[k])
 	}
 	args := []string{"--quiet", "--unit=" + name, "--service-type=exec"}
-	for _, p := range properties {
+	for _, p := range append(properties, l.properties()...) {
 		args = append(args, "--property="+p)
 	}
 	args = append(args, "--", systemd.Shell, files.Script)
@@ -67,10 +69,17 @@ func (d *DirSlot) startService(ctx context.Context, dir string, argv []string, p
 	}
 	// A program that ends at once may do so before systemd has seen it start.
 	if status := s.number("ExecMainStatus"); refused != nil && (s.number("ExecMainPID") == 0 || firstOfSystemd <= status && status <= lastOfSystemd) {
-		return nil, refuse(plain(firstLine(said))+" (systemd-run: "+refused.Error()+")", ErrUnable)
+		text := plain(firstLine(said)) + " (systemd-run: " + refused.Error() + ")"
+		if status != 0 {
+			text = fmt.Sprintf("systemd says %d: journalctl -u %s", status, name)
+		}
+		if !missing(filepath.Join(l.dir, manifest.SettingsFile)) { // the one before may run
+			return nil, errors.New(text)
+		}
+		return nil, refuse(text, ErrUnable)
 	}
-	p := d.serviceProcess(s, pl.Slot, logAt)
-	p.program = argv[0]
+	p := d.serviceProcess(s, l.Slot, logAt)
+	p.program = l.argv[0]
 	return p, nil
 }
 
@@ -83,11 +92,7 @@ func (d *DirSlot) serviceProcess(s unitState, slot update.Slot, logAt int64) *pr
 	started, _ := lookAt(pid)
 	p := newProcess(pid, started, slot, nil)
 	p.unit, p.invocation, p.logAt = d.serviceName(), s["InvocationID"], logAt
-	if p.alive() {
-		if err := d.writePid(p); err != nil { // its environment names it as well
-			d.log.Warn("pid file not written; the payload runs, and is found without it", "err", err)
-		}
-	}
+	d.notePid(p)
 	return p
 }
 

@@ -24,7 +24,7 @@ func TestSystemdService(t *testing.T) {
 	needSystemd(t)
 	const odd = `"two words" $HOME \ 100% ` + "`x`\nanother line"
 	t.Setenv("ODD", odd)
-	r := robot{t: t, root: t.TempDir(), service: map[string]string{"MemoryMax": "64M", "MemorySwapMax": "0"}}
+	r := robot{t: t, root: t.TempDir(), service: map[string]string{}}
 	d := r.driver()
 	stop := r.run(d)
 	for script, want := range map[string]Exit{
@@ -46,15 +46,6 @@ func TestSystemdService(t *testing.T) {
 		case <-bounded(t).Done():
 			t.Fatalf("%s: its end was not told", script)
 		}
-	}
-
-	// Who takes too much memory is ended, and nobody else.
-	require.NoError(t, d.Start(bounded(t), r.write(update.A, "exec tail /dev/zero")))
-	if out, err := systemctl(bounded(t), "show", "--property=MemoryCurrent", d.serviceName()); err == nil && strings.Contains(string(out), "[not set]") {
-		t.Log("this machine may not limit memory")
-		require.NoError(t, d.Stop(bounded(t)))
-	} else {
-		require.Equal(t, "signal: killed, oom-kill", (<-d.Exited()).Reason)
 	}
 
 	// The daemon's end is nothing to it, nor is a lost pid file.
@@ -131,6 +122,15 @@ func TestSystemdServiceByHand(t *testing.T) {
 	}
 }
 
+func TestSystemdStopsItAndIsNoPerson(t *testing.T) {
+	needSystemd(t)
+	r := robot{t: t, root: t.TempDir(), service: map[string]string{"RuntimeMaxSec": "1"}}
+	d := r.driver()
+	defer r.run(d)()
+	require.NoError(t, d.Activate(bounded(t), r.write(update.A, ready), false))
+	require.Equal(t, "signal: terminated, timeout", next(t, d.Exited()).Reason)
+}
+
 func next[T any](t *testing.T, c <-chan T) (v T) {
 	t.Helper()
 	select {
@@ -139,10 +139,4 @@ func next[T any](t *testing.T, c <-chan T) (v T) {
 		t.Fatalf("no %T was told", v)
 	}
 	return v
-}
-
-// The daemon is cut before each step of an update, while systemd runs the payloads.
-func TestSystemdDaemonDies(t *testing.T) {
-	needSystemd(t)
-	daemonDies(t, robot{service: map[string]string{}})
 }

@@ -14,21 +14,23 @@ import (
 // and no boot: where both are, somebody else has stopped it.
 const (
 	markWanted  = ".wanted"  // made at each start, removed before a stop of ours
-	markStopped = ".stopped" // made by ExecStop, which runs when a stop is asked for and not when the payload ends
+	markStopped = ".stopped" // made when a stop is asked for, and not when the payload ends
 )
 
 func (d *DirSlot) mark(kind string) string {
 	return filepath.Join(systemd.RunDir, d.serviceName()+kind)
 }
 
-// markProperties have the service keep its marks, as root whoever runs the payload.
-func (d *DirSlot) markProperties() []string {
+// markProperties have the service keep its marks, as root whoever runs the payload. ExecStop runs also when
+// systemd stops it for a reason of its own, such as memory.
+func (d *DirSlot) markProperties() ([]string, error) {
+	stop := d.mark(".stop.sh")
 	return []string{
 		"PermissionsStartOnly=yes",
 		"ExecStartPre=-/bin/rm -f " + d.mark(markStopped),
 		"ExecStartPre=-/bin/cp /dev/null " + d.mark(markWanted),
-		"ExecStop=-/bin/cp /dev/null " + d.mark(markStopped),
-	}
+		"ExecStop=-" + systemd.Shell + " " + stop,
+	}, os.WriteFile(stop, []byte(`[ "$SERVICE_RESULT" != success ] || : >`+d.mark(markStopped)+"\n"), 0o600)
 }
 
 func (d *DirSlot) unmark(kind string) error {

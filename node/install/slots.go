@@ -46,7 +46,7 @@ func newSlots(root, component string) (slots, error) {
 
 // Capabilities are those of two directories and a link.
 func (s *slots) Capabilities() Capabilities {
-	return Capabilities{Atomic: true, AB: true, Revert: true, SpaceFactor: 1}
+	return Capabilities{Atomic: true, AB: true, Revert: true, Settings: true, SpaceFactor: 1}
 }
 
 // SlotDir is the folder of the slot.

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
 // unitEvery is how often a systemd that does not tell is asked about a unit that has no main process
@@ -34,6 +36,10 @@ type UnitConfig struct {
 	// UnitDirs are where files for systemd are kept, the first that can be written; nil is
 	// /etc/systemd/system, and /run/systemd/system for a root that is read-only.
 	UnitDirs []string
+	// Env are the robot's variables, which count more than the release's.
+	Env map[string]string
+	// Launcher starts the commands of a release's probes.
+	Launcher Launcher
 	// Logger hears what the supervisor does; nil discards.
 	Logger *slog.Logger
 }
@@ -112,6 +118,13 @@ func systemctlError(verb string, err error, stderr string) error {
 	return fmt.Errorf("systemctl %s: %w", verb, err)
 }
 
+// Capabilities are those of two directories and a link, and systemd's limits.
+func (d *Unit) Capabilities() Capabilities {
+	c := d.slots.Capabilities()
+	c.Limits = true
+	return c
+}
+
 // Output is the command that shows the program's output.
 func (d *Unit) Output() string { return "journalctl -u " + d.cfg.Unit }
 
@@ -160,6 +173,13 @@ func (d *Unit) byHand() string { return ByHand + ": systemctl start " + d.cfg.Un
 func (d *Unit) Install(ctx context.Context, p Payload) error {
 	if err := d.slots.Install(ctx, p); err != nil {
 		return err
+	}
+	s, err := settingsIn(d.SlotDir(p.Slot), manifest.Settings{})
+	if err != nil {
+		return err
+	}
+	if s.User != "" || s.Groups != nil || s.Devices != nil {
+		d.log.Warn("the release names a user, groups or devices; those of the unit count", "release", p.Release.Version)
 	}
 	if _, _, err := datePython(ctx, d.SlotDir(p.Slot)); err != nil {
 		d.log.Warn("bytecode of Python is stale, and compiled at each start", "slot", p.Slot, "err", err)

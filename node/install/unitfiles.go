@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/systemd"
 )
 
@@ -29,7 +28,7 @@ import (
 // made is said, and no reason not to run: most payloads do without. p is what is about to
 // run; nil leaves that as it was.
 func (d *Unit) furnish(ctx context.Context, p *Payload) {
-	if err := errors.Join(d.environment(p), d.tellSystemd(ctx)); err != nil {
+	if err := errors.Join(d.environment(ctx, p), d.tellSystemd(ctx)); err != nil {
 		d.log.Warn("the unit lacks what it should know; add to it: EnvironmentFile=-"+d.environmentPath(), "err", err)
 	}
 }
@@ -42,8 +41,8 @@ func (d *Unit) Folders() (data, cache string) {
 func (d *Unit) environmentPath() string { return filepath.Join(d.dir, "environment") }
 
 // environment makes the folders, and writes down what a payload knows when we run it
-// ourselves.
-func (d *Unit) environment(p *Payload) error {
+// ourselves, and its limits.
+func (d *Unit) environment(ctx context.Context, p *Payload) error {
 	data, cache := d.Folders()
 	for _, dir := range []string{data, cache} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -53,12 +52,13 @@ func (d *Unit) environment(p *Payload) error {
 	if p == nil {
 		return nil
 	}
-	env := []string{
+	s, unread := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env}) // a probe fails then
+	env := variables(s, []string{
 		"STARLING_SLOT=" + d.SlotDir(p.Slot), "STARLING_DATA=" + data, "STARLING_CACHE=" + cache,
 		"STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + p.Release.Version,
-	}
+	})
 	_, err := writeAll(d.dir, [][2]string{{filepath.Base(d.environmentPath()), systemd.Environment(env)}})
-	return err
+	return errors.Join(unread, err, d.limit(ctx, s.Limits))
 }
 
 // lend gives folders to the user that a service runs as, unless they belong to somebody already.
@@ -66,15 +66,7 @@ func lend(name string, folders ...string) error {
 	if name == "" || name == "root" || os.Getuid() != 0 {
 		return nil
 	}
-	u, err := user.Lookup(name)
-	if err != nil {
-		return err
-	}
-	uid, err := strconv.Atoi(u.Uid)
-	if err != nil {
-		return err
-	}
-	gid, err := strconv.Atoi(u.Gid)
+	a, err := accountOf(manifest.Settings{User: name})
 	if err != nil {
 		return err
 	}
@@ -86,7 +78,7 @@ func lend(name string, folders ...string) error {
 		if sys, ok := st.Sys().(*syscall.Stat_t); !ok || sys.Uid != 0 {
 			continue
 		}
-		if err := os.Chown(dir, uid, gid); err != nil {
+		if err := os.Chown(dir, int(a.uid), int(a.gid)); err != nil {
 			return err
 		}
 	}
@@ -113,6 +105,15 @@ func (d *Unit) tellSystemd(ctx context.Context) error {
 			"# Kept by starlingd: lets systemd remember how " + d.cfg.Unit + " ended.\n[Unit]\nDescription=Memory of " + d.cfg.Unit +
 				"\nPropagatesReloadTo=" + unitName(d.cfg.Unit) + "\nAfter=" + d.allowed() + "\nIgnoreOnIsolate=yes\n"},
 	}
+	if err := d.writeUnits(ctx, files); err != nil {
+		return err
+	}
+	_, err := d.cfg.Systemctl(ctx, "start", target)
+	return err
+}
+
+// writeUnits writes files into the first folder of systemd's that takes them, and has it read them.
+func (d *Unit) writeUnits(ctx context.Context, files [][2]string) error {
 	var errs []error
 	for _, dir := range d.cfg.UnitDirs {
 		changed, err := writeAll(dir, files)
@@ -121,11 +122,8 @@ func (d *Unit) tellSystemd(ctx context.Context) error {
 			continue
 		}
 		if changed {
-			if _, err := d.cfg.Systemctl(ctx, "daemon-reload"); err != nil {
-				return err
-			}
+			_, err = d.cfg.Systemctl(ctx, "daemon-reload")
 		}
-		_, err = d.cfg.Systemctl(ctx, "start", target)
 		return err
 	}
 	return errors.Join(errs...)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/update"
@@ -106,6 +107,18 @@ func (r *Runner) hook(ctx context.Context, p install.Point, to update.Slot, ref 
 	return r.cfg.Hooks.Run(ctx, in)
 }
 
+// askHooks runs the health hooks while a release is on trial.
+func (r *Runner) askHooks(ctx context.Context) error {
+	s := r.Status()
+	switch {
+	case s.Phase != member.Trial:
+		return nil
+	case s.Running != s.Release: // the machine has not heard of its start yet
+		return install.ErrLater
+	}
+	return r.hook(ctx, install.Healthy, s.Slot, s.Release)
+}
+
 // folders is an Installer that gives its payload folders of its own.
 type folders interface {
 	// Folders are $STARLING_DATA and $STARLING_CACHE.
@@ -114,7 +127,12 @@ type folders interface {
 
 // unfit says why this robot cannot install a variant; nil if it can.
 func (r *Runner) unfit(v manifest.Variant) error {
-	missing := r.cfg.Installer.Capabilities().Missing(v.Requires)
+	missing := ""
+	if len(v.Requires) > 0 { // a driver may have to ask others what it can
+		can := r.cfg.Installer.Capabilities()
+		can.Limits = can.Limits || v.Driver == manifest.ContainerDriver || v.Driver == manifest.ComposeDriver // the engine's
+		missing = can.Missing(v.Requires)
+	}
 	_, runs := r.cfg.Installer.(*install.DirSlot)
 	switch {
 	case runs && missing == manifest.ContainerDriver:
@@ -127,6 +145,23 @@ func (r *Runner) unfit(v manifest.Variant) error {
 		return fmt.Errorf("it is data, not a program: robot.yaml needs %s: {driver: data}", r.cfg.Name)
 	}
 	return nil
+}
+
+// unfitFor is unfit for what a slot holds: an image that an earlier release has brought is not fetched.
+func (r *Runner) unfitFor(c update.SlotRecord) (err error) {
+	rel := r.env.Releases.Get(c.Release.Digest)
+	if rel == nil {
+		return nil
+	}
+	for _, v := range rel.Variants {
+		if v.Manifest != c.Manifest {
+			continue
+		}
+		if err = r.unfit(v); err == nil {
+			break
+		}
+	}
+	return err
 }
 
 // bring fetches an image into its slot.
@@ -167,6 +202,9 @@ func (r *Runner) bring(ctx context.Context, a update.Fetch) update.Event {
 
 // stage makes a fetched slot ready to run: read back whole, synced, read-only.
 func (r *Runner) stage(ctx context.Context, a update.Stage) update.Event {
+	if err := r.unfitFor(a.Content); err != nil {
+		return update.StageFailed{Op: a.Op, Err: err.Error(), Later: true}
+	}
 	m, err := r.node.Manifest(ctx, a.Content.Manifest)
 	if err != nil {
 		return update.StageFailed{Op: a.Op, Err: err.Error(), Later: true}

@@ -102,12 +102,14 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 	if err := os.MkdirAll(env.Dir, 0o700); err != nil { // what is installed runs without
 		env.Log.Error("no folder for the component's state", "component", c.Name, "err", err)
 	}
-	probes, err := install.NewProbes(c.Watches)
+	var r *Runner
+	hooked := c.Hooks.HealthWatches(func(ctx context.Context) error { return r.askHooks(ctx) })
+	probes, err := install.NewProbes(append(hooked, c.Watches...))
 	if err != nil {
 		return nil, err
 	}
 	probes.Also(c.Installer)
-	r := &Runner{
+	r = &Runner{
 		node: n, env: env, cfg: c, log: env.Log.With("component", c.Name), record: recordfile.New(filepath.Join(env.Dir, "record"), c.Name),
 		probes: probes, images: env.Cache.Slots(c.Installer.SlotDir, env.Dir), events: make(chan update.Event), judged: make(chan struct{}, 1), kept: make(chan struct{}, 1),
 		bye: make(chan struct{}), runs: make(chan struct{}), began: make(chan struct{}),

@@ -1,0 +1,47 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+)
+
+// releaseFile has the keys of a Component that a release may bring along.
+type releaseFile struct {
+	Env     Variables `yaml:"env"`
+	Limits  Limits    `yaml:"limits"`
+	User    string    `yaml:"user"`
+	Groups  []string  `yaml:"groups"`
+	Devices []string  `yaml:"devices"`
+	Probes  []Probe   `yaml:"probes"`
+	Beside  bool      `yaml:"beside"`
+}
+
+// ParseRelease reads the settings of a release as people write them. Errors wrap ErrConfig, and show the lines
+// of the file called name.
+func ParseRelease(name string, data []byte) (manifest.Settings, error) {
+	var f releaseFile
+	src, err := decode(data, &f)
+	if err != nil {
+		return manifest.Settings{}, fmt.Errorf("%s: %w", name, err)
+	}
+	c := Component{Env: f.Env, Limits: f.Limits, User: f.User, Groups: f.Groups, Devices: f.Devices, Probes: f.Probes}
+	s := c.Settings()
+	s.Beside = f.Beside
+	var all faults
+	s.Check(all.bad)
+	for i, p := range f.Probes {
+		key, never := p.senseless()
+		if len(p.Exec) == 1 && strings.Contains(p.Exec[0], " ") {
+			key, never = "exec", p.oneWord()
+		}
+		if never != "" {
+			all.bad(fmt.Sprintf("probes/%d/%s", i, key), "probe %q: %s", p.Name, never)
+		}
+	}
+	if err := src.explain(name, all, nil); err != nil {
+		return manifest.Settings{}, err
+	}
+	return s, nil
+}

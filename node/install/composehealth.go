@@ -1,0 +1,131 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+const (
+	// composeEvery is how often the services of a compose file are looked at.
+	composeEvery = 5 * time.Second
+	// composeWithin is how long compose may take to make the next container, on a slow card.
+	composeWithin = 2 * time.Minute
+)
+
+// composeWatches ask how the services of a compose file are.
+func (d *DirSlot) composeWatches(s update.Slot) []Watch {
+	if composeIn(d.SlotDir(s)) == "" {
+		return nil
+	}
+	_, e, err := d.composer()
+	w := &composeWatch{engine: e, project: d.project(), restarts: map[string]int{}, due: time.Now().Add(composeWithin)}
+	if err := errors.Join(err, readDocument(filepath.Join(d.SlotDir(s), manifest.ComposeServices), &w.services)); err != nil {
+		return unwatchable(err)
+	}
+	return []Watch{{Name: "services", Prober: w, Every: composeEvery, Timeout: time.Minute}}
+}
+
+// A composeWatch asks how the services are: each is there, and runs and is healthy or has ended well.
+type composeWatch struct {
+	engine   *engine
+	project  string
+	services []string
+	due      time.Time      // from when on a service without a container has failed
+	restarts map[string]int // by container, when it was last asked
+	ends     int            // how often a look has found that something had ended
+}
+
+// A serviceContainer is what an engine says of one.
+type serviceContainer struct {
+	Name         string
+	RestartCount int
+	Config       struct{ Labels map[string]string }
+	State        struct {
+		Status, Error string
+		ExitCode      int
+		// Before version 4 podman has the second name.
+		Health, Healthcheck struct{ Status string }
+	}
+}
+
+func (c *serviceContainer) service() string { return c.Config.Labels["com.docker.compose.service"] }
+
+func (c *serviceContainer) failed() bool { return c.State.ExitCode != 0 && c.State.Status != "running" }
+
+// Probe looks at each container once. What has failed is started again, as every program is.
+func (w *composeWatch) Probe(ctx context.Context) error {
+	out, err := w.engine.ask(ctx, "ps", "--all", "--quiet", "--filter", ofProject(w.project))
+	var all []serviceContainer
+	if err == nil && out != "" {
+		if out, err = w.engine.ask(ctx, append([]string{"inspect"}, strings.Fields(out)...)...); err == nil {
+			err = json.Unmarshal([]byte(out), &all)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	err = w.judge(all, time.Now())
+	for i := range all {
+		if !all[i].failed() {
+			continue
+		}
+		if _, again := w.engine.ask(ctx, "start", strings.TrimPrefix(all[i].Name, "/")); again != nil {
+			err = fmt.Errorf("%w; %s is not started again: %v", err, all[i].service(), again)
+		}
+	}
+	return err
+}
+
+// judge names a service that is sick, or else one that is still starting.
+func (w *composeWatch) judge(all []serviceContainer, now time.Time) error {
+	var ended, sick, starting error
+	there := map[string]bool{}
+	for i := range all {
+		c := &all[i]
+		name, health := c.service(), cmp.Or(c.State.Health.Status, c.State.Healthcheck.Status)
+		before, known := w.restarts[c.Name]
+		w.restarts[c.Name], there[name] = c.RestartCount, true
+		if !known || health == "starting" && c.State.Status == "running" { // others may wait for it
+			w.due = now.Add(composeWithin)
+		}
+		switch status := c.State.Status; {
+		case c.failed():
+			ended = fmt.Errorf("%s has ended with exit status %d", name, c.State.ExitCode)
+		case known && c.RestartCount > before:
+			ended = fmt.Errorf("%s has ended, and was started again", name)
+		case status != "running" && c.State.Error != "":
+			sick = fmt.Errorf("%s does not start: %s", name, complaint(c.State.Error))
+		case status == "exited" || status == "stopped":
+		case health == "unhealthy":
+			sick = fmt.Errorf("%s is unhealthy", name)
+		case health == "starting" || status != "running":
+			starting = fmt.Errorf("%w: %s is starting", errNotYet, name)
+		}
+	}
+	for _, name := range w.services {
+		switch {
+		case there[name]:
+		case now.Before(w.due):
+			starting = fmt.Errorf("%w: %s has no container", errNotYet, name)
+		default:
+			sick = fmt.Errorf("%s has no container; the log says why", name)
+		}
+	}
+	if ended == nil {
+		return cmp.Or(sick, starting)
+	}
+	// One that waits for another may end once or twice. One that runs for a while each time is never sick in a row.
+	if w.ends++; w.ends >= DefaultFailAfter {
+		return refuse(ended.Error(), errAtOnce)
+	}
+	return ended
+}

@@ -1,0 +1,132 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+)
+
+// A launch is all that the start of a payload takes. It is made before anything is stopped.
+type launch struct {
+	Payload
+	dir      string          // of the slot, behind its links
+	image    *containerImage // nil unless it is a container
+	argv     []string        // of a container: what that is given to run, if anything
+	settings manifest.Settings
+	as       account
+}
+
+// name is what people call the payload.
+func (l *launch) name() string {
+	if l.image != nil {
+		return "the container"
+	}
+	return l.argv[0]
+}
+
+// prepare makes the launch of p, or says why it cannot be started.
+func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
+	if d.Stopping(ctx) {
+		return nil, refuse(d.byHand(), ErrStopped)
+	}
+	l, err := d.settle(d.known(p))
+	if err != nil {
+		return nil, err
+	}
+	if l.argv, err = d.command(l); err != nil {
+		return nil, err
+	}
+	if !isEngines(l.dir) {
+		return l, nil
+	}
+	e, err := d.engineOf(l.dir)
+	if err != nil {
+		return nil, err
+	}
+	return l, e.answers(ctx)
+}
+
+// settle is a launch without its command.
+func (d *DirSlot) settle(p Payload) (l *launch, err error) {
+	l = &launch{Payload: p}
+	if l.dir, err = filepath.EvalSymlinks(d.SlotDir(p.Slot)); err != nil {
+		return nil, fmt.Errorf("slot %s: %w", p.Slot, err)
+	}
+	l.image = containerIn(l.dir)
+	if l.settings, err = settingsIn(l.dir, d.cfg.Settings); err != nil {
+		return nil, err
+	}
+	if composeIn(l.dir) != "" && l.settings.Confines() { // they would confine compose, and no service
+		return nil, refuse("robot.yaml has limits or a user, which a compose file cannot heed", ErrUnable, ErrLater)
+	}
+	for _, o := range d.cfg.ContainerOptions {
+		if name, _, _ := strings.Cut(o, "="); l.image != nil && l.settings.Devices != nil && (name == "--device" || name == "--privileged") {
+			return nil, refuse("its devices are listed: take "+name+" out of robot.yaml", ErrUnable, ErrLater)
+		}
+	}
+	if os.Getuid() == 0 || l.image != nil { // else it runs as this user, who is no more than another
+		l.as, err = accountOf(l.settings)
+	}
+	return l, err
+}
+
+// command is what runs the payload.
+func (d *DirSlot) command(l *launch) (argv []string, err error) {
+	argv = slices.Clone(l.Run)
+	if len(d.cfg.Run) > 0 {
+		argv = slices.Clone(d.cfg.Run)
+	}
+	if l.image != nil {
+		return argv, nil
+	}
+	if composeIn(l.dir) != "" {
+		return d.composeCommand(l.dir)
+	}
+	if len(argv) == 0 || argv[0] == "" {
+		return nil, fmt.Errorf("%w: give the release's variant a run, or the component in the configuration", ErrNoCommand)
+	}
+	if !filepath.IsAbs(argv[0]) {
+		if !filepath.IsLocal(argv[0]) {
+			return nil, fmt.Errorf("command %q leads out of its slot", argv[0])
+		}
+		inSlot := filepath.Join(l.dir, argv[0])
+		if _, err := os.Stat(inSlot); err == nil || strings.Contains(argv[0], "/") {
+			argv[0] = inSlot
+		}
+	}
+	if argv[0], err = exec.LookPath(argv[0]); err != nil {
+		return nil, fmt.Errorf("slot %s: %w", l.Slot, err)
+	}
+	return argv, nil
+}
+
+// furnish gives the payload its folders, and bounds its log. It runs whatever becomes of that: the disk may be
+// read-only.
+func (d *DirSlot) furnish(l *launch) {
+	d.logLimit.Store(l.settings.Limits.LogBytes)
+	owner := l.as
+	if owner.user == "" && l.image != nil {
+		owner = imageAccount(l.dir)
+	}
+	if owner.uid == 0 || os.Getuid() != 0 {
+		return
+	}
+	err := errors.Join(owner.own(d.cfg.Data, "."), owner.own(d.cfg.Cache, "."))
+	if python := d.pythonCache(l.Slot); python != "" { // Install has made it, as root
+		err = errors.Join(err, owner.own(d.cfg.Cache, pythonFolder), owner.own(d.cfg.Cache, filepath.Join(pythonFolder, filepath.Base(python))))
+	}
+	if err != nil {
+		d.log.Warn("the payload's user does not own its folders", "user", owner.user, "err", err)
+	}
+}
+
+// logBytes bounds the payload's log.
+func (d *DirSlot) logBytes() int64 { return cmp.Or(d.logLimit.Load(), d.cfg.LogBytes) }

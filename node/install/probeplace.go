@@ -1,0 +1,108 @@
+package install
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// A ProbePlace is where the probes of a component ask.
+type ProbePlace struct {
+	Component string
+	// Slot is the folder of the release: a command runs there, so that a relative one comes with it.
+	Slot string
+	// Data and Cache are the payload's folders; a relative file lies under Data.
+	Data, Cache string
+	// Launcher starts commands.
+	Launcher Launcher
+}
+
+// Watches are the probes of s. Commands get its variables.
+func (at ProbePlace) Watches(s manifest.Settings) (out []Watch) {
+	env := variables(s, []string{
+		"STARLING_COMPONENT=" + at.Component, "STARLING_SLOT=" + at.Slot, "STARLING_DATA=" + at.Data, "STARLING_CACHE=" + at.Cache,
+	})
+	for _, p := range s.Probes {
+		w := Watch{Name: p.Name, Every: p.Every, Timeout: p.Timeout, FailAfter: p.FailAfter, StartAfter: p.StartAfter}
+		switch {
+		case len(p.Exec) > 0:
+			w.Prober = ExecProbe{Argv: p.Exec, Dir: at.Slot, Env: env, Launcher: at.Launcher}
+		case p.HTTP != "":
+			w.Prober = HTTPProbe{URL: p.HTTP}
+		case filepath.IsAbs(p.File):
+			w.Prober = FileProbe{Path: p.File, Contains: p.Contains, MaxAge: p.MaxAge}
+		default:
+			w.Prober = FileProbe{Path: filepath.Join(at.Data, p.File), Contains: p.Contains, MaxAge: p.MaxAge}
+		}
+		out = append(out, w)
+	}
+	return out
+}
+
+// released are the probes that came with the release in Slot, on a robot with these variables.
+func (at ProbePlace) released(env map[string]string) []Watch {
+	s, err := settingsIn(at.Slot, manifest.Settings{Env: env})
+	if err != nil {
+		return unwatchable(err)
+	}
+	return at.Watches(s)
+}
+
+// unwatchable is a probe that fails: a payload is not well because its probes are lost.
+func unwatchable(err error) []Watch {
+	return []Watch{{Name: "settings", Prober: proberFunc(func(context.Context) error { return err })}}
+}
+
+type proberFunc func(context.Context) error
+
+// Probe calls f.
+func (f proberFunc) Probe(ctx context.Context) error { return f(ctx) }
+
+// Watches are the probes of the release, which run as its program does: as its user, or in its container. What
+// an image or a compose file says of its health is asked too.
+func (d *DirSlot) Watches() []Watch {
+	p := d.payload()
+	if p == nil {
+		return nil
+	}
+	l, err := d.settle(Payload{Slot: p.slot})
+	if err != nil {
+		return unwatchable(err)
+	}
+	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.Watches(l.settings)
+	if p.container != "" {
+		return d.containerWatches(p, all)
+	}
+	for i := range all {
+		if command, is := all[i].Prober.(ExecProbe); is {
+			command.as = l.as
+			command.Env = append(slices.Clone(command.Env), "STARLING_VERB=probe") // else it would be taken for a payload
+			if cache := d.pythonCache(p.slot); cache != "" {
+				command.Env = append(command.Env, "PYTHONPYCACHEPREFIX="+cache)
+			}
+			all[i].Prober = command
+		}
+	}
+	return append(all, d.composeWatches(p.slot)...)
+}
+
+// Watches are the probes of the release.
+func (d *Unit) Watches() []Watch {
+	data, cache := d.Folders()
+	return ProbePlace{d.component, filepath.Join(d.dir, linkCurrent), data, cache, d.cfg.Launcher}.released(d.cfg.Env)
+}
+
+// Watches are the probes of the release.
+func (d *Data) Watches() []Watch {
+	in := func(name string) string { return filepath.Join(d.dir, name) }
+	return ProbePlace{d.component, in(linkCurrent), in("data"), in("cache"), d.cfg.Launcher}.released(d.cfg.Env)
+}
+
+// Watches are the probes of the release.
+func (d *Script) Watches() []Watch {
+	in := func(name string) string { return filepath.Join(d.cfg.Root, name) }
+	return ProbePlace{d.cfg.Component, d.SlotDir(update.Slot(d.slot.Load())), in("data"), in("cache"), d.cfg.Launcher}.released(d.env)
+}
