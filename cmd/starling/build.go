@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,8 @@ import (
 type buildOptions struct {
 	version, component, run, notes, source, out, key, driver string
 	variants, from, fallbacks, needs                         []string
+	settings                                                 string
+	requires                                                 *requirements
 	counter, floor                                           uint64
 	plain, follow                                            bool
 	carry                                                    func(*bundle.Spec) (done func(), err error) // adds what the build leaves out; nil is nothing
@@ -30,12 +33,14 @@ func (o *buildOptions) imageFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringArrayVar(&o.variants, "variant", nil, "`NAME=PATH[,LABEL=VALUE…][,driver=D]` for robots with these labels, such as mk1=./arm,model=mk1,platform=linux/arm64; may be repeated")
 	f.StringVar(&o.run, "run", "", "the `command` that starts the program, as in a shell in the image (default the file run in it, if there is one); that of a colcon workspace finds its packages")
-	f.StringVar(&o.driver, "driver", bundle.DefaultDriver, "what installs it")
+	f.StringVar(&o.driver, "driver", bundle.DefaultDriver, "what installs it: container for an image that podman or docker runs, data for files without a program")
+	f.StringVar(&o.settings, "settings", "", "a `FILE.yaml` with the program's probes, limits and environment (default "+settingsNames[0]+" in the directory, or beside the compose file)")
 	f.BoolVar(&o.follow, "follow-links", false, "what links out of a directory lead to goes into the image, as a copy: colcon build --symlink-install, a Python venv")
 }
 
 func (o *buildOptions) flags(cmd *cobra.Command) {
 	o.imageFlags(cmd)
+	o.requires = requiresFlag(cmd)
 	f := cmd.Flags()
 	f.StringVar(&o.version, "version", "", "the release's version, such as 1.5.0")
 	f.StringVar(&o.component, "component", manifest.DefaultComponent, "which part of the robots' software")
@@ -183,7 +188,10 @@ func (o *buildOptions) variantSpecs(args []string) (out []bundle.VariantSpec, er
 		out = append(out, v)
 	}
 	for i := range out {
-		out[i].Run = run
+		out[i].Run, out[i].Requires = run, o.requires.all()
+		if err := giveSettings(&out[i], cmp.Or(o.settings, settingsIn(out[i].Path))); err != nil {
+			return nil, err
+		}
 	}
 	for _, v := range out {
 		if bundle.IsArchive(v.Path) { // it may end in a tag

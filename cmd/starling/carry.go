@@ -44,7 +44,8 @@ func (c *cli) carry(ctx context.Context, h home, v *view, spec *bundle.Spec) (do
 		}
 		open = append(open, img)
 		spec.Variants = append(spec.Variants, bundle.VariantSpec{
-			Name: k.variant.Name, Match: k.variant.Match, Path: img.Dir(), Image: img, Driver: k.variant.Driver, Requires: k.variant.Requires, Run: k.variant.Run,
+			Name: k.variant.Name, Match: k.variant.Match, Path: img.Dir(), Image: img, Driver: k.variant.Driver, Run: k.variant.Run,
+			Requires: slices.Compact(slices.Sorted(slices.Values(slices.Concat(k.variant.Requires, spec.Variants[0].Requires)))),
 		})
 		c.note("the build has nothing for %s: their image of %s goes along, and nothing stops there", k.who(), from.Version)
 	}

@@ -19,7 +19,8 @@ import (
 
 // wishes are what a person decides of the robots of a plan, as it was typed.
 type wishes struct {
-	first          canaries // of --canary, if that is no share
+	requires       *requirements // of their drivers
+	first          canaries      // of --canary, if that is no share
 	only, together string
 	replace, inUse bool
 }

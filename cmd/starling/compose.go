@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -30,6 +32,6 @@ func composed(ctx context.Context, args []string, o *buildOptions) (in []string,
 	if err := compose.Stage(ctx, args[0], dir); err != nil {
 		return args, done, problem(api.Failed, "mend it, and try again; images are pulled or built before: docker compose build, podman pull", "%v", err)
 	}
-	o.driver = manifest.ComposeDriver
+	o.driver, o.settings = manifest.ComposeDriver, cmp.Or(o.settings, settingsIn(filepath.Dir(args[0])))
 	return []string{dir}, done, nil
 }

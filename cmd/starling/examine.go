@@ -55,6 +55,11 @@ func examine(s *bundle.Spec, all bool) (*examined, error) {
 				out.bytes += int64(e.Bytes)
 			}
 		}
+		unheeded, err := unsettled(found, v)
+		if err != nil {
+			return nil, err
+		}
+		out.odd = append(out.odd, unheeded...)
 		if contained {
 			if here := runtime.GOOS + "/" + runtime.GOARCH; found.Platform != "" && found.Platform != here && v.Match[member.PlatformLabel] == "" {
 				out.system = append(out.system, bundle.Warning{Name: v.Path, What: "is for " + found.Platform + ", and other robots cannot start it",

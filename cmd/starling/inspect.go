@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -85,6 +86,14 @@ func (c *cli) sayRelease(r *manifest.Release, t *trust.Set) {
 		rows = append(rows, []string{v.Name, match, bytesWords(int64(v.Bytes)), v.Manifest.Short(), orDash(strings.Join(v.Run, " "))})
 	}
 	c.table(rows)
+	for _, v := range r.Variants {
+		if slices.Contains(v.Requires, manifest.SettingsRequirement) {
+			c.say("%s has settings of its own; robots whose starling is older put it off", v.Name)
+		}
+		if asked := slices.DeleteFunc(slices.Clone(v.Requires), func(w string) bool { return !slices.Contains(requirable, w) }); len(asked) > 0 {
+			c.say("%s requires %s", v.Name, strings.Join(asked, ", "))
+		}
+	}
 	if len(r.From) > 0 {
 		c.say("replaces only %s", strings.Join(r.From, ", "))
 	}

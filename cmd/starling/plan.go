@@ -204,6 +204,9 @@ func checkDraft(ctx context.Context, v *view, p *draftPlan) (*draftPlan, error) 
 	if err != nil {
 		return nil, err
 	}
+	if err = p.wish.requires.standIn(p.release); err != nil {
+		return nil, err
+	}
 	if err = mayFollow(ctx, v, p); err != nil {
 		return nil, err
 	}

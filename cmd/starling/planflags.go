@@ -44,6 +44,7 @@ func (k *planFlags) flags(cmd *cobra.Command) {
 	f.Uint16Var(&k.canaryMin, "canary-min", 1, "canaries at least")
 	f.Uint16Var(&k.canaryFailures, "canary-max-failures", 0, "canaries that may fail")
 	k.wishes.flags(cmd)
+	k.requires = requiresFlag(cmd)
 	f.StringVar(&k.watch, "watch", "2h", "how long each canary is watched, and must stay healthy")
 	f.StringVar(&k.robotHours, "robot-hours", "20", "healthy hours that all canaries need together (10 times --watch, if only that is given); or a time such as 90m")
 	f.StringVar(&k.waves, "waves", "10%,20%,40%,100%", "rising shares of the robots that follow")

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+)
+
+// settingsNames are what the file with a release's settings is called, where no flag names it.
+var settingsNames = []string{"starling-release.yaml", "starling-release.yml"}
+
+// settingsIn is that file in a directory; empty is none.
+func settingsIn(dir string) string {
+	for _, name := range settingsNames {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			return filepath.Join(dir, name)
+		}
+	}
+	return ""
+}
+
+// giveSettings gives a variant the settings in a file; empty is none.
+func giveSettings(v *bundle.VariantSpec, file string) error {
+	if file == "" {
+		return nil
+	}
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return problem(api.Usage, "check the path", "read the release's settings: %v", err)
+	}
+	s, err := config.ParseRelease(file, data)
+	if err != nil {
+		return problem(api.Usage, "correct the file", "%s", strings.ReplaceAll(err.Error(), config.ErrConfig.Error()+": ", ""))
+	}
+	if err = suit(&s, v.Driver); err == nil {
+		v.Settings, err = s.Encode()
+	}
+	if err != nil {
+		return problem(api.Usage, "correct the file", "%s: %v", file, err)
+	}
+	return nil
+}
+
+// suit refuses settings that a driver would not heed.
+func suit(s *manifest.Settings, driver string) error {
+	switch {
+	case s.Beside && driver != manifest.ContainerDriver:
+		return errors.New("beside is for --driver container: everything else stops before its successor starts")
+	case s.Confines() && driver == manifest.ComposeDriver:
+		return errors.New("each service has its own limits, user, groups and devices: write them in the compose file (mem_limit, cpus, pids_limit, user, group_add, devices)")
+	case s.Confines() && driver != manifest.ContainerDriver && driver != bundle.DefaultDriver:
+		return fmt.Errorf("limits, user, groups and devices are for programs that the node runs, and with driver %s it runs none", driver)
+	}
+	return nil
+}
+
+// unsettled says what will not go as a variant's settings mean it.
+func unsettled(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning, err error) {
+	if v.Settings == nil {
+		for _, name := range settingsNames {
+			if found.File(name) != nil && bundle.IsArchive(v.Path) {
+				odd = append(odd, bundle.Warning{Name: v.Path + ":" + name, What: "is not read in an archive", Advice: "name a copy of it: --settings " + name, Fails: true})
+			}
+		}
+		return odd, nil
+	}
+	s, err := manifest.ParseSettings(v.Settings)
+	for _, p := range s.Probes {
+		if len(p.Exec) == 0 || path.IsAbs(p.Exec[0]) || v.Driver == manifest.ContainerDriver {
+			continue
+		}
+		w := bundle.Warning{Name: p.Exec[0], Fails: true}
+		switch e, inRelease := found.File(w.Name), strings.Contains(w.Name, "/"); {
+		case inRelease && e == nil:
+			w.What, w.Advice = "is not in the release", "put it there, or write the whole path of the robot's own"
+		case inRelease && e.Mode&0o100 == 0:
+			w.What, w.Advice = "is not executable", "chmod +x "+shellQuote(w.Name)
+		case !inRelease && e != nil && e.Kind == manifest.File:
+			w.What, w.Advice = "is looked for on the robot's PATH", "for the one in the release write ./"+w.Name
+		default:
+			continue
+		}
+		w.What = "is the command of probe " + p.Name + ", and " + w.What
+		odd = append(odd, w)
+	}
+	return odd, err
+}
