@@ -82,7 +82,7 @@ const userID = 1000
 func (m *Machine) makeDisk() {
 	m.lab.t.Helper()
 	b := base(os.Getenv(insideEnv))
-	for _, d := range []string{"over", "work", "root"} {
+	for _, d := range []string{"over", "work", "root", "containers"} {
 		m.must(os.MkdirAll(m.dir(d), 0o755))
 	}
 	layers := fmt.Sprintf("lowerdir=%s:%s,upperdir=%s,workdir=%s", b.programs(), b.tree(), m.dir("over"), m.dir("work"))
@@ -136,6 +136,8 @@ func (m *Machine) powerOn() {
 	args := []string{
 		"--quiet", "--directory=" + m.dir("root"), "--machine=" + m.id, "--hostname=" + m.Name, "--register=no", "--keep-unit",
 		"--resolv-conf=off", "--timezone=off", "--network-namespace-path=" + m.netns(),
+		// For containers in it, whose layers cannot lie on another layer.
+		"--capability=CAP_NET_ADMIN", "--system-call-filter=@keyring bpf", "--bind=" + m.dir("containers") + ":/var/lib/containers",
 	}
 	if m.plain {
 		args = append(args, "--as-pid2", "sleep", "infinity")
@@ -145,6 +147,7 @@ func (m *Machine) powerOn() {
 	cmd := exec.Command("systemd-nspawn", args...)
 	// Else systemd does not see the processes of a unit where the system has cgroups of both versions.
 	cmd.Env = append(os.Environ(), "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1")
+	cmd.Env = append(cmd.Env, "SYSTEMD_NSPAWN_API_VFS_WRITABLE=network") // the switches of its own network
 	cmd.Stdout, cmd.Stderr = console, console
 	cmd.SysProcAttr = &syscall.SysProcAttr{UseCgroupFD: true, CgroupFD: int(in.Fd())}
 	m.must(cmd.Start())
@@ -250,6 +253,9 @@ func (m *Machine) logs() string {
 		} else {
 			b.Write(out)
 		}
+	}
+	if said, err := os.ReadFile(m.Path("/var/lib/starling/slots/app/log")); err == nil {
+		b.WriteString("its program:\n" + lastLines(string(said), 20))
 	}
 	for i := range m.screens {
 		text, err := os.ReadFile(m.screen(i))

@@ -3,6 +3,7 @@
 package machines
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"testing"
@@ -12,6 +13,7 @@ import (
 // systemd of their own, on a real one.
 func TestUnits(t *testing.T) {
 	l := New(t)
+	t.Parallel()
 	r := l.Machine("r1")
 	build := exec.Command("go", "test", "-c", "-o", r.Path("/usr/local/bin/install.test"), module+"/node/install")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
@@ -19,5 +21,5 @@ func TestUnits(t *testing.T) {
 		t.Fatalf("build the test: %v\n%s", err, out)
 	}
 	l.Boot(r)
-	t.Log("\n" + indent(r.Run("sudo STARLING_TEST_SYSTEMD=1 install.test -test.run '^TestSystemd' -test.v")))
+	t.Log("\n" + indent(r.Run(fmt.Sprintf("sudo STARLING_TEST_SYSTEMD=1 install.test -test.run '^TestSystemd' -test.v -test.short=%v", testing.Short()))))
 }
