@@ -155,7 +155,8 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 	case cc.Driver == "exec":
 		// The script keeps its own current slot; the folders a and b are all there is.
 		p = place{root: cc.Dir, current: cc.Dir, data: filepath.Join(cc.Dir, "data"), cache: filepath.Join(cc.Dir, "cache")}
-		out.Installer, err = script(name, cc, by)
+		can := install.Capabilities{Atomic: slices.Contains(cc.Can, "atomic"), AB: slices.Contains(cc.Can, "ab"), Reboot: slices.Contains(cc.Can, "reboot")}
+		out.Installer, err = install.NewScript(install.ScriptConfig{Path: cc.Script, Root: cc.Dir, Component: name, Can: can, Launcher: by, Settings: new(cc.Settings())})
 	case cc.Driver == "data":
 		out.MinHealthy = cmp.Or(cc.MinHealthy, time.Second) // nothing runs that could prove itself
 		out.Installer, err = install.NewData(install.DataConfig{Root: p.root, Component: name, Reload: cc.Reload, Env: cc.Env, Launcher: by, Logger: log})
@@ -176,16 +177,6 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 		return out, err
 	}
 	return out, nil
-}
-
-func script(name string, cc config.Component, by install.Launcher) (install.Driver, error) {
-	can := install.Capabilities{Atomic: slices.Contains(cc.Can, "atomic"), AB: slices.Contains(cc.Can, "ab"), Reboot: slices.Contains(cc.Can, "reboot")}
-	d, err := install.NewScript(install.ScriptConfig{Path: cc.Script, Root: cc.Dir, Component: name, Can: can, Launcher: by})
-	if err != nil {
-		return nil, err
-	}
-	d.SetEnv(cc.Env)
-	return d, nil
 }
 
 // systemdWithin bounds what systemd is asked before programs start.

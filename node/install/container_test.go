@@ -99,7 +99,7 @@ func (r robot) writeCompose(slot update.Slot, script string) Payload {
   nav:
     image: ` + image.tag() + `
     pid: host
-    environment: {STARLING_DATA: "${STARLING_DATA}", STARLING_CACHE: "${STARLING_CACHE}", STARLING_VERSION: "${STARLING_VERSION}", RATE: "${RATE:-}"}
+    environment: {STARLING_DATA: "${STARLING_DATA}", STARLING_CACHE: "${STARLING_CACHE}", STARLING_VERSION: "${STARLING_VERSION}", RATE: "${RATE}"}
     volumes: ["${STARLING_DATA}:${STARLING_DATA}", "${STARLING_CACHE}:${STARLING_CACHE}"]
 `} {
 		require.NoError(r.t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))

@@ -104,5 +104,5 @@ func (d *Data) Watches() []Watch {
 // Watches are the probes of the release.
 func (d *Script) Watches() []Watch {
 	in := func(name string) string { return filepath.Join(d.cfg.Root, name) }
-	return ProbePlace{d.cfg.Component, d.SlotDir(update.Slot(d.slot.Load())), in("data"), in("cache"), d.cfg.Launcher}.released(d.env)
+	return ProbePlace{d.cfg.Component, d.SlotDir(update.Slot(d.slot.Load())), in("data"), in("cache"), d.cfg.Launcher}.released(d.cfg.Settings.Env)
 }

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -75,6 +76,8 @@ type ScriptConfig struct {
 	Can Capabilities
 	// Launcher starts the script.
 	Launcher Launcher
+	// Settings are the robot's own, of which the variables count; nil is none.
+	Settings *manifest.Settings
 }
 
 // Script is the driver "exec": a program of the user's does everything, with the
@@ -82,13 +85,12 @@ type ScriptConfig struct {
 // unsafe now, anything else failed.
 type Script struct {
 	cfg    ScriptConfig
-	turns  chan Turn         // sent by Run, unbuffered
-	exited chan Exit         // sent by Run, unbuffered
-	watch  chan bool         // sent by the driver's methods: whether a payload should run
-	off    bool              // set by Find, before Run: somebody has stopped the payload
-	may    atomic.Bool       // set by Allow: the next start does not ask whether somebody has
-	slot   atomic.Uint32     // the update.Slot that was last seen to run
-	env    map[string]string // set by SetEnv
+	turns  chan Turn     // sent by Run, unbuffered
+	exited chan Exit     // sent by Run, unbuffered
+	watch  chan bool     // sent by the driver's methods: whether a payload should run
+	off    bool          // set by Find, before Run: somebody has stopped the payload
+	may    atomic.Bool   // set by Allow: the next start does not ask whether somebody has
+	slot   atomic.Uint32 // the update.Slot that was last seen to run
 }
 
 // NewScript checks cfg and makes the slots' folders.
@@ -108,6 +110,7 @@ func NewScript(cfg ScriptConfig) (*Script, error) {
 		cfg.Can.SpaceFactor = 2
 	}
 	cfg.Can.Revert, cfg.Can.Settings = true, true
+	cfg.Settings = cmp.Or(cfg.Settings, &manifest.Settings{})
 	d := &Script{cfg: cfg, turns: make(chan Turn), exited: make(chan Exit), watch: make(chan bool, 1)}
 	for _, s := range []update.Slot{update.A, update.B} {
 		if err := os.MkdirAll(d.SlotDir(s), 0o755); err != nil {
@@ -116,9 +119,6 @@ func NewScript(cfg ScriptConfig) (*Script, error) {
 	}
 	return d, nil
 }
-
-// SetEnv gives the script the robot's variables, which count more than the release's. Call it before Find.
-func (d *Script) SetEnv(env map[string]string) { d.env = env }
 
 // Capabilities is what the configuration says the script can do.
 func (d *Script) Capabilities() Capabilities { return d.cfg.Can }
@@ -316,7 +316,7 @@ func (d *Script) Call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 
 func (d *Script) call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 	in := ScriptInput{API: Protocol, Verb: v, Component: d.cfg.Component}
-	s := manifest.Settings{Env: d.env}
+	s := *d.cfg.Settings
 	if p.Slot != noSlot {
 		var err error
 		if s, err = settingsIn(d.SlotDir(p.Slot), s); err != nil {
