@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,7 @@ type buildOptions struct {
 	variants, from, fallbacks, needs                         []string
 	settings                                                 string
 	requires                                                 *requirements
+	staged                                                   map[string]string // the directory of each compose file: see stageComposed
 	counter, floor                                           uint64
 	plain, follow                                            bool
 	carry                                                    func(*bundle.Spec) (done func(), err error) // adds what the build leaves out; nil is nothing
@@ -75,7 +77,7 @@ platform=linux/arm64; of several images, name one by its tag: PATH:TAG.`,
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			args, done, err := composed(cmd.Context(), args, &o)
+			done, err := c.stageComposed(cmd.Context(), args, &o)
 			defer done()
 			if err != nil {
 				return err
@@ -189,7 +191,12 @@ func (o *buildOptions) variantSpecs(args []string) (out []bundle.VariantSpec, er
 	}
 	for i := range out {
 		out[i].Run, out[i].Requires = run, o.requires.all()
-		if err := giveSettings(&out[i], cmp.Or(o.settings, settingsIn(out[i].Path))); err != nil {
+		composeOf(&out[i])
+		home := out[i].Path
+		if out[i].Driver == manifest.ComposeDriver {
+			home, out[i].Path = filepath.Dir(home), cmp.Or(o.staged[home], home)
+		}
+		if err := giveSettings(&out[i], cmp.Or(o.settings, settingsIn(home))); err != nil {
 			return nil, err
 		}
 	}

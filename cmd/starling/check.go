@@ -49,20 +49,20 @@ It ends with exit code 0 only if a build would succeed, and robots get all that 
 			if len(args)+len(o.variants) == 0 {
 				return problem(api.Usage, "starling release check ./build", "nothing to check: name a directory or archive")
 			}
-			in, done, err := composed(cmd.Context(), args, &o)
+			done, err := c.stageComposed(cmd.Context(), args, &o)
 			defer done()
 			if err != nil {
 				return err
 			}
-			return c.check(in, args, &o)
+			return c.check(args, &o)
 		},
 	}
 	o.imageFlags(cmd)
 	return cmd
 }
 
-// check says what there is to say of what lies at args; people know it as asked.
-func (c *cli) check(args, asked []string, o *buildOptions) error {
+// check says what there is to say of what lies at args.
+func (c *cli) check(args []string, o *buildOptions) error {
 	variants, err := o.variantSpecs(args)
 	if err != nil {
 		return err
@@ -108,10 +108,10 @@ func (c *cli) check(args, asked []string, o *buildOptions) error {
 				if o.run != "" {
 					more += " --run " + shellQuote(o.run)
 				}
-				if o.driver != bundle.DefaultDriver && args[0] == asked[0] { // a compose file tells its own
+				if o.driver != bundle.DefaultDriver && args[0] == args[0] { // a compose file tells its own
 					more += " --driver " + o.driver
 				}
-				c.next("starling release build %s%s --version V", shellQuote(asked[0]), more)
+				c.next("starling release build %s%s --version V", shellQuote(args[0]), more)
 			}
 		}
 	}); err != nil || out.Good {

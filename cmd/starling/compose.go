@@ -1,11 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -13,25 +13,59 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// composed has a release made of a compose file hold the images that it names: args are the directory with
-// both, until done is called. Other args stay as they are, and so does
-// a file that another driver is to have.
-func composed(ctx context.Context, args []string, o *buildOptions) (in []string, done func(), err error) {
-	done = func() {}
-	if len(args) != 1 || !compose.Is(args[0]) || o.driver != bundle.DefaultDriver && o.driver != manifest.ComposeDriver {
-		return args, done, nil
+// stageComposed has each compose file among the paths stand for a directory with it and the images that it names,
+// until done is called. A file that another driver is to have stays as it is.
+func (c *cli) stageComposed(ctx context.Context, args []string, o *buildOptions) (done func(), err error) {
+	done = func() {
+		for _, dir := range o.staged {
+			_ = os.RemoveAll(dir) // what is left lies where the system clears up
+		}
 	}
-	if info, err := os.Stat(args[0]); err != nil || !info.Mode().IsRegular() {
-		return args, done, nil // the build says it
+	variants, wrong := o.variantSpecs(args)
+	if wrong != nil { // whoever goes on says it, after what is wrong with the flags
+		return done, nil
 	}
-	dir, err := scratch("starling-compose-")
-	if err != nil {
-		return args, done, fmt.Errorf("make a directory for the images: %w", err)
+	o.staged = map[string]string{}
+	for _, v := range variants {
+		if v.Driver != manifest.ComposeDriver || o.staged[v.Path] != "" {
+			continue
+		}
+		if o.staged[v.Path], err = scratch("starling-compose-"); err != nil {
+			return done, fmt.Errorf("make a directory for the images: %w", err)
+		}
+		warnings, err := compose.Stage(ctx, v.Path, o.staged[v.Path], probeFiles(v.Settings)...)
+		if err != nil {
+			return done, problem(api.Failed, "mend it, and try again; images are pulled or built before: docker compose build, podman pull", "%v", err)
+		}
+		for _, w := range warnings {
+			c.note("warning: %s", w)
+		}
 	}
-	done = func() { _ = os.RemoveAll(dir) } // what is left lies where the system clears up
-	if err := compose.Stage(ctx, args[0], dir); err != nil {
-		return args, done, problem(api.Failed, "mend it, and try again; images are pulled or built before: docker compose build, podman pull", "%v", err)
+	return done, nil
+}
+
+// composeOf makes v a variant of driver compose if its path is called so, and finds the file in a directory that is
+// to be one.
+func composeOf(v *bundle.VariantSpec) {
+	if v.Driver == bundle.DefaultDriver && compose.Is(v.Path) {
+		v.Driver = manifest.ComposeDriver
 	}
-	o.driver, o.settings = manifest.ComposeDriver, cmp.Or(o.settings, settingsIn(filepath.Dir(args[0])))
-	return []string{dir}, done, nil
+	for _, name := range manifest.ComposeFiles {
+		if _, err := os.Stat(filepath.Join(v.Path, name)); err == nil && v.Driver == manifest.ComposeDriver {
+			v.Path = filepath.Join(v.Path, name)
+		}
+	}
+}
+
+// probeFiles are the words of probes' commands that name something in the release.
+func probeFiles(settings []byte) (out []string) {
+	s, _ := manifest.ParseSettings(settings) // they were encoded here, or are none
+	for _, p := range s.Probes {
+		for _, word := range p.Exec {
+			if strings.Contains(word, "/") && filepath.IsLocal(word) && !strings.Contains(word, " ") {
+				out = append(out, word)
+			}
+		}
+	}
+	return out
 }

@@ -48,7 +48,7 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 	if err != nil {
 		return err
 	}
-	args, done, err := composed(ctx, args, o)
+	done, err := c.stageComposed(ctx, args, o)
 	defer done()
 	if err != nil {
 		return err

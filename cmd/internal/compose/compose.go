@@ -3,34 +3,41 @@
 package compose
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/goccy/go-yaml"
-
-	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Is reports whether a path is that of a compose file.
-func Is(path string) bool { return slices.Contains(manifest.ComposeFiles, filepath.Base(path)) }
+// names are what people call compose files: compose.yaml, docker-compose.prod.yml, robot.compose.yaml.
+var names = regexp.MustCompile(`(?i)^(.*[._-])?compose([._-].*)?\.ya?ml$`)
+
+// Is reports whether a path is called like a compose file.
+func Is(path string) bool { return names.MatchString(filepath.Base(path)) }
 
 // A file is a compose file, as far as it names other things.
 type file struct {
+	Include  any
 	Services map[string]service
 	Configs  map[string]struct{ File string }
 	Secrets  map[string]struct{ File string }
 }
 
 type service struct {
-	Image   string
-	Build   any
-	EnvFile any   `yaml:"env_file"`
-	Volumes []any // "./config:/config:ro", or type, source and target
+	Image       string
+	Build       any
+	Extends     any    // a service, or that and a file
+	PullPolicy  string `yaml:"pull_policy"`
+	NetworkMode string `yaml:"network_mode"`
+	EnvFile     any    `yaml:"env_file"`
+	Volumes     []any  // "./config:/config:ro", or type, source and target
 	// Of a service with profiles, or scaled to 0, compose may make no container.
 	Profiles []string
 	Scale    any
@@ -46,81 +53,53 @@ func (f *file) started() []string {
 	})
 }
 
-// images are those that the services name, sorted.
+const makeOne = "make one file of them: docker compose config --no-interpolate --no-path-resolution"
+
+// images are those that the services name, sorted. Robots run these and no others.
 func (f *file) images() ([]string, error) {
+	if f.Include != nil {
+		return nil, errors.New("it includes other files; " + makeOne)
+	}
 	if len(f.Services) == 0 {
 		return nil, errors.New("it has no services")
 	}
 	all := map[string]bool{}
+	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(f.Services)) {
-		image := f.Services[name].Image
-		switch {
-		case image == "" && f.Services[name].Build != nil:
-			return nil, fmt.Errorf("service %s is built, and has no image: give it a name (image: %s:1.0), and build it: docker compose build", name, name)
-		case image == "":
-			return nil, fmt.Errorf("service %s has no image", name)
-		case strings.Contains(image, "$"):
-			return nil, fmt.Errorf("the image of service %s is %s: write it out, for robots do not have your variables", name, image)
+		s := f.Services[name]
+		if errs = append(errs, s.check(name)); s.Image != "" {
+			all[tagged(s.Image)] = true
 		}
-		all[tagged(image)] = true
 	}
-	return slices.Sorted(maps.Keys(all)), nil
+	return slices.Sorted(maps.Keys(all)), errors.Join(errs...)
+}
+
+// check says why a service would not run from an image of the release.
+func (s *service) check(name string) error {
+	extends, _ := s.Extends.(map[string]any)
+	switch {
+	case extends["file"] != nil:
+		return fmt.Errorf("service %s extends one in %v; %s", name, extends["file"], makeOne)
+	case s.Image == "" && s.Build != nil:
+		return fmt.Errorf("service %s is built, and has no image: give it a name (image: %s:1.0), and build it: docker compose build", name, name)
+	case s.Image == "" && s.Extends == nil:
+		return fmt.Errorf("service %s has no image", name)
+	case strings.Contains(s.Image, "$"):
+		return fmt.Errorf("the image of service %s is %s: write it out, for robots do not have your variables", name, s.Image)
+	case strings.Contains(s.Image, "@"):
+		return fmt.Errorf("service %s names its image by a digest, which robots could only look up in a registry: name it by a tag; the release pins its bytes", name)
+	case !slices.Contains([]string{"", "never", "missing", "if_not_present"}, s.PullPolicy):
+		return fmt.Errorf("service %s has pull_policy %s, and robots run only what was signed: leave that out", name, s.PullPolicy)
+	}
+	return nil
 }
 
 // tagged is the whole name of an image that may have no tag.
 func tagged(image string) string {
-	if strings.Contains(image[strings.LastIndex(image, "/")+1:], ":") || strings.Contains(image, "@") {
+	if strings.Contains(image[strings.LastIndex(image, "/")+1:], ":") {
 		return image
 	}
 	return image + ":latest"
-}
-
-// beside are the files and folders next to the compose file that it names.
-func (f *file) beside() (out []string, err error) {
-	add := func(path string) {
-		if path == "" || filepath.IsAbs(path) || strings.HasPrefix(path, "~") || strings.HasPrefix(path, "$") {
-			return // the robot's own
-		}
-		if path = filepath.Clean(path); !filepath.IsLocal(path) {
-			err = errors.Join(err, fmt.Errorf("it names %s, which does not lie beside it: move it there, or use the robot's own by its full path", path))
-		} else if !slices.Contains(out, path) {
-			out = append(out, path)
-		}
-	}
-	for _, s := range f.Services {
-		switch e := s.EnvFile.(type) {
-		case string:
-			add(e)
-		case []any:
-			for _, one := range e {
-				if text, is := one.(string); is {
-					add(text)
-				} else if m, is := one.(map[string]any); is {
-					text, _ := m["path"].(string)
-					add(text)
-				}
-			}
-		}
-		for _, v := range s.Volumes {
-			source := ""
-			if text, is := v.(string); is {
-				source, _, _ = strings.Cut(text, ":")
-			} else if m, is := v.(map[string]any); is && m["type"] == "bind" {
-				source, _ = m["source"].(string)
-			}
-			if strings.HasPrefix(source, ".") { // else it is a volume's name, or the robot's own
-				add(source)
-			}
-		}
-	}
-	for _, c := range f.Configs {
-		add(c.File)
-	}
-	for _, c := range f.Secrets {
-		add(c.File)
-	}
-	slices.Sort(out)
-	return out, err
 }
 
 // read reads a compose file.
@@ -130,7 +109,7 @@ func read(path string) (*file, error) {
 		return nil, err
 	}
 	var f file
-	if err := yaml.Unmarshal(data, &f); err != nil {
+	if err := yaml.UnmarshalWithOptions(bytes.TrimPrefix(data, []byte("\ufeff")), &f, yaml.AllowDuplicateMapKey()); err != nil {
 		return nil, errors.New(yaml.FormatError(err, false, true))
 	}
 	return &f, nil

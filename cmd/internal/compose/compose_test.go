@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -42,11 +43,15 @@ volumes: {data: {}}
 	require.Equal(t, []string{"nav:1.5", "registry.example:5000/vendor/cam:latest"}, images)
 	beside, err := f.beside()
 	require.NoError(t, err)
-	require.Equal(t, []string{"cam.env", "config", "lidar.yaml", "maps", "more.env", "nav.env"}, beside)
+	require.Equal(t, []mention{{path: "cam.env"}, {path: "config"}, {path: "lidar.yaml"}, {path: "maps", writable: true}, {path: "more.env", optional: true}, {path: "nav.env"}}, beside)
 }
 
 func TestWhatCannotGoOut(t *testing.T) {
 	for text, want := range map[string]string{
+		"include: [more.yaml]": "make one file of them",
+		"services: {nav: {extends: {file: a.yaml, service: b}}}": "make one file of them",
+		"services: {nav: {image: 'nav@sha256:00'}}":              "name it by a tag",
+		"services: {nav: {image: nav, pull_policy: always}}":     "only what was signed",
 		"version: '3'":                                             "it has no services",
 		"services: {nav: {build: .}}":                              "service nav is built, and has no image: give it a name (image: nav:1.0)",
 		"services: {nav: {command: x}}":                            "service nav has no image",
@@ -93,4 +98,33 @@ func TestEachLayerOnce(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(list), `"RepoTags":["cam:1"]`)
 	require.Contains(t, string(list), `"RepoTags":["nav:1"]`)
+}
+
+func TestFilesAsPeopleHaveThem(t *testing.T) {
+	from, to := t.TempDir(), t.TempDir()
+	const text = "\ufeffx-usual: &usual {image: base, restart: always}\r\nservices:\r\n" +
+		"  nav:\r\n    <<: *usual\r\n    image: nav:1\r\n    volumes: ['${PWD}/maps:/maps:ro', './maps/hall:/hall', '.:/all:z,ro']\r\n" +
+		"  cam:\r\n    <<: *usual\r\n    env_file: [{path: local.env, required: false}]\r\n  debug: {extends: cam, profiles: [debug]}\r\n"
+	require.NoError(t, os.CopyFS(from, fstest.MapFS{
+		"docker-compose.robot.yml": {Data: []byte(text)}, "docker-compose.robot.override.yml": {}, "compose.yaml": {Data: []byte("for the laptop")}, "maps/hall/1.pgm": {},
+	}))
+	path := filepath.Join(from, "docker-compose.robot.yml")
+	require.True(t, Is(path))
+	require.False(t, Is("composer.yaml"))
+	images, warnings, err := stageFiles(t.Context(), path, to, nil)
+	require.NoError(t, err)
+	require.Equal(t, []string{"base:latest", "nav:1"}, images)
+	require.Len(t, warnings, 2)
+	require.Contains(t, warnings[0], "maps/hall goes into the release")
+	require.Contains(t, warnings[1], "override.yml does not count")
+	for name, want := range map[string]string{"compose.yaml": text, "starling-images/services.json": `["cam","nav"]`, "maps/hall/1.pgm": ""} {
+		got, err := os.ReadFile(filepath.Join(to, name))
+		require.NoError(t, err)
+		require.Equal(t, want, string(got))
+	}
+	require.NoDirExists(t, filepath.Join(to, "maps/maps"))
+
+	require.NoError(t, os.RemoveAll(filepath.Join(from, "maps/hall")))
+	_, _, err = stageFiles(t.Context(), path, t.TempDir(), nil)
+	require.ErrorContains(t, err, "it mounts ./maps/hall, which is not there; for what a service keeps")
 }

@@ -19,44 +19,41 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Stage puts all that robots need of the compose file at path into an empty directory.
-func Stage(ctx context.Context, path, dir string) error {
+// Stage puts all that robots need of the compose file at path into an empty directory, with what there is of the
+// files also, which are relative to it.
+func Stage(ctx context.Context, path, dir string, also ...string) (warnings []string, err error) {
+	images, warnings, err := stageFiles(ctx, path, dir, also)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return warnings, save(ctx, images, filepath.Join(dir, manifest.ComposeImages))
+}
+
+// stageFiles is Stage without the images, which it returns.
+func stageFiles(ctx context.Context, path, dir string, also []string) (images, warnings []string, err error) {
 	f, err := read(path)
 	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return nil, nil, err
 	}
-	images, err := f.images()
+	images, unnamed := f.images()
+	beside, outside := f.beside()
+	for _, name := range append([]string{".env"}, also...) { // compose reads the first unasked
+		beside = append(beside, mention{path: name, optional: true})
+	}
+	if err := errors.Join(unnamed, outside, gather(ctx, beside, filepath.Dir(path), dir)); err != nil {
+		return nil, nil, err
+	}
+	if err := os.Mkdir(filepath.Join(dir, manifest.ComposeImages), 0o755); err != nil {
+		return nil, nil, fmt.Errorf("the name %s is needed for its images: %w", manifest.ComposeImages, err)
+	}
+	text, err := os.ReadFile(path)
 	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	beside, err := f.beside()
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	names := append([]string{filepath.Base(path)}, beside...)
-	if _, err := os.Stat(filepath.Join(filepath.Dir(path), ".env")); err == nil && !slices.Contains(names, ".env") {
-		names = append(names, ".env") // compose reads it unasked
-	}
-	for _, name := range names {
-		from, to := filepath.Join(filepath.Dir(path), name), filepath.Join(dir, name)
-		if name == manifest.ComposeImages {
-			return fmt.Errorf("%s: it names the folder %s, which is taken here: call it otherwise", path, name)
-		}
-		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
-			return err
-		}
-		if out, err := exec.CommandContext(ctx, "cp", "-RL", from, to).CombinedOutput(); err != nil {
-			return fmt.Errorf("%s: copy %s: %s", path, name, strings.TrimSpace(string(out)))
-		}
-	}
-	if err := save(ctx, images, filepath.Join(dir, manifest.ComposeImages)); err != nil {
-		return err
+		return nil, nil, err
 	}
 	services, err := json.Marshal(f.started())
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(dir, manifest.ComposeServices), services, 0o644)
+	return images, f.warnings(path, beside), errors.Join(err,
+		os.WriteFile(filepath.Join(dir, manifest.ComposeFiles[0]), text, 0o644), // the name that robots look for first
+		os.WriteFile(filepath.Join(dir, manifest.ComposeServices), services, 0o644))
 }
 
 // whoHas is the engine of this machine that has all images.
