@@ -36,6 +36,9 @@ func (m machine) takeOver(ctx context.Context, unit, component string) (string, 
 	if cfg.Components[component].Unit == unit && !cfg.Base {
 		return component, nil // it was adopted before, to the last step
 	}
+	if err := suitsUnit(*cfg, component, unit); err != nil {
+		return "", problem(api.Refused, "take that out of "+file+", and type it again", "nothing was changed: with %s, %v", unit, err)
+	}
 	if err := m.removeUnitFiles(ctx, dropInOf(unit)); err != nil { // of a try that was cut off
 		return "", err
 	}
@@ -52,6 +55,17 @@ func (m machine) takeOver(ctx context.Context, unit, component string) (string, 
 		}
 		return releaseNode(file, component, unit)
 	})
+}
+
+// suitsUnit says what the node would refuse of its configuration if a unit ran the component.
+func suitsUnit(cfg config.Config, component, unit string) error {
+	c, there := cfg.Components[component]
+	if !there {
+		return nil
+	}
+	c.Unit = unit
+	cfg.Components = map[string]config.Component{component: c}
+	return cfg.Validate()
 }
 
 // giveBack undoes what takeOver did. The node is held first, and stays so.
