@@ -82,8 +82,9 @@ func (a account) credential() *syscall.Credential {
 
 // own gives a folder to the user with all that is in it, unless it is theirs: the release before may have run
 // as another. Meanwhile it is root's, so that after a cut whoever comes begins again.
-// below is the folder within dir, out of which no link of the user's leads.
-func (a account) own(dir, below string) error {
+// below is the folder within dir, out of which no link of the user's leads. again says that root may have written
+// into a folder that is theirs.
+func (a account) own(dir, below string, again bool) error {
 	top, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
@@ -94,7 +95,7 @@ func (a account) own(dir, below string) error {
 		return err
 	}
 	defer root.Close()
-	if info, err := root.Stat("."); err != nil || info.Sys().(*syscall.Stat_t).Uid == a.uid {
+	if info, err := root.Stat("."); err != nil || !again && info.Sys().(*syscall.Stat_t).Uid == a.uid {
 		return err
 	}
 	err = fs.WalkDir(root.FS(), ".", func(p string, _ fs.DirEntry, err error) error {

@@ -47,6 +47,9 @@ func TestHowServicesAre(t *testing.T) {
 	}
 	const runs, crashed = `"Status":"running"`, `"Status":"exited","ExitCode":4`
 	require.NoError(t, watch().judge(said(runs, `"Status":"exited","Health":{"Status":"starting"}`), now), "one has done its work")
+	stopped := said(runs, `"Status":"exited"`)
+	stopped[1].HostConfig.RestartPolicy.Name = "always"
+	require.EqualError(t, watch().judge(stopped, now), "nav has ended with exit status 0")
 	w := watch()
 	require.ErrorIs(t, w.judge(said(runs), now), errNotYet)
 	require.EqualError(t, w.judge(said(runs), now.Add(time.Hour)), "nav has no container; the log says why")

@@ -48,6 +48,7 @@ type composeWatch struct {
 type serviceContainer struct {
 	Name         string
 	RestartCount int
+	HostConfig   struct{ RestartPolicy struct{ Name string } }
 	Config       struct{ Labels map[string]string }
 	State        struct {
 		Status, Error string
@@ -59,7 +60,11 @@ type serviceContainer struct {
 
 func (c *serviceContainer) service() string { return c.Config.Labels["com.docker.compose.service"] }
 
-func (c *serviceContainer) failed() bool { return c.State.ExitCode != 0 && c.State.Status != "running" }
+// failed reports whether it has ended with an error, or though it is to run always.
+func (c *serviceContainer) failed() bool {
+	policy := c.HostConfig.RestartPolicy.Name
+	return c.State.ExitCode != 0 && c.State.Status != "running" || c.State.Status == "exited" && (policy == "always" || policy == "unless-stopped")
+}
 
 // Probe looks at each container once. What has failed is started again, as every program is.
 func (w *composeWatch) Probe(ctx context.Context) error {

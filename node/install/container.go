@@ -184,11 +184,8 @@ func (d *DirSlot) containerExit(ctx context.Context, p *process) Exit {
 	if err != nil {
 		return exit
 	}
-	exit.Log = d.cfg.Log                                       // where it is kept: see keepOutput
-	if _, err := e.ask(ctx, "wait", p.container); err != nil { // the engine hears of its end after us
-		return exit
-	}
-	out, err := e.ask(ctx, "inspect", "--format", "{{.State.ExitCode}} {{.State.OOMKilled}}", p.container)
+	exit.Log = d.cfg.Log // where it is kept: see keepOutput
+	out, err := e.ended(ctx, p.container)
 	if code, oom, ok := strings.Cut(out, " "); err == nil && ok {
 		if exit.Code, err = strconv.Atoi(code); err != nil {
 			exit.Code = -1
@@ -205,4 +202,24 @@ func (d *DirSlot) containerExit(ctx context.Context, p *process) Exit {
 		exit.Said = plain(brief(telling(said)))
 	}
 	return exit
+}
+
+// endLooks is how often an engine is asked until it has heard of a container's end too.
+const endLooks = 10
+
+// ended is the exit code of a container whose process has ended, and whether that was for memory: "137 true". It
+// is empty if the engine does not know yet. podman's command wait may block though the container has ended.
+func (e *engine) ended(ctx context.Context, container string) (string, error) {
+	for range endLooks {
+		out, err := e.ask(ctx, "inspect", "--format", "{{.State.Running}} {{.State.ExitCode}} {{.State.OOMKilled}}", container)
+		if rest, over := strings.CutPrefix(out, "false "); over || err != nil {
+			return rest, err
+		}
+		select {
+		case <-ctx.Done():
+			return "", ctx.Err()
+		case <-time.After(serviceEvery):
+		}
+	}
+	return "", nil
 }

@@ -119,9 +119,11 @@ func (d *DirSlot) furnish(l *launch) {
 	if owner.uid == 0 || os.Getuid() != 0 {
 		return
 	}
-	err := errors.Join(owner.own(d.cfg.Data, "."), owner.own(d.cfg.Cache, "."))
+	other, unread := settingsIn(d.SlotDir(l.Slot.Other()), d.cfg.Settings)
+	again := unread != nil || other.User != owner.user
+	err := errors.Join(owner.own(d.cfg.Data, ".", again), owner.own(d.cfg.Cache, ".", again))
 	if python := d.pythonCache(l.Slot); python != "" { // Install has made it, as root
-		err = errors.Join(err, owner.own(d.cfg.Cache, pythonFolder), owner.own(d.cfg.Cache, filepath.Join(pythonFolder, filepath.Base(python))))
+		err = errors.Join(err, owner.own(d.cfg.Cache, pythonFolder, false), owner.own(d.cfg.Cache, filepath.Join(pythonFolder, filepath.Base(python)), false))
 	}
 	if err != nil {
 		d.log.Warn("the payload's user does not own its folders", "user", owner.user, "err", err)

@@ -74,7 +74,13 @@ func (d *DirSlot) Watches() []Watch {
 	}
 	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.Watches(l.settings)
 	if p.container != "" {
-		return d.containerWatches(p, all)
+		// An engine may take long to say how it has ended. Meanwhile it must not count as well.
+		return append(d.containerWatches(p, all), Watch{Name: "container", Prober: proberFunc(func(context.Context) error {
+			if !p.alive() {
+				return errNotYet
+			}
+			return nil
+		})})
 	}
 	for i := range all {
 		if command, is := all[i].Prober.(ExecProbe); is {

@@ -85,6 +85,12 @@ func runsAsUser(t *testing.T, r robot) {
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)Uid:\t65534.*Groups:\t20 `, string(status))
 	require.NoError(t, d.Watches()[0].Prober.Probe(bounded(t)))
+
+	// And on the way back from one that has made its files anew, as root.
+	require.NoError(t, d.Activate(bounded(t), r.write(update.A, `mv "$STARLING_DATA/db" "$STARLING_DATA/old"; `+ready), false))
+	r.up()
+	require.NoError(t, d.Activate(bounded(t), p, true))
+	r.up()
 }
 
 // The lower limit counts, for a service of ours and for a unit of the robot's; each goes back with its release.
