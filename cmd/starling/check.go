@@ -108,7 +108,10 @@ func (c *cli) check(args []string, o *buildOptions) error {
 				if o.run != "" {
 					more += " --run " + shellQuote(o.run)
 				}
-				if o.driver != bundle.DefaultDriver && args[0] == args[0] { // a compose file tells its own
+				if o.settings != "" {
+					more += " --settings " + shellQuote(o.settings)
+				}
+				if o.driver != bundle.DefaultDriver {
 					more += " --driver " + o.driver
 				}
 				c.next("starling release build %s%s --version V", shellQuote(args[0]), more)
