@@ -103,7 +103,7 @@ func (d *DirSlot) forgetService(ctx context.Context) {
 
 // serviceState asks systemd how a service is.
 func serviceState(ctx context.Context, name string) (unitState, error) {
-	out, err := systemctl(ctx, "show", "--property=ExecMainPID,Job,"+strings.Join(unitProperties, ","), name)
+	out, err := systemctl(ctx, "show", "--property=ExecMainPID,"+strings.Join(unitProperties, ","), name)
 	return properties(string(out)), err
 }
 

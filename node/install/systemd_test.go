@@ -23,17 +23,28 @@ func TestSystemd(t *testing.T) {
 		t.Skip("it writes systemd units: set STARLING_TEST_SYSTEMD=1 on a machine that may be thrown away")
 	}
 	const stays = "while :; do sleep 0.1; done"
-	byHand := func(verb string) func(*testing.T, *Unit) {
+	byHand := func(verb ...string) func(*testing.T, *Unit) {
 		return func(t *testing.T, d *Unit) {
-			_, err := systemctl(bounded(t), verb, d.cfg.Unit)
+			_, err := systemctl(bounded(t), append(verb, d.cfg.Unit)...)
 			require.NoError(t, err)
 		}
 	}
 	never := func(*testing.T, *Unit) {}
-	after := func(d time.Duration, f func(*testing.T, *Unit)) func(*testing.T, *Unit) {
-		return func(t *testing.T, u *Unit) {
-			time.AfterFunc(d, func() { f(t, u) })
+	// stopWhile waits for a state of the unit, and for the driver to hear stops again after its own.
+	stopWhile := func(state string) func(*testing.T, *Unit) {
+		return func(t *testing.T, d *Unit) {
+			require.Eventually(t, func() bool {
+				s, err := d.look(t.Context())
+				return err == nil && s["ActiveState"] == state && missing(filepath.Join(d.dir, runEnded))
+			}, patience, settleTime)
+			byHand("stop", "--no-block")(t, d)
+			require.Eventually(t, func() bool { return d.Stopping(t.Context()) }, patience, settleTime)
 		}
+	}
+	activate := func(t *testing.T, d *Unit) <-chan error {
+		done := make(chan error, 1)
+		go func() { done <- d.Activate(t.Context(), Payload{Slot: update.B}, false) }()
+		return done
 	}
 	for name, c := range map[string]struct {
 		service, run string
@@ -47,45 +58,48 @@ func TestSystemd(t *testing.T) {
 		"is stopped, and ends with an error":      {"", "trap 'exit 1' TERM; " + stays, never, byHand("stop"), false, true},
 		"is stopped after it crashed":             {"", "exit 3", never, byHand("stop"), true, true},
 		"is stopped while it waits for a restart": {"Restart=always\nRestartSec=1h", "exit 3", never, byHand("stop"), true, true},
-		"is stopped while it starts":              {"Type=notify", "trap 'exit 1' TERM; " + stays, after(time.Second, byHand("stop")), never, false, true},
+		"is stopped while it starts":              {"Type=notify", "trap 'exit 1' TERM; " + stays, stopWhile("activating"), never, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := realUnit(t, c.service, c.run)
+			activated := activate(t, d)
 			c.first(t, d)
-			require.NoError(t, d.Activate(bounded(t), Payload{Slot: update.B}, false))
+			require.NoError(t, next(t, activated))
 			if c.exits {
-				e := <-d.Exited()
+				e := next(t, d.Exited())
 				t.Log(e)
 			}
 			c.then(t, d)
 			if c.stopped {
-				require.Equal(t, Turn{Slot: update.B, Reason: d.byHand()}, <-d.Turns())
+				require.Equal(t, Turn{Slot: update.B, Reason: d.byHand()}, next(t, d.Turns()))
 				require.ErrorIs(t, d.Start(bounded(t), Payload{Slot: update.B}), ErrStopped)
 			}
-			next, err := NewUnit(d.cfg)
+			again, err := NewUnit(d.cfg)
 			require.NoError(t, err)
-			f, err := next.Find(bounded(t))
+			f, err := again.Find(bounded(t))
 			require.NoError(t, err)
 			require.Equal(t, c.stopped, f.Stopped != "", "%+v", f)
 		})
 	}
 
 	t.Run("is stopped while we stop it", func(t *testing.T) {
-		d := realUnit(t, "", "trap 'sleep 2; exit' TERM; "+stays)
+		d := realUnit(t, "Type=notify\nNotifyAccess=all", `trap 'until [ -e "$0.may-end" ]; do sleep 0.1; done; exit' TERM; systemd-notify --ready; `+stays)
 		require.NoError(t, d.Activate(bounded(t), Payload{}, false))
-		time.AfterFunc(time.Second, func() { byHand("stop")(t, d) })
-		require.NoError(t, d.Activate(bounded(t), Payload{Slot: update.B}, false))
-		require.Equal(t, Turn{Slot: update.B, Reason: d.byHand()}, <-d.Turns())
+		activated := activate(t, d)
+		stopWhile("deactivating")(t, d)
+		require.NoError(t, os.WriteFile(filepath.Join(d.cfg.Root, "run.may-end"), nil, 0o644))
+		require.NoError(t, next(t, activated))
+		require.Equal(t, Turn{Slot: update.B, Reason: d.byHand()}, next(t, d.Turns()))
 		byHand("start")(t, d)
-		require.Equal(t, Turn{On: true, Slot: update.B}, <-d.Turns())
+		require.Equal(t, Turn{On: true, Slot: update.B}, next(t, d.Turns()))
 		byHand("restart")(t, d)
-		require.Equal(t, Turn{On: true, Slot: update.B}, <-d.Turns())
+		require.Equal(t, Turn{On: true, Slot: update.B}, next(t, d.Turns()))
 		require.NoError(t, d.Stop(bounded(t)))
 		f, err := d.Find(bounded(t))
 		require.NoError(t, err)
 		require.Empty(t, f.Stopped, "our own stop")
 		byHand("stop")(t, d)
-		require.False(t, (<-d.Turns()).On, "it did not run")
+		require.False(t, next(t, d.Turns()).On, "it did not run")
 		require.NoError(t, d.Allow(bounded(t)))
 		require.NoError(t, d.Start(bounded(t), Payload{Slot: update.B}))
 	})

@@ -442,3 +442,12 @@ func TestSystemctlSays(t *testing.T) {
 		require.EqualError(t, systemctlError("restart", errors.New("exit status 1"), stderr), want)
 	}
 }
+
+// Between the two halves of systemctl restart a unit is down, and has not ended by itself.
+func TestUnitAmidARestart(t *testing.T) {
+	was := sight{watched: true, up: true, invocation: "1"}
+	now, news := was.next(unitState{"ActiveState": "failed", "InvocationID": "1", "Job": "77"})
+	require.Zero(t, news)
+	_, news = now.next(unitState{"ActiveState": "active", "InvocationID": "2"})
+	require.Equal(t, &Turn{On: true}, news.turn)
+}

@@ -12,7 +12,7 @@ import (
 // unitProperties are what systemd is asked of a unit.
 var unitProperties = []string{
 	"Id", "LoadState", "LoadError", "ActiveState", "SubState", "Result", "MainPID", "ExecMainCode", "ExecMainStatus", "NRestarts", "InvocationID",
-	"User", sinceBoot,
+	"User", "Job", sinceBoot,
 }
 
 // sinceBoot is when the unit last began, on a clock that begins with the machine; 0 is never.

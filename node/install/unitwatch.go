@@ -53,7 +53,7 @@ func (was sight) next(s unitState) (now sight, news turnOrExit) {
 		if now.off = true; !was.off {
 			news.turn = &Turn{}
 		}
-	case s["ActiveState"] == "deactivating": // it is told when it has ended
+	case s["ActiveState"] == "deactivating", s.number("Job") != 0: // it is told when it has ended, or runs anew
 		now = was
 	default:
 		if was.up {
