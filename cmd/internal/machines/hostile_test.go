@@ -25,10 +25,14 @@ func TestHostile(t *testing.T) {
 	s.arrives("1.0")
 	require.Contains(t, r.Run("cat /proc/$(pgrep --full '^sleep infinity 1.0')/cgroup"), "/starling-app-", "it has a cgroup of its own")
 
+	flood := "3G"
+	if testing.Short() {
+		flood = "200M"
+	}
 	for i, x := range []struct{ what, run string }{
 		{"forks away", "setsid sleep infinity 1.1 & exit 0"},
 		{"kills the daemon, again and again", "while :; do pkill -KILL starlingd; sleep 1; done"},
-		{"fills the disk with its log, and ends", "head -c 3G /dev/zero | tr '\\0' '\\n'; exit 1"},
+		{"fills the disk with its log, and ends", "head -c " + flood + " /dev/zero | tr '\\0' '\\n'; exit 1"},
 	} {
 		version := fmt.Sprintf("1.%d", i+1)
 		s.laptop.Run("mkdir -p build && cat >build/run <<'END' && chmod +x build/run\n#!/bin/sh\n" + x.run + "\nEND")

@@ -15,11 +15,11 @@ func TestUnits(t *testing.T) {
 	l := New(t)
 	t.Parallel()
 	r := l.Machine("r1")
-	build := exec.Command("go", "test", "-c", "-o", r.Path("/usr/local/bin/install.test"), module+"/node/install")
+	build := exec.Command("go", "test", "-c", "-trimpath", "-o", r.Path("/usr/local/bin/install.test"), module+"/node/install")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the test: %v\n%s", err, out)
 	}
 	l.Boot(r)
-	t.Log("\n" + indent(r.Run(fmt.Sprintf("sudo STARLING_TEST_SYSTEMD=1 install.test -test.run '^TestSystemd' -test.v -test.short=%v", testing.Short()))))
+	t.Log("\n" + indent(r.Run(fmt.Sprintf("sudo STARLING_TEST_SYSTEMD=1 install.test -test.run '^TestSystemd' -test.v=%v -test.short=%v", testing.Verbose(), testing.Short()))))
 }
