@@ -263,7 +263,7 @@ func (n *Node) explainUpdate(v *verified.View, w *NodeView, name string, x *Expl
 	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, needNever):
 		x.say("deferred", unableNext, "%s can never run %s: it %s", w.ID, to, rep.Reason)
 	case rep.Result == member.Deferred.String():
-		x.say("deferred", "nothing: it is asked again within ten minutes; to go on without it: starling rollout skip "+string(w.ID), "%s is deferred%s", w.ID, because)
+		x.say("deferred", "mend that on the robot, unless it passes by itself: it tries again within ten minutes; to go on without it: starling rollout skip "+string(w.ID), "%s is deferred%s", w.ID, because)
 	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.Waits+component.NobodyHas):
 		x.say("fetch_waits", "switch on a member that had it, such as the laptop that shipped it, or bring the release: starling release import FILE.star on it",
 			"%s has %d.%d %% of %s and %s", w.ID, rep.Progress/10, rep.Progress%10, rep.Release, rep.Reason)

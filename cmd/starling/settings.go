@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/install"
 )
 
 // settingsNames are what the file with a release's settings is called, where no flag names it.
@@ -73,6 +74,11 @@ func unsettled(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning
 		return odd, nil
 	}
 	s, err := manifest.ParseSettings(v.Settings)
+	for _, name := range sortedKeys(s.Env) {
+		if ref := install.Unexpanded(s.Env[name]); ref != "" {
+			odd = append(odd, bundle.Warning{Name: "env " + name, What: "has " + ref + ", which the program gets as it stands", Advice: "write it out; only $STARLING_SLOT, _DATA, _CACHE, _COMPONENT and _VERSION are put in"})
+		}
+	}
 	for _, p := range s.Probes {
 		if len(p.Exec) == 0 || path.IsAbs(p.Exec[0]) || v.Driver == manifest.ContainerDriver {
 			continue

@@ -150,5 +150,8 @@ func Check(c *config.Config) (notes []string, err error) {
 	default:
 		return nil, joined
 	}
+	for _, o := range oversights(c) {
+		notes = append(notes, "warning: "+o)
+	}
 	return append(notes, missingProbes(c)...), nil
 }

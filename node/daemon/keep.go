@@ -87,6 +87,9 @@ func once(file string, env []string, stderr io.Writer, prepare func(*config.Conf
 			if _, _, err := config.Check(file, env); err != nil { // what is installed runs all the same
 				log.Warn("no release can be kept here", "err", reason(err))
 			}
+			if all := oversights(c); all != nil {
+				log.Warn("the configuration will not do all that it says", "err", strings.Join(all, "; "))
+			}
 		}
 		try := opts
 		if try.warnings = warnings; warnings == nil && underSystemd(env) && file != "" {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -99,6 +100,39 @@ func (h Hooks) Run(ctx context.Context, in HookInput) error {
 		}
 	}
 	return nil
+}
+
+// Check names what looks like a hook and would never run, or always fail.
+func (h Hooks) Check() (faults []string) {
+	if h.Dir == "" {
+		return nil
+	}
+	points := []Point{PreCheck, Quiesce, PreActivate, Healthy, Committed, PreRevert, PostRevert, Halted}
+	folders, err := os.ReadDir(h.Dir)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	for _, folder := range folders {
+		dir, known := filepath.Join(h.Dir, folder.Name()), slices.Contains(points, Point(folder.Name()))
+		entries, err := os.ReadDir(dir)
+		if err != nil && known {
+			faults = append(faults, err.Error())
+		}
+		for _, e := range entries {
+			path, named := filepath.Join(dir, e.Name()), hookName.MatchString(e.Name())
+			_, unfit := exec.LookPath(path)
+			switch {
+			case e.IsDir():
+			case named && !known:
+				faults = append(faults, fmt.Sprintf("%s never runs: its folder is none of %s", path, points))
+			case named && unfit != nil:
+				faults = append(faults, path+" always fails: chmod +x it")
+			case !named && known && unfit == nil:
+				faults = append(faults, path+" never runs: call it like 10-name")
+			}
+		}
+	}
+	return faults
 }
 
 // HealthWatches has the hooks of point Healthy count as a probe, if there is their folder. run runs them; "later"

@@ -37,6 +37,19 @@ func settingsIn(dir string, robot manifest.Settings) (manifest.Settings, error) 
 // ownVariable is what a value may refer to: where a slot lies, no release knows.
 var ownVariable = regexp.MustCompile(`\$(STARLING_[A-Z]+\b|\{STARLING_[A-Z]+\})`)
 
+// anyVariable is what people take for one.
+var anyVariable = regexp.MustCompile(`\$\{?([A-Z][A-Z0-9_]+)\b\}?`)
+
+// Unexpanded is the first variable in a value of env that no driver puts in, such as "$PATH"; empty is none.
+func Unexpanded(value string) string {
+	for _, m := range anyVariable.FindAllStringSubmatch(value, -1) {
+		if !slices.Contains([]string{"STARLING_SLOT", "STARLING_DATA", "STARLING_CACHE", "STARLING_COMPONENT", "STARLING_VERSION"}, m[1]) {
+			return m[0]
+		}
+	}
+	return ""
+}
+
 // variables is the environment of s, followed by the facts that tell a payload where it is.
 func variables(s manifest.Settings, facts []string) (env []string) {
 	fact := func(ref string) string {

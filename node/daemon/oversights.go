@@ -1,0 +1,26 @@
+package daemon
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/install"
+)
+
+// oversights are what a configuration may have, and will not do what its author means.
+func oversights(c *config.Config) (all []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
+		comp := c.Components[name]
+		for _, fault := range (install.Hooks{Dir: comp.Hooks}).Check() {
+			all = append(all, fmt.Sprintf("components.%s.hooks: %s", name, fault))
+		}
+		for _, key := range slices.Sorted(maps.Keys(comp.Env)) {
+			if ref := install.Unexpanded(comp.Env[key]); ref != "" {
+				all = append(all, fmt.Sprintf("components.%s.env.%s: the program gets %s as it stands; write it out", name, key, ref))
+			}
+		}
+	}
+	return all
+}

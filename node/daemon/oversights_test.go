@@ -1,0 +1,29 @@
+package daemon
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/fstest"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestOversightsAreNamed(t *testing.T) {
+	dir := t.TempDir()
+	invite(t, dir, "orchard-3")
+	hooks := filepath.Join(dir, "hooks")
+	require.NoError(t, os.CopyFS(hooks, fstest.MapFS{
+		"quiesce/10-park": {Mode: 0o755}, "quiesce/README": {}, "lib/common.sh": {Mode: 0o755},
+		"halt/10-brake": {}, "preactivate/10-park": {Mode: 0o755}, "quiesce/land.sh": {Mode: 0o755},
+	}))
+	notes, err := Check(load(t, dir, "dir: state\njoin: invite.json\ncomponents: {app: {hooks: hooks, env: {A: '$STARLING_SLOT/bin:${PATH}', B: $STARLING_DATA, C: pa$word}}}\n"))
+	require.NoError(t, err)
+	at := "warning: components.app.hooks: " + hooks
+	require.Equal(t, []string{
+		at + "/halt/10-brake always fails: chmod +x it",
+		at + "/preactivate/10-park never runs: its folder is none of [precheck quiesce pre-activate health commit pre-revert post-revert halt]",
+		at + "/quiesce/land.sh never runs: call it like 10-name",
+		"warning: components.app.env.A: the program gets ${PATH} as it stands; write it out",
+	}, notes[1:])
+}
