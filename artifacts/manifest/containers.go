@@ -11,6 +11,9 @@ const (
 // name is what tells such a release from a program that only has a compose file in it.
 const ComposeImages = "starling-images"
 
+// ComposeGrace holds, as a JSON number of seconds, the longest stop_grace_period of its services, if one has any.
+const ComposeGrace = ComposeImages + "/grace.json"
+
 // ComposeServices lists, as JSON, the services that compose starts: a release is not well while one is missing.
 const ComposeServices = ComposeImages + "/services.json"
 

@@ -4,6 +4,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
@@ -21,6 +22,9 @@ func command(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system 
 		w := bundle.Warning{Name: "variant " + v.Name, What: "names no command to run, so robots must know it from their configuration: run, unit, or driver: data for files without a program", Advice: "--run COMMAND names one"}
 		if at := named(found, "run"); strings.Count(at, "/") == 1 {
 			w.What, w.Advice = "names no command to run, and the file run lies in a folder", "--run "+shellQuote(at)
+		}
+		if slices.ContainsFunc(manifest.ComposeFiles, func(name string) bool { return found.File(name) != nil }) && !bundle.IsArchive(v.Path) {
+			w.What, w.Advice = "has a compose file, and names no command to run", "--driver compose ships its images, and has robots run it"
 		}
 		if found.Container {
 			w.What, w.Advice = "is a container image, and names no command to run", "--driver container has podman or docker run it; --run COMMAND starts a program from its files, without a container"

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -34,8 +35,11 @@ func (c *cli) stageComposed(ctx context.Context, args []string, o *buildOptions)
 			return done, fmt.Errorf("make a directory for the images: %w", err)
 		}
 		warnings, err := compose.Stage(ctx, v.Path, o.staged[v.Path], probeFiles(v.Settings)...)
+		if errors.Is(err, compose.ErrNoImages) {
+			return done, problem(api.Failed, "pull or build them first: docker compose build, podman pull", "%s: %v", v.Path, err)
+		}
 		if err != nil {
-			return done, problem(api.Failed, "mend it, and try again; images are pulled or built before: docker compose build, podman pull", "%v", err)
+			return done, problem(api.Failed, "mend it, and try again", "%v", err)
 		}
 		for _, w := range warnings {
 			c.note("warning: %s", w)

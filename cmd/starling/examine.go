@@ -46,6 +46,11 @@ func examine(s *bundle.Spec, all bool) (*examined, error) {
 				return nil, fmt.Errorf("variant %s: %w", v.Name, err)
 			}
 			seen[key] = found
+			if v.Driver == manifest.ComposeDriver { // nobody knows the folder in which it is staged
+				for i := range found.Odd {
+					found.Odd[i].Name = strings.TrimPrefix(found.Odd[i].Name, v.Path+"/")
+				}
+			}
 			out.faults, out.odd = append(out.faults, found.Faults...), append(out.odd, found.Odd...)
 			if manifest.FormatOf(found.Entries) > manifest.Format {
 				out.newer = append(out.newer, v.Path)

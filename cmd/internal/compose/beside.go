@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -24,7 +23,7 @@ type mention struct {
 func (f *file) beside() (out []mention, err error) {
 	var all []mention
 	for _, s := range f.Services {
-		all = slices.Concat(all, s.envFiles(), s.mounts())
+		all = slices.Concat(all, s.envFiles(), s.mounts(f.expand))
 	}
 	for _, files := range []map[string]struct{ File string }{f.Configs, f.Secrets} {
 		for _, c := range files {
@@ -32,7 +31,7 @@ func (f *file) beside() (out []mention, err error) {
 		}
 	}
 	for _, m := range all {
-		if m.path == "" || strings.ContainsAny(m.path[:1], "/~$") {
+		if m.path = f.expand(m.path); m.path == "" || strings.ContainsAny(m.path[:1], "/~$") {
 			continue // the robot's own
 		}
 		if m.path = filepath.Clean(m.path); !filepath.IsLocal(m.path) {
@@ -62,20 +61,17 @@ func (s *service) envFiles() (out []mention) {
 	return out
 }
 
-// here are variables that lead to the compose file's folder on a robot.
-var here = regexp.MustCompile(`^\$(PWD\b|STARLING_SLOT\b|\{PWD\}|\{STARLING_SLOT\})`)
-
-func (s *service) mounts() (out []mention) {
+func (s *service) mounts(expand func(string) string) (out []mention) {
 	for _, v := range s.Volumes {
 		switch v := v.(type) {
 		case string:
-			parts := strings.Split(here.ReplaceAllString(v, "."), ":")
+			parts := strings.Split(expand(v), ":")
 			if strings.HasPrefix(parts[0], ".") { // else it is a volume's name, or the robot's own
 				out = append(out, mention{path: parts[0], writable: !slices.Contains(strings.Split(parts[len(parts)-1], ","), "ro")})
 			}
 		case map[string]any:
 			if source, _ := v["source"].(string); v["type"] == "bind" {
-				out = append(out, mention{path: here.ReplaceAllString(source, "."), writable: v["read_only"] != true})
+				out = append(out, mention{path: source, writable: v["read_only"] != true})
 			}
 		}
 	}

@@ -3,17 +3,20 @@
 package compose
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
+	"time"
 
-	"github.com/goccy/go-yaml"
+	"go.yaml.in/yaml/v3" // as compose: it merges keys alike
 )
 
 // names are what people call compose files: compose.yaml, docker-compose.prod.yml, robot.compose.yaml.
@@ -28,6 +31,8 @@ type file struct {
 	Services map[string]service
 	Configs  map[string]struct{ File string }
 	Secrets  map[string]struct{ File string }
+
+	dotEnv string // the file .env beside it
 }
 
 type service struct {
@@ -36,6 +41,7 @@ type service struct {
 	Extends     any    // a service, or that and a file
 	PullPolicy  string `yaml:"pull_policy"`
 	NetworkMode string `yaml:"network_mode"`
+	Grace       string `yaml:"stop_grace_period"`
 	EnvFile     any    `yaml:"env_file"`
 	Volumes     []any  // "./config:/config:ro", or type, source and target
 	// Of a service with profiles, or scaled to 0, compose may make no container.
@@ -51,6 +57,22 @@ func (f *file) started() []string {
 		s := f.Services[name]
 		return len(s.Profiles) > 0 || !some(s.Scale) || !some(s.Deploy.Replicas)
 	})
+}
+
+// maxGrace bounds a stop_grace_period: so long may a bad release hold up the way back.
+const maxGrace = time.Hour
+
+// grace is the longest that a service may take to stop; 0 if none says.
+func (f *file) grace() (longest time.Duration, err error) {
+	for _, name := range slices.Sorted(maps.Keys(f.Services)) {
+		text := f.Services[name].Grace
+		d, wrong := time.ParseDuration(cmp.Or(f.expand(text), "0"))
+		if wrong != nil || d > maxGrace {
+			err = errors.Join(err, fmt.Errorf("service %s has stop_grace_period %s: want up to 1h, such as 1m30s", name, text))
+		}
+		longest = max(longest, d)
+	}
+	return longest, err
 }
 
 const makeOne = "make one file of them: docker compose config --no-interpolate --no-path-resolution"
@@ -85,7 +107,7 @@ func (s *service) check(name string) error {
 	case s.Image == "" && s.Extends == nil:
 		return fmt.Errorf("service %s has no image", name)
 	case strings.Contains(s.Image, "$"):
-		return fmt.Errorf("the image of service %s is %s: write it out, for robots do not have your variables", name, s.Image)
+		return fmt.Errorf("the image of service %s is %s: write it out, for a robot with other variables would fetch an image that nobody has signed", name, s.Image)
 	case strings.Contains(s.Image, "@"):
 		return fmt.Errorf("service %s names its image by a digest, which robots could only look up in a registry: name it by a tag; the release pins its bytes", name)
 	case !slices.Contains([]string{"", "never", "missing", "if_not_present"}, s.PullPolicy):
@@ -108,9 +130,13 @@ func read(path string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	var f file
-	if err := yaml.UnmarshalWithOptions(bytes.TrimPrefix(data, []byte("\ufeff")), &f, yaml.AllowDuplicateMapKey()); err != nil {
-		return nil, errors.New(yaml.FormatError(err, false, true))
+	dotEnv, err := os.ReadFile(filepath.Join(filepath.Dir(path), ".env"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EISDIR) {
+		return nil, err
+	}
+	f := file{dotEnv: strings.TrimPrefix(string(dotEnv), "\ufeff")}
+	if err := yaml.Unmarshal(data, &f); err != nil {
+		return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
 	}
 	return &f, nil
 }

@@ -128,3 +128,30 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 	_, _, err = stageFiles(t.Context(), path, t.TempDir(), nil)
 	require.ErrorContains(t, err, "it mounts ./maps/hall, which is not there; for what a service keeps")
 }
+
+func TestVariablesAndMergedKeys(t *testing.T) {
+	from, to := t.TempDir(), t.TempDir()
+	require.NoError(t, os.CopyFS(from, fstest.MapFS{"conf/a": {}, "my maps/b": {}, "logs/c": {}, "hall.env": {}, "deep/d": {},
+		".env": {Data: []byte("\ufeffexport MAPS=\"./my maps\"\r\nSITE=hall # the small one\r\n#CONF=./other\r\n")},
+		"compose.yaml": {Data: []byte(`
+x-a: &a {image: "a:1", stop_grace_period: 1m30s}
+x-b: &b {image: "b:1", env_file: "${SITE}.env"}
+services:
+  cam: {image: "cam:1", <<: *a, stop_grace_period: 5s}
+  nav:
+    <<: [*a, *b]
+    volumes: ["${CONF:-./conf}:/conf:ro", "$MAPS:/maps:ro", "${STARLING_DATA:-./logs}:/logs", "${OWN}/x:/x", "${A:-${PWD}/deep}:/d:ro"]
+`)}}))
+	images, _, err := stageFiles(t.Context(), filepath.Join(from, "compose.yaml"), to, nil)
+	require.NoError(t, err)
+	require.Equal(t, []string{"a:1", "cam:1"}, images)
+	for _, name := range []string{"conf/a", "my maps/b", "hall.env", "deep/d"} {
+		require.FileExists(t, filepath.Join(to, name))
+	}
+	require.NoDirExists(t, filepath.Join(to, "logs"))
+	grace, err := os.ReadFile(filepath.Join(to, "starling-images/grace.json"))
+	require.NoError(t, err)
+	require.Equal(t, "90", string(grace))
+	_, err = parse(t, "services: {nav: {stop_grace_period: 30}}").grace()
+	require.ErrorContains(t, err, "such as 1m30s")
+}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path"
@@ -36,11 +37,12 @@ func stageFiles(ctx context.Context, path, dir string, also []string) (images, w
 		return nil, nil, err
 	}
 	images, unnamed := f.images()
+	grace, unbounded := f.grace()
 	beside, outside := f.beside()
 	for _, name := range append([]string{".env"}, also...) { // compose reads the first unasked
 		beside = append(beside, mention{path: name, optional: true})
 	}
-	if err := errors.Join(unnamed, outside, gather(ctx, beside, filepath.Dir(path), dir)); err != nil {
+	if err := errors.Join(unnamed, unbounded, outside, gather(ctx, beside, filepath.Dir(path), dir)); err != nil {
 		return nil, nil, err
 	}
 	if err := os.Mkdir(filepath.Join(dir, manifest.ComposeImages), 0o755); err != nil {
@@ -51,10 +53,16 @@ func stageFiles(ctx context.Context, path, dir string, also []string) (images, w
 		return nil, nil, err
 	}
 	services, err := json.Marshal(f.started())
+	if grace > 0 {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, manifest.ComposeGrace), fmt.Append(nil, math.Ceil(grace.Seconds())), 0o644))
+	}
 	return images, f.warnings(path, beside), errors.Join(err,
 		os.WriteFile(filepath.Join(dir, manifest.ComposeFiles[0]), text, 0o644), // the name that robots look for first
 		os.WriteFile(filepath.Join(dir, manifest.ComposeServices), services, 0o644))
 }
+
+// ErrNoImages is wrapped when no engine of this machine has all images.
+var ErrNoImages = errors.New("its images are not here")
 
 // whoHas is the engine of this machine that has all images.
 func whoHas(ctx context.Context, images []string) (string, error) {
@@ -72,7 +80,7 @@ func whoHas(ctx context.Context, images []string) (string, error) {
 		errs = append(errs, fmt.Errorf("%s: %s", name, strings.TrimPrefix(lines[len(lines)-1], "Error: ")))
 	}
 	if len(errs) == 0 {
-		return "", errors.New("neither podman nor docker is here, which would have the images")
+		return "", errors.New("neither podman nor docker is installed")
 	}
 	return "", errors.Join(errs...)
 }
@@ -81,7 +89,7 @@ func whoHas(ctx context.Context, images []string) (string, error) {
 func save(ctx context.Context, images []string, dir string) error {
 	engine, err := whoHas(ctx, images)
 	if err != nil {
-		return err
+		return fmt.Errorf("%w: %w", ErrNoImages, err)
 	}
 	args := []string{"save"}
 	if filepath.Base(engine) == "podman" {
