@@ -112,3 +112,16 @@ func (a account) own(dir, below string, again bool) error {
 	}
 	return root.Lchown(".", int(a.uid), int(a.gid))
 }
+
+// ownLog gives a log to the user, unless it is a device or a link.
+func (a account) ownLog(path string) error {
+	if missing(path) {
+		if err := os.WriteFile(path, nil, 0o640); err != nil {
+			return err
+		}
+	}
+	if info, err := os.Lstat(path); err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+	return os.Lchown(path, int(a.uid), -1)
+}

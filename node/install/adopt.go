@@ -16,6 +16,6 @@ func (d *Unit) Adopt(slot update.Slot) error {
 // UnitFiles are the files that the driver keeps for systemd about a unit, in the folder where
 // systemd has its own.
 func UnitFiles(component, unit string) []string {
-	return []string{filepath.Join(unitName(unit)+".d", "50-starling.conf"), allowedOf(unit), "starling-" + component + ".target",
+	return []string{filepath.Join(unitName(unit)+".d", dropInFile), allowedOf(unit), "starling-" + component + ".target",
 		filepath.Join(unitName(unit)+".d", limitsFile)}
 }

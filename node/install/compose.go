@@ -2,11 +2,14 @@ package install
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/update"
@@ -110,6 +113,15 @@ func (d *DirSlot) nameImages(ctx context.Context, dir string) error {
 // ofProject is the filter for what compose has made for a project.
 func ofProject(project string) string { return "label=com.docker.compose.project=" + project }
 
+// graceOf is how long the release in a folder has to stop: a compose file may ask for more than the robot gives.
+func (d *DirSlot) graceOf(dir string) time.Duration {
+	var seconds uint16
+	if err := readDocument(filepath.Join(dir, manifest.ComposeGrace), &seconds); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		d.log.Warn("the compose file's stop_grace_period is not known", "err", err)
+	}
+	return max(d.cfg.Grace, time.Duration(seconds)*time.Second)
+}
+
 // stopComposed ends the payload's containers, and removes them with their networks: the next release may want
 // others of the same names. Volumes stay.
 func (d *DirSlot) stopComposed(ctx context.Context) error {
@@ -125,7 +137,7 @@ func (d *DirSlot) stopComposed(ctx context.Context) error {
 		return err
 	}
 	if all := strings.Fields(out); len(all) > 0 {
-		d.askToStop(ctx, e, all...)
+		d.askToStop(ctx, e, d.graceOf(filepath.Join(d.dir, linkCurrent)), all...)
 		if err := e.remove(ctx, all); err != nil {
 			return err
 		}

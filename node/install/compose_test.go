@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // Many programs have a compose file for their developers, and a list of images for their pages. They stay
@@ -60,4 +61,19 @@ func TestHowServicesAre(t *testing.T) {
 		require.EqualError(t, err, "nav has ended with exit status 4")
 		require.Equal(t, i == DefaultFailAfter-1, errors.Is(err, errAtOnce))
 	}
+}
+
+func TestContainersOfAComposeFileGetTheirGrace(t *testing.T) {
+	needEngine(t)
+	r := robot{t: t, root: t.TempDir(), composed: true}
+	d := r.driver()
+	if _, _, err := d.composer(); err != nil {
+		t.Skip(err)
+	}
+	p := r.write(update.A, fmt.Sprintf(`trap 'sleep %.0f; : >"$STARLING_DATA/parked"; exit' TERM; `, 2*d.cfg.Grace.Seconds())+ready)
+	require.NoError(t, os.WriteFile(filepath.Join(d.SlotDir(update.A), manifest.ComposeGrace), []byte("50"), 0o644))
+	require.NoError(t, d.Activate(bounded(t), p, false))
+	r.up()
+	require.NoError(t, d.Stop(bounded(t)))
+	require.FileExists(t, filepath.Join(d.cfg.Data, "parked"))
 }

@@ -44,8 +44,9 @@ func isEngines(dir string) bool { return containerIn(dir) != nil || composeIn(di
 
 // containerArgs is the command that starts the payload: as people run containers on robots, with the
 // network of the machine, and the folders that every payload has.
-func (d *DirSlot) containerArgs(l *launch) []string {
-	args := []string{"run", "--detach", "--pull=never", "--name", d.containerName(l.Slot), "--label", "starling=" + d.dir,
+// Variables are its input, for anybody may read a command; engines take only those of one line that way.
+func (d *DirSlot) containerArgs(l *launch) (args []string, input string) {
+	args = []string{"run", "--detach", "--pull=never", "--name", d.containerName(l.Slot), "--label", "starling=" + d.dir,
 		"--log-driver", "json-file", "--log-opt", "max-size=" + strconv.FormatInt(d.logBytes(), 10)}
 	if !slices.ContainsFunc(d.cfg.ContainerOptions, func(o string) bool {
 		name, _, _ := strings.Cut(o, "=")
@@ -57,9 +58,14 @@ func (d *DirSlot) containerArgs(l *launch) []string {
 		args = append(args, "--volume", folder+":"+folder)
 	}
 	for _, kv := range d.variables(l) {
-		args = append(args, "--env", kv)
+		if strings.ContainsAny(kv, "\r\n") {
+			args = append(args, "--env", kv)
+		} else {
+			input += kv + "\n"
+		}
 	}
-	return slices.Concat(args, d.cfg.ContainerOptions, l.options(), []string{l.image.tag()}, l.argv)
+	args = append(args, "--env-file", "/dev/stdin")
+	return slices.Concat(args, d.cfg.ContainerOptions, l.options(), []string{l.image.tag()}, l.argv), input
 }
 
 // startContainer starts the payload from the image in its slot.
@@ -73,12 +79,13 @@ func (d *DirSlot) startContainer(ctx context.Context, l *launch) (*process, erro
 			return nil, err
 		}
 	}
-	if _, err := e.ask(ctx, d.containerArgs(l)...); err != nil {
+	args, input := d.containerArgs(l)
+	if _, err := e.run(ctx, engineTimeout, strings.NewReader(input), args...); err != nil {
 		// A cut may leave podman a name without a container, which no list shows.
 		if _, unknown := e.ask(ctx, "rm", "--force", d.containerName(l.Slot)); unknown != nil {
 			return nil, err
 		}
-		if _, err := e.ask(ctx, d.containerArgs(l)...); err != nil {
+		if _, err := e.run(ctx, engineTimeout, strings.NewReader(input), args...); err != nil {
 			return nil, err
 		}
 	}
@@ -144,7 +151,7 @@ func (d *DirSlot) stopContainers(ctx context.Context, of ...update.Slot) error {
 		if !slices.Contains(strings.Fields(there), name) {
 			continue
 		}
-		d.askToStop(ctx, e, name)
+		d.askToStop(ctx, e, d.cfg.Grace, name)
 		if err := d.keepOutput(ctx, e, name); err != nil {
 			d.log.Warn("the container's output is lost with it", "err", err)
 		}
@@ -156,9 +163,9 @@ func (d *DirSlot) stopContainers(ctx context.Context, of ...update.Slot) error {
 }
 
 // askToStop gives containers their grace. One that a cut has left half made cannot stop, and can be removed.
-func (d *DirSlot) askToStop(ctx context.Context, e *engine, names ...string) {
-	grace := strconv.Itoa(int((d.cfg.Grace + time.Second - 1) / time.Second))
-	if _, err := e.run(ctx, d.cfg.Grace+engineTimeout, nil, append([]string{"stop", "-t", grace}, names...)...); err != nil {
+func (d *DirSlot) askToStop(ctx context.Context, e *engine, grace time.Duration, names ...string) {
+	seconds := strconv.Itoa(int((grace + time.Second - 1) / time.Second))
+	if _, err := e.run(ctx, grace+engineTimeout, nil, append([]string{"stop", "-t", seconds}, names...)...); err != nil {
 		d.log.Warn("containers not stopped in good order; they are removed by force", "err", err)
 	}
 }

@@ -328,4 +328,4 @@ var _ Driver = (*Script)(nil)
 var _ Driver = (*Unit)(nil)
 
 // pidPath is the file that names the payload's process.
-func (d *DirSlot) pidPath() string { return filepath.Join(d.dir, "pid") }
+func (s *slots) pidPath() string { return filepath.Join(s.dir, "pid") }

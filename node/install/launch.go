@@ -11,7 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // A launch is all that the start of a payload takes. It is made before anything is stopped.
@@ -36,6 +38,9 @@ func (l *launch) name() string {
 func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 	if d.Stopping(ctx) {
 		return nil, refuse(d.byHand(), ErrStopped)
+	}
+	if err := d.formerUnit(ctx, ""); err != nil {
+		return nil, err
 	}
 	l, err := d.settle(d.known(p))
 	if err != nil {
@@ -116,18 +121,33 @@ func (d *DirSlot) furnish(l *launch) {
 	if owner.user == "" && l.image != nil {
 		owner = imageAccount(l.dir)
 	}
-	if owner.uid == 0 || os.Getuid() != 0 {
-		return
-	}
-	other, unread := settingsIn(d.SlotDir(l.Slot.Other()), d.cfg.Settings)
-	again := unread != nil || other.User != owner.user
-	err := errors.Join(owner.own(d.cfg.Data, ".", again), owner.own(d.cfg.Cache, ".", again))
-	if python := d.pythonCache(l.Slot); python != "" { // Install has made it, as root
-		err = errors.Join(err, owner.own(d.cfg.Cache, pythonFolder, false), owner.own(d.cfg.Cache, filepath.Join(pythonFolder, filepath.Base(python)), false))
-	}
-	if err != nil {
+	if err := d.give(owner, l.Slot); err != nil {
 		d.log.Warn("the payload's user does not own its folders", "user", owner.user, "err", err)
 	}
+}
+
+// givenFile is there, and empty, while no payload has run as root since its folders were given to a user. So
+// they are walked once, and not at each start.
+const givenFile = "given"
+
+// give gives the payload's user its folders, and the log, which it opens anew as /dev/stderr.
+func (d *DirSlot) give(to account, slot update.Slot) error {
+	given := filepath.Join(d.dir, givenFile)
+	again := missing(given)
+	switch {
+	case os.Getuid() != 0, to.uid == 0 && again:
+		return nil
+	case to.uid == 0:
+		return errors.Join(os.Remove(given), durable.SyncDir(d.dir))
+	}
+	err := errors.Join(to.own(d.cfg.Data, ".", again), to.own(d.cfg.Cache, ".", again))
+	if err == nil && again {
+		err = durable.WriteFile(given, nil, 0o644)
+	}
+	if python := d.pythonCache(slot); python != "" { // Install has made it, as root
+		err = errors.Join(err, to.own(d.cfg.Cache, pythonFolder, false), to.own(d.cfg.Cache, filepath.Join(pythonFolder, filepath.Base(python)), false))
+	}
+	return errors.Join(err, to.ownLog(d.cfg.Log))
 }
 
 // logBytes bounds the payload's log.

@@ -50,7 +50,7 @@ func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error)
 	properties := append(marks,
 		"Description=Starling runs "+d.component, "WorkingDirectory="+l.dir, "EnvironmentFile="+files.Environment,
 		"StandardOutput=append:"+out.Name(), "StandardError=inherit", "IgnoreSIGPIPE=no",
-		fmt.Sprintf("TimeoutStopSec=%dms", max(d.cfg.Grace.Milliseconds(), 1)),
+		fmt.Sprintf("TimeoutStopSec=%dms", max(d.graceOf(l.dir).Milliseconds(), 1)),
 		"RemainAfterExit=yes", // else systemd forgets how it ended
 	)
 	for _, k := range slices.Sorted(maps.Keys(d.cfg.Service)) {

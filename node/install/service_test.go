@@ -140,3 +140,25 @@ func next[T any](t *testing.T, c <-chan T) (v T) {
 	}
 	return v
 }
+
+// The configuration gains a unit while the payload runs, and loses it again.
+func TestSystemdHandover(t *testing.T) {
+	needSystemd(t)
+	r := kind{robot: robot{service: map[string]string{}}, make: dirSlot}.rig(t)
+	p := Payload{Slot: update.A, Run: []string{"run"}}
+	r.make = unitDriver
+	unit, _ := r.find()
+	require.False(t, running(r.pids[0]))
+	require.NoError(t, unit.Start(bounded(t), p))
+	r.started()
+
+	r.make = dirSlot
+	d, _ := r.find()
+	err := d.Start(bounded(t), p)
+	require.ErrorIs(t, err, ErrLater)
+	require.ErrorContains(t, err, unit.(*Unit).cfg.Unit+" runs it")
+	require.True(t, running(r.pids[1]))
+	require.NoError(t, unit.Stop(bounded(t)))
+	require.NoError(t, d.Start(bounded(t), p))
+	r.started()
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -71,7 +72,7 @@ func runsAsUser(t *testing.T, r robot) {
 	require.NoError(t, d.Activate(bounded(t), r.write(update.A, ready), false))
 	first := r.up()
 
-	p := r.write(update.B, "set -e; "+ready)
+	p := r.write(update.B, "set -e; echo >>/dev/stderr; "+ready)
 	r.settle(update.B, manifest.Settings{User: "no-such-user"})
 	for _, err := range []error{d.Install(bounded(t), p), d.Activate(bounded(t), p, false)} {
 		require.ErrorIs(t, err, ErrLater)
@@ -91,6 +92,14 @@ func runsAsUser(t *testing.T, r robot) {
 	r.up()
 	require.NoError(t, d.Activate(bounded(t), p, true))
 	r.up()
+
+	roots := filepath.Join(d.cfg.Data, "roots")
+	require.NoError(t, os.WriteFile(roots, nil, 0o600))
+	require.NoError(t, r.driver().Start(bounded(t), p))
+	r.up()
+	info, err := os.Stat(roots)
+	require.NoError(t, err)
+	require.Zero(t, info.Sys().(*syscall.Stat_t).Uid, "a further start does not walk the data")
 }
 
 // The lower limit counts, for a service of ours and for a unit of the robot's; each goes back with its release.

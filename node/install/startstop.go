@@ -122,7 +122,7 @@ func (d *DirSlot) endAll(ctx context.Context, p *process) error {
 	if err != nil {
 		d.log.Info("the engine of the other slot's release does not answer", "err", err)
 	}
-	if d.cfg.Launcher.services() {
+	if d.cfg.Launcher.services() || p != nil && p.unit != "" && p.alive() {
 		if err := d.stopService(ctx); err != nil {
 			return err
 		}

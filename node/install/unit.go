@@ -80,7 +80,7 @@ func NewUnit(cfg UnitConfig) (*Unit, error) {
 		cfg.Systemctl, news = systemctl, make(chan struct{}, 1)
 	}
 	if cfg.UnitDirs == nil {
-		cfg.UnitDirs = []string{"/etc/systemd/system", "/run/systemd/system"}
+		cfg.UnitDirs = unitDirs
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -131,6 +131,9 @@ func (d *Unit) Output() string { return "journalctl -u " + d.cfg.Unit }
 // Find reads the links and asks systemd.
 func (d *Unit) Find(ctx context.Context) (Found, error) {
 	f := d.links(d.log)
+	if err := d.endFormerPayload(ctx); err != nil {
+		return Found{}, err
+	}
 	d.furnish(ctx, nil)
 	s, err := d.look(ctx)
 	if err != nil {
@@ -218,6 +221,9 @@ func (d *Unit) Start(ctx context.Context, p Payload) error {
 // mayStart returns ErrStopped if somebody has stopped the unit. It is asked as late as
 // can be: a technician may have an arm in the machine.
 func (d *Unit) mayStart(ctx context.Context) (unitState, error) {
+	if err := d.formerUnit(ctx, unitName(d.cfg.Unit)); err != nil {
+		return nil, err
+	}
 	s, err := d.look(ctx)
 	if err != nil {
 		return nil, refuse(err.Error(), ErrUnable, ErrLater)

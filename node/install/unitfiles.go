@@ -38,7 +38,14 @@ func (d *Unit) Folders() (data, cache string) {
 	return filepath.Join(d.dir, "data"), filepath.Join(d.dir, "cache")
 }
 
-func (d *Unit) environmentPath() string { return filepath.Join(d.dir, "environment") }
+func (s *slots) environmentPath() string { return filepath.Join(s.dir, "environment") }
+
+// dropInFile holds environmentLine, which ties a unit to a component.
+const dropInFile = "50-starling.conf"
+
+func (s *slots) environmentLine() string {
+	return "EnvironmentFile=-" + strings.ReplaceAll(s.environmentPath(), "%", "%%") + "\n"
+}
 
 // environment makes the folders, and writes down what a payload knows when we run it
 // ourselves, and its limits.
@@ -96,9 +103,9 @@ func allowedOf(unit string) string {
 func (d *Unit) tellSystemd(ctx context.Context) error {
 	target := "starling-" + d.component + ".target"
 	files := [][2]string{
-		{filepath.Join(unitName(d.cfg.Unit)+".d", "50-starling.conf"),
+		{filepath.Join(unitName(d.cfg.Unit)+".d", dropInFile),
 			"# Kept by starlingd: where this program's data are, and whether somebody has stopped it.\n[Unit]\nWants=" + d.allowed() +
-				"\n[Service]\nEnvironmentFile=-" + strings.ReplaceAll(d.environmentPath(), "%", "%%") + "\n"},
+				"\n[Service]\n" + d.environmentLine()},
 		{d.allowed(),
 			"# Kept by starlingd.\n[Unit]\nDescription=Nobody has stopped " + d.cfg.Unit + "\nPartOf=" + unitName(d.cfg.Unit) + "\n"},
 		{target,

@@ -51,6 +51,15 @@ func TestAdopt(t *testing.T) {
 	alone("0.9")
 	s.laptop.Type("starling begin --voters 1 --yes")
 
+	r.Run("sudo sed -i.whole 's/nav.service/\"\"/' /etc/starling/robot.yaml && sudo systemctl restart starlingd")
+	s.Until(time.Minute, "the node says why it starts nothing", func() error {
+		_, err := r.Try("sudo starling status | grep 'nav.service runs it'")
+		return err
+	})
+	alone("0.9")
+	r.Run("sudo mv /etc/starling/robot.yaml.whole /etc/starling/robot.yaml && sudo systemctl restart starlingd")
+	s.wholeAgain("with the unit named again")
+
 	s.laptop.Run("mkdir -p bad && printf '#!/bin/sh\\nexit 3\\n' >bad/run && chmod +x bad/run")
 	_, err := s.laptop.Try("STARLING_PASSPHRASE='" + passphrase + "' starling ship ./bad --version 1.0 --bench --yes")
 	require.ErrorContains(t, err, "r1 failed with 1.0")
