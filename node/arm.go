@@ -44,6 +44,9 @@ func (n *Node) arm(ctx context.Context, component string, release manifest.Ref, 
 		if err == nil && n.leaving.Load() {
 			return errLeaving
 		}
+		if err == nil { // this process may have stood still since it asked
+			return n.halted(n.hearApart(ctx), component)
+		}
 		if !errors.Is(err, errBehind) || round == armRounds {
 			return err
 		}
@@ -55,13 +58,21 @@ func (n *Node) arm(ctx context.Context, component string, release manifest.Ref, 
 	}
 }
 
+// halted is an error if a halt keeps a component from switching.
+func (n *Node) halted(v *verified.View, component string) error {
+	if v.Halted && !planted.Is("ignore-halt") && !n.mayLeave(v, component) {
+		return fmt.Errorf("halted: %s", v.HaltReason)
+	}
+	return nil
+}
+
 // askToArm asks each voter once until one acknowledges. A voter takes turns with the
 // others: see acquireLock.
 func (n *Node) askToArm(ctx context.Context, component string, release manifest.Ref, empty bool) error {
 	v := n.keeper.View()
-	switch {
-	case v.Halted && !planted.Is("ignore-halt") && !n.mayLeave(v, component):
-		return fmt.Errorf("halted: %s", v.HaltReason)
+	switch err := n.halted(v, component); {
+	case err != nil:
+		return err
 	case v.Alarm != "":
 		return errors.New(v.Alarm)
 	case v.Order == nil:

@@ -10,16 +10,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// ports remembers which ports were picked for port 0.
-type ports struct {
-	Gossip  int `json:"gossip"`
-	Bulk    int `json:"bulk"`
-	Control int `json:"control"`
-}
-
 func (n *Node) listen() error {
 	ctx := context.Background() // opening a local port does not wait for anybody
-	kept, _, err := statedir.Load[ports](n.dir.Path("ports"))
+	kept, _, err := statedir.Load[statedir.Ports](n.dir.Path("ports"))
 	if err != nil {
 		n.log.Warn("ports of the last start unknown", "err", err)
 	}
@@ -51,7 +44,7 @@ func (n *Node) listen() error {
 	if n.control, err = n.newHost(control, pace.Control, controlPort, n.charge); err != nil {
 		return errors.Join(err, closeAll(control))
 	}
-	now := ports{portOf(n.streams.Addr()), portOf(bulk.Addr()), portOf(control.Addr())}
+	now := statedir.Ports{Gossip: portOf(n.streams.Addr()), Bulk: portOf(bulk.Addr()), Control: portOf(control.Addr())}
 	if now == kept {
 		return nil
 	}

@@ -286,6 +286,7 @@ func (n *Node) takePart(ctx context.Context, g *errgroup.Group) error {
 	known := k.View()
 	n.applyLimits()
 	g.Go(func() error { return k.Run(ctx) })
+	n.heedHalts(ctx, g)
 	n.log.Info("member of the swarm", "swarm", n.member.Swarm, "member", n.member.ID, "platform", platform())
 	close(n.kept)
 	g.Go(func() error { return n.tendReserve(ctx) })

@@ -35,7 +35,7 @@ func (m machine) adoptable(ctx context.Context, unit string) (*adoptedUnit, erro
 		return nil, problem(api.Usage, "systemctl list-units --type=service", "%s is no service: want the one that runs the program, such as nav.service", unit)
 	case strings.HasSuffix(name, "@"):
 		return nil, problem(api.Usage, "systemctl list-units '"+name+"*'", "%s is a template, which runs nothing itself: name an instance, such as %s1.service", unit, name)
-	case unit == serviceUnit:
+	case unit == serviceUnit || unit == freezeUnit:
 		return nil, problem(api.Usage, "systemctl list-units --type=service", "%s is Starling's own node: name the service that runs the robot's program", unit)
 	}
 	p, err := m.properties(ctx, unit, "LoadState", "LoadError", "ActiveState", "Type", "FragmentPath", "RootDirectory", "RootImage", "User", "WorkingDirectory")

@@ -17,6 +17,7 @@ import (
 
 func (c *cli) agentCommand() *cobra.Command {
 	var file string
+	var apart bool
 	cmd := &cobra.Command{
 		Use:   "agent",
 		Short: "Run this machine's node in the foreground, the operator's or a robot's",
@@ -31,13 +32,14 @@ The operator's node may be switched off at any time: the swarm goes on.`,
   starling agent --config robot.yaml`,
 		Args:        cobra.NoArgs,
 		Annotations: endless,
-		RunE:        func(cmd *cobra.Command, _ []string) error { return c.agent(cmd.Context(), file) },
+		RunE:        func(cmd *cobra.Command, _ []string) error { return c.agent(cmd.Context(), file, apart) },
 	}
 	cmd.Flags().StringVar(&file, "config", "", "the configuration `file` (default operator.yaml or robot.yaml in the swarm's directory)")
+	cmd.Flags().BoolVar(&apart, "freeze-service", false, "run no node, but what hears \"starling freeze\" beside it; that freezes updates, and is no safety function")
 	return cmd
 }
 
-func (c *cli) agent(ctx context.Context, file string) error {
+func (c *cli) agent(ctx context.Context, file string, apart bool) error {
 	if file == "" {
 		h, err := c.home()
 		if err != nil {
@@ -50,6 +52,9 @@ func (c *cli) agent(ctx context.Context, file string) error {
 	file, err := filepath.Abs(file) // what it names goes to other processes
 	if err != nil {
 		return err
+	}
+	if apart {
+		return daemon.ServeFreeze(ctx, file, os.Environ(), c.err)
 	}
 	if err := home(filepath.Dir(file)).refuseLostState(filepath.Base(file)); err != nil {
 		return err

@@ -30,7 +30,7 @@ func TestACommandTakesItsLeftoversAway(t *testing.T) {
 	}{
 		"a program for the service": {"/usr/local/bin/app", ".app.1780", func(m machine, _ string) error { _, err := m.installedPath(app); return err }},
 		"the service's unit": {unitFolder + "/" + serviceUnit, "." + serviceUnit + ".1780", func(m machine, _ string) error {
-			_, err := m.writeUnit(unitText([]string{"/usr/bin/starlingd"}))
+			_, err := m.writeUnit(serviceUnit, unitText([]string{"/usr/bin/starlingd"}))
 			return err
 		}},
 		"the service's configuration": {serviceFile, ".robot.yaml.1780", func(_ machine, path string) error {

@@ -20,6 +20,8 @@ import (
 // Where a robot's service has its files.
 const (
 	serviceUnit  = "starlingd.service"
+	freezeUnit   = "starling-freeze.service"
+	packageUnits = "/lib/systemd/system"
 	serviceFile  = "/etc/starling/" + robotFile
 	serviceState = "/var/lib/starling"
 	unitFolder   = "/etc/systemd/system"

@@ -3,11 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -72,4 +75,70 @@ func (v *view) waitsFor(rep *rollout.Report, path string) error {
 			"%s is about %s, and rollout %d is of %s %s (%s)", path, about, r.ID, r.Component, &r.Release, r.Release.Digest.Short())
 	}
 	return nil
+}
+
+func (c *cli) reportCommand() *cobra.Command {
+	return group("report", "Sign the result of a simulation or a bench test, and bring it to the swarm", c.reportSign(), c.reportSubmit())
+}
+
+// reportOptions are the flags of report sign.
+type reportOptions struct {
+	stage, by, summary, component string
+	runs, failed                  uint32
+}
+
+func (c *cli) reportSign() *cobra.Command {
+	var o reportOptions
+	cmd := &cobra.Command{
+		Use:   "sign RELEASE",
+		Short: "Sign the result of a simulation or a bench test",
+		Long: `Sign the result of a simulation or a bench test of RELEASE, and bring it to the swarm.
+The rollout that waits for it goes on if no run failed, and is held otherwise.`,
+		Example: `  starling report sign 1.5.0 --stage sim --by gazebo --runs 200
+  starling report sign 1.5.0 --stage bench --by bench-2 --runs 12
+  starling report sign 1.5.0 --stage sim --by gazebo --runs 200 --failed 3 --summary "drifts"`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return c.report(cmd.Context(), args[0], &o) },
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.stage, "stage", "sim", "sim or bench")
+	f.StringVar(&o.by, "by", "", "which tool or bench, at most 64 bytes")
+	f.Uint32Var(&o.runs, "runs", 1, "how many runs")
+	f.Uint32Var(&o.failed, "failed", 0, "how many of them failed; any holds the rollout")
+	f.StringVar(&o.summary, "summary", "", "for people")
+	f.StringVar(&o.component, "component", manifest.DefaultComponent, "which part of the robots' software")
+	return cmd
+}
+
+func (c *cli) report(ctx context.Context, name string, o *reportOptions) error {
+	stage, ok := map[string]order.Stage{"sim": order.Sim, "bench": order.HIL, "hil": order.HIL}[o.stage]
+	if !ok || o.by == "" || len(o.by) > 64 || o.runs == 0 || o.failed > o.runs || o.runs == math.MaxUint32 {
+		return usageError("want --stage sim or bench, --by NAME of at most 64 bytes, and no more --failed than --runs")
+	}
+	v, err := c.look(ctx)
+	if err != nil {
+		return err
+	}
+	defer v.close()
+	l, err := v.find(splitRelease(name, o.component))
+	if err != nil {
+		return err
+	}
+	h, err := c.home()
+	if err != nil {
+		return err
+	}
+	key, err := c.openKey(h, "operator")
+	if err != nil {
+		return err
+	}
+	r := rollout.Report{
+		Format: rollout.ReportFormat, Stage: stage, Release: l.Ref.Digest, Passed: o.failed == 0, By: o.by, Runs: o.runs, Failed: o.failed, Summary: o.summary,
+	}
+	e := envelope.New(envelope.Report, rollout.ReportFormat, envelope.TrustScope(v.trust.Root()), r).Sign(key)
+	out, err := c.propose(ctx, v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: e.Encode()})
+	if err != nil {
+		return err
+	}
+	return c.answer(out, func() { c.say("%s", out.Text); c.next("starling rollout explain") })
 }

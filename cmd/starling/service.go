@@ -47,12 +47,14 @@ func (c *cli) serve(ctx context.Context, i *join.Invite, o joinOptions) error {
 		c.note("the node runs without a sandbox: %v", err)
 		confined = nil
 	}
-	kept, err := m.writeUnit(unitText(argv, confined...))
-	if err != nil {
-		return err
-	}
-	if kept != "" {
-		c.note("the unit that was there is kept as %s", kept)
+	for name, text := range unitsOf(argv, confined) {
+		kept, err := m.writeUnit(name, text)
+		if err != nil {
+			return err
+		}
+		if kept != "" {
+			c.note("the unit that was there is kept as %s", kept)
+		}
 	}
 	waits, err := m.onlyOne(ctx, cfg, o.adopt)
 	if err != nil {
@@ -211,11 +213,13 @@ func (c *cli) joinOrKeep(ctx context.Context, cfg *config.Config, i *join.Invite
 	return err
 }
 
-// start has systemd run the unit now and after each boot.
+// start has systemd run both units now and after each boot.
 func (m machine) start(ctx context.Context) error {
-	for _, args := range [][]string{{"daemon-reload"}, {"enable", "--quiet", serviceUnit}, {"restart", serviceUnit}} {
-		if _, err := m.systemctl(ctx, args...); err != nil {
-			return problem(api.Failed, "journalctl -u "+serviceUnit+" -n 20", "%v", err)
+	for _, unit := range []string{serviceUnit, freezeUnit} {
+		for _, args := range [][]string{{"daemon-reload"}, {"enable", "--quiet", unit}, {"restart", unit}} {
+			if _, err := m.systemctl(ctx, args...); err != nil {
+				return problem(api.Failed, "journalctl -u "+unit+" -n 20", "%v", err)
+			}
 		}
 	}
 	return nil

@@ -123,7 +123,7 @@ func (m machine) driving(ctx context.Context) ([]string, error) {
 	}
 	var units []string
 	for line := range strings.Lines(list) {
-		if words := strings.Fields(line); len(words) > 0 && words[0] != serviceUnit {
+		if words := strings.Fields(line); len(words) > 0 && words[0] != serviceUnit && words[0] != freezeUnit {
 			units = append(units, words[0])
 		}
 	}

@@ -17,23 +17,20 @@ import (
 )
 
 // unitMark starts a unit file that join --service has written.
-const unitMark = "# Written by starling join --service, which replaces it. For changes: systemctl edit " + serviceUnit + "\n"
+const unitMark = "# Written by starling join --service, which replaces it. For changes: systemctl edit "
 
 // unitText is the unit that runs argv. The robot's program outlives the node
 // (KillMode, OOMPolicy); the node starts without a network, and is started again for
 // as long as the machine is on. more are further lines of its service.
 func unitText(argv []string, more ...string) string {
-	words := make([]string, len(argv))
-	for i, w := range argv {
-		words[i] = unitWord(w)
-	}
-	return unitMark + `[Unit]
+	return `[Unit]
 Description=Starling: this machine's node in its swarm
+Documentation=man:starlingd(8)
 StartLimitIntervalSec=0
 
 [Service]
 Type=notify
-ExecStart=` + strings.Join(words, " ") + `
+ExecStart=` + unitCommand(argv) + `
 Restart=always
 RestartSec=5
 WatchdogSec=2min
@@ -43,6 +40,39 @@ OOMPolicy=continue
 [Install]
 WantedBy=multi-user.target
 `
+}
+
+// freezeUnitText is the unit of the freeze service, for a node that argv runs. It has no tie to that node's.
+func freezeUnitText(argv []string, more ...string) string {
+	return `[Unit]
+Description=Starling: hears "starling freeze" (freezes updates; no safety function)
+Documentation=man:starling-freeze(1)
+StartLimitIntervalSec=0
+
+[Service]
+Type=notify
+ExecStart=` + unitCommand(argv) + ` --freeze-service
+Environment=GOMAXPROCS=1
+Restart=always
+RestartSec=2
+WatchdogSec=30
+` + strings.Join(more, "") + `
+[Install]
+WantedBy=multi-user.target
+`
+}
+
+// unitsOf are the texts of both, by name.
+func unitsOf(argv, confined []string) map[string]string {
+	return map[string]string{serviceUnit: unitText(argv, confined...), freezeUnit: freezeUnitText(argv, confined...)}
+}
+
+func unitCommand(argv []string) string {
+	words := make([]string, len(argv))
+	for i, w := range argv {
+		words[i] = unitWord(w)
+	}
+	return strings.Join(words, " ")
 }
 
 // sandbox takes from the node what it has no use for. Programs, probes and scripts have none of it, for PID 1
@@ -160,10 +190,10 @@ func (m machine) installedPath(path string) (string, error) {
 	return to, nil
 }
 
-// writeUnit puts the unit in its place. One that a person wrote is kept beside it; kept is
-// its new name.
-func (m machine) writeUnit(text string) (kept string, err error) {
-	path := m.path(filepath.Join(unitFolder, serviceUnit))
+// writeUnit puts a unit in its place, unless the package has the same: that one is kept up to date. One that a
+// person wrote is kept beside it; kept is its new name.
+func (m machine) writeUnit(name, text string) (kept string, err error) {
+	path := m.path(filepath.Join(unitFolder, name))
 	old, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("read the unit: %w", err)
@@ -174,5 +204,8 @@ func (m machine) writeUnit(text string) (kept string, err error) {
 			return "", fmt.Errorf("keep the unit that is there: %w", err)
 		}
 	}
-	return kept, writeFile(path, []byte(text), 0o644)
+	if packaged, err := os.ReadFile(m.path(filepath.Join(packageUnits, name))); err == nil && string(packaged) == text {
+		return kept, errors.Join(os.RemoveAll(path), os.RemoveAll(m.path(filepath.Join(unitFolder, "multi-user.target.wants", name))))
+	}
+	return kept, writeFile(path, []byte(unitMark+name+"\n"+text), 0o644)
 }

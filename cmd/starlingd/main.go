@@ -4,6 +4,7 @@
 //
 //	starlingd --config /etc/starling/agent.yaml
 //	starlingd --config FILE --check
+//	starlingd --config FILE --freeze-service
 //	starlingd --version
 //
 // Every scalar key of the file can be overridden by the environment:
@@ -60,6 +61,7 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 	flags.SetOutput(stderr)
 	file := flags.String("config", "", "the configuration `FILE`")
 	check := flags.Bool("check", false, "check the configuration and end")
+	apart := flags.Bool("freeze-service", false, "run no node, but what hears \"starling freeze\" beside it; that freezes updates, and is no safety function")
 	version := flags.Bool("version", false, "print the version and end")
 	flags.Usage = func() { usage(stderr, flags) }
 	if err := flags.Parse(args); err != nil {
@@ -83,6 +85,11 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 			return unnamed(*file, err)
 		}
 		return report(c, notes, stdout)
+	}
+	if *apart {
+		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
+		defer stop()
+		return unnamed(*file, daemon.ServeFreeze(ctx, *file, env, stderr))
 	}
 	return unnamed(*file, runDaemon(*file, env, stderr))
 }

@@ -55,6 +55,8 @@ type HookInput struct {
 	Data    string `json:"data,omitempty"`
 	Cache   string `json:"cache,omitempty"`
 	SlotDir string `json:"slot_dir,omitempty"`
+	// Reason is that of a halt, which is about no release.
+	Reason string `json:"reason,omitempty"`
 }
 
 // Hooks runs the user's scripts in <Dir>/<point>/NN-name, in order. Exit 0 goes on,

@@ -98,6 +98,13 @@ func (m *Machine) makeDisk() {
 	}
 }
 
+// Disk gives a machine that is off a further disk, which can be filled.
+func (m *Machine) Disk(at string, bytes int) {
+	m.lab.t.Helper()
+	m.must(os.MkdirAll(m.Path(at), 0o711))
+	m.must(syscall.Mount("tmpfs", m.Path(at), "tmpfs", 0, fmt.Sprintf("size=%d,mode=711", bytes)))
+}
+
 func (m *Machine) must(err error) {
 	m.lab.t.Helper()
 	if err != nil {

@@ -33,7 +33,7 @@ var (
 //	*.copy      of these two and of genesis; *.damaged: what was in their place
 //	trust, roster, genesis, orders   what was verified last
 //	trust-base  what the swarm went by when trust was signed or heard before it was decided
-//	halt        the newest halt token
+//	halt        the newest halt token; freeze: that of the service apart from the node
 //	boots       how often a node was started here
 //	peers       where members were last heard, ports: where we listened
 //	docs/       plans, releases, manifests, by whom releases were built, by digest
@@ -45,6 +45,13 @@ var (
 //	replaces    the lost operator's node whose place this one took, until it is revoked
 //	leaving, former-<time>/   whom this machine was before it left: see Leave
 type Dir string
+
+// Ports is the file "ports": where the node listened last.
+type Ports struct {
+	Gossip  int `json:"gossip"`
+	Bulk    int `json:"bulk"`
+	Control int `json:"control"`
+}
 
 // Path is that of a file in it.
 func (d Dir) Path(parts ...string) string {

@@ -32,6 +32,15 @@ func (d Dir) Key() (ed25519.PrivateKey, error) {
 	return key, d.SaveKey(key)
 }
 
+// ReadKey is Key for others than the node: it makes none.
+func (d Dir) ReadKey() (ed25519.PrivateKey, error) {
+	data, err := d.vital("key")
+	if err != nil {
+		return nil, err
+	}
+	return openKey(data)
+}
+
 func openKey(data []byte) (ed25519.PrivateKey, error) {
 	key, _, err := trust.OpenKey(data, nil)
 	return key, err

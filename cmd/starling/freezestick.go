@@ -1,0 +1,132 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/halt"
+)
+
+const (
+	stickSchema = "starling.freezes/v1"
+	stickDays   = 366
+	// maxStickBytes is several times what one has.
+	maxStickBytes = 2 << 20
+)
+
+// A freezeStick holds halts that are signed ahead. Their counters are times, a day apart: the end of a halt has the
+// time of its signing, and so uses up those before.
+type freezeStick struct {
+	Schema  string    `json:"schema"`
+	About   string    `json:"about"`
+	Swarm   string    `json:"swarm"`
+	Until   time.Time `json:"until"`
+	Freezes [][]byte  `json:"freezes,omitempty"` // sealed, the lowest counter first
+}
+
+func (c *cli) prepareFreezes(path, reason string) error {
+	if info, err := os.Stat(path); path == "" || err == nil && info.IsDir() {
+		return usageError("--prepare wants the name of a file, such as " + filepath.Join(path, "freeze.json"))
+	}
+	if _, err := readStick(path); err != nil && !missing(path) {
+		return problem(api.Refused, "name another file, or remove it", "%s is there, and holds something else", path)
+	}
+	cfg, swarm, err := c.ownNode()
+	if err != nil {
+		return err
+	}
+	h, err := c.home()
+	if err != nil {
+		return err
+	}
+	key, err := c.openKey(h, "operator")
+	if err != nil {
+		return err
+	}
+	s := freezeStick{Schema: stickSchema, Swarm: swarm,
+		About: "On any robot: sudo starling freeze --from FILE. It freezes updates. It is no safety function, and replaces no emergency stop button."}
+	t := halt.Token{Format: halt.Format, Swarm: swarm, Halted: true, Reason: cmp.Or(reason, "by a stick"), Counter: above(halt.Load(filepath.Join(cfg.Dir, "halt")).Counter())}
+	for range stickDays {
+		t.Counter += uint64(24 * time.Hour)
+		s.Freezes = append(s.Freezes, t.Seal().Sign(key).Encode())
+	}
+	s.Until = time.Unix(int64(t.Counter/uint64(time.Second)), 0).UTC()
+	data, err := json.MarshalIndent(s, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := writeFile(path, append(data, '\n'), 0o600); err != nil {
+		return err
+	}
+	s.Freezes = nil
+	return c.answer(s, func() {
+		c.say("%s freezes updates of %s, without a key; make a new one before %s. Nothing is frozen now.", path, swarm, s.Until.Format(time.DateOnly))
+		c.next("when it is needed, on any robot: sudo starling freeze --from %s", shellQuote(path))
+	})
+}
+
+const newStick = "on the operator's laptop: starling freeze; for a new file: starling freeze --prepare FILE"
+
+func readStick(path string) (*freezeStick, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, problem(api.Usage, "check the path", "%v", err)
+	}
+	defer f.Close()
+	var s freezeStick
+	data, err := io.ReadAll(io.LimitReader(f, maxStickBytes))
+	if err != nil {
+		return nil, problem(api.Usage, "check the path", "%v", err)
+	}
+	if err := json.Unmarshal(human.Text(data), &s); err != nil || s.Schema != stickSchema {
+		return nil, problem(api.Usage, newStick, "%s is not what starling freeze --prepare writes, or is damaged", path)
+	}
+	return &s, nil
+}
+
+// freezeFrom gives out the lowest halt of a stick that is above all that the swarm knows. One that is damaged is
+// passed over.
+func (c *cli) freezeFrom(ctx context.Context, path, reason string) error {
+	s, err := readStick(path)
+	if err != nil {
+		return err
+	}
+	if reason != "" { // no reason not to freeze
+		c.note("--reason is left out: the file has its own, which is signed")
+	}
+	var known uint64
+	if cfg, swarm, err := c.ownNode(); err == nil && c.addr == "" { // else the agent says both
+		if swarm != s.Swarm {
+			return problem(api.Refused, newStick, "nothing is frozen: %s is for swarm %s, and this is %s", path, s.Swarm, swarm)
+		}
+		known = halt.Load(filepath.Join(cfg.Dir, "halt")).Counter()
+	}
+	why := "is used up"
+	for _, sealed := range s.Freezes {
+		var t halt.Token
+		if e, err := envelope.Decode(sealed, envelope.Halt); err != nil || e.Open(halt.Format, &t) != nil || !t.Halted || t.Counter <= known {
+			continue
+		}
+		out, err := c.giveOut(ctx, sealed)
+		switch higher, old := higherCounter(err, t.Counter); {
+		case err == nil:
+			return c.answer(out, func() { c.sayFreeze(out) })
+		case old:
+			known = higher
+		case strings.Contains(err.Error(), envelope.ErrUnsigned.Error()):
+			why = "is not signed by a key that counts today"
+		default:
+			return err
+		}
+	}
+	return problem(api.Refused, newStick, "nothing is frozen: %s %s", path, why)
+}

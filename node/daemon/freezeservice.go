@@ -1,0 +1,132 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/freeze"
+	"github.com/starling-swarm/starling/node/internal/statedir"
+)
+
+// freezeAgain is the pause of a freeze service that cannot listen.
+const freezeAgain = time.Second
+
+// ServeFreeze runs the freeze service of a configuration file until ctx ends: a process beside the node that
+// hears halts, keeps them, passes them on and runs the hooks "halt", whatever state the node is in. It waits for
+// a node that has not joined yet. env is os.Environ's.
+func ServeFreeze(ctx context.Context, file string, env []string, stderr io.Writer) error {
+	c, err := loadGood(file, env)
+	if err != nil {
+		return err
+	}
+	f := &freezeService{file: file, env: env, c: c}
+	if f.log, err = Logger(c.Log, stderr); err != nil {
+		return err
+	}
+	if f.systemd, err = newNotifier(env); err != nil {
+		return err
+	}
+	defer f.hooks.Wait()
+	dog, stop := f.systemd.dog()
+	defer stop()
+	for f.dog = dog; ctx.Err() == nil; f.reload() {
+		err := f.serve(ctx)
+		if err == nil || errors.Is(err, freeze.ErrMoved) {
+			continue
+		}
+		f.log.Warn("no freeze is heard apart from the node, trying again", "err", err)
+		f.systemd.say(f.log, "READY=1\nWATCHDOG=1\nSTATUS=does not listen: "+reason(err))
+		select {
+		case <-ctx.Done():
+		case <-time.After(freezeAgain):
+		}
+	}
+	return f.systemd.close()
+}
+
+// loadGood loads a configuration file or, if that has a mistake, the last good one.
+func loadGood(file string, env []string) (*config.Config, error) {
+	c, err := config.Load(file, env)
+	if err != nil && isThere(file) {
+		if last, also := config.Load(LastGood(file), env); also == nil {
+			return last, nil
+		}
+	}
+	return c, err
+}
+
+type freezeService struct {
+	file    string
+	env     []string
+	c       *config.Config
+	log     *slog.Logger
+	systemd *notifier
+	dog     <-chan time.Time
+	hooks   sync.WaitGroup
+}
+
+// reload reads the configuration anew: nobody thinks of restarting this service.
+func (f *freezeService) reload() {
+	c, err := loadGood(f.file, f.env)
+	if err != nil {
+		f.log.Warn("the configuration of before counts", "err", reason(err))
+		return
+	}
+	f.c = c
+}
+
+func controlHost(c *config.Config) string {
+	host, _, _ := net.SplitHostPort(c.Listen.Control) // Load has checked it
+	return host
+}
+
+func (f *freezeService) serve(ctx context.Context) error {
+	s, err := freeze.Open(freeze.Config{
+		Dir: statedir.Dir(f.c.Dir), Host: controlHost(f.c), Log: f.log, Alive: f.alive, Changed: func(t halt.Token) { f.changed(ctx, t) },
+	})
+	if err != nil {
+		return err
+	}
+	f.systemd.say(f.log, "READY=1\nSTATUS=updates go on")
+	return errors.Join(s.Run(ctx), s.Close())
+}
+
+func (f *freezeService) alive() {
+	select {
+	case <-f.dog:
+		f.systemd.say(f.log, "WATCHDOG=1")
+	default:
+	}
+}
+
+// changed tells of a token, and runs the hooks of all components side by side.
+func (f *freezeService) changed(ctx context.Context, t halt.Token) {
+	if !t.Halted {
+		f.log.Info("updates go on")
+		f.systemd.say(f.log, "STATUS=updates go on")
+		return
+	}
+	f.log.Info("updates are frozen", "reason", t.Reason)
+	f.systemd.say(f.log, "STATUS=updates are frozen: "+strings.Join(strings.Fields(t.Reason), " "))
+	f.reload()
+	for name, comp := range f.c.Components {
+		if comp.Hooks == "" {
+			continue
+		}
+		f.hooks.Go(func() {
+			hooks := install.Hooks{Dir: comp.Hooks, Launcher: launcher(name, comp.Dir, f.log)}
+			if err := hooks.Run(ctx, install.HookInput{Point: install.Halted, Component: name, Reason: t.Reason}); err != nil {
+				f.log.Error("a hook of the freeze has failed", "component", name, "err", err)
+			}
+		})
+	}
+}

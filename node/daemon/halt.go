@@ -1,0 +1,80 @@
+package daemon
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/internal/freeze"
+	"github.com/starling-swarm/starling/node/internal/statedir"
+)
+
+// haltWithin is how long freeze services are told. If one has answered, the node is waited for no longer: it
+// may hang, or wait for nodes that do.
+const haltWithin = 3 * time.Second
+
+// Halt gives out a token as node.Node.Halt does, by two ways at once: through the node of a configuration, and
+// straight to the freeze services of all members. Either is enough. Who may not read the node's directory has
+// only the first. Errors are those of api.Client.Halt.
+func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, error) {
+	cl := api.Dial(c.API)
+	defer cl.Close()
+	swarm, unread := freeze.Read(statedir.Dir(c.Dir))
+	if unread != nil {
+		return cl.Halt(ctx, token)
+	}
+	t, err := swarm.Open(token)
+	if err != nil {
+		return nil, api.ProblemOf(err)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	apart, enough := context.WithTimeout(ctx, haltWithin)
+	defer enough()
+
+	var byNode *node.Halting
+	var asked sync.WaitGroup
+	asked.Go(func() {
+		byNode, err = cl.Halt(ctx, token)
+		if outdated(err) || err == nil && len(byNode.Told) >= len(swarm.Members()) {
+			enough()
+		}
+	})
+	var told []string
+	unsent := swarm.Tell(apart, controlHost(c), token, func(name string) { told = append(told, name) })
+	if len(told) > 0 || outdated(unsent) {
+		cancel()
+	}
+	asked.Wait()
+	switch {
+	case outdated(unsent):
+		return nil, api.ProblemOf(unsent)
+	case outdated(err) || len(told) == 0:
+		return byNode, err
+	case err == nil:
+		told = append(told, byNode.Told...)
+	case halt.Load(filepath.Join(c.Dir, "halt")).Counter() == t.Counter:
+		told = append(told, swarm.Self())
+	}
+	out := &node.Halting{Schema: "starling.halt/v1", Halted: t.Halted, Counter: t.Counter, Unheard: []string{}}
+	for _, name := range swarm.Members() {
+		if slices.Contains(told, name) {
+			out.Told = append(out.Told, name)
+		} else {
+			out.Unheard = append(out.Unheard, name)
+		}
+	}
+	return out, nil
+}
+
+// outdated reports whether a token was refused for its counter; over the API that comes in words.
+func outdated(err error) bool {
+	return err != nil && strings.Contains(err.Error(), halt.ErrOld.Error())
+}

@@ -1,0 +1,101 @@
+package freeze
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"syscall"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/internal/statedir"
+)
+
+// The file holds the newest token twice, each in a block of its own: SHA-256 of the rest of the block, two bytes
+// of length, the sealed token, zeros. It has its room from the start and is overwritten in place, the first block
+// first, so that a full disk takes it and a power cut leaves one whole.
+const (
+	fileName   = "freeze"
+	blockBytes = 4096
+	sumBytes   = len(manifest.Digest{})
+)
+
+// A file is locked while it is open: see Served.
+type file struct {
+	path string
+	f    *os.File // nil while it cannot be opened
+}
+
+func block(sealed []byte) []byte {
+	b := make([]byte, blockBytes)
+	binary.BigEndian.PutUint16(b[sumBytes:], uint16(len(sealed)))
+	copy(b[sumBytes+2:], sealed)
+	sum := manifest.Sum(b[sumBytes:])
+	copy(b, sum[:])
+	return b
+}
+
+func (f *file) open() (err error) {
+	if _, err := os.Stat(f.path); errors.Is(err, fs.ErrNotExist) {
+		if err := errors.Join(f.close(), durable.WriteFile(f.path, slices.Repeat(block(nil), 2), 0o600)); err != nil {
+			return err
+		}
+	}
+	if f.f != nil {
+		return nil
+	}
+	if f.f, err = os.OpenFile(f.path, os.O_RDWR, 0); err != nil {
+		return err
+	}
+	return syscall.Flock(int(f.f.Fd()), syscall.LOCK_SH)
+}
+
+func (f *file) write(sealed []byte) error {
+	if err := f.open(); err != nil {
+		return err
+	}
+	for i := range int64(2) {
+		if _, err := f.f.WriteAt(block(sealed), i*blockBytes); err != nil {
+			return err
+		}
+		if err := f.f.Sync(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *file) close() (err error) {
+	if f.f != nil {
+		err, f.f = f.f.Close(), nil
+	}
+	return err
+}
+
+// Kept is the newest token that a Service has written into a node's directory, not verified; nil is none.
+func Kept(d statedir.Dir) ([]byte, error) {
+	data, err := statedir.ReadOptional(d.Path(fileName))
+	if err != nil || data == nil {
+		return nil, err
+	}
+	for ; len(data) >= blockBytes; data = data[blockBytes:] {
+		body := data[sumBytes:blockBytes]
+		if n := int(binary.BigEndian.Uint16(body)); manifest.Sum(body) == manifest.Digest(data[:sumBytes]) && n+2 <= len(body) {
+			return append([]byte(nil), body[2:2+n]...), nil
+		}
+	}
+	return nil, fmt.Errorf("%s is damaged", d.Path(fileName))
+}
+
+// Served reports whether a Service runs for a node's directory.
+func Served(d statedir.Dir) bool {
+	f, err := os.Open(d.Path(fileName))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK)
+}

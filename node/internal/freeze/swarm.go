@@ -1,0 +1,114 @@
+package freeze
+
+import (
+	"crypto/cipher"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/internal/statedir"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// swarmFiles are what Read reads of a node's directory.
+var swarmFiles = []string{"membership", "key", "trust", "roster", "peers", "ports"}
+
+// A Swarm is what a node has written down of who may halt, and who is to hear it. It is immutable.
+type Swarm struct {
+	name  string
+	key   ed25519.PrivateKey // this member's
+	port  uint16
+	roles order.Roles
+	aead  cipher.AEAD
+	names map[envelope.Key]string // of members that are not revoked
+	peers []peer                  // the others among them whose address is known
+	alone error                   // why some of these are not known: one still hears and answers
+}
+
+type peer struct {
+	key envelope.Key
+	at  netip.AddrPort
+}
+
+// Read reads a node's directory, and changes nothing in it.
+func Read(d statedir.Dir) (*Swarm, error) {
+	m, err := d.Membership()
+	if err != nil {
+		return nil, err
+	}
+	s := &Swarm{name: m.Swarm, names: map[envelope.Key]string{}}
+	if s.key, err = d.ReadKey(); err != nil {
+		return nil, err
+	}
+	if s.aead, err = cipherOf(m); err != nil {
+		return nil, err
+	}
+	if s.roles, err = rolesIn(d, m); err != nil {
+		return nil, fmt.Errorf("read who may freeze updates: %w", err)
+	}
+	ports, _, err := statedir.Load[statedir.Ports](d.Path("ports"))
+	if s.port = uint16(ports.Control); s.port == 0 {
+		return nil, errors.Join(errors.New("the node has not written down its ports"), err)
+	}
+	s.alone = s.readMembers(d)
+	return s, nil
+}
+
+func rolesIn(d statedir.Dir, m statedir.Membership) (order.Roles, error) {
+	data, err := os.ReadFile(d.Path("trust"))
+	if err != nil {
+		return order.Roles{}, err
+	}
+	b, err := trust.DecodeBundle(data)
+	if err != nil {
+		return order.Roles{}, err
+	}
+	set, err := trust.Open(m.Root, b, nil, time.Time{})
+	if err != nil {
+		return order.Roles{}, err
+	}
+	return set.Roles(), nil
+}
+
+func (s *Swarm) readMembers(d statedir.Dir) error {
+	data, err := os.ReadFile(d.Path("roster"))
+	if err != nil {
+		return err
+	}
+	roster, _, err := member.OpenRoster(data, s.name, s.roles.Roster)
+	if err != nil {
+		return err
+	}
+	for _, m := range roster.Members {
+		if !m.Revoked {
+			s.names[m.Key] = string(m.ID)
+		}
+	}
+	book, _, unread := statedir.Load[[]join.Address](d.Path("peers"))
+	for _, a := range book {
+		host, err := netip.ParseAddr(a.Host)
+		if m := roster.At(a.Member); err == nil && a.Control != 0 && m != nil && !m.Revoked && m.Key != envelope.KeyOf(s.key) {
+			s.peers = append(s.peers, peer{m.Key, netip.AddrPortFrom(host, a.Control)})
+		}
+	}
+	return unread
+}
+
+// Open verifies a token of this swarm.
+func (s *Swarm) Open(sealed []byte) (*halt.Token, error) { return halt.Open(sealed, s.name, s.roles) }
+
+// Members are the names of all, sorted.
+func (s *Swarm) Members() []string { return slices.Sorted(maps.Values(s.names)) }
+
+// Self is the name of this member.
+func (s *Swarm) Self() string { return s.names[envelope.KeyOf(s.key)] }
