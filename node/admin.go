@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -213,6 +214,9 @@ func (n *Node) Rollback(ctx context.Context, component, reason string) (*Compone
 	case <-r.Taking():
 	default:
 		return nil, ErrNotReady
+	}
+	if !slices.Contains(n.shown(), r) {
+		return nil, fmt.Errorf("%w: starlingd is the one that was installed, and has nothing to go back to", ErrRequest)
 	}
 	if reason == "" {
 		reason = "rolled back by hand"

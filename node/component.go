@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/agent"
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -53,6 +54,10 @@ func (n *Node) openComponents() error {
 		if c.Installer == nil || !manifest.ValidName(c.Name) {
 			return fmt.Errorf("%w: component %q needs a good name and an Installer", ErrConfig, c.Name)
 		}
+		_, self := c.Installer.(*agent.Driver)
+		if self {
+			c.Watches = []install.Watch{n.agentWatch()}
+		}
 		r, err := component.New(component.Config(c), component.Env{
 			Dir: n.dir.Path("state", c.Name), Cache: n.cache, Releases: n.releases,
 			Retry: n.time.retry, Call: n.time.call, Log: n.log,
@@ -60,7 +65,11 @@ func (n *Node) openComponents() error {
 		if err != nil {
 			return err
 		}
-		n.components = append(n.components, r)
+		if self {
+			n.agent = r
+		} else {
+			n.components = append(n.components, r)
+		}
 	}
 	return nil
 }
@@ -69,6 +78,9 @@ func (n *Node) openComponents() error {
 func (n *Node) component(name string) (*component.Runner, error) {
 	if name == "" && len(n.components) == 1 {
 		return n.components[0], nil
+	}
+	if name == manifest.AgentComponent && n.agent != nil {
+		return n.agent, nil
 	}
 	var names []string
 	for _, r := range n.components {
@@ -95,7 +107,7 @@ func (c componentNode) Wanted(ctx context.Context, v *verified.View, component s
 }
 
 func (c componentNode) Moved(component string) {
-	for _, r := range c.n.components {
+	for _, r := range c.n.runners() {
 		if r.Name() != component {
 			r.Rejudge()
 		}

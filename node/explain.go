@@ -334,7 +334,7 @@ func (n *Node) gateWords(w *NodeView, component string) string {
 		}
 		return ""
 	}
-	for _, r := range n.components {
+	for _, r := range n.shown() {
 		if r.Name() != component {
 			continue
 		}

@@ -3,8 +3,11 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
@@ -28,6 +31,8 @@ const (
 	unaskedLevel = 2
 	// maxLevelNames bounds whom status names.
 	maxLevelNames = 3
+	// offerAfter is how long after the rollout of an agent no level is offered: it would end the way back.
+	offerAfter = 7 * 24 * time.Hour
 	// levelComponent stands for the component in the report of a machine that runs none:
 	// it says which level that reads, as long as the swarm is below.
 	levelComponent = "starling.level"
@@ -38,10 +43,6 @@ var levelBrings = map[uint]string{
 	2: "plans that limit transfers",
 	3: "rollouts of several components beside each other, with --only, --replace, --together and skip",
 }
-
-// agentComponent is Starling itself, as its releases call it. A machine that cannot read the swarm's
-// level takes a newer one all the same: it would be left behind for good.
-const agentComponent = "agent"
 
 // LevelView says why the swarm's feature level is below what this build reads.
 type LevelView struct {
@@ -112,6 +113,7 @@ type levels struct {
 	// who were not heard of for a month.
 	unasked uint
 	silent  member.Set
+	early   time.Time // until when the level is not offered; zero if it is
 }
 
 // asks reports whether the next level comes on the operator's word only.
@@ -175,6 +177,8 @@ func (l *levels) view() *LevelView {
 		out.Text += "when all members read it, and waits for " + out.names()
 	case l.rollout != 0:
 		out.Text += fmt.Sprintf("when rollout %d has ended", l.rollout)
+	case out.Asks && !l.early.IsZero():
+		out.Text += "on your word, and ends the way back to the starlingd before: let the new one prove itself until " + l.early.UTC().Format(time.DateOnly)
 	case out.Asks:
 		out.Text = out.offer()
 	default:
@@ -252,7 +256,20 @@ func (n *Node) featureLevel(v *verified.View) *LevelView {
 	if r := v.Order.Rollout; r != nil && !r.Status.Final() {
 		l.rollout = r.ID
 	}
+	if v.Order.Component(manifest.AgentComponent) != nil {
+		l.early = agentProves(n.events.since(0), time.Now())
+	}
 	return l.view()
+}
+
+// agentProves is until when the last rollout of an agent counts as new; zero if none does.
+func agentProves(history []Event, now time.Time) time.Time {
+	for _, e := range slices.Backward(history) {
+		if until := e.Time.Add(offerAfter); e.Kind == orderEvent && e.Component == manifest.AgentComponent && now.Before(until) {
+			return until
+		}
+	}
+	return time.Time{}
 }
 
 // levels is what this node judges a swarm by that is at a level.

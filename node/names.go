@@ -17,8 +17,10 @@ func releaseOf(v *verified.View, d manifest.Digest) *ReleaseName {
 		return nil
 	}
 	out := &ReleaseName{Digest: d}
-	if d == update.Adopted.Digest {
-		out.Version = update.Adopted.Version
+	for _, r := range []manifest.Ref{update.Adopted, update.Packaged} {
+		if d == r.Digest {
+			out.Version = r.Version
+		}
 	}
 	if v == nil || v.Trust == nil {
 		return out
@@ -46,6 +48,8 @@ func (r *ReleaseName) String() string {
 		return "nothing"
 	case r.Digest == update.Adopted.Digest:
 		return "its own program"
+	case r.Digest == update.Packaged.Digest:
+		return "the one that was installed"
 	case r.Version == "":
 		return r.Digest.Short()
 	}

@@ -48,7 +48,7 @@ func (r *ReportView) LacksNeed() bool {
 
 // running is a component of this machine, nil if it has none of that name.
 func (n *Node) running(name string) *component.Runner {
-	for _, r := range n.components {
+	for _, r := range n.runners() {
 		if r.Name() == name {
 			return r
 		}

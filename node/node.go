@@ -134,6 +134,7 @@ type Node struct {
 	addressBook   *addressBook
 	absences      absences
 	components    []*component.Runner
+	agent         *component.Runner // nil unless this process updates itself
 	programs      programs
 	operator      *operator // nil on robots
 	health        *reports.Table
@@ -334,7 +335,7 @@ func (n *Node) Close() error {
 		var errs []error
 		n.programs.end()
 		errs = append(errs, n.cache.Close())
-		for _, r := range n.components {
+		for _, r := range n.runners() {
 			errs = append(errs, r.Close())
 		}
 		if n.control != nil {

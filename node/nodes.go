@@ -75,11 +75,19 @@ func (n *Node) Nodes() *Nodes {
 	if v.Electorate != nil {
 		leader, known = n.leader(v, there)
 	}
+	var agents []member.Report
 	reports := map[member.Index][]member.Report{}
 	for _, r := range n.health.All() {
 		if r.Component == levelComponent {
 			continue // of no component
 		}
+		if r.Component == manifest.AgentComponent {
+			agents = append(agents, r)
+		} else {
+			reports[r.Robot] = append(reports[r.Robot], r)
+		}
+	}
+	for _, r := range agents { // last: who looks at a robot's first report means its own software
 		reports[r.Robot] = append(reports[r.Robot], r)
 	}
 	for i := range v.Roster.Members {

@@ -34,7 +34,7 @@ func (n *Node) Ping(ctx context.Context) error {
 }
 
 func (n *Node) pingComponents(ctx context.Context) error {
-	for _, r := range n.components {
+	for _, r := range n.runners() {
 		if err := r.Ping(ctx); err != nil {
 			return err
 		}

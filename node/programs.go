@@ -34,7 +34,7 @@ func (n *Node) startPrograms() {
 	ctx, stop := context.WithCancel(context.Background()) // they may begin before Run, and end when that is told to
 	g, ctx := errgroup.WithContext(ctx)
 	n.programs = programs{g, stop}
-	for _, r := range n.components {
+	for _, r := range n.runners() {
 		g.Go(func() error { return r.Run(ctx) })
 	}
 }

@@ -65,7 +65,7 @@ func (n *Node) report(ctx context.Context) error {
 		}
 		round, said = round+1, time.Now()
 		n.nextListener(round)
-		for _, r := range n.components {
+		for _, r := range n.shown() {
 			say(r.Health)
 		}
 		if n.saysLevel(n.keeper.View()) {

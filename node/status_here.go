@@ -15,7 +15,7 @@ import (
 // here is how this robot's components stand.
 func (n *Node) here() []ComponentView {
 	out := []ComponentView{}
-	for _, r := range n.components {
+	for _, r := range n.shown() {
 		s := r.Status()
 		exit := r.LastExit()
 		if w := r.Waiting(); w != "" {

@@ -150,7 +150,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	if n.leaving.Swap(true) {
 		return nil
 	}
-	for _, r := range n.components { // first: their payloads may be ending with us
+	for _, r := range n.runners() { // first: their payloads may be ending with us
 		r.Leave()
 	}
 	if !n.taking() {

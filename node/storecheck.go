@@ -64,7 +64,7 @@ func (n *Node) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 			return nil, err
 		}
 	}
-	for _, c := range n.components {
+	for _, c := range n.shown() {
 		for _, slot := range []update.Slot{update.A, update.B} {
 			img := c.Images().At(slot)
 			if img == nil || !img.Sealed() {
@@ -89,7 +89,7 @@ func (n *Node) toRead(images []manifest.Digest, tell func(done, total int64)) fu
 	for _, d := range images {
 		all = append(all, n.cache.At(d))
 	}
-	for _, c := range n.components {
+	for _, c := range n.shown() {
 		all = append(all, c.Images().At(update.A), c.Images().At(update.B))
 	}
 	var total int64

@@ -23,7 +23,7 @@ func (n *Node) wanted(ctx context.Context, v *verified.View, component string, r
 		return nil, nil
 	}
 	behind := v.Order.Level > n.level()
-	if behind && component != agentComponent {
+	if behind && component != manifest.AgentComponent { // else it would be left behind for good
 		return update.Unwanted{Reason: fmt.Sprintf("the swarm is at feature level %d, this build reads up to %d: update starling", v.Order.Level, n.level())}, nil
 	}
 	t := rollout.TargetFor(v.Order, v.Self, component, running)
@@ -87,7 +87,7 @@ func (n *Node) wanted(ctx context.Context, v *verified.View, component string, r
 
 // failedWith reports whether a component came back from a release on this robot, and tries nothing since.
 func (n *Node) failedWith(component string, release manifest.Digest) bool {
-	for _, r := range n.components {
+	for _, r := range n.runners() {
 		if s := r.Status(); r.Name() == component {
 			return s.Phase == member.Reverted && s.Result == member.Failed && s.Release.Digest == release
 		}

@@ -46,6 +46,7 @@ func newEngine(ctx context.Context, parallel int) (*engine, error) {
 		return plainEngine(parallel, errors.New("its sources are not here: run it inside a clone, with Go, for runs that replay exactly"))
 	}
 	e := &engine{slots: slots(parallel)}
+	defer sayBuilding(os.Stderr)()
 	err = oneBuild(ctx, func() error {
 		built, err := exact.Build(ctx, exact.Source{Package: pkg, Dir: strings.TrimSpace(string(dir))}, "")
 		if err != nil {
@@ -61,6 +62,25 @@ func newEngine(ctx context.Context, parallel int) (*engine, error) {
 		return nil, fmt.Errorf("build netsim anew for exact runs, in the user's cache directory: %w", err)
 	}
 	return e, nil
+}
+
+// buildNews is how often a person hears of a build that lasts: the first compiles Go's own library.
+const buildNews = 15 * time.Second
+
+// sayBuilding says so until done is called.
+func sayBuilding(w io.Writer) (done func()) {
+	over := make(chan struct{})
+	go func() {
+		for took := buildNews; ; took += buildNews {
+			select {
+			case <-over:
+				return
+			case <-time.After(buildNews):
+				fmt.Fprintf(w, "netsim builds itself for exact runs, which takes minutes the first time: %s\n", took)
+			}
+		}
+	}()
+	return func() { close(over) }
 }
 
 // oneBuild calls build while no other process of this user does: two that are started

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,7 +25,8 @@ type buildOptions struct {
 	variants, from, fallbacks, needs                         []string
 	settings                                                 string
 	requires                                                 *requirements
-	staged                                                   map[string]string // the directory of each compose file: see stageComposed
+	staged                                                   map[string]string    // the directory of each compose file: see stageComposed
+	agents                                                   []bundle.VariantSpec // of a release of Starling itself: see stageAgents
 	counter, floor                                           uint64
 	plain, follow                                            bool
 	carry                                                    func(*bundle.Spec) (done func(), err error) // adds what the build leaves out; nil is nothing
@@ -74,10 +76,10 @@ platform=linux/arm64; of several images, name one by its tag: PATH:TAG.`,
 		Example: `  starling release build ./build --version 1.5.0 -o nav-1.5.0.star
   starling release build --variant mk1=./arm,model=mk1 --variant mk2=app.tar,platform=linux/amd64 --version 1.5.0 -o nav-1.5.0.star
   starling release build ./build --version 1.5.0 --counter 7 --run "bin/nav --safe" --fallback 1.4.2 --needs models/2.1 -o nav-1.5.0.star`,
-		Args:        cobra.MaximumNArgs(1),
+		Args:        cobra.ArbitraryArgs,
 		Annotations: endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			done, err := c.stageComposed(cmd.Context(), args, &o)
+			done, err := c.stage(cmd.Context(), args, &o)
 			defer done()
 			if err != nil {
 				return err
@@ -164,6 +166,9 @@ func (o *buildOptions) form(args []string) (*bundle.Spec, error) {
 	spec := &bundle.Spec{
 		Component: o.component, Version: o.version, Counter: o.counter, From: o.from, SecurityFloor: o.floor, Notes: o.notes, Source: o.source,
 		Plain: o.plain, FollowLinks: o.follow,
+	}
+	if spec.Variants = slices.Clone(o.agents); len(o.agents) > 0 {
+		return spec, nil
 	}
 	if len(args) == 1 && len(o.variants) > 0 || len(args)+len(o.variants) == 0 {
 		return nil, problem(api.Usage, "name the directory to ship: starling ship ./build --version "+o.version, "want either one PATH for all robots, or one --variant per kind of robot")

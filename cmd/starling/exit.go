@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"runtime"
@@ -77,6 +78,7 @@ func (c *cli) versionCommand() *cobra.Command {
 					}
 				}
 			}
+			v.Version = cmp.Or(packageVersion, v.Version)
 			return c.answer(v, func() { c.say("starling %s %s %s, feature level %d", v.Version, v.Go, v.Platform, v.Level) })
 		},
 	}

@@ -10,9 +10,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -27,10 +29,11 @@ type joinOptions struct {
 	name         string
 	run          bool
 	service      bool
-	group        string // may ask the service's node
-	adopt        string // the unit that drives the robot today, or nothing
-	base         bool   // a machine without payload, as the invite says
-	anew         bool   // as a new member, whoever the machine was before
+	group        string        // may ask the service's node
+	adopt        string        // the unit that drives the robot today, or nothing
+	base         bool          // a machine without payload, as the invite says
+	anew         bool          // as a new member, whoever the machine was before
+	watchdog     time.Duration // after which a machine that hangs is reset; 0 changes nothing
 	links        linkOptions
 	profileGiven bool // by flag; else it is the invite's
 }
@@ -68,8 +71,8 @@ node goes on running.
 
 With --service, as root, systemd runs the node from now on, also after each boot and
 without a network: the configuration is /etc/starling/robot.yaml, the state is in
-/var/lib/starling, and the unit is starlingd.service. Typed again it mends what is
-missing, and changes nothing else.
+/var/lib/starling, and the units are starlingd.service and starling-freeze.service. Typed
+again it mends what is missing, and changes nothing else.
 
 Where a program drives the robot already, nothing is installed beside it: say which
 systemd unit runs it, by --adopt or afterwards by starling adopt.
@@ -92,6 +95,7 @@ revoked. Who it was is kept in its state directory, in former-TIME.`,
 	cmd.Flags().BoolVar(&o.service, "service", false, "have systemd run the node, now and after each boot; needs root")
 	cmd.Flags().StringVar(&o.group, "group", "", "with --service: the `group` whose members, such as the robot's program, may ask the node (status, update lock, conditions)")
 	cmd.Flags().StringVar(&o.adopt, "adopt", "", "with --service: the systemd `unit` that drives this robot today (see starling adopt), or none")
+	cmd.Flags().Var((*human.Flag)(&o.watchdog), "watchdog", "with --service: have the machine's watchdog reset it when it hangs for this `time`, on trial or not")
 	cmd.Flags().BoolVar(&o.anew, "anew", false, "join as a new member: for a cloned card, or a robot that was revoked")
 	o.links.flags(cmd)
 	profile := cmd.Flags().Lookup("profile")
@@ -102,6 +106,9 @@ revoked. Who it was is kept in its state directory, in former-TIME.`,
 func (c *cli) join(ctx context.Context, args []string, o joinOptions) error {
 	if o.name != "" && !manifest.ValidName(o.name) {
 		return usageError(fmt.Sprintf("--name %q: want 1 to 32 of a-z 0-9 . - _", o.name))
+	}
+	if o.watchdog != 0 && !o.service {
+		return usageError("--watchdog is for --service")
 	}
 	if err := o.check(); err != nil {
 		return err

@@ -126,6 +126,7 @@ type shortage struct {
 	old     []string // run something older, as the swarm does
 	behind  []string // run something older, and will follow the swarm by themselves
 	without []string // have no such component
+	agent   bool     // the release is one of Starling itself
 	line    string   // what robot.yaml needs to say of the component, if that is more than its name
 }
 
@@ -133,7 +134,7 @@ type shortage struct {
 // nothing but another rollout, or a person, can help.
 func shortages(v *view, rel *manifest.Release, all *node.Nodes) (out []shortage, lack, stuck member.Set) {
 	for _, n := range append([]manifest.Need{{Component: rel.Component}}, rel.Needs...) {
-		s := shortage{need: n}
+		s := shortage{need: n, agent: isAgent(rel)}
 		if slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == "data" }) {
 			s.line = ": " + n.Component + ": {driver: data}"
 		}
@@ -202,6 +203,9 @@ func (s *shortage) warnings(v *view, rel *manifest.Release) (out []string) {
 
 // first says how to bring what is needed.
 func (s *shortage) first(v *view) string {
+	if s.need.Counter == 0 && s.agent {
+		return "install the package there once, and have systemd run it: sudo starling join FILE --service"
+	}
 	if s.need.Counter == 0 {
 		return "add it to components in their robot.yaml" + s.line
 	}

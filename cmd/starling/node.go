@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -32,6 +34,7 @@ func (c *cli) nodeLs() *cobra.Command {
 
 func (c *cli) sayNodes(all *node.Nodes) {
 	rows := [][]string{{"NODE", "STATE", "ROLE", "RUNS", "PHASE", "REPORTED", "LABELS"}}
+	agents := []string{"AGENT"}
 	for i := range all.Nodes {
 		w := &all.Nodes[i]
 		runs, phase, said := "-", "-", "-"
@@ -43,9 +46,25 @@ func (c *cli) sayNodes(all *node.Nodes) {
 			break
 		}
 		rows = append(rows, []string{string(w.ID), stateWords(w), roleWords(w), runs, phase, said, labelWords(w.Labels)})
+		agents = append(agents, agentWords(w))
+	}
+	if slices.ContainsFunc(agents[1:], func(a string) bool { return a != "-" }) {
+		for i := range rows {
+			rows[i] = slices.Insert(rows[i], len(rows[i])-1, agents[i])
+		}
 	}
 	c.table(rows)
 	c.say("as seen by %s", all.SeenBy)
+}
+
+// agentWords say which release of Starling itself a member runs.
+func agentWords(w *node.NodeView) string {
+	for _, r := range w.Reports {
+		if r.Component == manifest.AgentComponent && r.Running != nil {
+			return strings.TrimSuffix(r.Running.Version+" "+r.Phase, " committed")
+		}
+	}
+	return "-"
 }
 
 func stateWords(w *node.NodeView) string {

@@ -184,12 +184,13 @@ func checkDraft(ctx context.Context, v *view, p *draftPlan) (*draftPlan, error) 
 	if err != nil {
 		return nil, err
 	}
-	if p.plan.Release.Counter > p.plan.From.Counter { // going back waits for nothing
-		p.lacks, p.lack, p.stuck = shortages(v, p.release, all)
-	}
 	if err := p.askRoom(ctx, v); err != nil {
 		return nil, err
 	}
+	if p.plan.Release.Counter > p.plan.From.Counter { // going back waits for nothing
+		p.lacks, p.lack, p.stuck = shortages(v, p.release, p.withAgents(all))
+	}
+	p.fullGoLate(v)
 	for _, i := range pinnedRobots(v.roster, p.plan.Component).All() {
 		p.lack = p.lack.With(i)
 	}

@@ -82,6 +82,8 @@ func (p *draftPlan) bytes(v *view) uint64 {
 func (c *cli) sayPlan(v *view, p *draftPlan) {
 	from := p.plan.From.Version
 	switch {
+	case from == "" && isAgent(p.release):
+		from = "as installed"
 	case from == "" && v.status.Adopted > 0:
 		from = "their own programs"
 	case from == "":

@@ -98,8 +98,11 @@ func (c *cli) rollback(ctx context.Context, args []string, to, reason string, de
 			"rollout %d of %s %s is reverted already: %s", r.ID, r.Component, &r.Release, r.Text)
 	}
 	if to == "" && r.Final && v.first(r.Component) {
-		return problem(api.Refused, "on each robot, back to the program it had before: starling rollback --local; or ship a better release: starling ship",
-			"%s is the first release of %s, and rolled out: the swarm has none to go back to", &r.Release, r.Component)
+		next := "on each robot, back to the program it had before: starling rollback --local; or ship a better release: starling ship"
+		if r.Component == manifest.AgentComponent {
+			next = "ship the older package: starling ship --component agent FILE.deb --version V; or on each robot: starling rollback --local --component agent"
+		}
+		return problem(api.Refused, next, "%s is the first release of %s, and rolled out: the swarm has none to go back to", &r.Release, r.Component)
 	}
 	in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: r.ID, Reason: reason}
 	comp, what, goal := r.Component, r.Release.Version, r.From.String()

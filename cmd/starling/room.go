@@ -10,8 +10,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// askRoom finds the robots that have no room for the release, and has them go late. They are asked once
-// for each plan.
+// askRoom finds the robots that have no room for the release. They are asked once for each plan.
 func (p *draftPlan) askRoom(ctx context.Context, v *view) error {
 	if p.room.Schema == "" {
 		room, err := v.client.Room(ctx, p.release)
@@ -20,12 +19,16 @@ func (p *draftPlan) askRoom(ctx context.Context, v *view) error {
 		}
 		p.room = *room
 	}
+	return nil
+}
+
+// fullGoLate has them go after the others.
+func (p *draftPlan) fullGoLate(v *view) {
 	for _, r := range p.room.Robots {
 		if m := v.roster.ByID(r.ID); m != nil && r.LackBytes > 0 {
 			p.lack = p.lack.With(int(m.Index))
 		}
 	}
-	return nil
 }
 
 // roomWarning names the robots of the plan that have no room for the release, and what helps; empty if

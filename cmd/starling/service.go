@@ -31,6 +31,9 @@ func (c *cli) serve(ctx context.Context, i *join.Invite, o joinOptions) error {
 			return err
 		}
 	}
+	if err := m.mayWatch(o.watchdog); err != nil {
+		return err
+	}
 	argv, err := m.program()
 	if err != nil {
 		return err
@@ -55,6 +58,9 @@ func (c *cli) serve(ctx context.Context, i *join.Invite, o joinOptions) error {
 		if kept != "" {
 			c.note("the unit that was there is kept as %s", kept)
 		}
+	}
+	if err := c.setWatchdog(ctx, o.watchdog); err != nil {
+		return err
 	}
 	waits, err := m.onlyOne(ctx, cfg, o.adopt)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -66,4 +67,11 @@ func TestAProgramThatMayGoIsCopied(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, stays, to)
 	require.False(t, strings.HasPrefix(to, m.root))
+}
+
+func TestNoWatchdogIsPromisedWithoutOne(t *testing.T) {
+	m := machine{root: t.TempDir()}
+	require.NoError(t, m.mayWatch(0))
+	require.ErrorContains(t, m.mayWatch(time.Second), "want 10s or more")
+	require.ErrorContains(t, m.mayWatch(time.Minute), "has no /dev/watchdog")
 }

@@ -24,11 +24,14 @@ rollout watch do. The plan is shown, and you are asked once. It ends when the
 rollout is over or held; Ctrl-C leaves the watch, and the rollout goes on.
 
 In a swarm that has not started yet the release becomes what robots run first; where
-robots run programs that were adopted, it waits for the start instead.`,
-		Example: `  starling ship ./build --version 1.5.0 --bench
-  starling ship ./build --version 1.5.0 --run "bin/nav --safe" --watch 30m --yes
-  starling ship --variant mk1=./arm,model=mk1 --variant mk2=./x86,model=mk2 --version 1.5.0`,
-		Args:        cobra.MaximumNArgs(1),
+robots run programs that were adopted, it waits for the start instead.
+
+With --component agent it updates Starling itself: name its package, or a starlingd,
+for each kind of processor. Programs go on meanwhile.`,
+		Example: `  starling ship ./build --version 1.5.0 --run "bin/nav --safe" --bench
+  starling ship --variant mk1=./arm,model=mk1 --variant mk2=./x86,model=mk2 --version 1.5.0
+  starling ship --component agent starling_1.1.0_arm64.deb starling_1.1.0_amd64.deb --version 1.1.0`,
+		Args:        cobra.ArbitraryArgs,
 		Annotations: endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			k.component = o.component
@@ -48,7 +51,7 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 	if err != nil {
 		return err
 	}
-	done, err := c.stageComposed(ctx, args, o)
+	done, err := c.stage(ctx, args, o)
 	defer done()
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -62,6 +63,7 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 	file := flags.String("config", "", "the configuration `FILE`")
 	check := flags.Bool("check", false, "check the configuration and end")
 	apart := flags.Bool("freeze-service", false, "run no node, but what hears \"starling freeze\" beside it; that freezes updates, and is no safety function")
+	startedBy := flags.String("started-by", "", "for starlingd itself: the `PATH` of the installed one, when that starts a release of component agent")
 	version := flags.Bool("version", false, "print the version and end")
 	flags.Usage = func() { usage(stderr, flags) }
 	if err := flags.Parse(args); err != nil {
@@ -91,7 +93,7 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 		defer stop()
 		return unnamed(*file, daemon.ServeFreeze(ctx, *file, env, stderr))
 	}
-	return unnamed(*file, runDaemon(*file, env, stderr))
+	return unnamed(*file, runDaemon(*file, *startedBy, env, stderr))
 }
 
 // unnamed tells who named no configuration file to name one, rather than to correct it.
@@ -117,12 +119,12 @@ func report(c *config.Config, notes []string, stdout io.Writer) error {
 	return nil
 }
 
-func runDaemon(file string, env []string, stderr io.Writer) error {
+func runDaemon(file, startedBy string, env []string, stderr io.Writer) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	context.AfterFunc(ctx, stop) // the second signal finds nobody who catches it
 	end := func() {}
-	err := daemon.Keep(ctx, file, env, stderr, func(c *config.Config, log *slog.Logger) (daemon.Options, error) {
+	err := daemon.KeepAgent(ctx, file, startedBy, env, stderr, func(c *config.Config, log *slog.Logger) (daemon.Options, error) {
 		log.Info("starling starts", "version", describe(), "dir", c.Dir)
 		end = func() { log.Info("starling ends") }
 		return daemon.Options{FailPoint: daemon.FailPoint(os.Getenv(failPointEnv), stderr)}, nil
@@ -142,6 +144,9 @@ func usage(w io.Writer, flags *flag.FlagSet) {
 	}
 }
 
+// packageVersion is set by the build of a package.
+var packageVersion string
+
 // describe is "starlingd v1.2.3 (abcdef012345) go1.26 linux/arm64".
 func describe() string {
 	version, commit := "(devel)", ""
@@ -153,5 +158,5 @@ func describe() string {
 			}
 		}
 	}
-	return fmt.Sprintf("starlingd %s%s %s %s/%s", version, commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("starlingd %s%s %s %s/%s", cmp.Or(packageVersion, version), commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

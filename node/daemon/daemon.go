@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/internal/agent"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -37,6 +38,7 @@ type Options struct {
 
 	again    bool // not the first try of this process; see Keep
 	warnings []node.Warning
+	agent    *agent.Config // nil unless this process updates itself
 }
 
 // Run opens a node and its API and runs both until ctx ends; then the node says
@@ -51,6 +53,10 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 		own.Join, c = "", &own
 	}
 	cfg, err := Config(c, log)
+	programs := len(cfg.Components)
+	if _, unjoined := node.SwarmOf(c.Dir); !errors.Is(unjoined, node.ErrNotJoined) || cfg.Invite != nil {
+		cfg.Components = withAgent(cfg.Components, opts.agent, c, log)
+	}
 	if err != nil {
 		if err := node.StartPrograms(cfg); err != nil {
 			log.Error("what is installed here was not started", "err", err)
@@ -64,7 +70,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 		cfg.Invite = opts.Invite
 	}
 	cfg.OperatorKey, cfg.FailPoint, cfg.Warnings, cfg.AtOnce = opts.OperatorKey, opts.FailPoint, opts.warnings, true
-	if _, err := node.SwarmOf(c.Dir); err == nil && len(cfg.Components) > 0 {
+	if _, err := node.SwarmOf(c.Dir); err == nil && programs > 0 {
 		cfg.AnyPort = underSystemd(opts.Env)
 	}
 	n, err := node.New(cfg)
@@ -105,7 +111,9 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 		defer stop()
 		select {
 		case <-ctx.Done():
-			goodbye(n, systemd, log)
+			if context.Cause(ctx) != errRestart {
+				goodbye(n, systemd, log)
+			}
 		case <-inner.Done():
 		}
 		return nil

@@ -62,6 +62,8 @@ type Capabilities struct {
 	Container bool
 	// Compose says that it runs compose files.
 	Compose bool
+	// Agent says that it runs releases of Starling itself, and no others.
+	Agent bool
 	// Settings says that it heeds the settings of a release; Limits, that it has the kernel enforce their limits.
 	Settings, Limits bool
 	// SpaceFactor is how many copies of an image lie on disk while it is installed,
@@ -75,7 +77,7 @@ type Capabilities struct {
 func (c Capabilities) Missing(names []string) string {
 	can := map[string]bool{
 		"atomic": c.Atomic, "ab": c.AB, "revert": c.Revert, "no-reboot": !c.Reboot, "limits": c.Limits,
-		manifest.ContainerDriver: c.Container, manifest.ComposeDriver: c.Compose,
+		manifest.ContainerDriver: c.Container, manifest.ComposeDriver: c.Compose, manifest.AgentDriver: c.Agent,
 		manifest.BackslashRequirement: true, manifest.SettingsRequirement: c.Settings,
 	}
 	for _, n := range names {

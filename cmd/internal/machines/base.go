@@ -57,7 +57,7 @@ func makeBase() (b base, err error) {
 	if err := os.Symlink(tree, b.tree()); err != nil {
 		return "", err
 	}
-	build := exec.Command("go", "build", "-trimpath", "-o", bin+"/", module+"/cmd/starling", module+"/cmd/starlingd")
+	build := exec.Command("go", "build", "-o", bin+"/", module+"/cmd/starling", module+"/cmd/starlingd")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the programs: %w\n%s", err, out)

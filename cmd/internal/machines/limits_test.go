@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"testing"
 	"time"
@@ -17,24 +18,7 @@ import (
 // machines share this computer's memory, and may have no controller of cgroups. The node lives through each, and the
 // release before comes back.
 func TestLimits(t *testing.T) {
-	l := New(t)
-	kernel := os.Getenv("STARLING_KERNEL")
-	if kernel == "" {
-		t.Skip("needs qemu, and in STARLING_KERNEL a Linux for amd64 with NVMe and ext4 built in: .ci/limits sees to both")
-	}
-	m := l.Machine("r1")
-	script, err := os.ReadFile("testdata/limits.sh")
-	require.NoError(t, err)
-	write(m, "/opt/limits", string(script))
-	write(m, "/etc/systemd/system/limits.service", "[Unit]\nWants=dbus.service\nSuccessAction=poweroff-immediate\nFailureAction=poweroff-immediate\n"+
-		"[Service]\nExecStart=/opt/limits\nStandardOutput=append:/dev/ttyS0\nKillSignal=SIGKILL\n")
-	l.command("", "mkfs.ext4", "-q", "-d", m.Path("/"), m.dir("disk"), "2G")
-	ctx, cancel := context.WithTimeout(t.Context(), 9*time.Minute)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, "qemu-system-x86_64", "-accel", "tcg", "-m", "1024", "-nic", "none", "-nographic", "-no-reboot",
-		"-drive", "if=none,id=disk,format=raw,file="+m.dir("disk"), "-device", "nvme,serial=disk,drive=disk", "-kernel", kernel,
-		"-append", "root=/dev/nvme0n1 rw rootwait quiet panic=-1 console=ttyS0 systemd.unit=limits.service").CombinedOutput()
-	require.NoError(t, err, string(out))
+	out := inQemu(t, "limits.sh", 9*time.Minute, "-no-reboot")
 	for what, want := range map[string]string{
 		"all memory": "more memory than it may have", "more than its limit": "more memory than it may have", "too many tasks": "Cannot fork",
 		"another device": "nvme0n1.*Operation not permitted", "a container above its limit": "memory",
@@ -43,4 +27,38 @@ func TestLimits(t *testing.T) {
 		require.Regexp(t, want, string(result), "%s\n%s", what, out)
 		t.Logf("%s", result)
 	}
+}
+
+// TestWatchdog ships a program that leaves no processor time to anything else. The kernel's softdog resets the machine, until
+// the release before runs.
+func TestWatchdog(t *testing.T) {
+	out := inQemu(t, "watchdog.sh", 15*time.Minute)
+	result := regexp.MustCompile("RESULT .*").Find(out)
+	require.Regexp(t, "after 3 resets: .* 1 +reverted", string(result), "%s", out)
+	t.Logf("%s", result)
+}
+
+// inQemu has a machine with a kernel of its own run a script at each boot, and returns what was on its console when the
+// script has ended.
+func inQemu(t *testing.T, name string, within time.Duration, more ...string) []byte {
+	l := New(t)
+	kernel := os.Getenv("STARLING_KERNEL")
+	if kernel == "" {
+		t.Skip("needs qemu, and in STARLING_KERNEL a Linux for amd64 with NVMe and ext4 built in: .ci/limits sees to both")
+	}
+	m := l.Machine("r1")
+	script, err := os.ReadFile("testdata/" + name)
+	require.NoError(t, err)
+	write(m, "/opt/limits", string(script))
+	write(m, "/etc/systemd/system/limits.service", "[Unit]\nWants=dbus.service\nSuccessAction=poweroff-immediate\nFailureAction=poweroff-immediate\n"+
+		"[Service]\nExecStart=/opt/limits\nStandardOutput=append:/dev/ttyS0\nKillSignal=SIGKILL\n")
+	l.command("", "cp", "-R", filepath.Join(kernel, "../../lib/modules"), m.Path("/usr/lib"))
+	l.command("", "mkfs.ext4", "-q", "-d", m.Path("/"), m.dir("disk"), "2G")
+	ctx, cancel := context.WithTimeout(t.Context(), within)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, "qemu-system-x86_64", append(more, "-accel", "tcg", "-m", "1024", "-nic", "none", "-nographic",
+		"-drive", "if=none,id=disk,format=raw,file="+m.dir("disk"), "-device", "nvme,serial=disk,drive=disk", "-kernel", kernel,
+		"-append", "root=/dev/nvme0n1 rw rootwait quiet console=ttyS0 systemd.unit=limits.service")...).CombinedOutput()
+	require.NoError(t, err, string(out))
+	return out
 }

@@ -253,7 +253,7 @@ func (m *Machine) off() {
 // logs are the last words of its services, or of the programs that the test started.
 func (m *Machine) logs() string {
 	var b strings.Builder
-	journal := exec.Command("journalctl", "--directory="+m.Path("/var/log/journal"), "--lines=60", "--no-pager", "--output=short-precise", "--no-hostname")
+	journal := exec.Command("journalctl", "--directory="+m.Path("/var/log/journal"), "--lines=40", "--facility=daemon,user", "--no-pager", "--output=short-precise", "--no-hostname")
 	if !m.plain {
 		if out, err := journal.CombinedOutput(); err != nil {
 			fmt.Fprintf(&b, "journalctl: %v\n", err)

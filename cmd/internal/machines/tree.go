@@ -24,13 +24,16 @@ mkdir -p "$3/etc/dpkg/dpkg.cfg.d"
 echo force-unsafe-io >"$3/etc/dpkg/dpkg.cfg.d/unsafe-io"
 debootstrap --variant=minbase --include="$1" "$2" "$3" $4
 chroot "$3" apt-get update -qq
-chroot "$3" apt-get install -y -qq --no-install-recommends podman runc podman-compose containernetworking-plugins iptables busybox-static
+chroot "$3" apt-get install -y -qq --no-install-recommends podman runc podman-compose containernetworking-plugins iptables busybox-static $5
 rm -f "$3"/etc/systemd/system/*.wants/podman* "$3"/etc/systemd/system/*.wants/cni-* "$3"/var/lib/apt/lists/*_*
 chroot "$3" useradd --create-home --shell /bin/bash user
 echo 'user ALL=(ALL) NOPASSWD: ALL' >"$3/etc/sudoers.d/user"
 rm -f "$3"/etc/machine-id "$3"/var/cache/apt/archives/*.deb
 `
 )
+
+// moreEnv names further packages, for a tree of its own.
+const moreEnv = "STARLING_MACHINES_WITH"
 
 // debian returns the tree in the cache, made if it is not there.
 func debian(cache string) (string, error) {
@@ -42,7 +45,7 @@ func debian(cache string) (string, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("wait for another run: %w", err)
 	}
-	recipe := sha256.Sum256([]byte(release + packages + makeTree))
+	recipe := sha256.Sum256([]byte(release + packages + makeTree + os.Getenv(moreEnv)))
 	tree := filepath.Join(cache, fmt.Sprintf("%s-%x", release, recipe[:4]))
 	if _, err := os.Stat(tree); err == nil || !errors.Is(err, fs.ErrNotExist) {
 		return tree, err
@@ -52,7 +55,7 @@ func debian(cache string) (string, error) {
 	if err := os.RemoveAll(half); err != nil {
 		return "", err
 	}
-	cmd := exec.Command("sh", "-ec", makeTree, "sh", packages, release, half, mirror())
+	cmd := exec.Command("sh", "-ec", makeTree, "sh", packages, release, half, mirror(), os.Getenv(moreEnv))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS} // its mounts go with it
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("make a Debian tree: %w\n%s", err, out)

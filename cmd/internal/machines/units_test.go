@@ -15,7 +15,7 @@ func TestUnits(t *testing.T) {
 	l := New(t)
 	t.Parallel()
 	r := l.Machine("r1")
-	build := exec.Command("go", "test", "-c", "-trimpath", "-o", r.Path("/usr/local/bin/install.test"), module+"/node/install")
+	build := exec.Command("go", "test", "-c", "-o", r.Path("/usr/local/bin/install.test"), module+"/node/install")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the test: %v\n%s", err, out)

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/agent"
 	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -134,7 +135,10 @@ func (r *Runner) unfit(v manifest.Variant) error {
 		missing = can.Missing(v.Requires)
 	}
 	_, runs := r.cfg.Installer.(*install.DirSlot)
+	_, self := r.cfg.Installer.(*agent.Driver)
 	switch {
+	case self && v.Driver != manifest.AgentDriver:
+		return errors.New("it is no starlingd, and robot.yaml names no component agent")
 	case runs && missing == manifest.ContainerDriver:
 		return errors.New("it is a container, and neither podman nor docker is here")
 	case runs && missing == manifest.ComposeDriver:

@@ -59,7 +59,7 @@ func (r *Runner) wants(ctx context.Context, v *verified.View) (update.Event, err
 		cancel()
 	}()
 	runs := r.Status().Committed
-	if runs == update.Adopted {
+	if unreleased(runs) {
 		runs = manifest.Ref{}
 	}
 	e, err := r.node.Wanted(ctx, v, r.cfg.Name, runs)
@@ -129,5 +129,8 @@ func (r *Runner) lockToGoBack(ctx context.Context, v *verified.View) error {
 // Leaves reports whether this robot is to go back from what it has committed.
 func (r *Runner) Leaves(v *verified.View) bool {
 	runs := r.Status().Committed
-	return runs != update.Adopted && v.Withdrawn(v.Self, r.cfg.Name, runs.Digest)
+	return !unreleased(runs) && v.Withdrawn(v.Self, r.cfg.Name, runs.Digest)
 }
+
+// unreleased reports whether r stands for what was there before any release.
+func unreleased(r manifest.Ref) bool { return r == update.Adopted || r == update.Packaged }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/gossip/member"
@@ -26,7 +24,7 @@ func (r *Runner) Stop(ctx context.Context, only bool) error {
 	if !only {
 		reason += " " + r.cfg.Name
 	}
-	unsaved := statedir.SaveVital(r.restPath(), rest{Boot: bootID(), Reason: reason}) // no reason to let it run
+	unsaved := statedir.SaveVital(r.restPath(), rest{Boot: statedir.BootID(), Reason: reason}) // no reason to let it run
 	if err := r.Act(ctx, update.StopAsked{Reason: text.Clip(reason, member.MaxReason)}); err != nil {
 		return err
 	}
@@ -88,7 +86,7 @@ func (r *Runner) restPath() string { return filepath.Join(r.env.Dir, "stopped") 
 // has started it meanwhile has taken that back.
 func (r *Runner) rests(found install.Found) install.Found {
 	w, ok, err := statedir.Load[rest](r.restPath())
-	if err == nil && ok && !found.Running && found.Stopped == "" && w.Boot == bootID() {
+	if err == nil && ok && !found.Running && found.Stopped == "" && w.Boot == statedir.BootID() {
 		found.Stopped = w.Reason
 		return found
 	}
@@ -96,13 +94,4 @@ func (r *Runner) rests(found install.Found) install.Found {
 		r.log.Warn("whether a person has stopped the program is not known", "err", err)
 	}
 	return found
-}
-
-// bootID names this boot of the machine; empty where the system has no name for it.
-func bootID() string {
-	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSpace(string(id))
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -87,4 +88,13 @@ func (d Dir) NextBoot(now time.Time) (uint64, error) {
 	last, _, err := Load[uint64](d.Path("boots"))
 	n := min(max(last+1, uint64(min(max(now.Unix(), 0), lastByClock))), math.MaxUint32)
 	return n, errors.Join(err, Save(d.Path("boots"), n))
+}
+
+// BootID names this boot of the machine; empty where the system has no name for it.
+func BootID() string {
+	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(string(id))
 }

@@ -1,0 +1,94 @@
+// Package deb takes a file out of a Debian package (deb(5)), on systems without dpkg too.
+package deb
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/mikelolasagasti/xz"
+)
+
+// ErrNoFile is returned for a package that lacks the file.
+var ErrNoFile = errors.New("not in the package")
+
+const (
+	magic       = "!<arch>\n"
+	headerBytes = 60 // of each member: 16 of its name, and from 48 on 10 of its length
+)
+
+// Is reports whether the file at path begins as a package does.
+func Is(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	const want = magic + "debian-binary"
+	head := make([]byte, len(want))
+	_, err = io.ReadFull(f, head)
+	return err == nil && string(head) == want
+}
+
+// Extract writes the file that a package installs at name, such as /usr/bin/starlingd. It reads on to the checksum
+// at the end: without an error the file is whole.
+func Extract(to io.Writer, pkg io.Reader, name string) error {
+	data, err := dataOf(pkg)
+	if err != nil {
+		return err
+	}
+	for files := tar.NewReader(data); ; {
+		h, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			return fmt.Errorf("%s is %w", name, ErrNoFile)
+		}
+		if err != nil {
+			return err
+		}
+		if h.Typeflag == tar.TypeReg && path.Join("/", h.Name) == name {
+			if _, err = io.Copy(to, files); err == nil {
+				_, err = io.Copy(io.Discard, data)
+			}
+			return err
+		}
+	}
+}
+
+// dataOf is the tar file with what a package installs.
+func dataOf(pkg io.Reader) (io.Reader, error) {
+	for skip := int64(len(magic)); ; {
+		var h [headerBytes]byte
+		_, err := io.CopyN(io.Discard, pkg, skip)
+		if err == nil {
+			_, err = io.ReadFull(pkg, h[:])
+		}
+		if err != nil {
+			return nil, fmt.Errorf("look for its data: %w", err)
+		}
+		n, err := strconv.ParseUint(strings.TrimSpace(string(h[48:58])), 10, 62)
+		if err != nil {
+			return nil, errors.New("it is damaged")
+		}
+		switch member := io.LimitReader(pkg, int64(n)); strings.TrimRight(string(h[:16]), " /") {
+		case "data.tar":
+			return member, nil
+		case "data.tar.gz":
+			return gzip.NewReader(member)
+		case "data.tar.xz":
+			return xz.NewReader(member, xz.DefaultDictMax)
+		case "data.tar.zst":
+			return zstd.NewReader(member, zstd.WithDecoderConcurrency(1)) // starts nothing that must be closed
+		}
+		skip = int64(n + n%2)
+	}
+}
