@@ -210,3 +210,27 @@ func (c *cli) spareKey(h home) (ed25519.PrivateKey, error) {
 	}
 	return c.openKey(h, trust.RoleSpare)
 }
+
+// openBackup reads a backup. secret is the file with its passphrase; empty asks.
+func (c *cli) openBackup(file, secret string) (*backup, error) {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("read the backup: %w", err)
+	}
+	if !trust.IsBackup(data) {
+		return nil, problem(api.Usage, "name the file that starling key backup wrote, or a copy of the folder keys", "%s is no backup, or damaged", file)
+	}
+	p, err := c.backupPassphrase(secret, func() ([]byte, error) { return c.ask("Passphrase of " + file) })
+	if err != nil {
+		return nil, err
+	}
+	plain, err := trust.OpenBackup(data, p)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", file, err)
+	}
+	var b backup
+	if err := canonical.DecodeFormat(plain, trust.MaxBackupBytes, "backup", backupFormat, &b); err != nil {
+		return nil, err
+	}
+	return &b, nil
+}

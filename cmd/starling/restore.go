@@ -13,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -81,23 +80,8 @@ func (c *cli) restore(ctx context.Context, args []string, o *restoreOptions) err
 
 // restoreFile makes a new home of a backup, without asking anybody.
 func (c *cli) restoreFile(file string, o *restoreOptions) error {
-	data, err := os.ReadFile(file)
+	b, err := c.openBackup(file, o.secret)
 	if err != nil {
-		return fmt.Errorf("read the backup: %w", err)
-	}
-	if !trust.IsBackup(data) {
-		return problem(api.Usage, "name the file that starling key backup wrote, or a copy of the folder keys", "%s is no backup, or damaged", file)
-	}
-	p, err := c.backupPassphrase(o.secret, func() ([]byte, error) { return c.ask("Passphrase of " + file) })
-	if err != nil {
-		return err
-	}
-	plain, err := trust.OpenBackup(data, p)
-	if err != nil {
-		return fmt.Errorf("open %s: %w", file, err)
-	}
-	var b backup
-	if err := canonical.DecodeFormat(plain, trust.MaxBackupBytes, "backup", backupFormat, &b); err != nil {
 		return err
 	}
 	h, err := c.newHome(shortName(b.Swarm))

@@ -113,7 +113,7 @@ The way in:
 		c.initCommand(), c.agentCommand(), c.inviteCommand(), c.joinCommand(), c.adoptCommand(), c.beginCommand(),
 		c.statusCommand(), c.swarmCommand(), c.nodeCommand(), c.programCommand(), c.lockCommand(), c.conditionCommand(),
 		c.releaseCommand(), c.storeCommand(), c.reportCommand(), c.shipCommand(), c.rolloutCommand(), newDemoCommand(), newTryCommand(), c.driverCommand(),
-		c.watchCommand(), c.rollbackCommand(), c.pinCommand(), c.freezeCommand(), c.keyCommand(), c.restoreCommand(),
+		c.watchCommand(), c.rollbackCommand(), c.pinCommand(), c.freezeCommand(), c.drillCommand(), c.keyCommand(), c.restoreCommand(),
 		c.versionCommand(), exitCodesCommand(), systemFilesCommand(),
 	)
 	eachCommand(root, c.completeNames)

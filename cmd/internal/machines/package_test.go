@@ -75,6 +75,9 @@ func TestPackage(t *testing.T) {
 	require.Contains(t, s.laptop.Run("starling __complete node show r"), "r1\nr2\n:")
 	require.Contains(t, s.laptop.Run("starling __complete rollback --to ''"), "1.0\n")
 
+	if !testing.Short() { // neither sources nor Go are there
+		t.Log(lastLines(s.laptop.Run("starling demo"), 8), s.laptop.Run(unlocked+"starling drill lose-leader --sim 2>&1"))
+	}
 	for _, r := range s.robots {
 		const kept = programPid + "; sudo sha256sum /etc/starling/robot.yaml /var/lib/starling/key"
 		before := r.Run(kept)

@@ -1,0 +1,209 @@
+package main
+
+import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// A drill practises one failure.
+type drill struct {
+	use, short string
+	how        string // what is done, for help
+	rule       string // when it is passed
+	example    string // its argument
+	scenario   string // of the simulator's library
+	limit      time.Duration
+	// play notes what it sees. An error says that the drill did not take place.
+	play func(*drillRun, context.Context) error
+}
+
+func drills() []drill {
+	return []drill{{
+		use: "revert ROBOT", short: "Give a parked robot a release that fails, and see it come back", example: "r07",
+		how: `It signs a release drill-TIME that ends at once, and rolls it out to this robot alone. The
+robot's program is stopped for that, its hooks run, and the older release in its other slot
+is overwritten. Afterwards starling rollback needs --to: the drill is the last rollout.`,
+		rule:     "the robot tries the release and runs what it ran before, and the swarm takes the release back, all by themselves",
+		scenario: "bad-releases", limit: 5 * time.Minute, play: (*drillRun).revert,
+	}, {
+		use: "lose-leader", short: "Switch off the robot that leads, and see the others decide without it",
+		how:      "It names the robot, and waits until you have switched it off. The time counts from when it is missed.",
+		rule:     "another robot leads, and the swarm agrees on renewed trust metadata",
+		scenario: "kill-the-leader", limit: 2 * time.Minute, play: (*drillRun).loseLeader,
+	}, {
+		use: "lose-operator BACKUP", short: "Fetch your backup and its passphrase, as if this laptop were lost", example: "orchard.backup",
+		how:      "It opens the file that starling key backup wrote, and compares it with the swarm. Nothing is changed.",
+		rule:     "the backup opens, its operator's key and spare node count today, enough deciding robots are on, and no release in use lies on this laptop alone",
+		scenario: "operator-leaves", play: (*drillRun).loseOperator,
+	}, {
+		use: "freeze", short: "Freeze all updates for a moment, and see who hears it",
+		how:      "It freezes updates, and lets them go on again. The robots' hooks for a freeze run.",
+		rule:     "every robot that is on hears the freeze",
+		scenario: "emergency-stop", limit: 5 * time.Second, play: (*drillRun).freeze,
+	}}
+}
+
+func (c *cli) drillCommand() *cobra.Command {
+	var all []*cobra.Command
+	for _, d := range drills() {
+		all = append(all, c.oneDrill(d))
+	}
+	return group("drill", "Practise a failure, on parked robots or in the simulator, and keep a signed record", append(all, c.drillList())...)
+}
+
+func (c *cli) oneDrill(d drill) *cobra.Command {
+	r := &drillRun{c: c, drill: d}
+	name, wants, _ := strings.Cut(d.use, " ")
+	line := strings.TrimSpace("starling drill " + name + " " + d.example)
+	cmd := &cobra.Command{
+		Use: d.use, Short: d.short, Args: cobra.MaximumNArgs(len(strings.Fields(wants))), Annotations: endless,
+		Long:    d.short + ".\n" + d.how + "\n\nIt is passed if " + d.rule + ". Else the exit code is 1.",
+		Example: "  " + line + "\n  " + line + " --yes --json\n  starling drill " + name + " --sim",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if r.arg = strings.Join(args, ""); wants != "" && (r.arg != "") == r.sim {
+				return usageError("want either " + wants + " or --sim")
+			}
+			return r.run(cmd.Context(), name)
+		},
+	}
+	cmd.Flags().BoolVar(&r.sim, "sim", false, "touch no robot: netsim plays its scenario "+d.scenario)
+	if d.limit > 0 {
+		cmd.Flags().Var((*human.Flag)(&r.limit), "within", "the `time` in which it must be so")
+	}
+	switch name {
+	case "revert":
+		cmd.Flags().StringVar(&r.component, "component", manifest.DefaultComponent, "which part of the robot's software")
+	case "lose-operator":
+		backupPassphraseFlag(cmd, &r.secret)
+	case "freeze":
+		cmd.Aliases = []string{"halt"}
+	}
+	return cmd
+}
+
+// A drillRun is a drill under way.
+type drillRun struct {
+	drill
+	arg, component, secret string
+	sim                    bool
+
+	c      *cli
+	home   home
+	key    ed25519.PrivateKey // the operator's
+	v      *view              // nil in the simulator
+	record drillRecord
+}
+
+func (r *drillRun) run(ctx context.Context, name string) (err error) {
+	c := r.c
+	if r.home, err = c.home(); err != nil {
+		return err
+	}
+	r.record = drillRecord{Schema: drillSchema, Drill: name, Time: time.Now().UTC().Truncate(time.Second), Rule: r.rule, Simulated: r.sim, Passed: true}
+	if _, r.record.Swarm, err = c.ownNode(); err != nil {
+		return err
+	}
+	if r.limit > 0 {
+		r.record.Rule += ", within " + span(r.limit)
+	}
+	if r.key, err = c.openKey(r.home, trust.RoleOperator); err != nil {
+		return err
+	}
+	play := (*drillRun).simulate
+	if !r.sim {
+		if r.v, err = c.look(ctx); err != nil {
+			return err
+		}
+		defer r.v.close()
+		if err := r.v.started(); err != nil {
+			return err
+		}
+		play = r.play
+	}
+	if err := play(r, ctx); err != nil {
+		return err
+	}
+	file, err := r.record.save(r.home, r.key)
+	if err != nil {
+		return err
+	}
+	err = c.answer(r.record, func() { c.say("drill %s: %s; its signed record is %s", name, r.record.result(), file) })
+	if err == nil && !r.record.Passed {
+		return outcome{api.Failed}
+	}
+	return err
+}
+
+// saw notes something; the drill is passed if all is good.
+func (r *drillRun) saw(good bool, format string, args ...any) {
+	text := map[bool]string{true: "yes  ", false: "NO   "}[good] + fmt.Sprintf(format, args...)
+	r.record.Seen, r.record.Passed = append(r.record.Seen, text), r.record.Passed && good
+	if !r.c.json {
+		r.c.say("%s", text)
+	}
+}
+
+// drillLook is how often the swarm is looked at.
+const drillLook = 250 * time.Millisecond
+
+// until looks at the swarm until it is so, or it is too late; the zero time is never.
+func (r *drillRun) until(ctx context.Context, late time.Time, so func(*node.Status, []node.NodeView) bool) (bool, error) {
+	for late.IsZero() || time.Now().Before(late) {
+		s, err := r.v.client.Status(ctx)
+		if err != nil {
+			return false, err
+		}
+		all, err := r.v.client.Nodes(ctx)
+		if err != nil || so(s, all.Nodes) {
+			return err == nil, err
+		}
+		select {
+		case <-ctx.Done():
+			return false, ended(ctx, "the drill was given up, and leaves no record")
+		case <-time.After(drillLook):
+		}
+	}
+	return false, nil
+}
+
+func since(t time.Time) time.Duration { return time.Since(t).Round(10 * time.Millisecond) }
+
+// simulate has netsim, beside this program or on PATH, play the scenario.
+func (r *drillRun) simulate(ctx context.Context) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	netsim, err := exec.LookPath(filepath.Join(filepath.Dir(self), "netsim"))
+	if err != nil {
+		if netsim, err = exec.LookPath("netsim"); err != nil {
+			return problem(api.Refused, "install Starling's package; or in a clone: go install ./cmd/netsim", "the simulator netsim is not here")
+		}
+	}
+	var said strings.Builder
+	cmd := exec.CommandContext(ctx, netsim, "run", r.scenario)
+	cmd.Stdout, cmd.Stderr = &said, r.c.err
+	if err = cmd.Run(); ctx.Err() != nil {
+		return ended(ctx, "the drill was given up, and leaves no record")
+	}
+	if said.Len() == 0 { // it has judged nothing
+		return problem(api.Failed, "netsim run "+r.scenario, "the simulator has not run: %v", err)
+	}
+	r.record.Rule = "the scenario ends as it expects, and every promise holds"
+	r.saw(err == nil, "netsim run %s\n%s", r.scenario, strings.TrimSpace(said.String()))
+	return nil
+}

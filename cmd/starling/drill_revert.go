@@ -1,0 +1,92 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// failing is a release that no driver keeps: its program ends, and its probe says no.
+var failing = map[string]string{
+	"run":            "#!/bin/sh\necho 'this is a drill'\nexit 3\n",
+	settingsNames[0]: "probes: [{name: drill, exec: [./run], fail_after: 1}]\n",
+}
+
+func (r *drillRun) report(all []node.NodeView) (out node.ReportView) {
+	for _, n := range all {
+		for _, rep := range n.Reports {
+			if string(n.ID) == r.arg && n.State == "alive" && rep.Component == r.component {
+				out = rep
+			}
+		}
+	}
+	return out
+}
+
+func (r *drillRun) revert(ctx context.Context) error {
+	all, err := r.v.client.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	before := r.report(all.Nodes).Running
+	switch {
+	case before == nil || r.component == manifest.AgentComponent:
+		return problem(api.Refused, "starling node ls", "%s is no robot that is on, and runs a program of %s", r.arg, r.component)
+	case r.v.status.Halted:
+		return problem(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", r.v.status.Halt)
+	}
+	if err := r.c.confirm(fmt.Sprintf("Is %s parked? Its %s is stopped, and the release before %s is overwritten there.", r.arg, r.component, before)); err != nil {
+		return err
+	}
+	started, err := r.shipFailing(ctx)
+	if err != nil {
+		return err
+	}
+	began, now, rep := time.Now(), started, node.ReportView{}
+	back := func() bool {
+		return rep.Phase == "reverted" && ref(rep.Release).Digest == started.Release.Digest && ref(rep.Running).Digest == before.Digest
+	}
+	_, err = r.until(ctx, began.Add(r.limit), func(s *node.Status, all []node.NodeView) bool {
+		now, rep = cmp.Or(latest(s, started.ID), now), r.report(all)
+		return now.Final && back()
+	})
+	if err == nil {
+		r.saw(back(), "%s has tried %s and is back on %s after %s; it says: %s, %s", r.arg, &started.Release, before, since(began), rep.Phase, orDash(rep.Reason))
+		r.saw(now.Status == "reverted", "the swarm has taken it back: %s", now.Text)
+	}
+	if !now.Final { // the robot must not meet it when it is at work again
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
+		defer cancel()
+		if left := r.c.sendCommand(ctx, r.v, rollout.Intent{Verb: rollout.VerbRollback, Rollout: started.ID, Reason: "the drill is over"}); left != nil {
+			fmt.Fprintf(r.c.err, "the drill's rollout may still be open (%s): keep %s parked, and type: starling rollback %d\n", problemOf(left).Reason, r.arg, started.ID)
+		}
+	}
+	return err
+}
+
+// shipFailing starts the rollout. Its plan ends soon, whatever becomes of this laptop.
+func (r *drillRun) shipFailing(ctx context.Context) (*node.RolloutView, error) {
+	dir, err := scratch("starling-drill-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	image := filepath.Join(dir, "image")
+	for name, text := range failing {
+		if err := errors.Join(os.MkdirAll(image, 0o755), os.WriteFile(filepath.Join(image, name), []byte(text), 0o755)); err != nil {
+			return nil, err
+		}
+	}
+	out := &node.RolloutView{}
+	return out, r.inner(ctx, (*cli).shipCommand, out, image, "--version", "drill-"+r.record.Time.Format(drillStamp), "--component", r.component,
+		"--only", r.arg, "--bench", "--expires", max(r.limit, 10*time.Minute).Round(time.Second).String(), "--reason", "a drill", "--detach", "--out", filepath.Join(dir, "drill.star"))
+}
