@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,9 +55,8 @@ func (n *Node) openComponents() error {
 		if c.Installer == nil || !manifest.ValidName(c.Name) {
 			return fmt.Errorf("%w: component %q needs a good name and an Installer", ErrConfig, c.Name)
 		}
-		_, self := c.Installer.(*agent.Driver)
-		if self {
-			c.Watches = []install.Watch{n.agentWatch()}
+		if _, self := c.Installer.(*agent.Driver); self {
+			c.Watches = append(slices.Clip(c.Watches), n.agentWatch(c.Name))
 		}
 		r, err := component.New(component.Config(c), component.Env{
 			Dir: n.dir.Path("state", c.Name), Cache: n.cache, Releases: n.releases,
@@ -65,7 +65,7 @@ func (n *Node) openComponents() error {
 		if err != nil {
 			return err
 		}
-		if self {
+		if agent.IsStarlingd(c.Installer) {
 			n.agent = r
 		} else {
 			n.components = append(n.components, r)

@@ -20,8 +20,8 @@ func (n *Node) SetProgram(ctx context.Context, q ProgramRequest) (*ComponentView
 	if err != nil {
 		return nil, err
 	}
-	if r == n.agent {
-		return nil, fmt.Errorf("%w: %s is the node itself: sudo systemctl %s starlingd", ErrRequest, r.Name(), q.Action)
+	if r.IsSelf() {
+		return nil, fmt.Errorf("%w: %s holds this node itself: %s its service with systemctl", ErrRequest, r.Name(), q.Action)
 	}
 	select {
 	case <-r.Taking():

@@ -300,7 +300,7 @@ func (n *Node) heardOf() map[member.Index]gossip.Member {
 // adopted counts the programs that no release has replaced yet.
 func adopted(all []member.Report) (n int) {
 	for _, r := range all {
-		if r.Running == update.Adopted.Digest {
+		if r.Running == update.Adopted.Digest || r.Running == update.Packaged.Digest && r.Component != manifest.AgentComponent {
 			n++
 		}
 	}

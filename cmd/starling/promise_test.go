@@ -36,7 +36,7 @@ func TestKeys(t *testing.T) {
 		"starling.adopt/v1": adopted{}, "starling.backup/v1": backedUp{}, "starling.checked/v1": checkedView{}, "starling.restored/v1": restored{}, "starling.renewed/v1": renewed{}, "starling.demo/v1": demoSummary{}, "starling.diff/v1": diffView{}, "starling.driver/v1": driverView{}, "starling.exported/v1": exported{}, "starling.init/v1": initialized{},
 		"starling.invite/v1": invitation{}, "starling.join/v1": joined{}, "starling.node/v1": nodeDoc{}, "starling.plan/v1": planView{},
 		"starling.release/v1": releaseView{}, "starling.rollout/v1": rolloutDoc{}, "starling.signed/v1": signedRelease{}, "starling.step/v1": robotStep{},
-		"starling.verified/v1": releaseView{}, "starling.version/v1": versionInfo{},
+		"starling.verified/v1": releaseView{}, "starling.version/v1": versionInfo{}, stickSchema: freezeStick{}, drillSchema: drillRecord{}, "starling.drills/v1": listedDrills{},
 	} {
 		lines = append(lines, promise.Keys("json", name, of)...)
 	}

@@ -6,5 +6,5 @@ import "github.com/starling-swarm/starling/artifacts/manifest"
 // release: nobody has signed it, and any release may take its place.
 var Adopted = manifest.Ref{Version: "adopted", Digest: manifest.Sum([]byte("starling: what this robot ran before"))}
 
-// Packaged is the same for Starling itself: the starlingd that somebody has installed on the robot.
+// Packaged is the same for the program that holds the node: the one that somebody has installed on the robot.
 var Packaged = manifest.Ref{Version: "installed", Digest: manifest.Sum([]byte("starling: the agent that was installed here"))}

@@ -30,7 +30,7 @@ type robot struct {
 var quiet = slog.New(slog.DiscardHandler)
 
 func newRobot(t *testing.T) *robot {
-	r := &robot{Home: Home{statedir.Dir(t.TempDir()), filepath.Join(t.TempDir(), "starlingd")}, t: t}
+	r := &robot{Home: Home{Dir: statedir.Dir(t.TempDir()), Rescue: filepath.Join(t.TempDir(), "starlingd")}, t: t}
 	r.write(r.Rescue, "")
 	require.Equal(t, r.Rescue, r.start())
 	require.NoError(t, r.d.Commit(r.ctx, a))

@@ -10,6 +10,7 @@
 package agent
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -40,10 +41,15 @@ type starts struct {
 type Home struct {
 	Dir    statedir.Dir // the node's
 	Rescue string       // path of the starlingd that was installed
+	// Application is the component of a program that embeds a node, and takes the place of starlingd in all this;
+	// empty is starlingd.
+	Application string
 }
 
+func (h Home) component() string { return cmp.Or(h.Application, manifest.AgentComponent) }
+
 func (h Home) path(parts ...string) string {
-	return h.Dir.Path(append([]string{"slots", manifest.AgentComponent}, parts...)...)
+	return h.Dir.Path(append([]string{"slots", h.component()}, parts...)...)
 }
 
 func (h Home) link(name string) (update.Slot, bool) {
@@ -55,6 +61,9 @@ func (h Home) link(name string) (update.Slot, bool) {
 // program is the path of what a slot stands for.
 func (h Home) program(s update.Slot) string {
 	path := h.path(s.String(), manifest.AgentProgram)
+	if h.Application != "" {
+		path = h.path(s.String(), applicationProgram)
+	}
 	if !there(path) && there(h.path(s.String(), installedFile)) {
 		return h.Rescue
 	}
@@ -86,7 +95,7 @@ func (h Home) Boot(become func(program string) error, log *slog.Logger) {
 				return
 			}
 		}
-		log.Error("this starlingd is passed over", "program", h.program(s), "err", err)
+		log.Error("this program is passed over", "program", h.program(s), "err", err)
 	}
 }
 

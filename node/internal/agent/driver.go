@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/recordfile"
@@ -30,14 +29,16 @@ const (
 )
 
 // errPassedOver is what the machine hears of a slot that Boot has not started.
-var errPassedOver = errors.New("it ends or hangs at each start: journalctl -u starlingd")
+var errPassedOver = errors.New("it ends or hangs at each start; the journal says why")
 
 // Config is what a Driver is made of.
 type Config struct {
 	Home
 	// Program is the path of what this process runs, as Boot has named it; File is its configuration.
 	Program, File string
-	// Restart has this process end its node and become the rescue. It does not wait.
+	// Fit says why a program must not be switched to; nil has it run with --check.
+	Fit func(program string) error
+	// Restart has this process end its node and be followed by the rescue. It does not wait.
 	Restart func()
 	Log     *slog.Logger
 }
@@ -49,6 +50,12 @@ type Driver struct {
 	exited chan install.Exit // sent by Activate; one deep, a full one drops
 }
 
+// IsStarlingd reports whether a driver is that of starlingd itself.
+func IsStarlingd(d install.Driver) bool {
+	self, is := d.(*Driver)
+	return is && self.cfg.Application == ""
+}
+
 // links is what a Driver has of install.Data, which runs nothing either.
 type links interface {
 	install.Driver
@@ -57,11 +64,11 @@ type links interface {
 
 // New makes the folders; the first time also the record, by which the rescue is what the robot goes back to.
 func New(cfg Config) (*Driver, error) {
-	state := cfg.Dir.Path("state", manifest.AgentComponent)
+	state := cfg.Dir.Path("state", cfg.component())
 	if err := os.MkdirAll(state, 0o700); err != nil {
 		return nil, err
 	}
-	data, err := install.NewData(install.DataConfig{Root: cfg.Dir.Path("slots"), Component: manifest.AgentComponent, Logger: cfg.Log})
+	data, err := install.NewData(install.DataConfig{Root: cfg.Dir.Path("slots"), Component: cfg.component(), Logger: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
@@ -69,11 +76,11 @@ func New(cfg Config) (*Driver, error) {
 	if there(cfg.path("current")) || there(cfg.path("committed")) {
 		return d, nil
 	}
-	first := update.Baseline(manifest.AgentComponent, update.A, update.SlotRecord{Release: update.Packaged})
+	first := update.Baseline(cfg.component(), update.A, update.SlotRecord{Release: update.Packaged})
 	if err := errors.Join(
 		store.Remove(d.SlotDir(update.A)), os.MkdirAll(d.SlotDir(update.A), 0o755), durable.WriteFile(filepath.Join(d.SlotDir(update.A), installedFile), nil, 0o644),
 		statedir.Remove(filepath.Join(state, "journal-a")), statedir.Remove(filepath.Join(state, "journal-b")),
-		recordfile.New(filepath.Join(state, "record"), manifest.AgentComponent).Save(first),
+		recordfile.New(filepath.Join(state, "record"), cfg.component()).Save(first),
 	); err != nil {
 		return nil, err
 	}
@@ -82,11 +89,16 @@ func New(cfg Config) (*Driver, error) {
 
 // Capabilities are those of two directories and a link.
 func (d *Driver) Capabilities() install.Capabilities {
-	return install.Capabilities{Atomic: true, AB: true, Revert: true, Agent: true, SpaceFactor: 1}
+	return install.Capabilities{Atomic: true, AB: true, Revert: true, Agent: d.cfg.Application == "", SpaceFactor: 1}
 }
 
 // Output is the command that shows the agent's output.
-func (d *Driver) Output() string { return "journalctl -u starlingd" }
+func (d *Driver) Output() string {
+	if d.cfg.Application != "" {
+		return ""
+	}
+	return "journalctl -u starlingd"
+}
 
 func (d *Driver) runs(s update.Slot) bool { return d.cfg.program(s) == d.cfg.Program }
 
@@ -111,6 +123,9 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 		if err := d.maySwitch(ctx, p.Slot); err != nil {
 			return err
 		}
+		if err := d.cfg.Forgive(p.Slot); err != nil {
+			return later(err.Error())
+		}
 	}
 	was, linked := d.cfg.link("current")
 	if err := d.Switch(p.Slot); err != nil || back && d.runs(p.Slot) {
@@ -123,7 +138,7 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 		}
 		return nil
 	}
-	d.cfg.Log.Info("starlingd restarts; programs go on", "release", p.Release.Version)
+	d.cfg.Log.Info("this process restarts; other programs go on", "release", p.Release.Version)
 	d.cfg.Restart()
 	<-ctx.Done() // or this process would be probed in place of the next
 	return nil
@@ -132,6 +147,9 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 // maySwitch has both agents read the configuration and the state. What the one to go back to refuses is no fault of
 // the other.
 func (d *Driver) maySwitch(ctx context.Context, to update.Slot) error {
+	if d.cfg.Fit != nil {
+		return d.cfg.Fit(d.cfg.program(to))
+	}
 	if err := d.check(ctx, d.cfg.Program); err != nil {
 		return later("no way back, starlingd --check says: " + err.Error())
 	}
@@ -143,7 +161,7 @@ func (d *Driver) maySwitch(ctx context.Context, to update.Slot) error {
 	case err != nil:
 		return fmt.Errorf("its --check says: %w", err)
 	}
-	return d.cfg.Forgive(to)
+	return nil
 }
 
 type later string

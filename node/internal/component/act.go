@@ -135,9 +135,8 @@ func (r *Runner) unfit(v manifest.Variant) error {
 		missing = can.Missing(v.Requires)
 	}
 	_, runs := r.cfg.Installer.(*install.DirSlot)
-	_, self := r.cfg.Installer.(*agent.Driver)
 	switch {
-	case self && v.Driver != manifest.AgentDriver:
+	case agent.IsStarlingd(r.cfg.Installer) && v.Driver != manifest.AgentDriver:
 		return errors.New("it is no starlingd, and robot.yaml names no component agent")
 	case runs && missing == manifest.ContainerDriver:
 		return errors.New("it is a container, and neither podman nor docker is here")

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/recordfile"
+	"github.com/starling-swarm/starling/node/internal/agent"
 	"github.com/starling-swarm/starling/node/internal/images"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -147,7 +148,20 @@ func (r *Runner) Taking() <-chan struct{} { return r.runs }
 func (r *Runner) Began() <-chan struct{} { return r.began }
 
 // Leave says that this process is being ended in good order. It may be called once.
-func (r *Runner) Leave() { close(r.bye) }
+func (r *Runner) Leave() {
+	close(r.bye)
+	if d, self := r.cfg.Installer.(*agent.Driver); self {
+		if err := d.Leave(); err != nil {
+			r.log.Warn("this start still counts as one that went badly", "err", err)
+		}
+	}
+}
+
+// IsSelf reports whether the component's program is this process.
+func (r *Runner) IsSelf() bool {
+	_, self := r.cfg.Installer.(*agent.Driver)
+	return self
+}
 
 // LastExit is the last end of the program that nobody had asked for.
 func (r *Runner) LastExit() install.Exit {
