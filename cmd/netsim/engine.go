@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -39,10 +40,15 @@ var makeEngine = newEngine
 func newEngine(ctx context.Context, parallel int) (*engine, error) {
 	const pkg = "github.com/starling-swarm/starling/cmd/netsim"
 	dir, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", pkg).Output()
+	if info, ok := debug.ReadBuildInfo(); err != nil && ok && info.Main.Sum != "" { // go install has left them in its cache
+		list := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", info.Main.Path+"@"+info.Main.Version)
+		list.Env = append(os.Environ(), "GOPROXY=off", "GONOPROXY=none")
+		dir, err = list.Output()
+	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	if err != nil {
+	if err != nil || len(bytes.TrimSpace(dir)) == 0 {
 		return plainEngine(parallel, errors.New("its sources are not here: run it inside a clone, with Go, for runs that replay exactly"))
 	}
 	e := &engine{slots: slots(parallel)}

@@ -62,7 +62,7 @@ func TestFreeze(t *testing.T) {
 	// A release waits for locks that a boot takes away. No node hears this freeze, and no service is there to tell it.
 	s.each("sudo sed -i 's/app: {/&gate: {mode: permit}, /' /etc/starling/robot.yaml && sudo systemctl restart starlingd")
 	s.wholeAgain("with update locks")
-	s.ship("1.0", "--bench --detach")
+	s.ship("1.0", quickly)
 	s.each(killNode + "; sudo sed -i 's/gate: {mode: permit}, //' /etc/starling/robot.yaml; ! sudo cp /dev/zero /var/lib/starling/full")
 	s.laptop.Cut()
 	s.Boot(s.laptop)
@@ -81,6 +81,10 @@ func TestFreeze(t *testing.T) {
 		require.Equal(t, "out of disk", st.Halt, r.Name)
 		require.Nil(t, st.Here[0].Running, r.Name)
 		require.Equal(t, 1, strings.Count(r.Run("cat /var/log/frozen"), `"running"`), "either the service runs a hook, or the node")
+	}
+	if !testing.Short() { // it was only the freeze that kept the release away
+		s.thaws()
+		s.Until(15*time.Minute, "r1 runs it", func() error { return runs(s.robots[0], "1.0") })
 	}
 }
 

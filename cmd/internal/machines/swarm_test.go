@@ -74,9 +74,13 @@ func (s *swarm) found() {
 	s.t.Helper()
 	s.laptop.Start(s.readme(makeSwarm), "New passphrase", passphrase, "Once more", passphrase, "assphrase", passphrase)
 	s.answers()
-	s.laptop.Type(s.readme(makeInvite))
-	s.laptop.Carry("invite.json", s.robots...)
-	for _, r := range s.robots {
+	const uses = 6 // of the README's invite
+	for i, r := range s.robots {
+		if i%uses == 0 {
+			s.laptop.Run("rm -f invite.json")
+			s.laptop.Type(s.readme(makeInvite))
+			s.laptop.Carry("invite.json", s.robots[i:]...)
+		}
 		r.Type(s.readme(joinSwarm), "Which group", "")
 	}
 }
