@@ -62,10 +62,17 @@ func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error)
 	}
 	args = append(args, "--", systemd.Shell, files.Script)
 	d.forgetService(ctx)
+	before, err := serviceState(ctx, name)
+	if err != nil {
+		return nil, refuse(err.Error(), ErrUnable)
+	}
 	said, refused := exec.CommandContext(ctx, "systemd-run", args...).CombinedOutput()
 	s, err := serviceState(ctx, name)
 	if err != nil {
 		return nil, refuse(err.Error(), ErrUnable)
+	}
+	if refused != nil && s.number("ExecMainPID") != 0 && s.number("ExecMainPID") == before.number("ExecMainPID") {
+		return nil, refuse("systemd still holds the last run: systemctl status "+name, ErrUnable)
 	}
 	// A program that ends at once may do so before systemd has seen it start.
 	if status := s.number("ExecMainStatus"); refused != nil && (s.number("ExecMainPID") == 0 || firstOfSystemd <= status && status <= lastOfSystemd) {

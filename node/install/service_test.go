@@ -162,3 +162,15 @@ func TestSystemdHandover(t *testing.T) {
 	require.NoError(t, d.Start(bounded(t), p))
 	r.started()
 }
+
+// A service that has not gone, as with a process that cannot be killed, is not taken for the next.
+func TestSystemdStillHasTheService(t *testing.T) {
+	needSystemd(t)
+	r := robot{t: t, root: t.TempDir(), service: map[string]string{}}
+	d, p := r.driver(), r.write(update.A, ready)
+	require.NoError(t, d.Activate(bounded(t), p, false))
+	l, err := d.prepare(bounded(t), p)
+	require.NoError(t, err)
+	r.up()
+	require.ErrorIs(t, d.start(bounded(t), l), ErrUnable)
+}
