@@ -98,4 +98,8 @@ func TestPackage(t *testing.T) {
 		require.Empty(t, r.Run("sudo find /etc /usr /var -iname '*starling*'"))
 		shows(r, programPid+" | cut -d' ' -f4", []string{"0.9", ""}[i])
 	}
+	r := s.robots[0]
+	install("1.1.0", r)
+	r.Run("sudo mkdir -p /var/lib/starling/maps && sudo mount --bind /opt/nav /var/lib/starling/maps")
+	require.Contains(t, r.Run("sudo dpkg --purge starling && ls /opt/nav/run"), "all of /var/lib/starling is left")
 }
