@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -103,7 +104,7 @@ func componentNames(ctx context.Context, cl *api.Client) (out []string, err erro
 	for _, c := range s.Components {
 		out = append(out, c.Name)
 	}
-	return out, nil
+	return slices.Compact(slices.Sorted(slices.Values(append(out, manifest.AgentComponent)))), nil
 }
 
 func rolloutNumbers(ctx context.Context, cl *api.Client) (out []string, err error) {

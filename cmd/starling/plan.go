@@ -187,6 +187,9 @@ func checkDraft(ctx context.Context, v *view, p *draftPlan) (*draftPlan, error) 
 	if err := p.askRoom(ctx, v); err != nil {
 		return nil, err
 	}
+	if err := p.mistakenAgent(ctx, v, all); err != nil {
+		return nil, err
+	}
 	if p.plan.Release.Counter > p.plan.From.Counter { // going back waits for nothing
 		p.lacks, p.lack, p.stuck = shortages(v, p.release, p.withAgents(all))
 	}

@@ -6,11 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	robot "github.com/starling-swarm/starling/node/update"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/durable"
@@ -23,6 +27,7 @@ import (
 
 // stage has what is not shipped as it lies stand for directories, until done is called.
 func (c *cli) stage(ctx context.Context, args []string, o *buildOptions) (done func(), err error) {
+	c.noteSlips(args, o)
 	if o.component != manifest.AgentComponent || len(args) == 0 {
 		if len(args) > 1 {
 			return func() {}, problem(api.Usage, "one for each kind of robot: --variant NAME=PATH,LABEL=VALUE; for packages of Starling: --component agent", "want one PATH")
@@ -87,10 +92,14 @@ func stageAgent(path, dir string) (platform string, err error) {
 	}
 	program := filepath.Join(dir, manifest.AgentProgram)
 	err = durable.Replace(program, 0o755, func(out *os.File) error {
-		if packed {
-			return deb.Extract(out, in, packagedDaemon)
+		if !packed {
+			_, err := io.Copy(out, in)
+			return err
 		}
-		_, err := io.Copy(out, in)
+		err := deb.Extract(out, in, packagedDaemon)
+		if err != nil && !errors.Is(err, deb.ErrNoFile) && !errors.As(err, new(*fs.PathError)) {
+			return problem(api.Usage, "copy or build it again", "%s is cut off or damaged: %v", path, err)
+		}
 		return err
 	})
 	if platform = agentPlatform(program); errors.Is(err, deb.ErrNoFile) || err == nil && platform == "" {
@@ -130,4 +139,43 @@ func (p *draftPlan) withAgents(all *node.Nodes) *node.Nodes {
 		}
 	}
 	return out
+}
+
+// mistakenAgent refuses other software as component agent, where that is Starling itself.
+func (p *draftPlan) mistakenAgent(ctx context.Context, v *view, all *node.Nodes) error {
+	if p.release.Component != manifest.AgentComponent || isAgent(p.release) {
+		return nil
+	}
+	theirs := len(p.room.Robots) == 0 || slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
+		return slices.ContainsFunc(n.Reports, func(r node.ReportView) bool {
+			return r.Component == manifest.AgentComponent && ref(r.Running).Digest != robot.Packaged.Digest
+		})
+	})
+	if active := v.active(manifest.AgentComponent); !active.IsZero() {
+		rel, _, err := v.document(ctx, active)
+		if err != nil && ctx.Err() != nil {
+			return err
+		}
+		theirs = err != nil || !isAgent(rel) // robots refuse it too
+	}
+	if theirs {
+		return nil
+	}
+	return problem(api.Refused, "name a file such as starling_1.1.0_arm64.deb; for your own software another --component", "component agent is Starling itself, and this is %v", errNoAgent)
+}
+
+// packageName is how a package of Starling is called.
+var packageName = regexp.MustCompile(`^starling_([^_]+)_[a-z0-9]+\.deb$`)
+
+// noteSlips says what a package's name and the flags disagree on.
+func (c *cli) noteSlips(paths []string, o *buildOptions) {
+	for _, path := range paths {
+		switch m := packageName.FindStringSubmatch(filepath.Base(path)); {
+		case m == nil:
+		case o.component != manifest.AgentComponent:
+			c.note("warning: %s becomes the robots' %s; to update Starling itself add --component agent", path, o.component)
+		case o.version != "" && m[1] != o.version:
+			c.note("warning: %s is version %s, and the swarm will call it %s", path, m[1], o.version)
+		}
+	}
 }

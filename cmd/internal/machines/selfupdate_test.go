@@ -91,12 +91,19 @@ func TestSelfUpdate(t *testing.T) {
 		s.agentsAre(stays)
 		t.Logf("an agent that %s: back on %s after %s: %s", how, stays, time.Since(began).Round(time.Second), why)
 	}
+	mistaken := func() {
+		s.Until(5*time.Minute, "all hear each other", s.whole)
+		_, err := s.laptop.Try(unlocked + "starling ship --component agent /opt/overlay --version 9 --yes" + quickly)
+		require.ErrorContains(t, err, "component agent is Starling itself")
+	}
+	mistaken()
 	broken("ends", "1.0.1", "1.0.0")
 	s.shipAgent("/opt/1.1.0.deb", "1.1.0")
 	s.over("1.1.0", "done")
 	s.agentsAre("1.1.0")
 	require.Regexp(t, `r1 .* 1\.0 +committed .* 1\.1\.0 `, s.laptop.Run("starling node ls"))
 	require.Contains(t, s.robots[0].Run("sudo starling lock show"), "app is open", "it is still the only component")
+	mistaken()
 	s.shipAgent("/opt/1.0.0.deb", "1.0.0")
 	s.over("1.0.0", "done")
 	s.agentsAre("1.0.0")

@@ -122,7 +122,7 @@ func TestBothMustAcceptTheConfiguration(t *testing.T) {
 
 	r.write(r.Rescue, `echo "starlingd: $2: unknown key" >&2; exit 2`)
 	err = r.d.Activate(r.ctx, b, false)
-	require.EqualError(t, err, "no way back, starlingd --check says: robot.yaml: unknown key")
+	require.EqualError(t, err, "no way back: robot.yaml: unknown key")
 	require.ErrorIs(t, err, install.ErrLater)
 	require.Equal(t, update.A, r.found().Link)
 	require.Zero(t, r.restarts)

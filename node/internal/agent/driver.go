@@ -151,7 +151,7 @@ func (d *Driver) maySwitch(ctx context.Context, to update.Slot) error {
 		return d.cfg.Fit(d.cfg.program(to))
 	}
 	if err := d.check(ctx, d.cfg.Program); err != nil {
-		return later("no way back, starlingd --check says: " + err.Error())
+		return later("no way back: " + err.Error())
 	}
 	switch err := d.check(ctx, d.cfg.program(to)); {
 	case errors.Is(err, fs.ErrPermission):
