@@ -27,6 +27,8 @@ type Halting struct {
 	Counter uint64   `json:"counter"`
 	Told    []string `json:"told"`    // members that have it now
 	Unheard []string `json:"unheard"` // members that did not answer; others pass it on
+	// Apart are those of Told whose freeze service has answered; only daemon.Halt asks these.
+	Apart []string `json:"apart,omitempty"`
 }
 
 // Halt takes a sealed halt token, one that halts or one that ends a halt, keeps it

@@ -134,7 +134,9 @@ func (r *drillRun) run(ctx context.Context, name string) (err error) {
 		}
 		play = r.play
 	}
-	if err := play(r, ctx); err != nil {
+	if err := play(r, ctx); err != nil && ctx.Err() != nil {
+		return ended(ctx, "the drill was given up, and leaves no record; see what is left of it: starling status")
+	} else if err != nil {
 		return err
 	}
 	file, err := r.record.save(r.home, r.key)
@@ -173,7 +175,7 @@ func (r *drillRun) until(ctx context.Context, late time.Time, so func(*node.Stat
 		}
 		select {
 		case <-ctx.Done():
-			return false, ended(ctx, "the drill was given up, and leaves no record")
+			return false, ctx.Err()
 		case <-time.After(drillLook):
 		}
 	}
@@ -198,7 +200,7 @@ func (r *drillRun) simulate(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, netsim, "run", r.scenario)
 	cmd.Stdout, cmd.Stderr = &said, r.c.err
 	if err = cmd.Run(); ctx.Err() != nil {
-		return ended(ctx, "the drill was given up, and leaves no record")
+		return ctx.Err()
 	}
 	if said.Len() == 0 { // it has judged nothing
 		return problem(api.Failed, "netsim run "+r.scenario, "the simulator has not run: %v", err)

@@ -46,6 +46,9 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	defer cancel()
 	began := time.Now()
 	out, err := r.c.giveOut(ctx, t.Seal().Sign(r.key).Encode())
+	if _, newer := higherCounter(err, t.Counter); newer {
+		return problem(api.Refused, "starling status", "somebody has frozen updates meanwhile, or let them go on; that counts, and the drill is given up")
+	}
 	if err != nil {
 		return err
 	}
@@ -53,14 +56,16 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	for _, n := range all.Nodes {
 		if n.Role == member.Robot.String() && !n.Revoked && n.State == "alive" {
 			if on++; !slices.Contains(out.Told, string(n.ID)) {
-				r.saw(false, "%s has heard it", n.ID)
+				r.saw(false, "%s has not answered: starling node show %[1]s", n.ID)
+			} else if !slices.Contains(out.Apart, string(n.ID)) {
+				r.saw(true, "%s has heard it, BUT ONLY BY ITS NODE; there: systemctl status starling-freeze, and is its UDP port open?", n.ID)
 			}
 		}
 	}
-	r.saw(on > 0 && took <= r.limit, "%d robots are on; after %s these had heard it: %s", on, took, strings.Join(out.Told, " "))
+	r.saw(on > 0 && took <= r.limit, "%d robots are on; within %s these had heard it: %s", on, took, strings.Join(out.Told, " "))
 	t.Counter, t.Halted = t.Counter+1, false
 	if _, err = r.c.giveOut(ctx, t.Seal().Sign(r.key).Encode()); err != nil {
-		r.saw(false, "updates go on again; see starling status: %s", problemOf(err).Reason)
+		r.saw(false, "updates are still frozen; see starling status: %s", problemOf(err).Reason)
 	}
 	return nil
 }
@@ -102,7 +107,7 @@ func (r *drillRun) loseOperator(context.Context) error {
 	}
 	b, err := r.c.openBackup(r.arg, r.secret)
 	if err != nil {
-		r.saw(false, "the backup opens: %s", problemOf(err).Reason)
+		r.saw(false, "the backup does not open: %s", problemOf(err).Reason)
 		return nil
 	}
 	s := r.v.status

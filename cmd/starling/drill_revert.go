@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -39,8 +40,12 @@ func (r *drillRun) revert(ctx context.Context) error {
 	}
 	before := r.report(all.Nodes).Running
 	switch {
-	case before == nil || r.component == manifest.AgentComponent:
-		return problem(api.Refused, "starling node ls", "%s is no robot that is on, and runs a program of %s", r.arg, r.component)
+	case r.component == manifest.AgentComponent:
+		return usageError("this drill is for the robot's own software, not for component agent")
+	case r.v.roster.ByID(member.ID(r.arg)) == nil:
+		return problem(api.Refused, "starling node ls", "there is no robot %s", r.arg)
+	case before == nil:
+		return problem(api.Refused, "starling node show "+r.arg, "%s is off, or has not said that it runs a release of %s", r.arg, r.component)
 	case r.v.status.Halted:
 		return problem(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", r.v.status.Halt)
 	}

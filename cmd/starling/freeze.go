@@ -110,6 +110,9 @@ func (c *cli) freeze(ctx context.Context, halted bool, reason string) error {
 	if err != nil {
 		return err
 	}
+	if halted && missing(h.path("keys", "operator.key")) {
+		c.note("with a stick that was prepared it needs no key: sudo starling freeze --from FILE")
+	}
 	key, err := c.openKey(h, "operator")
 	if err != nil {
 		return err

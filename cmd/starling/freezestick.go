@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -93,6 +95,22 @@ func readStick(path string) (*freezeStick, error) {
 	return &s, nil
 }
 
+// usedSuffix names the file beside a stick's with the counter that was used last.
+const usedSuffix = ".used"
+
+// missed is how far the swarm may have counted while this robot was out of reach: to now, or to the stick's last use.
+// What would leave no halt at all is not believed.
+func (s *freezeStick) missed(path string, now time.Time) (counter uint64) {
+	text, _ := os.ReadFile(path + usedSuffix) // a hint, as the clock is
+	used, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	for _, t := range []time.Time{now, time.Unix(0, used)} {
+		if t.Before(s.Until) {
+			counter = max(counter, uint64(max(t.UnixNano(), 0)))
+		}
+	}
+	return counter
+}
+
 // freezeFrom gives out the lowest halt of a stick that is above all that the swarm knows. One that is damaged is
 // passed over.
 func (c *cli) freezeFrom(ctx context.Context, path, reason string) error {
@@ -110,6 +128,7 @@ func (c *cli) freezeFrom(ctx context.Context, path, reason string) error {
 		}
 		known = halt.Load(filepath.Join(cfg.Dir, "halt")).Counter()
 	}
+	known = max(known, s.missed(path, time.Now()))
 	why := "is used up"
 	for _, sealed := range s.Freezes {
 		var t halt.Token
@@ -119,6 +138,12 @@ func (c *cli) freezeFrom(ctx context.Context, path, reason string) error {
 		out, err := c.giveOut(ctx, sealed)
 		switch higher, old := higherCounter(err, t.Counter); {
 		case err == nil:
+			if err := writeFile(path+usedSuffix, fmt.Appendln(nil, t.Counter), 0o644); err != nil {
+				c.note("warning: the stick does not remember this use: %v", err)
+			}
+			if len(out.Unheard) > 0 {
+				c.note("warning: a --clear that only those out of reach know of may end this freeze: look again when they are back")
+			}
 			return c.answer(out, func() { c.sayFreeze(out) })
 		case old:
 			known = higher

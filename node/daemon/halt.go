@@ -20,6 +20,9 @@ import (
 // may hang, or wait for nodes that do.
 const haltWithin = 3 * time.Second
 
+// haltGrace is how long the one way is waited for when the other has reached everybody.
+const haltGrace = 700 * time.Millisecond
+
 // Halt gives out a token as node.Node.Halt does, by two ways at once: through the node of a configuration, and
 // straight to the freeze services of all members. Either is enough. Who may not read the node's directory has
 // only the first. Errors are those of api.Client.Halt.
@@ -39,16 +42,27 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 	apart, enough := context.WithTimeout(ctx, haltWithin)
 	defer enough()
 
+	others := slices.DeleteFunc(swarm.Members(), func(name string) bool { return name == swarm.Self() })
+	all := func(told []string) bool {
+		return len(told) >= len(others) && !slices.ContainsFunc(others, func(name string) bool { return !slices.Contains(told, name) })
+	}
 	var byNode *node.Halting
 	var asked sync.WaitGroup
 	asked.Go(func() {
 		byNode, err = cl.Halt(ctx, token)
-		if outdated(err) || err == nil && len(byNode.Told) >= len(swarm.Members()) {
+		if outdated(err) {
 			enough()
+		} else if err == nil && all(byNode.Told) {
+			time.AfterFunc(haltGrace, enough)
 		}
 	})
 	var told []string
-	unsent := swarm.Tell(apart, controlHost(c), token, func(name string) { told = append(told, name) })
+	unsent := swarm.Tell(apart, controlHost(c), token, func(name string) {
+		if told = append(told, name); all(told) {
+			time.AfterFunc(haltGrace, enough)
+		}
+	})
+	served := slices.Sorted(slices.Values(told))
 	if len(told) > 0 || outdated(unsent) {
 		cancel()
 	}
@@ -63,11 +77,9 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 	case halt.Load(filepath.Join(c.Dir, "halt")).Counter() == t.Counter:
 		told = append(told, swarm.Self())
 	}
-	out := &node.Halting{Schema: "starling.halt/v1", Halted: t.Halted, Counter: t.Counter, Unheard: []string{}}
+	out := &node.Halting{Schema: "starling.halt/v1", Halted: t.Halted, Counter: t.Counter, Told: slices.Compact(slices.Sorted(slices.Values(told))), Unheard: []string{}, Apart: served}
 	for _, name := range swarm.Members() {
-		if slices.Contains(told, name) {
-			out.Told = append(out.Told, name)
-		} else {
+		if !slices.Contains(told, name) {
 			out.Unheard = append(out.Unheard, name)
 		}
 	}

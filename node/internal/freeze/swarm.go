@@ -30,7 +30,7 @@ type Swarm struct {
 	port  uint16
 	roles order.Roles
 	aead  cipher.AEAD
-	names map[envelope.Key]string // of members that are not revoked
+	names map[envelope.Key]string // of members that are not revoked, but for spare nodes, which were never heard
 	peers []peer                  // the others among them whose address is known
 	alone error                   // why some of these are not known: one still hears and answers
 }
@@ -90,7 +90,7 @@ func (s *Swarm) readMembers(d statedir.Dir) error {
 		return err
 	}
 	for _, m := range roster.Members {
-		if !m.Revoked {
+		if !m.Revoked && (m.Role == member.Robot || m.Key == envelope.KeyOf(s.key)) {
 			s.names[m.Key] = string(m.ID)
 		}
 	}
@@ -98,6 +98,7 @@ func (s *Swarm) readMembers(d statedir.Dir) error {
 	for _, a := range book {
 		host, err := netip.ParseAddr(a.Host)
 		if m := roster.At(a.Member); err == nil && a.Control != 0 && m != nil && !m.Revoked && m.Key != envelope.KeyOf(s.key) {
+			s.names[m.Key] = string(m.ID)
 			s.peers = append(s.peers, peer{m.Key, netip.AddrPortFrom(host, a.Control)})
 		}
 	}
