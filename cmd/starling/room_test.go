@@ -38,6 +38,7 @@ func TestRobotsWithoutRoomAreNamed(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			p := draft(tt.lacks...)
 			require.NoError(t, p.askRoom(t.Context(), v))
+			p.fullGoLate(v)
 			require.Equal(t, tt.late, p.lack.All())
 			require.Equal(t, tt.want, p.roomWarning(v))
 		})
