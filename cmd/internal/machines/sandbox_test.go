@@ -42,7 +42,7 @@ func TestSandbox(t *testing.T) {
 	s.arrives("1.0")
 
 	t.Log(lastLines(r.Run("sudo systemd-analyze security --threshold=40 starlingd"), 2))
-	require.Contains(t, r.Run("cat /proc/$(pgrep --exact starlingd)/status"), "NoNewPrivs:\t1")
+	require.Contains(t, r.Run("cat /proc/$(systemctl show --value --property=MainPID starlingd)/status"), "NoNewPrivs:\t1")
 	for who, service := range map[string]string{"hook": "starling-call-app-", "probe": "starling-call-app-", "program": "starling-app-"} {
 		require.Regexp(t, "^NoNewPrivs:\t0\n0::.*/"+service, r.Run("cat /usr/"+who), who)
 	}
