@@ -1,6 +1,7 @@
 package freeze
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,8 +16,8 @@ import (
 )
 
 // The file holds the newest token twice, each in a block of its own: SHA-256 of the rest of the block, two bytes
-// of length, the sealed token, zeros. It has its room from the start and is overwritten in place, the first block
-// first, so that a full disk takes it and a power cut leaves one whole.
+// of length, the sealed token, zeros. It has its room from the start and is overwritten in place, one block after
+// the other, so that a full disk takes it and a power cut leaves one whole.
 const (
 	fileName   = "freeze"
 	blockBytes = 4096
@@ -50,15 +51,17 @@ func (f *file) open() (err error) {
 	if f.f, err = os.OpenFile(f.path, os.O_RDWR, 0); err != nil {
 		return err
 	}
-	return syscall.Flock(int(f.f.Fd()), syscall.LOCK_SH)
+	return syscall.Flock(int(f.f.Fd()), syscall.LOCK_EX)
 }
 
 func (f *file) write(sealed []byte) error {
 	if err := f.open(); err != nil {
 		return err
 	}
-	for i := range int64(2) {
-		if _, err := f.f.WriteAt(block(sealed), i*blockBytes); err != nil {
+	was, next := make([]byte, 2*blockBytes), block(sealed)
+	_, _ = f.f.ReadAt(was, 0) // what cannot be read counts as torn
+	for _, at := range toWrite(was, next) {
+		if _, err := f.f.WriteAt(next, int64(at)); err != nil {
 			return err
 		}
 		if err := f.f.Sync(); err != nil {
@@ -66,6 +69,25 @@ func (f *file) write(sealed []byte) error {
 		}
 	}
 	return nil
+}
+
+// toWrite are the offsets of the blocks that are not next yet. The one that a reader goes by comes last where the two differ.
+func toWrite(was, next []byte) []int {
+	order := []int{0, blockBytes}
+	if _, whole := tokenIn(was); whole && !bytes.Equal(was[:blockBytes], was[blockBytes:]) {
+		slices.Reverse(order)
+	}
+	return slices.DeleteFunc(order, func(at int) bool { return bytes.Equal(was[at:at+blockBytes], next) })
+}
+
+// tokenIn reads the block that data begins with.
+func tokenIn(data []byte) (sealed []byte, whole bool) {
+	body := data[sumBytes:blockBytes]
+	n := int(binary.BigEndian.Uint16(body))
+	if manifest.Sum(body) != manifest.Digest(data[:sumBytes]) || n+2 > len(body) {
+		return nil, false
+	}
+	return append(sealed, body[2:2+n]...), true
 }
 
 func (f *file) close() (err error) {
@@ -82,9 +104,8 @@ func Kept(d statedir.Dir) ([]byte, error) {
 		return nil, err
 	}
 	for ; len(data) >= blockBytes; data = data[blockBytes:] {
-		body := data[sumBytes:blockBytes]
-		if n := int(binary.BigEndian.Uint16(body)); manifest.Sum(body) == manifest.Digest(data[:sumBytes]) && n+2 <= len(body) {
-			return append([]byte(nil), body[2:2+n]...), nil
+		if sealed, whole := tokenIn(data); whole {
+			return sealed, nil
 		}
 	}
 	return nil, fmt.Errorf("%s is damaged", d.Path(fileName))
@@ -97,5 +118,5 @@ func Served(d statedir.Dir) bool {
 		return false
 	}
 	defer f.Close()
-	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK)
+	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }

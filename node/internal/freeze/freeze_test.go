@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -202,4 +203,33 @@ func TestACutLeavesOneToken(t *testing.T) {
 		require.NoError(t, err)
 		require.True(t, bytes.Equal(kept, after) || cut < blockBytes && bytes.Equal(kept, before), cut)
 	}
+}
+
+// A second cut must not meet the only block that the first has left whole.
+func TestATornBlockIsWrittenFirst(t *testing.T) {
+	old, next, torn := block([]byte("old")), block([]byte("next")), make([]byte, blockBytes)
+	require.Equal(t, []int{0, blockBytes}, toWrite(slices.Concat(old, old), next))
+	require.Equal(t, []int{0, blockBytes}, toWrite(slices.Concat(torn, old), next))
+	require.Equal(t, []int{blockBytes, 0}, toWrite(slices.Concat(old, torn), next))
+	require.Equal(t, []int{blockBytes}, toWrite(slices.Concat(next, torn), next))
+	require.Empty(t, toWrite(slices.Concat(next, next), next), "a start writes nothing")
+}
+
+// The components of a node all ask at the moment of a halt.
+func TestWhoAsksIsNoService(t *testing.T) {
+	d := statedir.Dir(t.TempDir())
+	require.NoError(t, os.WriteFile(d.Path(fileName), nil, 0o600))
+	var all sync.WaitGroup
+	var wrong atomic.Int32
+	for range 8 {
+		all.Go(func() {
+			for range 5000 {
+				if Served(d) {
+					wrong.Add(1)
+				}
+			}
+		})
+	}
+	all.Wait()
+	require.Zero(t, wrong.Load())
 }
