@@ -18,6 +18,9 @@ const apartEvery = time.Second
 
 // keptApart is the token of the freeze service, unless v has it; nil is none.
 func (n *Node) keptApart(v *verified.View) *join.MetaReply {
+	if v.Halted && v.HaltCounter == 0 { // its own is lost, and an older one would let any later clear count
+		return nil
+	}
 	sealed, err := freeze.Kept(n.dir)
 	if err != nil { // the service says so, and asks others
 		n.log.Debug("the freeze service's file is not read", "err", err)

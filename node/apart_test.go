@@ -1,0 +1,22 @@
+package node
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// What a service has left long ago says nothing of the halt that the disk has lost.
+func TestALostHaltIsNotReplacedByAnOldToken(t *testing.T) {
+	n := newNode(Config{Dir: t.TempDir()})
+	body := make([]byte, 4096-32)
+	copy(body, "\x00\x05token")
+	sum := manifest.Sum(body)
+	require.NoError(t, os.WriteFile(n.dir.Path("freeze"), append(sum[:], body...), 0o600))
+	require.Equal(t, "token", string(n.keptApart(&verified.View{Halted: true, HaltCounter: 7}).Halt))
+	require.Nil(t, n.keptApart(&verified.View{Halted: true}))
+}
