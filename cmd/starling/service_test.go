@@ -1,11 +1,13 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -74,4 +76,21 @@ func TestNoWatchdogIsPromisedWithoutOne(t *testing.T) {
 	require.NoError(t, m.mayWatch(0))
 	require.ErrorContains(t, m.mayWatch(time.Second), "want 10s or more")
 	require.ErrorContains(t, m.mayWatch(time.Minute), "has no /dev/watchdog")
+}
+
+// Whenever the power goes, a node that started at a boot still does.
+func TestAUnitStaysEnabledWhenThePackagesServes(t *testing.T) {
+	m := machine{root: t.TempDir()}
+	own, packaged := filepath.Join(unitFolder, serviceUnit), filepath.Join(packageUnits, serviceUnit)
+	link := m.path(filepath.Join(unitFolder, "multi-user.target.wants", serviceUnit))
+	require.NoError(t, os.CopyFS(m.root, fstest.MapFS{own[1:]: {Data: []byte(unitMark)}, packaged[1:]: {Data: []byte("text")}}))
+	require.NoError(t, errors.Join(os.Mkdir(filepath.Dir(link), 0o755), os.Symlink(own, link)))
+	for range 2 {
+		_, err := m.writeUnit(serviceUnit, "text")
+		require.NoError(t, err)
+		to, err := os.Readlink(link)
+		require.NoError(t, err)
+		require.Equal(t, packaged, to)
+		require.NoFileExists(t, m.path(own))
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
 )
@@ -205,7 +206,18 @@ func (m machine) writeUnit(name, text string) (kept string, err error) {
 		}
 	}
 	if packaged, err := os.ReadFile(m.path(filepath.Join(packageUnits, name))); err == nil && string(packaged) == text {
-		return kept, errors.Join(os.RemoveAll(path), os.RemoveAll(m.path(filepath.Join(unitFolder, "multi-user.target.wants", name))))
+		return kept, m.usePackaged(name)
 	}
 	return kept, writeFile(path, []byte(unitMark+name+"\n"+text), 0o644)
+}
+
+// usePackaged removes the unit that hides the package's. If that was enabled, one of them is at every moment.
+func (m machine) usePackaged(name string) error {
+	wants := m.path(filepath.Join(unitFolder, "multi-user.target.wants"))
+	if link, next := filepath.Join(wants, name), filepath.Join(wants, "."+name); !missing(link) {
+		if err := errors.Join(os.RemoveAll(next), os.Symlink(filepath.Join(packageUnits, name), next), os.Rename(next, link), durable.SyncDir(wants)); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(m.path(filepath.Join(unitFolder, name)))
 }
