@@ -67,6 +67,7 @@ func TestPackage(t *testing.T) {
 	s.each("! pgrep starlingd")
 	s.found()
 	adopt(s.robots[0])
+	s.robots[1].Type(s.readme(joinSwarm))                // again
 	s.each("! ls /etc/systemd/system/starling*.service") // those of the package serve
 	s.Until(time.Minute, "the swarm starts", func() error { _, err := s.laptop.Try("starling begin --voters 1 --yes"); return err })
 	s.wholeAgain("at first")
@@ -102,4 +103,10 @@ func TestPackage(t *testing.T) {
 	install("1.1.0", r)
 	r.Run("sudo mkdir -p /var/lib/starling/maps && sudo mount --bind /opt/nav /var/lib/starling/maps")
 	require.Contains(t, r.Run("sudo dpkg --purge starling && ls /opt/nav/run"), "all of /var/lib/starling is left")
+
+	r = s.robots[1]
+	install("1.1.0", r)
+	write(r, "/etc/systemd/system/starlingd.service", "[Service]\nExecStart=/opt/starling/starlingd\n")
+	write(r, "/var/lib/starling/key", "")
+	require.Contains(t, r.Run("sudo dpkg --purge starling && ls /var/lib/starling/key"), "not this package's")
 }
