@@ -80,6 +80,9 @@ func (n *Node) insist(ctx context.Context, once func(*verified.View) error) erro
 
 // proposeOnce asks each voter, following hints, until one leads.
 func (n *Node) proposeOnce(ctx context.Context, v *verified.View, d *rollout.Decision) error {
+	if d.Start != nil && n.operator != nil && n.operator.overtakes(v, &d.Start.Extract) {
+		return errors.New("the swarm has not yet decided what was signed here before")
+	}
 	request := canonical.Encode(proposal{Format: 1, Decision: d.Encode()})
 	asked := map[member.Index]bool{}
 	queue := make([]order.Voter, len(v.Electorate.Voters))

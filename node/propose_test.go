@@ -146,3 +146,23 @@ func sealedBy(e *envelope.Envelope, by []ed25519.PrivateKey) []byte {
 	}
 	return e.Encode()
 }
+
+func TestAStartWaitsUntilItsReleaseIsPublished(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, 4, "1.0.0")
+	s.wait("all on 1.0.0", s.all("1.0.0"))
+	s.wait("all is published", func() bool { return !s.op.operator.owes(s.op.view()) })
+	before := s.op.view()
+	star := filepath.Join(s.dir, "1.1.0.star")
+	rel := s.build("1.1.0", star)
+	s.sign(rel, star)
+	require.NoError(t, s.tryRollOut(rel))
+
+	// The same without a race: the roster here is one that no order has yet.
+	v, o := *before, *before.Order
+	v.Order, o.Roster.Epoch, o.Roster.Digest = &o, v.RosterRef.Epoch-1, v.Roster.Previous
+	x := rollout.Extract{Trust: v.Trust.Ref().Digest, Roster: v.RosterRef}
+	err := s.op.proposeOnce(s.ctx, &v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: &rollout.Start{Extract: x}})
+	require.ErrorContains(t, err, "not yet decided")
+	require.NotErrorIs(t, err, ErrProposal, "it is asked again")
+}

@@ -63,17 +63,29 @@ func (o *operator) publish(ctx context.Context) error {
 	}
 }
 
+// owes reports whether v has trust metadata or a roster that is this node's to publish.
+func (o *operator) owes(v *verified.View) bool {
+	if v.Order == nil { // the genesis will carry it
+		return false
+	}
+	if v.Order.Trust == v.Trust.Ref() && v.Order.Roster == v.RosterRef {
+		return false
+	}
+	// Else what the order names is on its way here, and ours gives way to it.
+	return v.MayPropose() && !o.n.docs.Forked(v.Roster, v.RosterRef, v.Order.Roster)
+}
+
+// overtakes reports whether a start would reach the leader before the documents that it is made of,
+// and be refused for good.
+func (o *operator) overtakes(v *verified.View, x *rollout.Extract) bool {
+	return o.owes(v) && x.Trust == v.Trust.Ref().Digest && x.Roster == v.RosterRef
+}
+
 // publishOnce proposes what the order in v does not have yet, if it was made from what
 // the order has.
 func (o *operator) publishOnce(ctx context.Context, v *verified.View) error {
-	if v.Order == nil { // the genesis will carry it
+	if !o.owes(v) {
 		return nil
-	}
-	if v.Order.Trust == v.Trust.Ref() && v.Order.Roster == v.RosterRef {
-		return nil
-	}
-	if !v.MayPropose() || o.n.docs.Forked(v.Roster, v.RosterRef, v.Order.Roster) {
-		return nil // what the order names is on its way here, and ours gives way to it
 	}
 	p := &rollout.Publish{
 		Format: rollout.PublishFormat, Swarm: v.Swarm, ExpectTrust: v.Order.Trust.Digest, ExpectRoster: v.Order.Roster.Digest,

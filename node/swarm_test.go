@@ -286,12 +286,16 @@ func (s *swarm) plan(from, to manifest.Ref) *rollout.Plan {
 	return &p
 }
 
-func (s *swarm) publish(rel *manifest.Release, star string) {
+func (s *swarm) sign(rel *manifest.Release, star string) {
 	_, err := s.op.Import(s.ctx, star)
 	require.NoError(s.t, err)
 	b, err := trust.Publish(s.op.view().Trust.Bundle(), []*manifest.Release{rel}, s.signers(), time.Now())
 	require.NoError(s.t, err)
 	require.NoError(s.t, s.op.keeper.OfferOwn(s.ctx, &join.MetaReply{Trust: b.Encode()}))
+}
+
+func (s *swarm) publish(rel *manifest.Release, star string) {
+	s.sign(rel, star)
 	s.wait("trust published", func() bool { return s.op.view().Order.Trust == s.op.view().Trust.Ref() })
 }
 
@@ -302,7 +306,7 @@ func (s *swarm) tryRollOut(rel *manifest.Release) error {
 	p := s.plan(v.Order.Component(rel.Component).Active, rel.Ref())
 	p.Component = rel.Component
 	sealed := p.Seal().Sign(s.operator)
-	x, err := rollout.NewExtract(p, rel, v.Roster, v.RosterRef, v.Order.Trust.Digest)
+	x, err := rollout.NewExtract(p, rel, v.Roster, v.RosterRef, v.Trust.Ref().Digest)
 	require.NoError(s.t, err)
 	in := rollout.Intent{Format: rollout.IntentFormat, Swarm: v.Swarm, Counter: uint64(time.Now().UnixNano()), Verb: rollout.VerbStart, Plan: sealed.Digest(), Extract: x.Digest()}
 	for _, d := range [][2]any{{join.PlanDocument, sealed.Encode()}, {join.ReleaseDocument, rel.Encode()}} {

@@ -103,6 +103,22 @@ func (c *cli) sign(ctx context.Context, file string) (*signedRelease, error) {
 	return out, writeFile(h.path("trust"), next.Encode(), 0o600)
 }
 
+// publishOwn has the operator's node publish. That node answers sooner than a mesh elects a leader, so it is
+// asked again while enough voters are there.
+func (c *cli) publishOwn(ctx context.Context, cl *api.Client, next *trust.Bundle) (*api.Outcome, error) {
+	for try := 1; ; try++ {
+		done, err := cl.PublishTrust(ctx, next.Encode())
+		if err != nil || done.Published || try == publishTries {
+			return done, err
+		}
+		s, err := cl.Status(ctx)
+		if err != nil || s.Order == nil || !s.Quorum.OK {
+			return done, err
+		}
+		c.note("waiting for the swarm to take it: %s", s.Quorum.Text)
+	}
+}
+
 // publishTrust brings trust metadata to the voters: the operator's node does it when it can,
 // and another member now, or not at all.
 func (c *cli) publishTrust(ctx context.Context, cl *api.Client, h home, next *trust.Bundle) (*api.Outcome, error) {
@@ -111,7 +127,7 @@ func (c *cli) publishTrust(ctx context.Context, cl *api.Client, h home, next *tr
 		return nil, err
 	}
 	if s.Self.Operator {
-		return cl.PublishTrust(ctx, next.Encode())
+		return c.publishOwn(ctx, cl, next)
 	}
 	v := &view{client: cl}
 	if err := v.load(ctx); err != nil {
