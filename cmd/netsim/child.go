@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"runtime/pprof"
 
 	"github.com/spf13/cobra"
 
@@ -42,7 +43,7 @@ type childMessage struct {
 // needs a process of its own.
 func childCommand() *cobra.Command {
 	var seed uint64
-	var trace, log string
+	var trace, log, profile string
 	cmd := &cobra.Command{
 		Use: childName, Hidden: true, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -64,24 +65,29 @@ func childCommand() *cobra.Command {
 			if o.Log, err = logger(log); err != nil {
 				return err
 			}
-			inBubble(s, o, json.NewEncoder(cmd.OutOrStdout()))
+			done, err := profiler(profile)
+			if err != nil {
+				return err
+			}
+			inBubble(s, o, json.NewEncoder(cmd.OutOrStdout()), done)
 			return nil
 		},
 	}
 	cmd.Flags().Uint64Var(&seed, "seed", 1, "")
 	cmd.Flags().StringVar(&trace, "trace", "", "")
 	cmd.Flags().StringVar(&log, "log", "", "")
+	cmd.Flags().StringVar(&profile, "profile", "", "")
 	return cmd
 }
 
 // inBubble runs s and ends the process. Whether anybody listens shows when the report
 // is printed; lines before it may be lost.
-func inBubble(s *scenario.Scenario, o netsim.Options, out *json.Encoder) {
+func inBubble(s *scenario.Scenario, o netsim.Options, out *json.Encoder, done func() error) {
 	o.Said = func(n netsim.Note) { _ = out.Encode(childMessage{Note: &n}) }
 	o.Beat = func(b netsim.Beat) { _ = out.Encode(childMessage{Beat: &b}) }
 	exact.InBubble(exact.Bubble{Seed: o.Seed, Start: netsim.Start}, func(ctx context.Context) int {
 		r, err := netsim.Run(ctx, s, o)
-		if err == nil {
+		if err = errors.Join(err, done()); err == nil {
 			r.Exact, r.Loose = exact.Pinned(), exact.Loose()
 			err = out.Encode(childMessage{Report: r})
 		}
@@ -129,4 +135,23 @@ func logger(path string) (*slog.Logger, error) {
 		return nil, err
 	}
 	return slog.New(slog.NewTextHandler(f, &slog.HandlerOptions{Level: slog.LevelDebug})), nil
+}
+
+// profiler writes where processor time goes to path until done is called, and then what was allocated beside it.
+func profiler(path string) (done func() error, err error) {
+	if path == "" {
+		return func() error { return nil }, nil
+	}
+	cpu, err := os.Create(path)
+	if err != nil {
+		return nil, err
+	}
+	return func() error {
+		pprof.StopCPUProfile()
+		heap, err := os.Create(path + ".heap")
+		if err != nil {
+			return err
+		}
+		return errors.Join(pprof.WriteHeapProfile(heap), heap.Close(), cpu.Close())
+	}, pprof.StartCPUProfile(cpu)
 }

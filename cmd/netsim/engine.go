@@ -137,12 +137,12 @@ func slots(parallel int) chan struct{} {
 
 // runOptions are how one run is done.
 type runOptions struct {
-	seed       uint64
-	trace, log string // files, empty for none
-	plan       []byte // a signed plan to rehearse, or nil
-	said       func(netsim.Note)
-	beat       func(netsim.Beat)
-	budget     time.Duration // of real time; 0 is no limit
+	seed                uint64
+	trace, log, profile string // files, empty for none
+	plan                []byte // a signed plan to rehearse, or nil
+	said                func(netsim.Note)
+	beat                func(netsim.Beat)
+	budget              time.Duration // of real time; 0 is no limit
 }
 
 // failure is a run that came to no report: the simulation, or a node in it, died.
@@ -240,7 +240,7 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 
 func childArgs(o runOptions) ([]string, error) {
 	args := []string{childName, "--seed", strconv.FormatUint(o.seed, 10)}
-	for _, f := range []struct{ flag, path string }{{"--trace", o.trace}, {"--log", o.log}} {
+	for _, f := range []struct{ flag, path string }{{"--trace", o.trace}, {"--log", o.log}, {"--profile", o.profile}} {
 		if f.path == "" {
 			continue
 		}

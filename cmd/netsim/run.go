@@ -36,8 +36,8 @@ all seeds that do at most, with 95 % confidence.`,
 			if runs < 1 {
 				return usagef("--runs %d: want 1 or more", runs)
 			}
-			if runs > 1 && o.trace+o.log != "" {
-				return usagef("--trace and --log are for one run: choose its --seed")
+			if runs > 1 && o.trace+o.log+o.profile != "" {
+				return usagef("--profile, --trace and --log are for one run: choose its --seed")
 			}
 			if err := writable(html); err != nil {
 				return err
@@ -71,6 +71,7 @@ all seeds that do at most, with 95 % confidence.`,
 	f.StringVar(&html, "html", "", "write a report for a browser to this `file`")
 	f.StringVar(&o.trace, "trace", "", "record every event to this `file`")
 	f.StringVar(&o.log, "log", "", "write what the nodes log to this `file`")
+	f.StringVar(&o.profile, "profile", "", "write where the simulation's own time goes to this `file`, and its memory to FILE.heap, for go tool pprof")
 	return cmd
 }
 
