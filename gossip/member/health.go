@@ -1,12 +1,11 @@
 package member
 
 import (
-	"cmp"
 	"fmt"
+	"sort"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 )
 
 const (
@@ -221,12 +220,17 @@ func (t *Table) Failure(i Index, component string) (Report, bool) {
 
 // All returns the newest reports, ordered by member and component.
 func (t *Table) All() []Report {
-	out := make([]Report, 0, len(t.newest))
-	for _, r := range t.newest {
-		out = append(out, r)
+	rows := make([]row, 0, len(t.newest)) // reports are too large to be moved about
+	for at := range t.newest {
+		rows = append(rows, at)
 	}
-	ordered.Stable(out, func(a, b Report) int {
-		return cmp.Or(cmp.Compare(a.Robot, b.Robot), cmp.Compare(a.Component, b.Component))
+	sort.Slice(rows, func(i, j int) bool {
+		a, b := rows[i], rows[j]
+		return a.robot < b.robot || a.robot == b.robot && a.component < b.component
 	})
+	out := make([]Report, len(rows))
+	for i, at := range rows {
+		out[i] = t.newest[at]
+	}
 	return out
 }
