@@ -66,6 +66,7 @@ func (d *delegate) check(n *memberlist.Node) (member.Index, error) {
 		return 0, fmt.Errorf("protocol versions %d to %d, %d", n.PMin, n.PMax, n.PCur)
 	}
 	if i != d.m.cfg.Self && d.m.cfg.Admit != nil && !d.m.cfg.Admit(i, addr.Unmap().String()) {
+		d.m.newcomers.note(newcomer{i, addr.Unmap().String(), n.Port, time.Now()})
 		return 0, fmt.Errorf("not in the roster")
 	}
 	return i, nil

@@ -61,6 +61,7 @@ type Membership struct {
 	count         counters
 	roundTrips    roundTrips
 	dialErrors    dialErrors
+	newcomers     newcomers
 	meta          atomic.Pointer[Meta]
 	list          atomic.Pointer[memberlist.Memberlist] // nil until Run has made it
 	keys          keyLock
@@ -125,7 +126,7 @@ func build(cfg Config) (*Membership, error) {
 	m := &Membership{
 		cfg: cfg, log: log, keyring: keyring,
 		table: newTable(cfg.Self), announcements: newAnnouncements(cfg.Profile.Rejoin()),
-		keys: newKeyLock(),
+		keys: newKeyLock(), newcomers: newcomers{news: make(chan struct{}, 1)},
 		stop: make(chan struct{}), done: make(chan struct{}),
 		changes: make(chan struct{}, 1), metaNews: make(chan struct{}, 1), announced: make(chan struct{}, 1),
 		heard: make(chan Heard), events: make(chan event, queueDepth), clashes: make(chan Conflict, queueDepth),

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -445,4 +446,24 @@ func TestTwoAddressesAreNoConflict(t *testing.T) {
 			require.Empty(t, n.Conflicts())
 		}
 	})
+}
+
+// A member whose word came before the roster that has it is known soon after that roster.
+func TestANewcomerIsMetWhenTheRosterComes(t *testing.T) {
+	for range 5 { // an exchange of states may come by chance
+		inBubble(t, func(t *testing.T, s *swarm) {
+			var listed atomic.Bool
+			nodes := s.startAll(3, mesh, func(c *Config) {
+				if c.Self > 0 {
+					c.Admit = func(i member.Index, _ string) bool { return i < 3 || listed.Load() }
+				}
+			})
+			s.within(settle, "three members", func() bool { return allAlive(nodes) })
+			nodes = append(nodes, s.start(3, mesh))
+			time.Sleep(20 * time.Second)
+			require.False(t, nodes[1].sees(3, Alive))
+			listed.Store(true)
+			s.within(2*(meetRounds+3)*Mesh.memberlist().GossipInterval, "the newcomer", func() bool { return allAlive(nodes) })
+		})
+	}
 }

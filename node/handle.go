@@ -98,6 +98,13 @@ func (n *Node) admit(peer envelope.Key, protocol string) error {
 // admitGossip lets members of the roster into the gossip.
 func (n *Node) admitGossip(i member.Index, _ string) bool {
 	v := n.keeper.View()
+	// Before the first order nothing else tells of a newer roster. A large swarm's would be fetched too often.
+	if v.Roster != nil && int(i) >= len(v.Roster.Members) && v.Order == nil && int(i) < n.largeFrom {
+		select {
+		case n.newcomer <- struct{}{}:
+		default:
+		}
+	}
 	return v.Roster != nil && v.Roster.At(i) != nil
 }
 

@@ -137,6 +137,7 @@ func (n *Node) follow(ctx context.Context) error {
 	defer timer.Stop()
 	var announced order.Pointer
 	var ring [][]byte
+	newcomer := n.newcomer // nil while the timer is set for one
 	for {
 		v := n.keeper.View()
 		if at := v.Pointer(); v.Order != nil && announced.Before(at) {
@@ -164,7 +165,11 @@ func (n *Node) follow(ctx context.Context) error {
 					n.log.Debug("order not pulled", "peer", v.NameOf(h.From), "err", err)
 				}
 			}
+		case <-newcomer:
+			newcomer = nil
+			timer.Reset(jitter(n.time.retry))
 		case <-timer.C:
+			newcomer = n.newcomer
 			n.catchUp(ctx)
 			n.askMissing(ctx)
 			timer.Reset(jitter(n.time.meta))

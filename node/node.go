@@ -150,6 +150,7 @@ type Node struct {
 	host   atomic.Pointer[string] // the address others reach us at; see address.go
 
 	failures    chan []byte   // failing reports to pass on; of depth 64, a full one drops
+	newcomer    chan struct{} // of depth 1: gossip has named a member beyond the roster
 	telling     chan struct{} // of depth 1: report now
 	relay       *reports.Relay
 	listener    atomic.Uint32 // which voter this robot tells how it is, in a large swarm
@@ -225,7 +226,7 @@ func newNode(cfg Config) *Node {
 		cfg: cfg, dir: dir, docs: docs, releases: verified.ReleasesIn(docs), log: cfg.Log, began: time.Now(),
 		ready: make(chan struct{}), kept: make(chan struct{}), goodbye: make(chan struct{}),
 		events: newEvents(), wake: newBroadcast(), health: reports.NewTable(), interfaces: newInterfaceFilter(cfg.Interfaces),
-		failures: make(chan []byte, 64), telling: make(chan struct{}, 1), nearer: make(chan struct{}, 1), wants: make(chan wanted, 64),
+		failures: make(chan []byte, 64), newcomer: make(chan struct{}, 1), telling: make(chan struct{}, 1), nearer: make(chan struct{}, 1), wants: make(chan wanted, 64),
 		relay: reports.NewRelay(), largeFrom: largeSwarm,
 		catchups: catchups{at: map[member.Index]time.Time{}}, voterLock: voterLock{granted: map[lockHolder]lockGrant{}},
 	}
