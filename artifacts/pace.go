@@ -2,9 +2,11 @@ package artifacts
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -75,24 +77,19 @@ func (e expecting) Expect(bytes int) {
 	}
 }
 
-// codec packs and unpacks chunks. Its buffers are shared by all streams: each waits
+// codec unpacks chunks. Its buffers are shared by all streams: each waits
 // for the one before, so that many streams need no more memory.
 type codec struct {
-	enc *zstd.Encoder
 	dec *zstd.Decoder
 }
 
 func newCodec() (*codec, error) {
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(manifest.MaxChunkBytes))
-	if err != nil {
-		return nil, err
-	}
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1),
 		zstd.WithDecoderMaxMemory(manifest.MaxChunkBytes), zstd.WithDecodeAllCapLimit(true))
 	if err != nil {
 		return nil, err
 	}
-	return &codec{enc, dec}, nil
+	return &codec{dec}, nil
 }
 
 // errEncoding says that a chunk's bytes cannot be what was asked for.
@@ -121,12 +118,34 @@ func (c *codec) unpack(d wire.Data, length int, buf *[]byte) ([]byte, error) {
 // the next ones alone, more of them each time: they lie near each other in the
 // image, and packing what is packed already costs more than sending it.
 type packer struct {
-	c          *codec
 	buf        []byte
 	skip, next int // chunks to leave alone: now, and after the next failure
 }
 
 const maxSkip = 32
+
+// zipper serves all exchanges of a process, one chunk at a time, for its tables take megabytes. It is used as a
+// stream: EncodeAll makes a channel, which would tie it to one synctest bubble.
+var zipper struct {
+	sync.Mutex
+	enc *zstd.Encoder
+}
+
+// zip appends data to buf as one frame.
+func zip(data, buf []byte) (_ []byte, err error) {
+	zipper.Lock()
+	defer zipper.Unlock()
+	if zipper.enc == nil {
+		if zipper.enc, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(manifest.MaxChunkBytes)); err != nil {
+			return nil, err
+		}
+	}
+	out := bytes.NewBuffer(buf)
+	zipper.enc.ResetContentSize(out, int64(len(data)))
+	_, err = zipper.enc.Write(data)
+	err = errors.Join(err, zipper.enc.Close())
+	return out.Bytes(), err
+}
 
 // pack returns data as it should go on the wire.
 func (p *packer) pack(data []byte) (wire.Encoding, []byte) {
@@ -134,8 +153,8 @@ func (p *packer) pack(data []byte) (wire.Encoding, []byte) {
 		p.skip--
 		return wire.Raw, data
 	}
-	p.buf = p.c.enc.EncodeAll(data, p.buf[:0])
-	if len(p.buf) > len(data)-len(data)/20 {
+	var err error
+	if p.buf, err = zip(data, p.buf[:0]); err != nil || len(p.buf) > len(data)-len(data)/20 {
 		p.skip = p.next
 		p.next = min(max(1, 2*p.next), maxSkip)
 		return wire.Raw, data

@@ -56,7 +56,9 @@ func TestUnpackIsBounded(t *testing.T) {
 func FuzzUnpack(f *testing.F) {
 	c, err := newCodec()
 	require.NoError(f, err)
-	f.Add(c.enc.EncodeAll(make([]byte, 1000), nil), uint32(1000))
+	zeros, err := zip(make([]byte, 1000), nil)
+	require.NoError(f, err)
+	f.Add(zeros, uint32(1000))
 	f.Add([]byte("raw"), uint32(3))
 	f.Fuzz(func(t *testing.T, data []byte, length uint32) {
 		length = min(length, manifest.MaxChunkBytes)
@@ -73,13 +75,11 @@ func FuzzUnpack(f *testing.F) {
 // TestPackerLeavesPackedAlone: what does not shrink is tried less and less often, and
 // what shrinks again is packed again.
 func TestPackerLeavesPackedAlone(t *testing.T) {
-	c, err := newCodec()
-	require.NoError(t, err)
 	noise := make([]byte, 64<<10)
-	_, err = rand.NewChaCha8([32]byte{}).Read(noise)
+	_, err := rand.NewChaCha8([32]byte{}).Read(noise)
 	require.NoError(t, err)
 	text := bytes.Repeat([]byte("all work and no play "), 3000)
-	p := packer{c: c}
+	p := packer{}
 	tries := 0
 	for range 1000 {
 		if p.skip == 0 {
@@ -101,5 +101,18 @@ func TestPackerLeavesPackedAlone(t *testing.T) {
 		e, out := p.pack(text)
 		require.Equal(t, wire.Zstd, e)
 		require.Less(t, len(out), len(text)/10)
+	}
+}
+
+func TestChunksOfEverySizeComeBack(t *testing.T) {
+	c, err := newCodec()
+	require.NoError(t, err)
+	text := bytes.Repeat([]byte("all work and no play "), manifest.MaxChunkBytes/20)
+	for _, n := range []int{1, 255, 1025, 128<<10 - 1, 128 << 10, 128<<10 + 1, manifest.MaxChunkBytes - 1, manifest.MaxChunkBytes} {
+		frame, err := zip(text[:n], nil)
+		require.NoError(t, err)
+		got, err := c.unpack(wire.Data{Encoding: wire.Zstd, Bytes: frame}, n, new([]byte))
+		require.NoError(t, err, n)
+		require.True(t, bytes.Equal(text[:n], got), n)
 	}
 }

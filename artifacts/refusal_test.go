@@ -28,7 +28,9 @@ func TestBansAreBounded(t *testing.T) {
 func TestABombTakesNoMemory(t *testing.T) {
 	c, err := newCodec()
 	require.NoError(t, err)
-	bomb := wire.Data{Encoding: wire.Zstd, Bytes: c.enc.EncodeAll(make([]byte, 16<<20), nil)}
+	frame, err := zip(make([]byte, 16<<20), nil)
+	require.NoError(t, err)
+	bomb := wire.Data{Encoding: wire.Zstd, Bytes: frame}
 	var buf []byte
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

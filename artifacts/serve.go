@@ -86,7 +86,7 @@ func (x *Exchange) serve(ctx context.Context, s Stream, peer envelope.Key) error
 	}
 	v := &server{
 		x: x, h: h, s: s, peer: peer, wake: make(chan struct{}, 1), replaced: make(chan struct{}),
-		evicted: make(chan struct{}), asked: time.Now(), packer: packer{c: x.codec},
+		evicted: make(chan struct{}), asked: time.Now(),
 	}
 	x.addDownloader(v)
 	defer x.removeDownloader(v)
