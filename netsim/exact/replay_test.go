@@ -144,3 +144,8 @@ func TestQuietBoundsMemory(t *testing.T) {
 	require.Less(t, with, 128)
 	require.Greater(t, without, 1000)
 }
+
+func TestShortcutsChangeNoResult(t *testing.T) {
+	pinned, plain := needChild(t)
+	require.Equal(t, digests(t, plain, 1, 1, "-parts=shortcuts"), digests(t, pinned, 1, 1, "-parts=shortcuts"))
+}

@@ -28,7 +28,7 @@ var loads = []struct {
 }{
 	{"swarm", swarm}, {"select", selects}, {"maps", maps}, {"timers", timers}, {"mutex", mutexes},
 	{"spin", spins}, {"crowd", crowd}, {"files", files}, {"random", randoms}, {"memory", memory},
-	{"pages", pages}, {"types", types}, {"stuck", stuck}, {"forever", forever}, {"garbage", garbage},
+	{"pages", pages}, {"types", types}, {"stuck", stuck}, {"forever", forever}, {"garbage", garbage}, {"shortcuts", shortcuts},
 }
 
 func main() {

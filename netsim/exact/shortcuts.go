@@ -1,0 +1,142 @@
+package exact
+
+import _ "embed"
+
+//go:embed facts.go.txt
+var factsCode string
+
+// shortcuts spare a process with many nodes work, and change no result: the same bytes come out, the same
+// signatures hold, timers fire at the same times.
+var shortcuts = []Patch{
+	{
+		Name: "huge-pages", File: "runtime/mem_linux.go",
+		Why:  "each node touches a little of a large heap in turn, which small pages make slow",
+		find: "\tif debug.disablethp != 0 {\n\t\tsysNoHugePageOS(v, n)\n\t}\n",
+		with: "\tif debug.disablethp != 0 {\n\t\tsysNoHugePageOS(v, n)\n\t} else {\n\t\tsysHugePageOS(v, n)\n\t}\n",
+	},
+	{
+		Name: "keep-pages", File: "runtime/mgcscavenge.go",
+		Why:  "memory that goes back to the kernel after a collection is needed again at once",
+		find: "func gcPaceScavenger(memoryLimit int64, heapGoal, lastHeapGoal uint64) {\n",
+		with: "func gcPaceScavenger(memoryLimit int64, heapGoal, lastHeapGoal uint64) {\n\tlastHeapGoal = 0\n",
+	},
+	{
+		Name: "timer-later", File: "runtime/time.go",
+		Why:  "a timer that is set anew has all timers of all nodes looked at; one that is put off can wait for its old turn",
+		find: "\t\tif min := t.ts.minWhenModified.Load(); min == 0 || when < min {\n",
+		with: "\t\tif min := t.ts.minWhenModified.Load(); (min == 0 || when < min) && !(t.isFake && when >= t.exactTurn) {\n",
+	},
+	{
+		Name: "timer-turn", File: "runtime/time.go",
+		Why:  "the time by which a timer stands in the heap",
+		find: "\tperiod int64\n",
+		with: "\tperiod int64\n\texactTurn int64\n",
+	},
+	{
+		Name: "timer-turn-add", File: "runtime/time.go",
+		Why:  "where it gets it",
+		find: "\tts.heap = append(ts.heap, timerWhen{t, t.when})\n",
+		with: "\tts.heap, t.exactTurn = append(ts.heap, timerWhen{t, t.when}), t.when\n",
+	},
+	{
+		Name: "timer-turn-top", File: "runtime/time.go",
+		Why:  "the same, when its turn has come",
+		find: "\t\tts.heap[0].when = t.when\n",
+		with: "\t\tts.heap[0].when, t.exactTurn = t.when, t.when\n",
+	},
+	{
+		Name: "timer-turn-all", File: "runtime/time.go",
+		Why:  "the same, when all are looked at",
+		find: "\t\t\ttw.when = t.when\n",
+		with: "\t\t\ttw.when, t.exactTurn = t.when, t.when\n",
+	},
+	{
+		Name: "lzw-table", File: "compress/lzw/writer.go",
+		Why:  "gossip compresses each packet with a new table of 64 KiB: two thirds of all garbage",
+		find: "\ttable [tableSize]uint32\n}\n",
+		with: "\ttable *[tableSize]uint32\n}\n\nvar exactTable atomic.Pointer[[tableSize]uint32]\nvar exactRead atomic.Pointer[exactTables]\n",
+	},
+	{
+		Name: "lzw-import", File: "compress/lzw/writer.go",
+		Why:  "what the edit above needs",
+		find: "\t\"io\"\n",
+		with: "\t\"io\"\n\t\"sync/atomic\"\n",
+	},
+	{
+		Name: "lzw-take", File: "compress/lzw/writer.go",
+		Why:  "the same, where a writer begins",
+		find: "\tbw, ok := dst.(writer)\n\tif !ok && dst != nil {\n\t\tbw = bufio.NewWriter(dst)\n",
+		with: "\tif w.table = exactTable.Swap(nil); w.table == nil {\n\t\tw.table = new([tableSize]uint32)\n\t}\n\tclear(w.table[:])\n" +
+			"\tbw, ok := dst.(writer)\n\tif !ok && dst != nil {\n\t\tbw = bufio.NewWriterSize(dst, 256)\n",
+	},
+	{
+		Name: "lzw-leave", File: "compress/lzw/writer.go",
+		Why:  "the same, where it ends",
+		find: "\treturn w.w.Flush()\n",
+		with: "\texactTable.Store(w.table)\n\treturn w.w.Flush()\n",
+	},
+	{
+		Name: "lzw-read-tables", File: "compress/lzw/reader.go",
+		Why:  "the same for readers, which write to their tables before they read them",
+		find: "\tsuffix [1 << maxWidth]uint8\n\tprefix [1 << maxWidth]uint16\n",
+		with: "\t*exactTables\n",
+	},
+	{
+		Name: "lzw-read-output", File: "compress/lzw/reader.go",
+		Why:  "the third of them",
+		find: "\toutput [2 * 1 << maxWidth]byte\n",
+		with: "\n",
+	},
+	{
+		Name: "lzw-read-take", File: "compress/lzw/reader.go",
+		Why:  "where a reader begins",
+		find: "\tr.r = br\n",
+		with: "\tr.r = br\n\tif r.exactTables = exactRead.Swap(nil); r.exactTables == nil {\n\t\tr.exactTables = new(exactTables)\n\t}\n",
+	},
+	{
+		Name: "lzw-read-leave", File: "compress/lzw/reader.go",
+		Why:  "where it ends",
+		find: "func (r *Reader) Close() error {\n",
+		with: "type exactTables struct {\n\tsuffix [1 << maxWidth]uint8\n\tprefix [1 << maxWidth]uint16\n\toutput [2 << maxWidth]byte\n}\n\n" +
+			"func (r *Reader) Close() error {\n\tif len(r.toRead) == 0 {\n\t\texactRead.Store(r.exactTables)\n\t\tr.exactTables = nil\n\t}\n",
+	},
+	{
+		Name: "handshake-known", File: "crypto/ecdsa/ecdsa.go",
+		Why:  "each end of a handshake verifies what the other has just signed, and its certificate again",
+		find: "\tif err := ecdsa.Verify(c, k, hash, &ecdsa.Signature{R: r, S: s}); err != nil {\n\t\treturn false\n\t}\n\treturn true\n}\n",
+		with: "\treturn exactKnown(exactDigest(k.Bytes(), hash, sig), func() bool { return ecdsa.Verify(c, k, hash, &ecdsa.Signature{R: r, S: s}) == nil })\n}\n\n" + factsCode,
+	},
+	{
+		Name: "handshake-made", File: "crypto/ecdsa/ecdsa.go",
+		Why:  "the same, where it is signed",
+		find: "\tsig, err := ecdsa.Sign(c, sha512.New, k, rand, hash)\n\tif err != nil {\n\t\treturn nil, err\n\t}\n",
+		with: "\tsig, err := ecdsa.Sign(c, sha512.New, k, rand, hash)\n\tif err != nil {\n\t\treturn nil, err\n\t}\n" +
+			"\tif encoded, err := encodeSignature(sig.R, sig.S); err == nil {\n" +
+			"\t\texactSigned(k.Bytes(), k.PublicKey().Bytes(), hash, encoded, func() bool { return ecdsa.Verify(c, k.PublicKey(), hash, sig) == nil })\n\t}\n",
+	},
+	{
+		Name: "handshake-import", File: "crypto/ecdsa/ecdsa.go",
+		Why:  "what the edits above need",
+		find: "\t\"math/big\"\n",
+		with: "\t\"math/big\"\n\t\"sync\"\n\t\"crypto/sha256\"\n",
+	},
+	{
+		Name: "signature-known", File: "crypto/ed25519/ed25519.go",
+		Why:  "every node verifies the same signatures, which another node has just made",
+		find: "\treturn VerifyWithOptions(publicKey, message, sig, &Options{Hash: crypto.Hash(0)}) == nil\n}\n",
+		with: "\treturn exactKnown(exactDigest(publicKey, message, sig), func() bool { return VerifyWithOptions(publicKey, message, sig, &Options{}) == nil })\n}\n\n" + factsCode,
+	},
+	{
+		Name: "signature-made", File: "crypto/ed25519/ed25519.go",
+		Why:  "the same, where it is made",
+		find: "\tcopy(signature, sig)\n",
+		with: "\tcopy(signature, sig)\n\tpublic := PublicKey(privateKey[SeedSize:])\n" +
+			"\texactSigned(privateKey, public, message, sig, func() bool { return VerifyWithOptions(public, message, sig, &Options{}) == nil })\n",
+	},
+	{
+		Name: "signature-import", File: "crypto/ed25519/ed25519.go",
+		Why:  "what the edits above need",
+		find: "\t\"strconv\"\n",
+		with: "\t\"strconv\"\n\t\"sync\"\n\t\"crypto/sha256\"\n",
+	},
+}
