@@ -76,6 +76,9 @@ type Config struct {
 	// Window bounds the bytes of one direction of a stream that are under way or not
 	// read yet; as many again may wait to be sent. Zero is DefaultWindow.
 	Window int
+	// Tune, if set, changes for the hop from one host to another what the radio of either end says of rates,
+	// latency, jitter, loss, MTU and queue. It is called as Trace is, and always says the same.
+	Tune func(from, to string, sender, receiver *Radio)
 	// Trace, if set, is called with everything that the digest covers, in order. It
 	// runs under the network's lock: it must return soon and call nothing of this package.
 	Trace func(Event)
@@ -132,6 +135,7 @@ type Net struct {
 	eventLog eventLog
 	buffers  buffers
 	happened [kinds]uint64
+	carried  [1 << 16]uint64 // bytes, by the lower of both ports
 }
 
 // New makes a network without hosts. It starts no goroutine.

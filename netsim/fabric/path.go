@@ -169,26 +169,28 @@ func (p *path) addHop(a, b *Host) {
 		p.refuse(HostOff)
 		return
 	}
-	p.latency += (a.radio.Latency + b.radio.Latency) / 2
-	if j := (a.radio.Jitter + b.radio.Jitter) / 2; j > 0 {
+	from, to := radios(a, b)
+	p.latency += (from.Latency + to.Latency) / 2
+	if j := (from.Jitter + to.Jitter) / 2; j > 0 {
 		p.jitter = append(p.jitter, jitter{forJitter + uint64(len(p.jitter)), j})
 	}
-	for _, share := range []float64{(a.radio.Loss + b.radio.Loss) / 2, far} {
+	for _, share := range []float64{(from.Loss + to.Loss) / 2, far} {
 		p.loss = 1 - (1-p.loss)*(1-share)
 	}
-	if a.radio.Burst.Begin > 0 {
-		p.bursts = append(p.bursts, burst{uint64(len(p.bursts)), a.radio.Burst})
+	if from.Burst.Begin > 0 {
+		p.bursts = append(p.bursts, burst{uint64(len(p.bursts)), from.Burst})
 	}
-	p.mtu = min(p.mtu, a.radio.MTU, b.radio.MTU)
+	p.mtu = min(p.mtu, from.MTU, to.MTU)
 }
 
 // addSteps adds what the hop from a to b makes busy, slow times longer than it should.
 func (n *Net) addSteps(p *path, slow float64, a, b *Host) {
-	up := costOf(a.radio.Rate/slow, a.radio.Overhead)
-	if a.radio.Shared {
-		n.disturbed(a, b, func(c *cell) { p.step(step{server: &c.server, cost: up, shared: true, classes: a.radio.Classes}) })
+	from, to := radios(a, b)
+	up := costOf(from.Rate/slow, from.Overhead)
+	if from.Shared {
+		n.disturbed(a, b, func(c *cell) { p.step(step{server: &c.server, cost: up, shared: true, classes: from.Classes}) })
 		p.sends = append(p.sends, send{n.cell(n.square(a)), up})
-		if d := a.radio.Duty; d > 0 {
+		if d := from.Duty; d > 0 {
 			p.step(step{server: &a.up, cost: cost{time.Duration(float64(up.packet) / d), up.byte / d}})
 		}
 	} else {
@@ -198,13 +200,24 @@ func (n *Net) addSteps(p *path, slow float64, a, b *Host) {
 		p.own = len(p.steps)
 	}
 	switch {
-	case !b.radio.Shared:
-		down := costOf(cmp.Or(b.radio.Down, b.radio.Rate)/slow, b.radio.Overhead)
-		p.step(step{server: &b.down, cost: down, limit: down.work(0, b.radio.Queue)})
-	case a.radio.Name != b.radio.Name: // it hears the last stretch in its own channel
-		down := costOf(b.radio.Rate/slow, b.radio.Overhead)
-		n.disturbed(b, b, func(c *cell) { p.step(step{server: &c.server, cost: down, shared: true, classes: b.radio.Classes}) })
+	case !to.Shared:
+		down := costOf(cmp.Or(to.Down, to.Rate)/slow, to.Overhead)
+		p.step(step{server: &b.down, cost: down, limit: down.work(0, to.Queue)})
+	case from.Name != to.Name: // it hears the last stretch in its own channel
+		down := costOf(to.Rate/slow, to.Overhead)
+		n.disturbed(b, b, func(c *cell) { p.step(step{server: &c.server, cost: down, shared: true, classes: to.Classes}) })
 	}
+}
+
+// radios are those of both ends of the hop from a to b.
+func radios(a, b *Host) (from, to *Radio) {
+	tune := a.net.cfg.Tune
+	if tune == nil {
+		return &a.radio, &b.radio
+	}
+	from, to = new(a.radio), new(b.radio)
+	tune(a.name, b.name, from, to)
+	return from, to
 }
 
 func costOf(bitsPerSecond float64, overhead time.Duration) cost {

@@ -95,20 +95,18 @@ func (n *Net) plan(at time.Duration, t task) {
 // Run moves the network until ctx ends, and returns nil. It is called once. After
 // it every socket fails, so that whoever waits for one goes on.
 func (n *Net) Run(ctx context.Context) error {
-	timer := time.NewTimer(never)
-	defer timer.Stop()
 	for {
+		// A new timer each time: for one that is brought forward the runtime looks at all that there are.
+		var due <-chan time.Time
 		if wait, timed := n.advance(); timed {
-			timer.Reset(wait)
-		} else {
-			timer.Stop()
+			due = time.After(wait)
 		}
 		select {
 		case <-ctx.Done():
 			n.end()
 			return nil
 		case <-n.wake:
-		case <-timer.C:
+		case <-due:
 		}
 	}
 }

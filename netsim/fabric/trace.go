@@ -141,7 +141,7 @@ func (n *Net) Traffic() Traffic {
 	}
 	for _, c := range n.ordered {
 		if c.sent > 0 {
-			t.Cells = append(t.Cells, CellTraffic{c.place.radio, c.place.x, c.place.y, c.sent, c.used})
+			t.Cells = append(t.Cells, CellTraffic{c.place.radio, c.place.x, c.place.y, c.sent, c.used - c.backlog(n.now())})
 		}
 	}
 	for k, c := range n.happened {
@@ -160,6 +160,13 @@ func (n *Net) Happened() (all uint64) {
 		all += c
 	}
 	return all
+}
+
+// Carried counts the bytes of all events so far between a port and those that are not below it.
+func (n *Net) Carried(port uint16) uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.carried[port]
 }
 
 // count returns the counters of h for a port.

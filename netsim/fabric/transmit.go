@@ -85,6 +85,12 @@ func (h *Host) queue(now time.Duration, p *packet) {
 		return
 	}
 	room := h.radio.Queue
+	if h.net.cfg.Tune != nil {
+		if hops := p.link.now(now).hops; len(hops) > 1 {
+			from, _ := radios(h, hops[1])
+			room = from.Queue
+		}
+	}
 	if h.paused != 0 {
 		room = max(room, pausedQueue)
 	}
@@ -200,5 +206,6 @@ func (p *packet) event(now time.Duration, k Kind) Event {
 // note writes an event down.
 func (n *Net) note(e Event) {
 	n.happened[e.Kind]++
+	n.carried[min(e.FromPort, e.ToPort)] += uint64(e.Len)
 	n.eventLog.add(e)
 }
