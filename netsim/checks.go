@@ -2,6 +2,7 @@ package netsim
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,7 +36,6 @@ const (
 // report); and what a raft log holds, beyond the state that voters sign for an index.
 type checks struct {
 	w        *World
-	asked    map[string]bool
 	live     liveness // the observer's alone
 	outcomes outcomes // the observer's alone
 
@@ -58,16 +58,12 @@ type checks struct {
 }
 
 func newChecks(w *World) *checks {
-	c := &checks{
-		w: w, asked: map[string]bool{}, count: map[string]int{}, orders: newOrders(), highWatermarks: map[*machine]highWatermark{}, leaderships: leaderships{},
+	return &checks{
+		w: w, count: map[string]int{}, orders: newOrders(), highWatermarks: map[*machine]highWatermark{}, leaderships: leaderships{},
 		histories: map[*payload]*payloadHistory{}, plans: map[manifest.Digest]*shipped{}, resumed: map[uint64]bool{}, paused: map[uint64]bool{}, skipped: map[uint64]member.Set{}, adversaries: map[string]bool{},
 		voterReachable: map[*machine]time.Duration{},
-		live:           liveness{late: overdueTimer{}, asked: map[*machine]uint64{}}, outcomes: newOutcomes(),
+		live:           liveness{late: overdueTimer{}, asked: map[*machine]uint64{}},
 	}
-	for _, name := range w.scenario.Expect.Checked() {
-		c.asked[name] = true
-	}
-	return c
 }
 
 // A finding is a violation before it is written down.
@@ -79,9 +75,6 @@ func newFinding(invariant, format string, args ...any) finding {
 
 // violate writes down that an invariant does not hold.
 func (c *checks) violate(invariant, format string, args ...any) {
-	if !c.asked[invariant] {
-		return
-	}
 	v := Violation{Invariant: invariant, At: time.Since(Start), Detail: fmt.Sprintf(format, args...)}
 	notes := c.w.truth.since(0)
 	v.Trace = notes[max(0, len(notes)-traceBefore):]
@@ -104,11 +97,12 @@ func (c *checks) report(list []finding) {
 	}
 }
 
-// violations are those found so far.
+// violations are those found of the invariants that are asked for.
 func (c *checks) violations() []Violation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.found[:len(c.found):len(c.found)]
+	asked := c.w.expect.Checked()
+	return slices.DeleteFunc(slices.Clone(c.found), func(v Violation) bool { return !slices.Contains(asked, v.Invariant) })
 }
 
 // historyOf is what is remembered of a payload; the caller holds mu.
@@ -126,6 +120,7 @@ func (c *checks) onVerified(m *machine, _, now *node.View) { c.report(c.verified
 
 // onReport judges what a node says of itself.
 func (c *checks) onReport(m *machine, e node.Event) {
+	c.report(c.blamed(m, e))
 	if e.Kind != "chunk-rejected" {
 		return
 	}
@@ -216,13 +211,18 @@ func (c *checks) step() {
 	c.report(c.finishedClaims(now))
 	c.report(c.leftApart(now))
 	c.outcomes.observe(c.w, now)
-	if now%snapshotsEvery < lookEvery {
+	if now%c.rarer(snapshotsEvery) < lookEvery {
 		c.report(c.sizes())
 	}
 }
 
 // snapshotsEvery is how often files and messages are measured.
 const snapshotsEvery = 30 * time.Second
+
+// rarer is how often this swarm is looked at pair by pair, if a small one is every so often.
+func (c *checks) rarer(every time.Duration) time.Duration {
+	return every * time.Duration(1+len(c.live.core)/16)
+}
 
 // readNotes learns from the run's notes who was an adversary.
 func (c *checks) readNotes() {

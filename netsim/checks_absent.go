@@ -2,6 +2,7 @@ package netsim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
@@ -90,6 +91,36 @@ func (c *checks) robotsOf(r *order.Rollout, plan *shipped) (list []rolloutRobot)
 			}
 		}
 		list = append(list, x)
+	}
+	return list
+}
+
+// longGone are the robots that have been off for so long that every member must know.
+func (c *checks) longGone() (names []string) {
+	robots := c.w.allRobots()
+	for _, r := range robots {
+		if !r.wasOn(limitsOf(c.w.scenario.World.Profile, len(robots)).members) {
+			names = append(names, r.name)
+		}
+	}
+	return names
+}
+
+// absentCanaries judges the first batch of a rollout. Canaries that a person has named are that person's to answer for.
+func (c *checks) absentCanaries(r *order.Rollout) (list []finding) {
+	plan := c.planOf(r)
+	if plan == nil || r.Stage != order.Canary || r.Batch != 1 || len(plan.plan.Choice.First) > 0 {
+		return nil
+	}
+	others := c.w.members(plan.present.Minus(r.Opened).Minus(plan.cohorts[0]))
+	for _, name := range c.w.members(r.Open) {
+		robot := c.w.robotNamed(name)
+		if !slices.Contains(plan.gone, name) || robot.running() != nil {
+			continue
+		}
+		if i := slices.IndexFunc(others, func(o string) bool { return c.w.robotNamed(o).model == robot.model }); i >= 0 {
+			list = append(list, newFinding("canaries-are-present", "%s is a canary of rollout %d, and has been off for long; %s is on", name, r.ID, others[i]))
+		}
 	}
 	return list
 }

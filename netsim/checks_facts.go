@@ -305,8 +305,11 @@ func (c *checks) onShip(p *rollout.Plan, digest manifest.Digest, rel *manifest.R
 	for _, r := range c.w.allRobots() {
 		if r.running() == nil {
 			s.off[&r.machine] = r.startCount()
+		} else if at := r.view(); at != nil && !at.Votes() && s.takes(at.Self) && s.fits.Minus(p.Choice.Together).Minus(p.Choice.Last).Has(int(at.Self)) {
+			s.present = s.present.With(int(at.Self))
 		}
 	}
+	s.gone = c.longGone()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plans[digest], c.orders.expires[digest], c.orders.replaces[digest] = s, p.Expires, p.Choice.Replaces

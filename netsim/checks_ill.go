@@ -29,7 +29,7 @@ func (c *checks) unnoticed(now time.Duration, o *order.Order, within limits) (li
 		}
 		for _, p := range r.parts {
 			s := c.w.truth.stateOf(p)
-			ill := !s.committed.IsZero() && s.running == s.committed && !s.trial && p.fails()
+			ill := !s.committed.IsZero() && s.running == s.committed && !s.trial && p.fails() && !p.stoppedByHand()
 			if c.live.late.overdue("ill "+m.name+" "+p.component, !ill, now, c.live.since, limit) && !actedOn(o, s.committed) && !c.isNamedIll(m.name) {
 				list = append(list, newFinding("sick-is-noticed", "%s has committed %s and fails its probes for %s, and no operator's node or leader names it", m.name, s.committed, limit))
 			}

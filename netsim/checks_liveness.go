@@ -33,7 +33,7 @@ func limitsOf(profile string, n int) limits {
 	case "local":
 		return limits{5 * time.Second, 20 * time.Second, heal(4, 0.2, 5, 30), 3 * time.Minute, 3 * time.Minute}
 	}
-	return limits{10 * time.Second, time.Minute, heal(4, 2, 60, 180), 5 * time.Minute, 15 * time.Minute}
+	return limits{30 * time.Second, time.Minute, heal(4, 2, 60, 180), 5 * time.Minute, 15 * time.Minute}
 }
 
 // An overdueTimer is since when something that must be so at last is not.

@@ -28,7 +28,7 @@ func TestOverdue(t *testing.T) {
 
 func TestLimitsGrow(t *testing.T) {
 	small, big := limitsOf("lan", 10), limitsOf("lan", 1000)
-	require.Equal(t, 10*time.Second, small.leader, "ten heartbeats")
+	require.Equal(t, 30*time.Second, small.leader, "ten heartbeats")
 	require.Less(t, small.members, big.members)
 	require.Less(t, limitsOf("local", 10).members, small.members)
 	require.Less(t, small.members, limitsOf("mesh", 10).members)

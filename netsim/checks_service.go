@@ -16,6 +16,8 @@ type shipped struct {
 	cohorts  []member.Set     // canaries, then wave by wave
 	voters   uint32           // the version of the electorate that cohorts was made with
 	variants map[int]string   // of those that it fits, by place in the roster
+	gone     []string         // robots that had been off for long
+	present  member.Set       // robots that were on, and could have been canaries
 	off      map[*machine]int // how often robots that were off had been started
 }
 

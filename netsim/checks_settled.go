@@ -1,13 +1,13 @@
 package netsim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/netsim/fabric"
 )
 
 // unsettled is why a payload is not settled; empty if it is: it runs what it has
@@ -69,7 +69,7 @@ func (c *checks) planOf(r *order.Rollout) *shipped {
 func (c *checks) unsettledReason(p *payload, o *order.Order) string {
 	s := c.w.truth.stateOf(p)
 	a := o.Component(p.component)
-	if a == nil || a.Active.IsZero() {
+	if a == nil || a.Active.IsZero() || p.stoppedByHand() {
 		return ""
 	}
 	rel := c.w.release(a.Active.Digest)
@@ -113,10 +113,11 @@ func (c *checks) allReachable(r *order.Rollout) bool {
 // times over: every robot of the core gets it over the same radio, and few may catch up
 // at once.
 func (c *checks) transfer(p *payload) time.Duration {
-	kind, ok := fabric.Preset(p.r.group.Radio)
-	if !ok || kind.Rate == 0 {
+	kind, err := attachmentOf(p.r.group).radio()
+	if err != nil {
 		return 0
 	}
+	rate := c.w.links.slowest(min(kind.Rate, cmp.Or(kind.Down, kind.Rate)))
 	var bytes int64
 	for _, r := range c.w.built() {
 		if r.Component == p.component {
@@ -124,7 +125,7 @@ func (c *checks) transfer(p *payload) time.Duration {
 		}
 	}
 	n := len(c.live.core)
-	each := time.Duration(float64(bytes*8) / kind.Rate * float64(time.Second))
+	each := time.Duration(float64(bytes*8) / rate * float64(time.Second))
 	results := n/max(2, n/10) + 1
 	return 3*time.Duration(n)*each + time.Duration(results)*healthyDeadline/2
 }

@@ -3,6 +3,7 @@ package netsim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
@@ -60,6 +61,9 @@ func (c *checks) checkStuck(now time.Duration) (list []finding) {
 		}
 		for _, p := range r.parts {
 			s := c.w.truth.stateOf(p)
+			if p.stoppedByHand() { // its time stands still
+				s = payloadState{}
+			}
 			c.mu.Lock()
 			if text := c.historyOf(p).stuckReason(r.name, s, now, l.since.Sub(Start), c.trialLimit(p)); text != "" {
 				list = append(list, newFinding("good-slot", "%s", text))
@@ -132,11 +136,11 @@ func (c *checks) atLast(now time.Duration) (list []finding) {
 	x := &c.live
 	if now%judgeEvery < lookEvery {
 		x.core = c.honestCore()
-		scene := ""
+		var runs strings.Builder
 		for _, m := range x.core {
-			scene += fmt.Sprintf("%s#%d ", m.name, m.startCount())
+			fmt.Fprintf(&runs, "%s#%d ", m.name, m.startCount())
 		}
-		if scene != x.topology || c.w.faultsPending() {
+		if scene := runs.String(); scene != x.topology || c.w.faultsPending() {
 			x.topology, x.since = scene, now
 		}
 	}
@@ -157,7 +161,7 @@ func (c *checks) atLast(now time.Duration) (list []finding) {
 	list = append(list, c.seatedAtLast(now, o, limits)...)
 	list = append(list, c.unnoticed(now, o, limits)...)
 	list = append(list, c.standsForAbsent(now, o)...)
-	if now%membersEvery < lookEvery {
+	if _, amiss := x.late["members"]; now%c.rarer(membersEvery) < lookEvery || amiss && now%membersEvery < lookEvery {
 		list = append(list, c.seenAtLast(now, limits)...)
 	}
 	return list

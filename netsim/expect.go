@@ -14,7 +14,7 @@ import (
 // unmet lists what was expected of the end and is not so now. It changes nothing, and
 // reads no file and asks no node: what it needs of nodes, ends has noted.
 func (w *World) unmet() []string {
-	e := &w.scenario.Expect
+	e := w.expect
 	var list []string
 	for _, ref := range e.Active {
 		list = append(list, w.notActive(ref)...)
@@ -30,7 +30,7 @@ func (w *World) unmet() []string {
 	if most := e.MaxOutOfService; most != nil && worst > most.Of(len(w.allRobots())) {
 		list = append(list, fmt.Sprintf("max_out_of_service: %d robots were between two releases at once, at most %d may be", worst, most.Of(len(w.allRobots()))))
 	}
-	return append(list, w.checks.outcomes.unmet(e, w.scenario.Duration)...)
+	return append(list, w.checks.outcomes.unmet(e, w.scenario.Duration, w.observer.seedSent())...)
 }
 
 // notConverged are robots of the swarm for which one of their payloads is not as it should
@@ -52,7 +52,7 @@ func (w *World) notConverged(is func(p *payload, s payloadState) string) (list [
 
 // tolerated is empty if no more robots are elsewhere than may be left behind.
 func (w *World) tolerated(what string, list []string) []string {
-	if most := w.scenario.Expect.LeftBehind.Of(len(w.allRobots())); len(list) <= most {
+	if most := w.expect.LeftBehind.Of(len(w.allRobots())); len(list) <= most {
 		return nil
 	}
 	for i := range list {
@@ -103,7 +103,7 @@ func (w *World) notReverted(ref scenario.Ref) []string {
 
 // disturbed lists robots that should not have been, and were.
 func (w *World) disturbed() (list []string) {
-	names := w.pick(w.scenario.Expect.Untouched, w.random("untouched").number())
+	names := w.pick(w.expect.Untouched, w.random("untouched").number())
 	if len(names) == 0 {
 		return nil
 	}
@@ -129,7 +129,7 @@ func (w *World) disturbed() (list []string) {
 
 // otherwise is what the last rollout should have come to, and has not.
 func (w *World) otherwise() (list []string) {
-	e, o := &w.scenario.Expect, w.observer.order()
+	e, o := w.expect, w.observer.order()
 	if e.Holds != "" && !w.holds() {
 		list = append(list, fmt.Sprintf("holds %q: %s", e.Holds, endOf(o)))
 	}
@@ -141,7 +141,7 @@ func (w *World) otherwise() (list []string) {
 
 // holds reports whether the last rollout holds for the reason that is expected.
 func (w *World) holds() bool {
-	text, o := w.scenario.Expect.Holds, w.observer.order()
+	text, o := w.expect.Holds, w.observer.order()
 	return text != "" && o != nil && o.Rollout != nil && o.Rollout.Status == order.Held && strings.Contains(o.Rollout.Reason, text)
 }
 
@@ -159,27 +159,13 @@ type outcomes struct {
 	unsettledAt time.Duration // when somebody was not settled last; 0 is never
 	why         string
 	ships       []shippedRelease // oldest first
-	sent        map[*nodeRun]map[manifest.Digest]float64
-	atOnce      int // the most rollouts that were under way
+	atOnce      int              // the most rollouts that were under way
 }
-
-// A shippedRelease is a release that an operator took to the swarm.
-type shippedRelease struct {
-	ref    scenario.Ref
-	digest manifest.Digest
-	at     time.Duration
-	safe   time.Duration // when the operator was not needed any more; 0 is not yet
-}
-
-func newOutcomes() outcomes { return outcomes{sent: map[*nodeRun]map[manifest.Digest]float64{}} }
 
 // observe notes what is so now.
 func (x *outcomes) observe(w *World, now time.Duration) {
-	e := &w.scenario.Expect
-	if e.ConvergeWithin > 0 {
-		if why := w.unsettledRobot(); why != "" {
-			x.unsettledAt, x.why = now, why
-		}
+	if why := w.unsettledRobot(); why != "" {
+		x.unsettledAt, x.why = now, why
 	}
 	if o := w.observer.order(); o != nil {
 		x.atOnce = max(x.atOnce, len(w.checks.underWay(o)))
@@ -188,38 +174,13 @@ func (x *outcomes) observe(w *World, now time.Duration) {
 	x.ships = append(x.ships, w.checks.shipped[len(x.ships):]...)
 	w.checks.mu.Unlock()
 	for i := range x.ships {
-		if s := &x.ships[i]; e.SafeToLeaveWithin > 0 && s.safe == 0 && w.safeToLeave(s.ref) {
-			s.safe = now
-		}
-	}
-	if e.SeedSends > 0 {
-		x.count(w)
-	}
-}
-
-// count notes how often each operator's node has sent each release.
-func (x *outcomes) count(w *World) {
-	for _, o := range clone(w, &w.operators) {
-		l := o.running()
-		if l == nil || l.node.View() == nil {
-			continue
-		}
-		if x.sent[l] == nil {
-			x.sent[l] = map[manifest.Digest]float64{}
-		}
-		sums := map[manifest.Digest]float64{}
-		for _, s := range l.node.Status().Seeds {
-			sums[s.Release.Digest] = max(sums[s.Release.Digest], s.SentRatio)
-		}
-		for d, ratio := range sums {
-			x.sent[l][d] = max(x.sent[l][d], ratio)
-		}
+		x.ships[i].observe(w, now)
 	}
 }
 
 // unmet is what of it is not as expected. Whoever was not settled when the run ended
 // never did, as far as anybody knows, though there was time until then.
-func (x *outcomes) unmet(e *scenario.Expect, lasts time.Duration) (list []string) {
+func (x *outcomes) unmet(e *scenario.Expect, lasts time.Duration, seedSent map[string]float64) (list []string) {
 	if e.ConvergeWithin > 0 && (x.unsettledAt > e.ConvergeWithin || x.unsettledAt >= lasts) {
 		list = append(list, fmt.Sprintf("converge_within %s: at %s %s", e.ConvergeWithin, x.unsettledAt.Round(time.Second), x.why))
 	}
@@ -227,11 +188,7 @@ func (x *outcomes) unmet(e *scenario.Expect, lasts time.Duration) (list []string
 		list = append(list, fmt.Sprintf("at_once %d: there were never more than %d rollouts under way", e.AtOnce, x.atOnce))
 	}
 	for _, s := range x.ships {
-		sent := 0.0
-		for _, of := range x.sent {
-			sent += of[s.digest]
-		}
-		if e.SeedSends > 0 && sent > e.SeedSends {
+		if sent := seedSent[string(s.ref)]; e.SeedSends > 0 && sent > e.SeedSends {
 			list = append(list, fmt.Sprintf("seed_sends %g: the operator has sent %s %.2f times", e.SeedSends, s.ref, sent))
 		}
 		switch most := e.SafeToLeaveWithin; {

@@ -16,7 +16,7 @@ import (
 func aWorld(t *testing.T, e scenario.Expect) (*World, []*payloadState) {
 	t.Helper()
 	s := &scenario.Scenario{Duration: 3 * time.Minute, Expect: e, Fleet: []scenario.Group{{Name: "cart", Count: 2, Model: "m"}}}
-	w := &World{scenario: s, trace: exact.NewWriter(nil), observer: newObserver(), byName: map[string]*machine{}}
+	w := &World{scenario: s, expect: &s.Expect, trace: exact.NewWriter(nil), observer: newObserver(), byName: map[string]*machine{}}
 	w.truth, w.checks = newGroundTruth(w), newChecks(w)
 	for i, ref := range []manifest.Ref{old, fresh} {
 		rel := &manifest.Release{Component: "app", Version: ref.Version, Counter: uint64(i + 1)}
@@ -109,21 +109,21 @@ func TestUnmet(t *testing.T) {
 }
 
 func TestUnmetOfShips(t *testing.T) {
-	x := newOutcomes()
+	x, seen := outcomes{}, newObserver()
 	x.ships = []shippedRelease{{ref: "1.1", digest: fresh.Digest, at: 10 * time.Second}}
 	e := &scenario.Expect{SeedSends: 1.5, SafeToLeaveWithin: time.Minute}
-	require.Equal(t, []string{"safe_to_leave_within 1m0s: the operator is still needed for 1.1"}, x.unmet(e, time.Hour))
+	require.Equal(t, []string{"safe_to_leave_within 1m0s: the operator is still needed for 1.1"}, x.unmet(e, time.Hour, seen.seedSent()))
 	x.ships[0].safe = 70 * time.Second
-	require.Empty(t, x.unmet(e, time.Hour))
+	require.Empty(t, x.unmet(e, time.Hour, seen.seedSent()))
 	x.ships[0].safe = 71 * time.Second
-	require.Equal(t, []string{"safe_to_leave_within 1m0s: the operator was needed for 1.1 for 1m1s"}, x.unmet(e, time.Hour))
+	require.Equal(t, []string{"safe_to_leave_within 1m0s: the operator was needed for 1.1 for 1m1s"}, x.unmet(e, time.Hour, seen.seedSent()))
 	a, b := new(nodeRun), new(nodeRun)
-	x.sent[a], x.sent[b] = map[manifest.Digest]float64{fresh.Digest: 0.75, old.Digest: 9}, map[manifest.Digest]float64{fresh.Digest: 0.75}
+	seen.sent[a], seen.sent[b] = map[string]float64{"1.1": 0.75, "1.0": 9}, map[string]float64{"1.1": 0.75}
 	x.ships[0].safe = 20 * time.Second
-	require.Empty(t, x.unmet(e, time.Hour), "what joining robots take is not asked")
-	x.sent[b][fresh.Digest] = 0.76
-	require.Equal(t, []string{"seed_sends 1.5: the operator has sent 1.1 1.51 times"}, x.unmet(e, time.Hour), "over two lives of the laptop")
-	require.Empty(t, x.unmet(&scenario.Expect{}, time.Hour))
+	require.Empty(t, x.unmet(e, time.Hour, seen.seedSent()), "what joining robots take is not asked")
+	seen.sent[b]["1.1"] = 0.76
+	require.Equal(t, []string{"seed_sends 1.5: the operator has sent 1.1 1.51 times"}, x.unmet(e, time.Hour, seen.seedSent()), "over two lives of the laptop")
+	require.Empty(t, x.unmet(&scenario.Expect{}, time.Hour, seen.seedSent()))
 }
 
 // A violation of what was not asked for is none, and of what was, no flood.

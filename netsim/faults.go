@@ -22,7 +22,7 @@ var injectors = map[string]injector{
 	"partition": (*World).partition, "clog": (*World).clog, "loss": (*World).lossy, "bandwidth": (*World).throttle,
 	"delay": (*World).delay, "duplicate": (*World).duplicate, "reorder": (*World).reorder, "garble": (*World).garble, "mtu": (*World).mtu,
 	"crash": (*World).crash, "power_cut": (*World).powerCut, "restart": (*World).restart, "pause": (*World).pause, "slow_cpu": (*World).slowCPU,
-	"switch_off": (*World).switchOff, "behave": (*World).behave, "lie": (*World).lie,
+	"out_of_memory": (*World).outOfMemory, "stop_program": (*World).stopProgram, "switch_off": (*World).switchOff, "behave": (*World).behave, "lie": (*World).lie,
 	"clock": (*World).wrongClock, "disk_full": (*World).diskFull, "bad_write": (*World).badWrite,
 	"new_address": (*World).newAddress, "move_voters": (*World).moveVoters, "move": (*World).move, "race": (*World).race,
 }
@@ -145,6 +145,7 @@ func (w *World) injectPart(ctx context.Context, p faultPart, source int) error {
 	}
 	key, _ := p.fault.Action()
 	w.truth.note("netsim", "fault", "%s %v", key, p.names)
+	w.noteHarm(&p.fault, p.names)
 	lift, err := injectors[key](w, ctx, &p.fault, p.names)
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("fault %d, %s: %w", source+1, key, err)
@@ -171,9 +172,9 @@ func (w *World) afterDelay(ctx context.Context, d time.Duration, f func()) {
 	}()
 }
 
-// boot starts a machine's node, unless something else has done so.
+// boot starts a machine's node, unless something else has done so, or keeps it off.
 func (w *World) boot(ctx context.Context, m *machine) {
-	if m.running() != nil {
+	if m.running() != nil || m.switchedOff.Load() > 0 {
 		return
 	}
 	w.truth.note(m.name, "boot", "starts again")

@@ -97,6 +97,12 @@ func (w *World) shutDown(ctx context.Context, m *machine) {
 func (w *World) restart(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
 	w.each(names, func(m *machine) {
 		w.afterDelay(ctx, 0, func() {
+			if gap := f.Restart.ProgramFirst; gap > 0 {
+				w.eachPayload([]string{m.name}, func(p *payload) { p.Kill("signal: terminated") })
+				if sleepUntil(ctx, time.Now().Add(gap)) != nil {
+					return
+				}
+			}
 			w.shutDown(ctx, m)
 			w.afterDelay(ctx, f.Restart.Down+w.bootTime(m), func() { w.boot(ctx, m) })
 		})
@@ -106,9 +112,10 @@ func (w *World) restart(ctx context.Context, f *scenario.Fault, names []string) 
 
 // switchOff shuts machines down, without a goodbye if it is silent, until it is lifted.
 func (w *World) switchOff(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
+	w.noteSent()
 	var off sync.WaitGroup
 	w.each(names, func(m *machine) {
-		if f.SwitchOff.Silent {
+		if m.switchedOff.Add(1); f.SwitchOff.Silent {
 			w.losePower(m, suddenLoss)
 		} else {
 			off.Go(func() { w.shutDown(ctx, m) })
@@ -116,7 +123,10 @@ func (w *World) switchOff(ctx context.Context, f *scenario.Fault, names []string
 	})
 	off.Wait()
 	return func() {
-		w.each(names, func(m *machine) { w.afterDelay(ctx, w.bootTime(m), func() { w.boot(ctx, m) }) })
+		w.each(names, func(m *machine) {
+			m.switchedOff.Add(-1)
+			w.afterDelay(ctx, w.bootTime(m), func() { w.boot(ctx, m) })
+		})
 	}, nil
 }
 
@@ -154,20 +164,4 @@ func (w *World) setSlow(names []string, factor int) {
 			r.mu.Unlock()
 		}
 	}
-}
-
-// behave makes payloads behave otherwise.
-func (w *World) behave(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	set := func(as *scenario.Behaviour) {
-		for _, n := range names {
-			if r := w.robotNamed(n); r != nil {
-				r.force(f.Behave.Release, as)
-				for _, p := range r.parts {
-					p.Reconsider()
-				}
-			}
-		}
-	}
-	set(&f.Behave.As)
-	return func() { set(nil) }, nil
 }

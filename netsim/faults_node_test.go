@@ -50,7 +50,7 @@ func TestCrashAtAStep(t *testing.T) {
 	for step, power := range map[string]string{"app/armed": "crash", "app/activated": "crash", "app/trial": "power_cut"} {
 		t.Run(step, func(t *testing.T) {
 			s := runScenario(t, small+`
-story: [{after: joined, ship: {version: "1.1", canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 3s}}]
+story: [{after: joined, ship: {version: "1.1", install_deadline: 5m, canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 3s}}]
 faults: [{at: 5s, pick: cart-2, `+power+`: {restart: 3s, step: `+step+`}}]
 expect: {active: "1.1"}
 `, nil)
@@ -69,7 +69,7 @@ expect: {active: "1.1"}
 func TestBehave(t *testing.T) {
 	s := runScenario(t, small+`
 story:
-  - {after: joined, ship: {version: "1.1", canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 3s, max_failures: 1, batch: 5}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 3s, max_failures: 1, batch: 5}}
 faults: [{when: started 1.1, for: 30s, pick: cart-4, behave: {as: crash-at-start, release: "1.1"}}]
 expect: {active: "1.1", left_behind: 1}
 `, nil)

@@ -20,11 +20,12 @@ const stopping = 20 * time.Second
 // A machine is one computer: what outlives its node, and the node that runs on it
 // now. The story's goroutine starts and ends it; a fail point may end it too.
 type machine struct {
-	name   string
-	host   *fabric.Host
-	cfg    node.Config
-	number exact.Machine // whose clock the node reads
-	disk   *disk.Disk    // nil if its files are the host's own
+	name        string
+	host        *fabric.Host
+	cfg         node.Config
+	number      exact.Machine // whose clock the node reads
+	disk        *disk.Disk    // nil if its files are the host's own
+	switchedOff atomic.Int32  // by so many faults that last: power that comes back does not boot it
 
 	mu       sync.Mutex
 	current  *nodeRun  // guarded by mu: nil while the machine is off

@@ -104,11 +104,13 @@ func (x *observer) isHalted() bool {
 }
 
 // reach notes that something has come true for the first time.
-func (x *observer) reach(c scenario.Condition) {
+func (x *observer) reach(c scenario.Condition) { x.reachAt(c, time.Since(Start)) }
+
+func (x *observer) reachAt(c scenario.Condition, at time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if _, ok := x.reached[c]; !ok {
-		x.reached[c] = time.Since(Start)
+		x.reached[c] = at
 	}
 }
 
@@ -133,7 +135,7 @@ func (w *World) observe() {
 			s = lastSeen{run: l}
 		}
 		v := l.node.View()
-		if v != nil && v != s.view {
+		if v != nil && (s.view == nil || *v != *s.view) {
 			w.checks.onVerified(m, s.view, v)
 			w.onOrder(v.Order)
 		}
@@ -166,7 +168,7 @@ func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 				}
 			}
 		}
-		w.observer.reach(scenario.Condition{Event: e.Phase, Release: w.refOf(e.Component, e.Release)})
+		w.observer.reachAt(scenario.Condition{Event: e.Phase, Release: w.refOf(e.Component, e.Release)}, l.since.Add(lived).Sub(Start))
 	case "leader":
 		w.observer.reach(scenario.Condition{Event: scenario.HasLeader})
 	case "order":
@@ -199,6 +201,7 @@ func (w *World) onOrder(o *order.Order) {
 	w.observer.take(o, opened)
 	w.record(was, o)
 	if r := o.Rollout; r != nil {
+		w.checks.report(w.checks.absentCanaries(r))
 		for _, event := range eventsOf(o) {
 			w.observer.reach(scenario.Condition{Event: event, Release: w.refOf(r.Component, r.Release.Version)})
 		}
@@ -315,6 +318,7 @@ func (w *World) safeToLeave(name scenario.Ref) bool {
 			}
 		}
 		if safe == len(r.files) {
+			w.observer.reach(scenario.Condition{Event: scenario.SafeToLeave, Release: name})
 			return true
 		}
 	}

@@ -26,9 +26,10 @@ import (
 // An operator is a laptop with the keys.
 type operator struct {
 	machine
-	w       *World
-	key     ed25519.PrivateKey
-	intents uint64 // guarded by World.mu: the counter of this key's intents
+	w        *World
+	key      ed25519.PrivateKey
+	starting time.Duration // from the command to the signed plan
+	intents  uint64        // guarded by World.mu: the counter of this key's intents
 }
 
 // A release is what was built.
@@ -203,6 +204,9 @@ func (o *operator) publish(ctx context.Context, r *release) error {
 	if err != nil {
 		return err
 	}
+	if n.View().Order == nil { // or it would start with this release
+		return errors.New("the swarm has not started yet")
+	}
 	if _, err := n.Import(ctx, r.star); err != nil {
 		return fmt.Errorf("seed %s: %w", r.Version, err)
 	}
@@ -217,7 +221,7 @@ func (o *operator) publish(ctx context.Context, r *release) error {
 	switch done, err := n.TakeTrust(ctx, b.Encode()); {
 	case err != nil:
 		return fmt.Errorf("publish %s: %w", r.Version, err)
-	case !done && n.View().Order != nil:
+	case !done:
 		return fmt.Errorf("publish %s: the voters have not taken it yet: %w", r.Version, context.Cause(ctx))
 	}
 	return nil
@@ -226,6 +230,10 @@ func (o *operator) publish(ctx context.Context, r *release) error {
 // ship publishes a release and brings a plan for it to the swarm.
 func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship) error {
 	if err := o.publish(ctx, r); err != nil {
+		return err
+	}
+	asked := time.Now()
+	if err := sleepUntil(ctx, asked.Add(o.starting)); err != nil {
 		return err
 	}
 	n, err := o.on()
@@ -261,7 +269,7 @@ func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship) error
 		return err
 	}
 	o.w.checks.onShip(p, sealed.Digest(), r.Release, v)
-	o.w.observer.shipped(p, sealed.Digest())
+	o.w.observer.shipped(p, sealed.Digest(), asked.Sub(Start))
 	start := &rollout.Start{
 		Intent: o.signIntent(rollout.Intent{Verb: rollout.VerbStart, Plan: sealed.Digest(), Extract: x.Digest()}),
 		Plan:   sealed.Encode(), Release: r.Encode(), Extract: x,
@@ -274,10 +282,13 @@ func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship) error
 		}
 	}
 	err = n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: start})
-	if err == nil && o.w.isRehearsed(r) {
-		err = o.openGates(ctx, r)
+	if err != nil {
+		return err
 	}
-	return err
+	if o.w.started.Add(1); o.w.isRehearsed(r) {
+		return o.openGates(ctx, r)
+	}
+	return nil
 }
 
 // signIntent signs an intent.

@@ -90,7 +90,7 @@ func (w *World) leaders() []string {
 	var names []string
 	for _, name := range w.voters() {
 		if m := w.machineNamed(name); m != nil && m.view() != nil {
-			if s := m.running().node.Status(); s.Self.Leader {
+			if _, leads := m.running().node.Leads(); leads {
 				names = append(names, name)
 			}
 		}

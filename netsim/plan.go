@@ -3,7 +3,10 @@ package netsim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/starling-swarm/starling/netsim/scenario/strict"
 
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -41,6 +44,7 @@ func (w *World) plan(r *release, s *scenario.Ship) (*rollout.Plan, error) {
 		LeaseSeconds: seconds(s.Lease), OnOperatorLost: endActions[s.OnOperatorLost],
 		DespiteQuarantine: s.DespiteQuarantine, Reason: s.Reason,
 	}
+	p.WaveGate.MaxFailuresPermille, p.SoakGate.MaxFailuresPermille = permille(s.MaxFailuresShare), permille(s.MaxFailuresShare)
 	for _, share := range s.Waves {
 		p.Waves = append(p.Waves, permille(share))
 	}
@@ -75,3 +79,33 @@ func (w *World) plan(r *release, s *scenario.Ship) (*rollout.Plan, error) {
 func seconds(d time.Duration) uint32 { return uint32(d / time.Second) }
 
 func permille(s scenario.Share) uint16 { return uint16(int64(s) * 1000 / int64(scenario.Whole)) }
+
+// timesOf are the flags that give starling rollout start the times and the patience of p, which may be nil.
+func timesOf(p *rollout.Plan) string {
+	if p == nil {
+		return ""
+	}
+	d := rollout.DefaultPlan()
+	var flags []string
+	for _, f := range []struct {
+		name      string
+		is, usual uint32
+	}{
+		{"watch", p.CanaryGate.SoakSeconds, d.CanaryGate.SoakSeconds},
+		{"robot-hours", uint32(p.CanaryGate.ExposureSeconds), 10 * p.CanaryGate.SoakSeconds},
+		{"wave-watch", p.WaveGate.SoakSeconds, d.WaveGate.SoakSeconds},
+		{"final-watch", p.SoakGate.SoakSeconds, d.SoakGate.SoakSeconds},
+		{"min-healthy", p.MinHealthySeconds, d.MinHealthySeconds},
+		{"healthy-deadline", p.HealthyDeadlineSeconds, d.HealthyDeadlineSeconds},
+		{"silence-deadline", p.SilenceDeadlineSeconds, d.SilenceDeadlineSeconds},
+		{"install-deadline", p.InstallDeadlineSeconds, d.InstallDeadlineSeconds},
+	} {
+		if f.is != f.usual {
+			flags = append(flags, "--"+f.name, strict.FormatDuration(time.Duration(f.is)*time.Second))
+		}
+	}
+	if p.WaveGate.MaxFailuresPermille == 0 {
+		flags = append(flags, fmt.Sprint("--max-failures ", p.WaveGate.MaxFailures))
+	}
+	return strings.Join(flags, " ")
+}

@@ -51,6 +51,8 @@ var plantedRuns = []plantedRun{
 	{"done-too-soon", "testdata/planted/wait-for-all.yaml", 0},
 	{"ignore-illness", "ill-later", 0},
 	{"out-of-step", "hall-together", 0},
+	{"blame-the-reboot", "reboot-on-trial", 0},
+	{"draw-the-absent", "testdata/planted/most-are-off.yaml", 0},
 	{"far-behind", "testdata/planted/far-behind.yaml", 0},
 }
 

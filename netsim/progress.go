@@ -122,5 +122,5 @@ func (w *World) hasTargets(f *scenario.Fault, names []string) bool {
 
 // needsPayload reports whether a fault is about an update, which only robots have.
 func needsPayload(f *scenario.Fault) bool {
-	return f.Behave != nil || f.Crash != nil && f.Crash.Step != "" || f.PowerCut != nil && f.PowerCut.Step != ""
+	return f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil || f.Crash != nil && f.Crash.Step != "" || f.PowerCut != nil && f.PowerCut.Step != ""
 }

@@ -11,7 +11,7 @@ import (
 func TestWhatDidNotHappen(t *testing.T) {
 	s := runScenario(t, small+`
 story:
-  - {after: joined, ship: {version: "1.1", soak: 2s, waves: [100%], batch: 2}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, soak: 2s, waves: [100%], batch: 2}}
   - {after: rolled-back 1.1, halt: too late}
   - {clear: later still}
 faults:

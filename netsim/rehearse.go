@@ -51,6 +51,7 @@ func Rehearsal(s *scenario.Scenario, p *rollout.Plan, r *manifest.Release) (*sce
 	}
 	to.Variants, to.Size = variants, largest
 	from.Size, from.Behaviour = largest, to.Behaviour
+	from.Installed = slices.ContainsFunc(c.Releases, func(r scenario.Release) bool { return r.Component == p.Component && r.Installed })
 	c.Releases, to.Shared = others(c.Releases, p.Component)
 	c.Releases = append(c.Releases, from, to)
 	rename(c, s, p.Component, from.Ref(), to.Ref())

@@ -40,6 +40,11 @@ type Report struct {
 	Memory  int64   `json:"peak_rss_bytes,omitempty"`
 	Nodes   int     `json:"nodes"`
 	Robots  int     `json:"robots"`
+	// Answers say in sentences when each rollout is done, who is missing, and how long the operator is needed.
+	Answers []string  `json:"answers"`
+	Seeding []Seeding `json:"seeding"`
+	// Tried is what changes of the scenario came to, if somebody has tried them: see Alternatives.
+	Tried []Tried `json:"tried,omitempty"`
 	// Verdicts are one for each invariant. Violations are promises that were broken,
 	// Unmet is what was expected and is not so: both empty if all went well.
 	Verdicts   []Verdict `json:"verdicts"`
@@ -176,7 +181,7 @@ func (r *Report) Why() string {
 }
 
 // report is what this run has shown. It is made when all machines have stopped.
-func (w *World) report(behind []Left) *Report {
+func (w *World) report(behind []Left, waiting map[string][]Left) *Report {
 	digest, traffic := w.net.Digest(), w.net.Traffic()
 	w.truth.mu.Lock()
 	worst := w.truth.worst
@@ -201,9 +206,15 @@ func (w *World) report(behind []Left) *Report {
 	for _, v := range w.checks.violations() {
 		r.Violations = append(r.Violations, breach(v))
 	}
-	r.Verdicts = verdicts(&w.scenario.Expect, r.Violations)
+	r.Verdicts = verdicts(w.expect, r.Violations)
 	r.complete(w.goals(), x.whole)
-	r.Hints, r.Untold, r.Idle = w.hints(r), w.unfinishedSteps(), w.idleFaults()
+	for i := range r.Rollouts {
+		r.Rollouts[i].Without = append([]Left{}, waiting[r.Rollouts[i].Release]...)
+	}
+	r.Seeding = w.seedings(waiting)
+	r.Hints, r.Untold = w.hints(r), w.unfinishedSteps()
+	r.Idle = append(append(w.idleFaults(), w.links.idle()...), w.otherVoters(r.Voters)...)
+	r.Answers = append(w.neverJoined(), r.answers()...)
 	return r
 }
 
@@ -277,13 +288,14 @@ func (w *World) results() []RolloutResult {
 	list := []RolloutResult{}
 	x := w.observer
 	x.mu.Lock()
-	lasts, steps, firsts := maps.Clone(x.rollouts), maps.Clone(x.steps), maps.Clone(x.firsts)
+	asked, lasts, steps, firsts := maps.Clone(x.asked), maps.Clone(x.rollouts), maps.Clone(x.steps), maps.Clone(x.firsts)
 	x.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(lasts)) {
 		o := lasts[id]
 		ref := w.refOf(o.Component, o.Release.Version)
 		list = append(list, RolloutResult{
 			ID: id, Release: string(ref), Status: o.Status.String(), Stage: stageOf(o), Reason: w.nameRobots(o.Reason), Touched: w.touched(ref),
+			Unwanted: slices.Contains(w.expect.Reverted, ref), Asked: asked[o.Plan].Seconds(), Flags: timesOf(x.planOf(id)),
 			Canaries: append([]string{}, firsts[id]...), Steps: append([]Step{}, steps[id]...),
 		})
 	}

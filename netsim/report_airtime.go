@@ -35,7 +35,7 @@ func (a *airtime) look(now time.Duration, cells []fabric.CellTraffic) {
 	for _, c := range cells {
 		k := cell{c.Radio, c.X, c.Y}
 		if window > 0 {
-			share := float64(c.Busy-a.last[k]) / float64(window)
+			share := min(float64(c.Busy-a.last[k])/float64(window), 1)
 			a.peak[k], a.now = max(a.peak[k], share), max(a.now, share)
 			if share >= saturated {
 				a.full[k] += window

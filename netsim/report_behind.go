@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
 )
 
 // A Left is a robot that runs something else than the others in the end.
@@ -14,7 +15,14 @@ type Left struct {
 	Runs    string `json:"runs"`    // empty: nothing
 	Why     string `json:"why"`     // as it really is
 	Says    string `json:"says"`    // its own node's explanation; empty if it is off
+	// Fetched is the share of the image that it has, while it fetches that.
+	Fetched float64 `json:"fetched,omitempty"`
 }
+
+// notSwitched is a Why of which the robot knows more than the truth.
+const notSwitched = "it has not switched"
+
+const isOff = "it is off"
 
 // behind lists the robots that run neither what is active nor what is rolling out, and why.
 func (w *World) behind() []Left {
@@ -34,20 +42,46 @@ func (w *World) behind() []Left {
 			if s.running == s.committed && w.checks.isAhead(o, p, s.committed) {
 				continue
 			}
-			want := w.release(c.Active.Digest)
-			l := Left{Robot: r.name, Release: string(w.refOf(p.component, c.Active.Version)), Why: w.why(r, want, s, core)}
-			if !s.running.IsZero() {
-				l.Runs = string(w.refOf(p.component, s.running.Version))
-			}
-			if n := r.running(); n != nil {
-				if x, err := n.node.Explain(r.name); err == nil {
-					l.Says = x.Text
-				}
-			}
-			list = append(list, l)
+			list = append(list, w.left(p, c.Active, core))
 		}
 	}
 	return list
+}
+
+// without lists, by each release that was shipped, the robots that it is for and that have not committed it.
+func (w *World) without() map[string][]Left {
+	all, core := map[string][]Left{}, w.largestIsland()
+	for _, s := range w.checks.outcomes.ships {
+		rel := w.release(s.digest)
+		for _, r := range w.allRobots() {
+			for _, p := range r.parts {
+				if p.component == rel.Component && rel.fits(r.model) && !w.observer.isRevoked(r.name) && w.truth.stateOf(p).committed.Counter < rel.Counter {
+					all[string(s.ref)] = append(all[string(s.ref)], w.left(p, rel.Ref(), core))
+				}
+			}
+		}
+	}
+	return all
+}
+
+// left says why a payload does not run a release.
+func (w *World) left(p *payload, want manifest.Ref, core []int) Left {
+	r, s := p.r, w.truth.stateOf(p)
+	l := Left{Robot: r.name, Release: string(w.refOf(p.component, want.Version)), Why: w.why(r, w.release(want.Digest), s, core)}
+	if !s.running.IsZero() {
+		l.Runs = string(w.refOf(p.component, s.running.Version))
+	}
+	if n := r.running(); n != nil {
+		if x, err := n.node.Explain(r.name); err == nil {
+			l.Says = x.Text
+		}
+		for _, c := range n.node.Status().Here {
+			if c.Release != nil && c.Release.Digest == want.Digest && c.Phase == member.Fetching.String() {
+				l.Fetched = float64(c.Progress) / 1000
+			}
+		}
+	}
+	return l
 }
 
 // why is what really keeps a robot from running a release, the strongest reason first.
@@ -58,7 +92,7 @@ func (w *World) why(r *robot, want *release, s payloadState, core []int) string 
 	case r.died() != nil:
 		return fmt.Sprintf("its node ended: %v", r.died())
 	case r.running() == nil:
-		return "it is off"
+		return isOff
 	case want == nil:
 		return "nobody knows this release"
 	case !want.fits(r.model):
@@ -72,7 +106,7 @@ func (w *World) why(r *robot, want *release, s payloadState, core []int) string 
 	case s.running == (manifest.Ref{}):
 		return "nothing runs on it"
 	}
-	return "it has not switched"
+	return notSwitched
 }
 
 // largestIsland are the hosts of the largest group that reach each other.

@@ -32,6 +32,9 @@ func (w *World) hints(r *Report) []string {
 			}
 		}
 	}
+	if p := betterProfile(w.scenario); p != "" && r.shortfall() != "" {
+		list = append(list, fmt.Sprintf("profile %s is made for better links than these: world: {profile: %s}, and starling init --profile %[2]s", w.scenario.World.Profile, p))
+	}
 	list = append(append(list, hintFullChannel(r)...), hintSentOften(r)...)
 	return append(list, hintStuckStep(w.truth.since(0))...)
 }
@@ -57,6 +60,12 @@ func hintStuckStep(notes []Note) []string {
 func hintCutShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Duration) string {
 	if x.Status != "running" || r.Virtual < lasts.Seconds()-1 || len(x.Steps) == 0 {
 		return ""
+	}
+	if s := r.seedingOf(x.Release); s != nil && len(s.Stranded) > 0 {
+		return fmt.Sprintf("the laptop must stay longer for %s, or come back: {after: safe-to-leave %[1]s, leave: operator} in the story shows how long", x.Release)
+	}
+	if len(x.Without) > 0 && !slices.ContainsFunc(x.Without, func(l Left) bool { return l.Why != isOff }) {
+		return "" // time does not switch them on
 	}
 	soak := patienceOf(p)
 	left := lasts.Seconds() - x.began()
@@ -129,7 +138,7 @@ func hintBriefCanary(r *Report, x *RolloutResult, p *rollout.Plan) string {
 func hintFullChannel(r *Report) (list []string) {
 	worst := -1
 	for i, c := range r.Cells {
-		if c.Full >= fullFor.Seconds() && (worst < 0 || c.Full > r.Cells[worst].Full) {
+		if c.Full >= max(fullFor.Seconds(), r.Virtual/20) && (worst < 0 || c.Full > r.Cells[worst].Full) {
 			worst = i
 		}
 	}

@@ -19,6 +19,14 @@ type RolloutResult struct {
 	Touched  []string `json:"touched"`  // robots that ever ran the release
 	Canaries []string `json:"canaries"` // in the order in which they were opened
 	Steps    []Step   `json:"steps"`
+	// Without are the robots that the release is for and that have not committed it in the end.
+	Without []Left `json:"without"`
+	// Unwanted says that the scenario expects the release to come back.
+	Unwanted bool `json:"unwanted,omitempty"`
+	// Asked is when the operator gave the command, and Flags are the times in which its plan differs from
+	// the defaults of starling rollout start.
+	Asked float64 `json:"asked"`
+	Flags string  `json:"flags,omitempty"`
 }
 
 // A Step is how a rollout stands from a time on.
@@ -91,8 +99,8 @@ func (r *Report) rolloutOf(release string) *RolloutResult {
 
 // began is when the rollout started.
 func (x *RolloutResult) began() float64 {
-	if len(x.Steps) == 0 {
-		return 0
+	if x.Asked > 0 || len(x.Steps) == 0 {
+		return x.Asked
 	}
 	return x.Steps[0].At
 }

@@ -2,6 +2,7 @@ package netsim
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -37,6 +38,7 @@ func (s *Series) text(b *strings.Builder) {
 	for _, f := range s.Spread() {
 		fmt.Fprintf(b, "  %-14s on every robot in %d of %d runs; last robot after p50 %s, p90 %s, worst %s\n", f.Release, f.Runs, len(s.Runs), clock(f.P50), clock(f.P90), clock(f.Worst))
 	}
+	s.textRanges(b)
 	for _, m := range s.missed() {
 		fmt.Fprintf(b, "  did not happen in %d of %d runs: %s\n", m.runs, len(s.Runs), m.what)
 	}
@@ -45,6 +47,29 @@ func (s *Series) text(b *strings.Builder) {
 		worst = max(worst, r.OutOfService)
 	}
 	fmt.Fprintf(b, "  at most %d robots out of service at once in any run\n", worst)
+}
+
+// textRanges says between which times the laptop may leave, and a release that misses robots has come to the others.
+func (s *Series) textRanges(b *strings.Builder) {
+	took := map[string][]float64{}
+	for _, r := range s.Runs {
+		for _, x := range r.Seeding {
+			note := func(what string, at float64) {
+				line := fmt.Sprintf("  %-14s %s", x.Release, what)
+				took[line] = append(took[line], at-x.Shipped)
+			}
+			if c := r.completionOf(x.Release); c.Last == nil && c.Robots > 0 {
+				note(fmt.Sprintf("on %d of %d robots", c.Robots, c.For), r.lastCommit(x.Release))
+			}
+			if x.SafeToLeave != nil {
+				note("safe to leave", *x.SafeToLeave)
+			}
+		}
+	}
+	for _, line := range slices.Sorted(maps.Keys(took)) {
+		t := took[line]
+		fmt.Fprintf(b, "%s in %d of %d runs, after %s to %s\n", line, len(t), len(s.Runs), clock(slices.Min(t)), clock(slices.Max(t)))
+	}
 }
 
 // A miss is something that the scenario asks for and that did not happen in some runs.

@@ -43,7 +43,7 @@ func told() *Report {
 				{At: 90, Status: "running", Stage: "wave 1", Open: []string{"cart-2", "cart-3"}},
 			},
 		}},
-		Behind:  []Left{{"cart-4", "1.1", "1.0", "it is off", ""}, {"cart-3", "1.1", "1.0", "it has a release on trial", "cart-3 runs 1.1 on trial"}},
+		Behind:  []Left{{"cart-4", "1.1", "1.0", "it is off", "", 0}, {"cart-3", "1.1", "1.0", "it has a release on trial", "cart-3 runs 1.1 on trial", 0}},
 		Leaders: []Leadership{{2, "cart-1"}, {100, ""}, {110, "cart-2"}}, Voters: []Electorate{{1, []string{"cart-1", "cart-2", "cart-3", "operator"}}, {200, []string{"base-1", "cart-1", "cart-2", "cart-3"}}},
 		Cells:    []Cell{{"wifi-mesh", 0, 1, 0.4, 0.97, 65}, {"wifi-mesh", 0, 0, 0.1, 0.3, 0}},
 		Machines: []Machine{{"operator", "", map[string]uint64{"bulk": 3 << 20}}, {"base-1", "", nil}, {"cart-1", "mk1", nil}, {"cart-2", "mk1", nil}, {"cart-3", "mk1", nil}, {"cart-4", "mk2", nil}},

@@ -52,6 +52,14 @@ func (r *Report) text(b *strings.Builder) {
 		fmt.Fprintf(b, "DIED %s\n%s", r.Died, r.replayLine(""))
 		return
 	}
+	if len(r.Answers) > 0 {
+		fmt.Fprintf(b, "\n%s\n", strings.Join(r.Answers, "\n"))
+		if len(r.Rollouts) > 0 {
+			b.WriteString("(times count from the command that shipped it; they vary with the seed, and --runs 10 shows how much)\n")
+		}
+		b.WriteString("\n")
+	}
+	r.textTried(b)
 	r.textRollouts(b)
 	r.textTraffic(b)
 	r.textVerdicts(b)
@@ -62,18 +70,27 @@ func (r *Report) text(b *strings.Builder) {
 			fmt.Fprintf(b, "    %9.3f s %-12s %-10s %s\n", n.At, n.Machine, n.Kind, n.Text)
 		}
 	}
-	for _, u := range r.Unmet {
+	for i, u := range r.Unmet {
+		if i == shownBehind {
+			fmt.Fprintf(b, "NOT MET and %d more\n", len(r.Unmet)-i)
+			break
+		}
 		fmt.Fprintf(b, "NOT MET %s\n", u)
 	}
 	for _, n := range slices.Concat(r.Untold, r.Idle) {
 		fmt.Fprintf(b, "did not happen: %s\n", n)
 	}
 	for _, h := range r.Hints {
+		if len(r.Tried) > 0 { // what was tried goes before a guess
+			h, _, _ = strings.Cut(h, "; fewer robots")
+		}
 		fmt.Fprintf(b, "hint: %s\n", h)
 	}
 	switch {
 	case !r.OK():
 		b.WriteString(r.replayLine(""))
+	case r.shortfall() != "":
+		fmt.Fprintf(b, "every promise held, and no expectation failed; but %s\n", r.shortfall())
 	case len(r.Untold)+len(r.Idle) > 0:
 		b.WriteString("every promise held, and everything expected came; but not all that should have happened did\n")
 	default:
@@ -85,6 +102,9 @@ func (r *Report) text(b *strings.Builder) {
 func (r *Report) textRollouts(b *strings.Builder) {
 	for _, x := range r.Rollouts {
 		fmt.Fprintf(b, "  rollout %d of %s: %s in %s, ran on %d of %d robots%s\n", x.ID, x.Release, x.Status, x.Stage, len(x.Touched), r.Robots, because(x.Reason))
+		if x.Flags != "" {
+			fmt.Fprintf(b, "    unlike the command line's defaults: %s\n", x.Flags)
+		}
 	}
 	b.WriteString("\n  release          robots   shipped   fetched       p50       p90      last   operator sent\n")
 	for _, c := range r.Completion {
@@ -141,7 +161,9 @@ func (r *Report) textBehind(b *strings.Builder) {
 			says = "; it says: " + l.Says
 		}
 		does := fmt.Sprintf("runs %s, not %s", orNothing(l.Runs), l.Release)
-		if l.Runs == l.Release {
+		if l.Why == isOff && l.Runs == "" {
+			does = "does not run " + l.Release
+		} else if l.Runs == l.Release {
 			does = "has not committed " + l.Release
 		}
 		fmt.Fprintf(b, "  left behind: %s %s: %s%s\n", l.Robot, does, l.Why, says)
@@ -175,5 +197,5 @@ func clockOf(at, from *float64) string {
 	case from == nil:
 		return clock(*at)
 	}
-	return clock(*at - *from)
+	return clock(max(*at-*from, 0)) // before: a rollout of the same release had brought it
 }

@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -20,20 +21,21 @@ type timeline struct {
 	firsts     map[uint64][]string               // canaries of each rollout, as they were opened
 	sent       map[*nodeRun]map[string]float64   // by a run of an operator's node, and release: how often it was sent
 	plans      map[manifest.Digest]*rollout.Plan // by the digest of the plan's envelope
+	asked      map[manifest.Digest]time.Duration // the same: when the command was given
 	air        airtime
 	last       stretch
 }
 
 func newTimeline() timeline {
 	return timeline{sampleGap: sampleEvery, steps: map[uint64][]Step{}, firsts: map[uint64][]string{}, sent: map[*nodeRun]map[string]float64{},
-		plans: map[manifest.Digest]*rollout.Plan{}, air: newAirtime()}
+		plans: map[manifest.Digest]*rollout.Plan{}, asked: map[manifest.Digest]time.Duration{}, air: newAirtime()}
 }
 
 // shipped keeps the plan that an operator signed.
-func (x *observer) shipped(p *rollout.Plan, digest manifest.Digest) {
+func (x *observer) shipped(p *rollout.Plan, digest manifest.Digest, asked time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.plans[digest] = p
+	x.plans[digest], x.asked[digest] = p, asked
 }
 
 // record notes what a new order changed: the rollout's step, and the voters.
@@ -72,12 +74,11 @@ func (w *World) record(was, o *order.Order) {
 	}
 }
 
-// sentNow is how often each operator's node has sent each release in its run, or the
-// last one: the most of any variant.
+// sentNow is how often each operator's node has sent each release in its run: the most of any variant.
 func (w *World) sentNow() map[*nodeRun]map[string]float64 {
 	out := map[*nodeRun]map[string]float64{}
 	for _, o := range clone(w, &w.operators) {
-		l := o.lastRun()
+		l := o.running()
 		if l == nil || l.node.View() == nil {
 			continue
 		}
@@ -103,4 +104,12 @@ func (x *observer) seedSent() map[string]float64 {
 		}
 	}
 	return sum
+}
+
+// noteSent keeps what sentNow says: a node that has ended says nothing.
+func (w *World) noteSent() {
+	sent := w.sentNow()
+	w.observer.mu.Lock()
+	defer w.observer.mu.Unlock()
+	maps.Copy(w.observer.sent, sent)
 }

@@ -121,7 +121,7 @@ releases:
   - {version: "1.1", size: 64KiB, shared: 50%}
 story:
   - {at: 40s, revoke: cart-8}
-  - {at: 150s, ship: {version: "1.1", waves: [100%]}}
+  - {at: 150s, ship: {version: "1.1", install_deadline: 5m, waves: [100%]}}
 faults:
   - {at: 30s, for: 90s, partition: {groups: [2 of robots but voters cart-8]}}
 expect: {active: "1.1", left_behind: 1}

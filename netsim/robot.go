@@ -22,7 +22,7 @@ import (
 const (
 	minHealthy      = 2 * time.Second
 	healthyDeadline = time.Minute
-	probeEvery      = time.Second
+	probeEvery      = install.DefaultProbeEvery
 )
 
 // A robot is a machine with payloads.
@@ -35,6 +35,7 @@ type robot struct {
 	mu             sync.Mutex
 	plannedCrashes []plannedCrash                      // guarded by mu: those that faults have planned for the machine
 	forced         map[scenario.Ref]scenario.Behaviour // guarded by mu: by faults; "" is any release
+	harmed         bool                                // guarded by mu: a fault has hit it that a node cannot tell from a bad release
 	slow           int                                 // guarded by mu: how many times slower a fault makes the computer; 0 is not
 }
 
@@ -174,6 +175,7 @@ func (w *World) behaviour(p *payload, ref manifest.Ref) installtest.Behaviour {
 	p.r.mu.Unlock()
 	out := acts(b, p.r.startCount() > 1)
 	if g := p.r.group; g != nil { // the image is read back whole before it is run
+		out.StartTakes = g.Device.Switch
 		out.InstallTakes = time.Duration(float64(rel.spec.Bytes(p.r.model)) / float64(g.Device.Hash) * float64(g.Device.Slow*slow) * float64(time.Second))
 	}
 	return out

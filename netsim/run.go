@@ -38,22 +38,12 @@ type Options struct {
 	// Files holds what a scenario names besides itself: traces of movement. Nil is
 	// enough for one that names nothing.
 	Files fs.FS
+	// Expect, if set, is asked for the scenario's expectations when the run is over: so not even the
+	// memory that they take can move an exact run.
+	Expect func() (*scenario.Expect, error)
 }
 
-const (
-	lookEvery = time.Second
-	// Garbage is collected when the network has carried so much, for garbage comes of
-	// work, or at the latest after so much virtual time. What the runtime knows of its
-	// heap would be a better measure, but it differs a little from run to run, and when
-	// a collection happens must not.
-	// A collection looks at all that is alive, so in a large swarm it waits for more.
-	quietAfter    = 15_000 // events of the network, at least
-	quietAfterFor = 45     // for each node
-	quietEvery    = 3 * time.Minute
-	// looksForGarbage is how often in lookEvery that is looked at: a crowd that joins makes
-	// gigabytes in a second.
-	looksForGarbage = 10
-)
+const lookEvery = time.Second
 
 var routings = map[string]fabric.Routing{"none": fabric.None, "mesh": fabric.Mesh, "star": fabric.Star}
 
@@ -91,7 +81,7 @@ func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 		return nil, err
 	}
 	w := &World{
-		scenario: s, clocks: clocks, seed: o.Seed, swarm: "netsim", dir: o.Dir, log: o.Log, trace: exact.NewWriter(nil), events: o.Trace,
+		scenario: s, expect: &s.Expect, clocks: clocks, seed: o.Seed, swarm: "netsim", dir: o.Dir, log: o.Log, trace: exact.NewWriter(nil), events: o.Trace,
 		byName: map[string]*machine{}, discoverable: discoverable{by: map[int]node.Neighbour{}}, counters: map[string]uint64{}, observer: newObserver(), rehearsed: o.Plan, populated: make(chan struct{}), faultCounts: map[int]faultCount{},
 	}
 	w.truth, w.checks = newGroundTruth(w), newChecks(w)
@@ -101,6 +91,9 @@ func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 	}
 	time.Sleep(time.Until(Start))
 	c := fabric.Config{Seed: w.random("network").number(), Routing: routings[s.World.Routing], Hub: s.World.Hub}
+	if w.links = newLinks(s); len(w.links) > 0 {
+		c.Tune = w.links.tune
+	}
 	if o.Trace != nil {
 		c.Trace = func(e fabric.Event) { o.Trace.Event("%v", e) }
 	}
@@ -121,16 +114,21 @@ func (w *World) run(ctx context.Context, o Options) (*Report, error) {
 	go func() { netDone <- w.net.Run(ctx) }()
 	playing, over := context.WithCancel(ctx)
 	err := w.play(playing, o)
-	// Both ask the nodes, which end with the play.
+	// These ask the nodes, which end with the play.
 	w.sample()
-	behind := w.behind()
+	behind, without := w.behind(), w.without()
 	over()
 	w.stop()
 	cancel()
 	if err := errors.Join(err, <-netDone); err != nil {
 		return nil, err
 	}
-	return w.report(behind), nil
+	if o.Expect != nil {
+		if w.expect, err = o.Expect(); err != nil {
+			return nil, err
+		}
+	}
+	return w.report(behind, without), nil
 }
 
 // play returns when the scenario is over. The nodes and the story go on until ctx ends.
@@ -154,8 +152,8 @@ func (w *World) play(ctx context.Context, o Options) error {
 		}
 	}()
 	go w.drive(ctx)
-	said := 0
-	for last, carried := Start, uint64(0); ; {
+	said, stirred := 0, time.Now()
+	for garbage := (collector{last: Start}); ; {
 		w.observe()
 		for _, n := range w.truth.since(said) {
 			said++
@@ -168,10 +166,14 @@ func (w *World) play(ctx context.Context, o Options) error {
 		case err := <-failed:
 			return err
 		case <-told:
-			over = w.settled()
+			over = !w.scenario.ToTheEnd && w.settled()
 		default:
 		}
-		if over || time.Since(Start) >= w.scenario.Duration {
+		if !over {
+			stirred = time.Now()
+		}
+		// The last step of the story is decided, and may take as long as an election to show.
+		if over && time.Since(stirred) >= limitsOf(w.scenario.World.Profile, 1).leader/4 || time.Since(Start) >= w.scenario.Duration {
 			return nil
 		}
 		if time.Since(Start)%sampleEvery < lookEvery {
@@ -180,18 +182,26 @@ func (w *World) play(ctx context.Context, o Options) error {
 				o.Beat(w.beat())
 			}
 		}
-		enough := max(quietAfter, quietAfterFor*uint64(len(w.allRobots())))
-		for range looksForGarbage {
-			if n := w.net.Happened(); n-carried >= enough || time.Since(last) >= quietEvery {
-				last, carried = time.Now(), n
-				exact.Quiet()
-			}
-			time.Sleep(lookEvery / looksForGarbage)
-		}
+		garbage.sleep(w, lookEvery)
 	}
 }
 
+// settled reports whether nothing more is to come: no fault, no rollout, no robot that has yet to catch up or
+// to fall ill. What is expected has no part in it.
 func (w *World) settled() bool {
 	o := w.observer.order()
-	return o != nil && !w.faultsPending() && (len(w.checks.underWay(o)) == 0 || w.holds()) && len(w.unmet()) == 0
+	if o == nil || w.faultsPending() || len(w.checks.underWay(o)) > 0 || o.Rollouts < w.started.Load() {
+		return false
+	}
+	for _, r := range w.allRobots() {
+		if r.running() == nil || w.observer.isRevoked(r.name) {
+			continue
+		}
+		for _, p := range r.parts {
+			if w.checks.unsettledReason(p, o) != "" || misbehaves(w.behaviour(p, w.truth.stateOf(p).running)) {
+				return false
+			}
+		}
+	}
+	return true
 }

@@ -1,7 +1,6 @@
 package netsim
 
 import (
-	"maps"
 	"time"
 
 	"github.com/starling-swarm/starling/netsim/fabric"
@@ -37,8 +36,9 @@ func (w *World) sample() {
 	if list := w.leaders(); len(list) == 1 {
 		leader = list[0]
 	}
-	sent, machines := w.sentNow(), w.sent(traffic)
+	w.noteSent()
 	x := w.observer
+	machines := w.sent(traffic)
 	x.mu.Lock()
 	x.air.look(now, traffic.Cells)
 	if x.last.at == 0 && w.scenario.Duration > 2*lastStretch && now >= w.scenario.Duration-lastStretch {
@@ -47,7 +47,6 @@ func (w *World) sample() {
 			x.last.streams[h.Name] = h.Streams
 		}
 	}
-	maps.Copy(x.sent, sent)
 	if n := len(x.leaders); n == 0 && leader != "" || n > 0 && x.leaders[n-1].Leader != leader {
 		x.leaders = append(x.leaders, Leadership{now.Seconds(), leader})
 	}

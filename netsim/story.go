@@ -65,10 +65,14 @@ func sleepUntil(ctx context.Context, at time.Time) error {
 
 // until waits for a condition, and then for its delay.
 func (w *World) until(ctx context.Context, c scenario.Condition) error {
+	began := time.Since(Start)
 	for !w.isSo(c) {
 		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
 			return err
 		}
+	}
+	if at, ok := w.observer.when(c); ok && at >= began && c.Release != "" { // it was seen a moment later
+		return sleepUntil(ctx, Start.Add(at+c.Delay))
 	}
 	return sleepUntil(ctx, time.Now().Add(c.Delay))
 }
@@ -114,6 +118,7 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step) error {
 	case s.Clear != nil:
 		return o.halt(ctx, false, *s.Clear)
 	case s.Leave != nil:
+		w.noteSent()
 		for _, name := range w.pick(s.Leave, w.random("leave").number()) {
 			m := w.machineNamed(name)
 			if m == nil {

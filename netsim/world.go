@@ -1,13 +1,13 @@
 package netsim
 
 import (
-	"context"
 	"crypto/ed25519"
 	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -40,12 +40,15 @@ type World struct {
 	checks       *checks
 	observer     *observer
 	moves        *moves
+	links        links
+	expect       *scenario.Expect // looked at only when the run is over
 	discoverable discoverable
 	disks        *disk.Set     // nil if files are the host's own
 	reserves     bool          // nodes hold space back: disks will fill
 	clocks       bool          // each machine has its own
 	rehearsed    *rollout.Plan // of a rehearsal; else nil
 
+	started   atomic.Uint64 // rollouts that the swarm has taken
 	populated chan struct{} // closed when all who are not late are there
 
 	mu          sync.Mutex
@@ -128,13 +131,10 @@ func (w *World) components() []string {
 }
 
 // machine plugs a computer into the network.
-func (w *World) machine(m *machine, name, radio string, reach float64) error {
-	kind, ok := fabric.Preset(radio)
-	if !ok {
-		return fmt.Errorf("no radio %q", radio)
-	}
-	if reach > 0 {
-		kind.Range = reach
+func (w *World) machine(m *machine, name string, a attachment) error {
+	kind, err := a.radio()
+	if err != nil {
+		return err
 	}
 	host, err := w.net.AddHost(name, kind, w.moves.place(name))
 	if err != nil {
@@ -156,137 +156,6 @@ func (w *World) machine(m *machine, name, radio string, reach float64) error {
 	return nil
 }
 
-// populate makes the swarm: operators first, then base machines, then robots that
-// are not late, one after the other as people carry them out.
-func (w *World) populate(ctx context.Context) error {
-	s := w.scenario
-	var first []*release
-	have := map[string]bool{}
-	for i := range s.Releases {
-		r, err := w.build(ctx, &s.Releases[i])
-		if err != nil {
-			return err
-		}
-		if !have[r.Component] {
-			have[r.Component] = true
-			first = append(first, r)
-		}
-	}
-	for i, spec := range s.Operators {
-		o := &operator{w: w, key: w.operatorKey(i)}
-		if err := w.machine(&o.machine, spec.Name, spec.Radio, spec.Range); err != nil {
-			return err
-		}
-		o.cfg.OperatorKey = o.key
-		add(w, &w.operators, o)
-		if i > 0 {
-			continue // brought in by addOperators
-		}
-		if err := w.createSwarm(ctx, o, first); err != nil {
-			return fmt.Errorf("the operator's node: %w", err)
-		}
-	}
-	for i := range s.Base.Count {
-		r := &robot{}
-		if err := w.machine(&r.machine, fmt.Sprintf("base-%d", i+1), s.Base.Radio, s.Base.Range); err != nil {
-			return err
-		}
-		add(w, &w.bases, r)
-		if err := w.admit(ctx, r, node.InviteRequest{Role: "base"}); err != nil {
-			return err
-		}
-	}
-	for g := range s.Fleet {
-		if s.Fleet[g].Late {
-			continue
-		}
-		for i := range s.Fleet[g].Count {
-			if err := w.addRobot(ctx, &s.Fleet[g], i); err != nil {
-				return err
-			}
-			time.Sleep(joinGap)
-		}
-	}
-	if err := w.begin(ctx); err != nil {
-		return err
-	}
-	return w.addOperators(ctx)
-}
-
-// foundingVoters are as many as start a swarm by themselves.
-const foundingVoters = 4
-
-// begin starts a swarm of fewer than that by hand, as starling begin does: with all who
-// may vote. It is tried again until they have been heard of.
-func (w *World) begin(ctx context.Context) error {
-	n := len(clone(w, &w.bases)) + len(w.allRobots())
-	if n >= foundingVoters {
-		return nil
-	}
-	o := clone(w, &w.operators)[0]
-	for {
-		node, err := o.on()
-		if err == nil && node.View().Order == nil {
-			err = node.Begin(ctx, n)
-		}
-		if err == nil || ctx.Err() != nil {
-			return ctx.Err()
-		}
-		w.truth.note(o.name, "step-failed", "begin: %v", err)
-		if err := sleepUntil(ctx, time.Now().Add(retryPause)); err != nil {
-			return err
-		}
-	}
-}
-
-// addOperators lets further operators' laptops in: as base machines without a vote, which
-// hold the operators' key.
-func (w *World) addOperators(ctx context.Context) error {
-	all := clone(w, &w.operators)
-	for _, o := range all[1:] {
-		i, err := all[0].invite(ctx, node.InviteRequest{Role: "base", NoVote: true})
-		if err != nil {
-			return fmt.Errorf("invite %s: %w", o.name, err)
-		}
-		o.cfg.Invite = i
-		if err := o.start(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// joinGap is how long it takes to switch on the next robot.
-const joinGap = 50 * time.Millisecond
-
-// addRobot makes robot i of a group and boots it with an invite.
-func (w *World) addRobot(ctx context.Context, g *scenario.Group, i int) error {
-	r := &robot{group: g, model: g.Model}
-	if err := w.machine(&r.machine, g.Robot(i), g.Radio, g.Range); err != nil {
-		return err
-	}
-	if err := w.equip(r, r.cfg.Dir); err != nil {
-		return err
-	}
-	r.cfg.DownloadBytesPerSec = int64(g.Device.Flash) / int64(g.Device.Slow)
-	add(w, &w.robots, r)
-	labels := map[string]string{"model": g.Model}
-	for k, v := range g.Labels {
-		labels[k] = v
-	}
-	return w.admit(ctx, r, node.InviteRequest{Labels: labels})
-}
-
-// admit gives a machine an invite and boots it.
-func (w *World) admit(ctx context.Context, r *robot, q node.InviteRequest) error {
-	i, err := clone(w, &w.operators)[0].invite(ctx, q)
-	if err != nil {
-		return fmt.Errorf("invite %s: %w", r.name, err)
-	}
-	r.cfg.Invite = i
-	return r.start(ctx)
-}
-
 // machines are all machines, in the scenario's order.
 func (w *World) machines() []*machine {
 	var list []*machine
@@ -306,9 +175,11 @@ func (w *World) machines() []*machine {
 
 // robotNamed is a robot, or nil.
 func (w *World) robotNamed(name string) *robot {
-	for _, r := range slices.Concat(clone(w, &w.bases), w.allRobots()) {
-		if r.name == name {
-			return r
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, all := range [][]*robot{w.bases, w.robots} {
+		if i := slices.IndexFunc(all, func(r *robot) bool { return r.name == name }); i >= 0 {
+			return all[i]
 		}
 	}
 	return nil

@@ -49,6 +49,8 @@ func Bugs() []Bug {
 		{"ignore-illness", "a committed program may fail its probes for ever", "sick-is-noticed"},
 		{"wait-for-all", "a batch waits for robots that are off", "nobody-waits-for-the-absent"},
 		{"out-of-step", "robots that switch together wait for nobody", "in-step"},
+		{"blame-the-reboot", "a program that ends is blamed at once, though its machine is going down", "blamed-for-its-own"},
+		{"draw-the-absent", "robots that are off are drawn as canaries like others", "canaries-are-present"},
 		{"far-behind", "whoever missed more than eight orders is handed none", "newest-order-at-last"},
 	}
 }

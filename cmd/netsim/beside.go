@@ -17,16 +17,16 @@ import (
 )
 
 // besideText is the demo's swarm, as cmd/starling starts it: the same robots, images,
-// plan, profile and misfortunes. The demo's robots fetch 2 MiB/s at most: 1.68 % of the
-// lan's rate. Their computers are as fast as a laptop.
+// plan, profile and misfortunes. The demo's robots fetch 2 MiB/s at most.
+// Their computers are as fast as a laptop.
 const besideText = `
 name: beside-demo
 about: The good release of starling demo, with the same robots, images, plan and profile.
 duration: 10m
 world: {profile: local}
 fleet:
-  - {name: a, count: %d, model: mk1, device: {hash: 1GiB, flash: 200MiB, boot: 500ms}}
-  - {name: b, count: %d, model: mk2, device: {hash: 1GiB, flash: 200MiB, boot: 500ms}}
+  - {name: a, count: %d, model: mk1, device: {hash: 1GiB, flash: 200MiB, receive: 2MiB, boot: 500ms}}
+  - {name: b, count: %d, model: mk2, device: {hash: 1GiB, flash: 200MiB, receive: 2MiB, boot: 500ms}}
 releases:
   - {version: "1.0", size: 3MiB, variants: [{model: mk1}, {model: mk2}]}
   - {version: "1.1", size: 3MiB, variants: [{model: mk1}, {model: mk2}]}
@@ -35,7 +35,6 @@ story:
     ship: {version: "1.1", canary: 5%%, canary_min: 2, waves: [50%%, 100%%], soak: 1s, exposure: 2s, wave_soak: 0s, final_soak: 0s, min_healthy: 1s,
       healthy_deadline: 20s, silence_deadline: 40s, install_deadline: 60s, batch: 50%%, prefetch: next}
 faults:
-  - {from: 0s, pick: robots, bandwidth: {factor: 1.68%%}}
   - {when: wave 1.1, pick: operator, switch_off: {silent: true}}
   - {when: wave 1.1, pick: random 1 of phase=fetching, crash: {restart: 500ms}}
   - {when: wave 1.1 + 4s, pick: leader, crash: {restart: 2s}}
@@ -44,11 +43,8 @@ expect: {active: "1.1"}
 
 // whyTheyDiffer is said with the times, for neither is the truth about the other.
 const whyTheyDiffer = `
-Waiting is the same on both sides: probes, watch times, elections, the time to be healthy. What
-differs: real robots read 2 MiB/s each, their first half MiB at once, and nobody limits
-who sends; simulated links carry 2 MiB/s at either end, so the operator needs three
-seconds for two images of 3 MiB, and peers share what they send. Real processes start,
-sync to a disk, ask their programs, and share the cores of this machine; simulated ones
+Waiting is the same on both sides: probes, watch times, elections, the time to be healthy.
+Real processes start, sync to a disk, ask their programs, and share the cores of this machine; simulated ones
 take the time of their links, and what hashing and flash take on their device, and
 nothing else. Who leads and who is killed when is chance on both sides.
 `
@@ -56,16 +52,34 @@ nothing else. Who leads and who is killed when is chance on both sides.
 func besideCommand() *cobra.Command {
 	var seed uint64
 	var asJSON bool
+	var other string
 	cmd := &cobra.Command{
 		Use:   "beside FILE",
-		Short: "Show the times of a real demo beside those of the same swarm in virtual time",
+		Short: "Show the times of a real rollout beside those of the same swarm in virtual time",
 		Long: `Read what starling demo --json has written, run a swarm of as many robots with the same
 images, plan and profile in virtual time, and print how long each took: a check of the
-simulator against real processes, and of what it leaves out.`,
+simulator against real processes, and of what it leaves out.
+
+With --scenario, FILE has real runs of that scenario's last rollout: when each robot came to
+each phase, in seconds since the command. Start, transfer and switch are compared, and the
+one that differs is named.
+
+  {"schema": "starling.measured/v1", "runs": [[{"seconds": 0.4, "robot": "r01", "phase": "fetching"}, …]]}`,
 		Example: `  starling demo --json > demo.json
-  netsim beside demo.json`,
+  netsim beside demo.json
+  netsim beside real.json --scenario hall.yaml`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if other != "" {
+				f, err := besideScenario(cmd.Context(), other, args[0], seed)
+				if err != nil {
+					return err
+				}
+				if asJSON {
+					return json.NewEncoder(cmd.OutOrStdout()).Encode(f)
+				}
+				return f.text(cmd.OutOrStdout())
+			}
 			d, err := readDemo(args[0])
 			if err != nil {
 				return err
@@ -99,6 +113,7 @@ simulator against real processes, and of what it leaves out.`,
 	}
 	cmd.Flags().Uint64Var(&seed, "seed", 1, "the seed of the simulated swarm")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print one JSON object")
+	cmd.Flags().StringVar(&other, "scenario", "", "the `scenario` that FILE has real runs of")
 	return cmd
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,4 +51,18 @@ func TestBeside(t *testing.T) {
 	code, _, errs = play(t, "beside", path)
 	require.Equal(t, exitUsage, code)
 	require.Contains(t, errs, "is not what starling demo --json prints")
+}
+
+func TestThePartThatDiffersIsNamed(t *testing.T) {
+	run := []phase{{0.5, "a", "fetching"}, {0.6, "b", "fetching"}, {9, "a", "staging"}, {10.5, "b", "staging"}, {12, "a", "committed"}, {15.5, "b", "committed"}}
+	at, whole := marksOf(run)
+	require.True(t, whole)
+	require.Equal(t, [marks]float64{0, 0.5, 10.5, 15.5}, at)
+	_, whole = marksOf(run[:5])
+	require.False(t, whole)
+
+	var b strings.Builder
+	f := forecast{Parts: partsOf([][marks]float64{at}, [][marks]float64{{0, 2.5, 10.5, 15.5}})}
+	require.NoError(t, f.text(&b))
+	require.Regexp(t, `the start differs, by 2.0 s.*\nthe transfer differs, by 2.0 s.*\n$`, b.String(), "though the two cancel")
 }

@@ -28,6 +28,7 @@ const (
 	stateDir  = "swarm"
 	tracesDir = "traces"
 	planFile  = "plan"
+	wholeFile = "judge" // the scenario with what it expects
 )
 
 // A childMessage is what a child prints, as JSON: what happened, how far it is, and in
@@ -56,6 +57,7 @@ func childCommand() *cobra.Command {
 				return err
 			}
 			o := netsim.Options{Seed: seed, Dir: stateDir, Files: os.DirFS(tracesDir)}
+			o.Expect = func() (*scenario.Expect, error) { return readExpect(s) }
 			if o.Plan, err = readPlan(planFile); err != nil {
 				return err
 			}
@@ -100,6 +102,18 @@ func inBubble(s *scenario.Scenario, o netsim.Options, out *json.Encoder, done fu
 		}
 		return 0
 	})
+}
+
+// readExpect is what the parent expects of s, or else s itself.
+func readExpect(s *scenario.Scenario) (*scenario.Expect, error) {
+	text, err := os.ReadFile(wholeFile)
+	if err == nil {
+		s, err = scenario.Parse(wholeFile, text)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return &s.Expect, nil
 }
 
 // readPlan reads a plan whose signature the parent has checked; nil if there is none.

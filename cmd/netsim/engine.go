@@ -21,6 +21,7 @@ import (
 
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/exact"
+	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
 // An engine runs scenarios, each in a process of its own: virtual time, and a pinned
@@ -198,6 +199,11 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 			return nil, err
 		}
 	}
+	if err := os.WriteFile(filepath.Join(dir, wholeFile), s.Print(), 0o644); err != nil {
+		return nil, err
+	}
+	played := s.Clone()
+	played.Expect = scenario.Expect{Safety: []string{"all"}}
 	args, err := childArgs(o)
 	if err != nil {
 		return nil, err
@@ -205,7 +211,7 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 	cmd := exec.CommandContext(ctx, e.program, args...)
 	cmd.Args[0] = "netsim" // of the same length wherever the program is
 	var stderr bytes.Buffer
-	cmd.Dir, cmd.Env, cmd.Stderr, cmd.Stdin = dir, exact.Env(o.seed), &stderr, bytes.NewReader(s.Print())
+	cmd.Dir, cmd.Env, cmd.Stderr, cmd.Stdin = dir, exact.Env(o.seed), &stderr, bytes.NewReader(played.Print())
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return nil, err

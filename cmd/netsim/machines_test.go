@@ -23,7 +23,7 @@ releases:
   - {version: "1.0", size: 256KiB}
   - {version: "1.1", size: 1MiB}
 story:
-  - {at: 60s, ship: {version: "1.1", soak: 2s, waves: [100%], batch: 2}}
+  - {at: 60s, ship: {version: "1.1", install_deadline: 5m, soak: 2s, waves: [100%], batch: 2}}
 faults:
   - {at: 10s, pick: cart-1, clock: {jump: 300d}}
   - {from: 10s, for: 50s, pick: cart-2, clock: {drift_ppm: 100000}}

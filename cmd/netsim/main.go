@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,6 +27,9 @@ const (
 	exitInterrupted = 130 // Ctrl-C
 )
 
+//go:embed scenario.txt
+var scenarioHelp string
+
 // errBroken says that runs went wrong; what went wrong has been printed.
 var errBroken = errors.New("not everything went as it should")
 
@@ -42,14 +46,15 @@ func rootCommand() *cobra.Command {
 		Short: "Run swarms in virtual time, under faults, replayed exactly from a seed",
 		Long: `netsim runs whole Starling nodes on a network in memory, in virtual time. A scenario
 is a YAML file: robots, radios, releases, what operators do, what goes wrong, and what
-is expected. The same scenario and seed give the same run.
+is expected: see netsim help scenario. The same scenario and seed give the same run.
 
 Exit codes: 0 all went as it should; 10 a promise was broken or something expected did
 not come; 2 a bad command line or scenario; 1 the simulation did not work; 130 Ctrl-C.`,
 		SilenceErrors: true, SilenceUsage: true,
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage{err} })
-	root.AddCommand(runCommand(), sweepCommand(), shrinkCommand(), replayCommand(), rehearseCommand(), besideCommand(), lsCommand(), childCommand())
+	root.AddCommand(&cobra.Command{Use: "scenario", Short: "How to write a scenario: every key", Long: scenarioHelp})
+	root.AddCommand(initCommand(), runCommand(), sweepCommand(), shrinkCommand(), replayCommand(), rehearseCommand(), besideCommand(), lsCommand(), childCommand())
 	root.Args, root.RunE = noArgs, func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	root.CompletionOptions.DisableDefaultCmd = true
 	return root

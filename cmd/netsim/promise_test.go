@@ -17,7 +17,7 @@ func TestKeys(t *testing.T) {
 	var lines []string
 	for name, of := range map[string]any{
 		netsim.ReportSchema: netsim.Report{}, "netsim run --runs": netsim.Series{}, "netsim sweep": sweepSummary{},
-		"netsim replay": replayResult{}, "netsim beside": comparison{}, "netsim ls": []scenarioInfo{},
+		"netsim replay": replayResult{}, "netsim beside": comparison{}, "netsim beside --scenario": forecast{}, measuredSchema: measured{}, "netsim ls": []scenarioInfo{},
 	} {
 		lines = append(lines, promise.Keys("json", name, of)...)
 	}

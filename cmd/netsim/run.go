@@ -16,7 +16,7 @@ import (
 func runCommand() *cobra.Command {
 	var o runOptions
 	var runs, parallel int
-	var asJSON, verbose bool
+	var asJSON, verbose, advise bool
 	var html string
 	cmd := &cobra.Command{
 		Use:   "run SCENARIO",
@@ -26,6 +26,7 @@ is run with so many seeds, and what is shown is how many went wrong, and the sha
 all seeds that do at most, with 95 % confidence.`,
 		Example: `  netsim run demo
   netsim run field.yaml --seed 7 -v
+  netsim run field.yaml --advise
   netsim run field.yaml --runs 100 --html report.html`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -38,6 +39,9 @@ all seeds that do at most, with 95 % confidence.`,
 			}
 			if runs > 1 && o.trace+o.log+o.profile != "" {
 				return usagef("--profile, --trace and --log are for one run: choose its --seed")
+			}
+			if runs > 1 && advise {
+				return usagef("--advise is for one run: choose its --seed")
 			}
 			if err := writable(html); err != nil {
 				return err
@@ -54,6 +58,11 @@ all seeds that do at most, with 95 % confidence.`,
 			if err != nil {
 				return err
 			}
+			if advise {
+				if err := e.advise(cmd.Context(), s, reports[0], cmd.ErrOrStderr()); err != nil {
+					return err
+				}
+			}
 			if html != "" {
 				if err := writeHTML(html, s, reports); err != nil {
 					return err
@@ -68,6 +77,7 @@ all seeds that do at most, with 95 % confidence.`,
 	f.IntVar(&parallel, "parallel", 0, "so many at once (default one for each core)")
 	f.BoolVar(&asJSON, "json", false, "print one JSON object: of the run, or with --runs of all")
 	f.BoolVarP(&verbose, "verbose", "v", false, "show everything that happens")
+	f.BoolVar(&advise, "advise", false, "run it again with changes that could make its last rollout sooner or safer, and say which do")
 	f.StringVar(&html, "html", "", "write a report for a browser to this `file`")
 	f.StringVar(&o.trace, "trace", "", "record every event to this `file`")
 	f.StringVar(&o.log, "log", "", "write what the nodes log to this `file`")
@@ -99,6 +109,23 @@ func (e *engine) series(ctx context.Context, s source, o runOptions, runs int, p
 		p.done(r)
 		return r, nil
 	})
+}
+
+// advise tries the alternatives to s, and adds what they come to to its report.
+func (e *engine) advise(ctx context.Context, s source, r *netsim.Report, news io.Writer) error {
+	all := netsim.Alternatives(s.Scenario, r)
+	if len(all) == 0 {
+		fmt.Fprintln(news, "nothing to advise: no rollout has started, or none that a change could help")
+		return nil
+	}
+	fmt.Fprintf(news, "trying %d changes, %d at once; each takes about as long as the run did, %.0f s\n", len(all), cap(e.slots), r.Wall)
+	tried, err := e.many(len(all), func(i int) (*netsim.Report, error) {
+		return e.run(ctx, s.with(all[i].Scenario), runOptions{seed: r.Seed})
+	})
+	for i := range tried {
+		r.Tried = append(r.Tried, all[i].Compare(r, tried[i]))
+	}
+	return err
 }
 
 // many does n runs, as many at once as the engine has room for, and returns their

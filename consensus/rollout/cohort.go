@@ -37,7 +37,7 @@ func cohorts(p *Plan, plan manifest.Digest, x *Extract, e *order.Electorate) (se
 			together = together.With(n)
 		default:
 			c := candidate{i, st.Variant, e.Has(i), 0, rank(plan, p.Seed, x.Key(i))}
-			if p.Choice.Last.Has(n) {
+			if p.Choice.Last.Has(n) && !planted.Is("draw-the-absent") {
 				c.late = 1
 			}
 			field = append(field, c)

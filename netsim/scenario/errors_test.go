@@ -76,7 +76,7 @@ var wrong = []struct{ name, line, want string }{
 	{"only a laptop", `story: [{ship: {version: "1.1", only: ^operator}}]`, `operator is no robot`},
 	{"no reason", `story: [{ship: {version: "1.1", despite_quarantine: ^true}}]`, `despite_quarantine needs a reason`},
 
-	{"fault without action", `faults: [^{at: 1m, pick: leader}]`, `nothing happens here: want one of partition, clog, swizzle, loss, bandwidth, delay, duplicate, reorder, garble, mtu, crash, power_cut, restart, new_address, pause, slow_cpu, clock, disk_full, bad_write, behave, lie, move_voters, switch_off, move, race`},
+	{"fault without action", `faults: [^{at: 1m, pick: leader}]`, `nothing happens here: want one of partition, clog, swizzle, loss, bandwidth, delay, duplicate, reorder, garble, mtu, crash, power_cut, restart, new_address, pause, slow_cpu, clock, disk_full, bad_write, behave, out_of_memory, stop_program, lie, move_voters, switch_off, move, race`},
 	{"two faults in one", `faults: [{at: 1m, pick: leader, crash: {}, restart: ^{}}]`, `crash and restart: one thing at a time`},
 	{"when", `faults: [^{pick: leader, crash: {}}]`, `when? want one of at, from, every, when`},
 	{"twice when", `faults: [{at: 1m, every: ^2m, pick: leader, crash: {}}]`, `at and every: a fault starts in one way`},

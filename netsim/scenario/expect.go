@@ -3,7 +3,7 @@ package scenario
 import "time"
 
 // Expect is what must be so. What happens at every step is Safety; the rest is
-// judged when the run ends, or as soon as it is so and nothing more can happen.
+// judged when the run ends. It changes nothing of the run.
 type Expect struct {
 	// Safety are invariants by name, or all, or none.
 	Safety []string `yaml:"safety,one" default:"all"`
@@ -76,6 +76,8 @@ func Invariants() []Invariant {
 		{"done-means-done", "a finished rollout is done when every robot runs it, and names those that do not", false},
 		{"sick-is-noticed", "a robot whose committed program fails its probes for good is named, or the rollout stops", true},
 		{"nobody-waits-for-the-absent", "a rollout goes on without robots that were off when it was planned, or are revoked", true},
+		{"blamed-for-its-own", "no robot fails a release for a reboot, a person, a clock or the network", false},
+		{"canaries-are-present", "no robot that has been off for long is drawn as canary while one like it is on", false},
 	}
 }
 

@@ -55,8 +55,10 @@ type Fault struct {
 	DiskFull   *DiskFull   `yaml:"disk_full" does:"lasting"`
 	BadWrite   *BadWrite   `yaml:"bad_write" does:"lasting"`
 	// Its software, and its honesty.
-	Behave *Behave `yaml:"behave" does:"either"`
-	Lie    *Lie    `yaml:"lie" does:"lasting" pick:"optional"`
+	Behave      *Behave      `yaml:"behave" does:"either"`
+	OutOfMemory *OutOfMemory `yaml:"out_of_memory" does:"moment"`
+	StopProgram *StopProgram `yaml:"stop_program" does:"either"`
+	Lie         *Lie         `yaml:"lie" does:"lasting" pick:"optional"`
 	// The swarm.
 	MoveVoters *MoveVoters `yaml:"move_voters" does:"moment" pick:"none"`
 	SwitchOff  *SwitchOff  `yaml:"switch_off" does:"either"`

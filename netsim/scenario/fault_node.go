@@ -24,7 +24,15 @@ type PowerCut struct {
 // Restart stops a machine in order, and boots it after Down.
 type Restart struct {
 	Down time.Duration `yaml:"down" default:"5s"`
+	// ProgramFirst is how long before the node the system kills the payloads; 0 is after it.
+	ProgramFirst time.Duration `yaml:"program_first" max:"1m"`
 }
+
+// OutOfMemory is the kernel killing payloads at their cgroup's limit. The node goes on.
+type OutOfMemory struct{}
+
+// StopProgram is a person who stops payloads with systemctl, and starts them after For.
+type StopProgram struct{}
 
 // NewAddress gives a machine another IP address, as a lease that ends or another access
 // point does. Nobody is told; streams over the old one are dead.

@@ -13,7 +13,11 @@ type Group struct {
 	// Radio is a preset of the network's.
 	Radio string `yaml:"radio" default:"lan" oneof:"lan wifi-mesh tactical lte satellite xbee-900"`
 	// Range overrides the preset's, in metres; 0 does not.
-	Range    float64  `yaml:"range" min:"0"`
+	Range float64 `yaml:"range" min:"0"`
+	// Up and Down override the preset's rates; 0 does not. A channel that neighbours share has
+	// one rate, which is Up.
+	Up       Rate     `yaml:"up"`
+	Down     Rate     `yaml:"down"`
 	Device   Device   `yaml:"device"`
 	Place    Place    `yaml:"place"`
 	Mobility Mobility `yaml:"mobility"`
@@ -26,8 +30,12 @@ type Group struct {
 type Device struct {
 	Hash  Bytes `yaml:"hash" default:"200MiB" min:"1KiB"` // hashed per second
 	Flash Bytes `yaml:"flash" default:"20MiB" min:"1KiB"` // written per second
+	// Receive is how much of an image a second of the processor takes in: packets, decryption, hashes.
+	Receive Bytes `yaml:"receive" default:"32MiB" min:"1KiB"`
 	// Slow makes everything that many times slower.
 	Slow int `yaml:"slow" default:"1" min:"1" max:"1000"`
+	// Switch is how long it takes to stop a payload, write that down, and start the next.
+	Switch time.Duration `yaml:"switch" default:"100ms" max:"10m"`
 	// Boot is from power to a running node.
 	Boot time.Duration `yaml:"boot" default:"2s" max:"1h"`
 }
@@ -99,7 +107,10 @@ type Base struct {
 	Count int     `yaml:"count" max:"100"`
 	Radio string  `yaml:"radio" default:"lan" oneof:"lan wifi-mesh tactical lte satellite xbee-900"`
 	Range float64 `yaml:"range" min:"0"`
-	Place Place   `yaml:"place"`
+	// Up and Down override the preset's rates, as a Group's do.
+	Up    Rate  `yaml:"up"`
+	Down  Rate  `yaml:"down"`
+	Place Place `yaml:"place"`
 }
 
 // An Operator is a laptop with the operator's keys and a node.
@@ -107,5 +118,10 @@ type Operator struct {
 	Name  string  `yaml:"name"`
 	Radio string  `yaml:"radio" default:"lan" oneof:"lan wifi-mesh tactical lte satellite xbee-900"`
 	Range float64 `yaml:"range" min:"0"`
-	At    Point   `yaml:"at"`
+	// Up and Down override the preset's rates, as a Group's do.
+	Up   Rate  `yaml:"up"`
+	Down Rate  `yaml:"down"`
+	At   Point `yaml:"at"`
+	// Start is from the command to the signed plan: the program starts, asks its node, and opens the key.
+	Start time.Duration `yaml:"start" default:"300ms" max:"20s"`
 }

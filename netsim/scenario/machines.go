@@ -1,6 +1,9 @@
 package scenario
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+)
 
 // A Machine is one computer of a scenario.
 type Machine struct {
@@ -48,7 +51,7 @@ func (s *Scenario) is(m Machine, t Term) bool {
 	case t.Truth():
 		return false
 	case t.Value == "":
-		return t.Key == All || t.Key == m.Kind || t.Key == m.Name
+		return t.Key == All || t.Key == m.Kind || t.Key == m.Name || m.Kind == Robots && t.Key == s.Fleet[m.Group].Name && !s.hasMachine(t.Key)
 	case m.Kind != Robots:
 		return false
 	case t.Key == keyModel:
@@ -57,4 +60,9 @@ func (s *Scenario) is(m Machine, t Term) bool {
 		return s.Fleet[m.Group].Name == t.Value
 	}
 	return s.Fleet[m.Group].Labels[t.Key] == t.Value
+}
+
+// hasMachine reports whether a machine is called so: that goes before a group of the same name.
+func (s *Scenario) hasMachine(name string) bool {
+	return slices.ContainsFunc(s.Machines(), func(m Machine) bool { return m.Name == name })
 }

@@ -13,7 +13,7 @@ import (
 
 // A Pick says which machines, in words:
 //
-//	cart-3 base-1            by name
+//	cart-3 base-1            by name; cart is all of that group
 //	robots, base, operator   all of a kind; all is every machine
 //	model=quad site=north    by model, or by another label; group=cart by group
 //	leader, followers, voters, canaries, cohort, phase=armed, running=1.1

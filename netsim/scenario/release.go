@@ -29,6 +29,8 @@ type Release struct {
 	Size Bytes `yaml:"size" default:"1MiB" min:"1KiB" max:"4GiB"`
 	// Shared is how much of the image is that of the component's release before.
 	Shared Share `yaml:"shared"`
+	// Installed, of a component's first release, says that robots have it at the start: no link carries it.
+	Installed bool `yaml:"installed"`
 	// Behaviour is what the payload does on every robot.
 	Behaviour Behaviour `yaml:"behaviour" default:"ok"`
 	// Variants are one for each model they name; none is one variant for all.

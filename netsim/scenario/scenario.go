@@ -53,9 +53,11 @@ type Scenario struct {
 	About string `yaml:"about"`
 	// Seed starts every generator of the run.
 	Seed uint64 `yaml:"seed" default:"1"`
-	// Duration is when the run ends, if what is expected has not come true before.
+	// Duration is when the run ends, if the swarm has not come to rest before.
 	Duration time.Duration `yaml:"duration" default:"10m" min:"1s" max:"30d"`
-	World    World         `yaml:"world"`
+	// ToTheEnd has it go on though: promises about what happens at last may need the time.
+	ToTheEnd bool  `yaml:"to_the_end"`
+	World    World `yaml:"world"`
 	// Fleet are the robots, by kind.
 	Fleet []Group `yaml:"fleet"`
 	// Base are machines without payload that vote, seed and relay.
@@ -96,12 +98,13 @@ type World struct {
 type Voters struct {
 	// Count is how many vote. 4 bear one that lies or is away, 7 bear two.
 	Count int `yaml:"count" default:"4" min:"1" max:"7"`
-	// Prefer are machines that should vote if they can.
+	// Prefer are machines that should vote: they join first, as those do that found a swarm.
 	Prefer *Pick `yaml:"prefer"`
 }
 
-// A Link changes what lies between two sets of machines, in both directions
-// unless OneWay. What is not set stays as it was.
+// A Link changes what lies between two sets of machines that hear each other, in both directions
+// unless OneWay. What is not set stays as it was. Rate is that at which a machine sends to those: it
+// sends to one at a time. Of several links the later counts.
 type Link struct {
 	From    Pick           `yaml:"from"`
 	To      Pick           `yaml:"to"`
@@ -123,6 +126,7 @@ func Parse(name string, data []byte) (*Scenario, error) {
 	if err != nil {
 		return nil, wrap(err)
 	}
+	s.planDefaults(doc.Has)
 	if err := s.validate(doc); err != nil {
 		return nil, err
 	}
@@ -131,7 +135,7 @@ func Parse(name string, data []byte) (*Scenario, error) {
 
 // Print writes s in canonical form: Parse gives an equal scenario back if s is
 // valid. What has its default is left out, and comments are not kept.
-func (s *Scenario) Print() []byte { return strict.Encode(s) }
+func (s *Scenario) Print() []byte { return strict.Encode(s.spelledOut()) }
 
 // Defaults fills in what a scenario made in Go leaves zero, as Parse does for keys
 // that a file leaves out.

@@ -177,6 +177,11 @@ func (s *Scenario) simpler(try func(func(*Scenario))) {
 		try(func(c *Scenario) { c.Fleet[i].Labels = nil })
 		try(func(c *Scenario) { c.Fleet[i].Device = Device{}; strict.Fill(&c.Fleet[i].Device) })
 		try(func(c *Scenario) { c.Fleet[i].Radio, c.Fleet[i].Range = "lan", 0 })
+		try(func(c *Scenario) { c.Fleet[i].Up, c.Fleet[i].Down = 0, 0 })
+	}
+	try(func(c *Scenario) { c.ToTheEnd = false })
+	for i := range s.Releases {
+		try(func(c *Scenario) { c.Releases[i].Installed = false })
 	}
 	for i := len(s.World.Links) - 1; i >= 0; i-- {
 		try(func(c *Scenario) { c.World.Links = slices.Delete(c.World.Links, i, i+1) })

@@ -57,10 +57,12 @@ type Genesis struct {
 }
 
 // A Ship is a plan: the knobs that an operator has, under the names that the command
-// line gives them. The defaults are shorter than an operator's: a run lasts
-// minutes, not days. Times are whole seconds, shares whole per mille, as in plans.
+// line gives them. What a file leaves out is as on the command line, if the run is long enough for that;
+// the brief times in the tags here are for runs that are not. Times are whole seconds, shares whole per mille, as in plans.
 type Ship struct {
 	Version Ref `yaml:"version"`
+	// Brief tells Parse to take the brief times however long the run is. Parse leaves it false.
+	Brief bool `yaml:"brief"`
 
 	// Canary of the robots, CanaryMin at least, go first; 0% and 0 are no canary.
 	Canary    Share `yaml:"canary" default:"5%"`
@@ -68,6 +70,8 @@ type Ship struct {
 	// CanaryMaxFailures of them, MaxFailures robots of a wave, may fail.
 	CanaryMaxFailures int `yaml:"canary_max_failures" max:"1000"`
 	MaxFailures       int `yaml:"max_failures" default:"1" max:"1000"`
+	// MaxFailuresShare of a wave at most may fail, whatever MaxFailures says; 0% is no such bound.
+	MaxFailuresShare Share `yaml:"max_failures_share"`
 	// Waves are rising shares of the robots; the last is 100%.
 	Waves []Share `yaml:"waves" default:"[10%, 20%, 40%, 100%]"`
 
@@ -83,10 +87,10 @@ type Ship struct {
 	// Soak is how long each canary must stay healthy; WaveSoak and FinalSoak are the
 	// same for a wave's robots and for all in the end, and like Soak if absent.
 	// Exposure is what the canaries need together.
-	Soak      time.Duration  `yaml:"soak" default:"10s"`
-	WaveSoak  *time.Duration `yaml:"wave_soak"`
-	FinalSoak *time.Duration `yaml:"final_soak"`
-	Exposure  time.Duration  `yaml:"exposure"`
+	Soak      time.Duration  `yaml:"soak" also:"watch" default:"10s"`
+	WaveSoak  *time.Duration `yaml:"wave_soak" also:"wave_watch"`
+	FinalSoak *time.Duration `yaml:"final_soak" also:"final_watch"`
+	Exposure  time.Duration  `yaml:"exposure" also:"robot_hours"`
 
 	// Batch is how many may switch at once.
 	Batch  Amount  `yaml:"batch" default:"25%"`
@@ -98,7 +102,7 @@ type Ship struct {
 	MinHealthy      time.Duration `yaml:"min_healthy" default:"5s" min:"1s"`
 	HealthyDeadline time.Duration `yaml:"healthy_deadline" default:"1m"`
 	SilenceDeadline time.Duration `yaml:"silence_deadline" default:"2m"`
-	InstallDeadline time.Duration `yaml:"install_deadline" default:"5m" min:"1s"`
+	InstallDeadline time.Duration `yaml:"install_deadline" default:"2h" min:"1s"`
 
 	// Prefetch says who may fetch before their turn.
 	Prefetch string `yaml:"prefetch" default:"next" oneof:"stage next all"`
@@ -120,10 +124,10 @@ type Ship struct {
 	HoldAfter string `yaml:"hold_after" default:"none" oneof:"none canary wave"`
 	// Sim and HIL ask for a signed report first; Waived says why none is needed.
 	Sim    bool   `yaml:"sim"`
-	HIL    bool   `yaml:"hil"`
+	HIL    bool   `yaml:"hil" also:"bench_result"`
 	Waived string `yaml:"waived"`
 	// DespiteQuarantine lets a release out again that failed; Reason says why.
-	DespiteQuarantine bool   `yaml:"despite_quarantine"`
+	DespiteQuarantine bool   `yaml:"despite_quarantine" also:"allow_blocked"`
 	Reason            string `yaml:"reason"`
 }
 

@@ -222,34 +222,3 @@ func (c *checker) mobility(path string, m *Mobility) {
 		c.fail(path+".trace", "%q: want a file beside the scenario, such as walk.csv", m.Trace)
 	}
 }
-
-func (c *checker) world() {
-	w := &c.s.World
-	if w.Area.X < 0 || w.Area.Y < 0 || w.Area.Z != 0 {
-		c.fail("world.area", "the area is a rectangle from [0, 0] to [x, y], in metres")
-	}
-	switch {
-	case w.Routing == "star" && w.Hub == "":
-		c.fail("world.hub", "a star needs a machine in its middle: set hub")
-	case w.Routing == "star" && c.kinds[w.Hub] == "":
-		c.fail("world.hub", "no machine is called %q", w.Hub)
-	case w.Routing != "star" && w.Hub != "":
-		c.fail("world.hub", "a hub is for routing star; this is %s", w.Routing)
-	}
-	if p := w.Voters.Prefer; p != nil {
-		c.certain("world.voters.prefer", *p)
-	}
-	for i := range w.Links {
-		l, path := &w.Links[i], fmt.Sprintf("world.links[%d]", i)
-		c.need(path+".from", l.From)
-		c.need(path+".to", l.To)
-		if len(setKeys(l, "from", "to", "one_way")) == 0 {
-			c.fail(path, "this link changes nothing: set latency, jitter, rate, queue, loss or mtu")
-		}
-		for _, p := range []Pick{l.From, l.To} {
-			if p.Truth() || p.Amount != nil {
-				c.fail(path, "a link lies between the same machines all the time: pick by name, kind or label, not %q", p.String())
-			}
-		}
-	}
-}

@@ -194,7 +194,7 @@ func (c *checker) faultNode(path string, f *Fault) {
 		c.fail(path, "move where? want one of to and by")
 	case f.Behave != nil && f.Behave.As.Model != "" && !c.hasModel(f.Behave.As.Model):
 		c.fail(path+".as", "no group has model %q", f.Behave.As.Model)
-	case f.Behave != nil && c.noRobot(f.Pick):
+	case (f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil) && c.noRobot(f.Pick):
 		c.fail(path, "releases run on robots, and %q is no robot", f.Pick.String())
 	case len(f.Race) > len(c.s.Operators):
 		c.fail(path, "%d words for %d operator%s: each says one", len(f.Race), len(c.s.Operators), strings.Repeat("s", len(c.s.Operators)-1))

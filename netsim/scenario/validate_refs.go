@@ -26,6 +26,9 @@ func (c *checker) releases() {
 		if !seen[r.Component] && r.Shared > 0 {
 			c.fail(path+".shared", "%s is the first of its component: there is nothing to share with", r.Ref())
 		}
+		if seen[r.Component] && r.Installed {
+			c.fail(path+".installed", "robots begin with the first release of a component: list %s first, or ship it", r.Ref())
+		}
 		seen[r.Component] = true
 		c.variants(path, r)
 	}
@@ -92,7 +95,7 @@ func (c *checker) pick(path string, p *Pick) {
 				c.fail(path, "no release %s in releases", t.Value)
 				return
 			}
-		case t.Value == "" && slices.Contains(staticWords, t.Key), t.Value == "" && c.kinds[t.Key] != "":
+		case t.Value == "" && slices.Contains(staticWords, t.Key), t.Value == "" && (c.kinds[t.Key] != "" || c.hasGroup(t.Key)):
 		case t.Value == "", t.Key == keyModel && !c.hasModel(t.Value), t.Key == keyGroup && !c.hasGroup(t.Value):
 			c.fail(path, "nobody here is %q", t)
 			return

@@ -131,7 +131,7 @@ func (c *checker) ship(path string, p *Ship) {
 	for _, s := range []struct {
 		key string
 		Share
-	}{{"canary", p.Canary}, {"batch", p.Batch.Share}} {
+	}{{"canary", p.Canary}, {"batch", p.Batch.Share}, {"max_failures_share", p.MaxFailuresShare}} {
 		if s.Share%1000 != 0 {
 			c.fail(path+"."+s.key, "a plan counts in per mille: at most one decimal")
 		}

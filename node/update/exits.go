@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -28,7 +29,7 @@ func (u *Updater) onExited(e PayloadExited) {
 
 // judgeExit holds an exit against the payload once nothing else explains it.
 func (u *Updater) judgeExit() {
-	if u.ended == nil || u.now.Before(u.endedAt.Add(endsTogether)) {
+	if u.ended == nil || u.now.Before(u.endedAt.Add(endsTogether)) && !planted.Is("blame-the-reboot") {
 		return
 	}
 	e := *u.ended

@@ -7,7 +7,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", shared: 20%}
 story:
-  - {after: joined, ship: {version: "1.1", canary: 15%, waves: [20%, 50%, 100%], prefetch: all}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, canary: 15%, waves: [20%, 50%, 100%], prefetch: all}}
 faults:
   - {when: joined, for: 14m, pick: 10% of robots but voters, lie: {how: corrupt, rate: 20%}}
 expect: {active: "1.1", converge_within: 14m, left_behind: 2}

@@ -7,7 +7,7 @@ releases:
   - {version: "1.0", size: 256KiB}
   - {version: "1.1", size: 256KiB}
 story:
-  - {after: joined + 20s, ship: {version: "1.1", first: cart-3, waves: [50%, 100%]}}
+  - {after: joined + 20s, ship: {version: "1.1", install_deadline: 5m, first: cart-3, waves: [50%, 100%]}}
   - {after: canary 1.1 + 10s, skip: cart-3}
 faults:
   - {when: joined + 5s, for: 8m, pick: cart-3, switch_off: {silent: true}}

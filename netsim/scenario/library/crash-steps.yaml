@@ -7,7 +7,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", shared: 50%}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [50%, 100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [50%, 100%]}}
 faults:
   - {at: 0s, pick: cart-1, crash: {restart: 3s, step: app/fetching}}
   - {at: 0s, pick: cart-2, crash: {restart: 3s, step: app/fetched}}

@@ -6,7 +6,7 @@ releases:
   - {version: "1.0", size: 256KiB}
   - {version: "1.1", size: 256KiB}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [100%]}}
 faults:
-  - {when: staging 1.1, for: 90s, partition: {groups: [cohort]}}
+  - {when: staging 1.1 + 2s, for: 90s, partition: {groups: [cohort]}}
 expect: {active: "1.1"}

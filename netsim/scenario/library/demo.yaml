@@ -11,8 +11,8 @@ releases:
   - {version: "1.1", size: 3MiB, shared: 50%, variants: [{model: mk1}, {model: mk2}]}
   - {version: "1.2", size: 3MiB, shared: 50%, behaviour: unhealthy-after 2s, variants: [{model: mk1}, {model: mk2}]}
 story:
-  - {after: joined, ship: {version: "1.1", canary: 10%, canary_min: 2, soak: 5s, waves: [50%, 100%]}}
-  - {after: done 1.1, ship: {version: "1.2", canary: 10%, canary_min: 2, soak: 5s, waves: [50%, 100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, canary: 10%, canary_min: 2, soak: 5s, waves: [50%, 100%]}}
+  - {after: done 1.1, ship: {version: "1.2", install_deadline: 5m, canary: 10%, canary_min: 2, soak: 5s, waves: [50%, 100%]}}
 faults:
   # The laptop is closed as soon as nobody needs it, and opened for the next release.
   - {when: safe-to-leave 1.1, for: 90s, pick: operator, switch_off: {silent: true}}

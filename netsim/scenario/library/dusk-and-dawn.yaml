@@ -8,7 +8,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", shared: 50%}
 story:
-  - {after: joined, ship: {version: "1.1", canary: 10%, waves: [25%, 50%, 100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, canary: 10%, waves: [25%, 50%, 100%]}}
 faults:
   - {when: wave 1.1, for: 6m, pick: random 8, spread: 30s, switch_off: {}}
   - {at: 16m, for: 4m, pick: robots, spread: 1m, switch_off: {}}

@@ -7,7 +7,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", shared: 50%}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [30%, 100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [30%, 100%]}}
   - {after: wave 1.1 + 3s, halt: a cart drives in circles}
   - {after: halted + 2m, clear: it was a pebble}
 faults:

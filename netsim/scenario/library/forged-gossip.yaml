@@ -7,7 +7,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", shared: 50%}
 story:
-  - {after: joined + 5s, ship: {version: "1.1", canary_min: 3, canary_max_failures: 1, waves: [50%, 100%]}}
+  - {after: joined + 5s, ship: {version: "1.1", install_deadline: 5m, canary_min: 3, canary_max_failures: 1, waves: [50%, 100%]}}
 faults:
   - {when: joined, for: 5m, pick: cart-4, lie: {how: forged-membership, rate: 20%}}
   - {when: joined, for: 5m, pick: cart-5, lie: {how: forged-health}}

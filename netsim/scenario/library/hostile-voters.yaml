@@ -7,7 +7,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", shared: 50%}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [50%, 100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [50%, 100%]}}
 faults:
   - {from: 30s, for: 3m, lie: {how: stranger-raft}}
   - {at: 1m, for: 1m, pick: random 1 of followers, lie: {how: lying-voter}}

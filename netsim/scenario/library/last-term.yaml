@@ -7,7 +7,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", shared: 50%}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [50%, 100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [50%, 100%]}}
 faults:
   - {at: 1m, for: 2m, pick: leader, lie: {how: last-term}}
   - {at: 8m, pick: all, power_cut: {restart: 20s, torn: true}}

@@ -7,7 +7,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", shared: 50%}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [50%, 100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [50%, 100%]}}
 faults:
   - {when: started 1.1, for: 2m, pick: cart-2, bad_write: {kind: flipped, rate: 5%}}
   - {when: started 1.1, for: 2m, pick: cart-3, bad_write: {kind: lost, rate: 5%}}

@@ -7,7 +7,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", shared: 50%}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [50%, 100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [50%, 100%]}}
 faults:
   - {when: armed 1.1, move_voters: {count: 2}}
   - {when: voters-changed + 2s, pick: random 1 of followers, crash: {restart: 1m}}

@@ -7,7 +7,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", size: 2MiB, shared: 60%}
 story:
-  - {after: joined, ship: {version: "1.1", canary: 20%, soak: 30s, waves: [50%, 100%], silence_deadline: 10m}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, canary: 20%, soak: 30s, waves: [50%, 100%], silence_deadline: 10m}}
 faults:
   - {when: canary 1.1 + 20s, for: 2m, pick: all, switch_off: {}}
   - {when: canary 1.1 + 80s, pick: all, new_address: {}}

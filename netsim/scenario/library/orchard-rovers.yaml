@@ -26,6 +26,7 @@ story:
   - after: joined
     ship:
       version: "2.1"
+      install_deadline: 5m
       canary_min: 2
       soak: 30s
       waves: [30%, 60%, 100%]

@@ -7,7 +7,7 @@ releases:
   - {version: "1.0", size: 2MiB}
   - {version: "1.1", size: 2MiB, shared: 50%}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [50%, 100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [50%, 100%]}}
 faults:
   - {at: 0s, pick: cart-1 cart-2, power_cut: {restart: 10s, step: app/staging, torn: true}}
   - {at: 0s, pick: cart-3 cart-4, power_cut: {restart: 10s, step: app/armed, torn: true}}

@@ -11,9 +11,9 @@ releases:
   - {version: "1.2", component: nav, size: 256KiB}
   - {version: "8", component: maps, size: 1MiB}
 story:
-  - {after: joined, ship: {version: nav/1.1, waves: [50%, 100%]}}
-  - {after: started nav/1.1 + 5s, ship: {version: maps/8, waves: [50%, 100%]}}
-  - {after: wave nav/1.1 + 3s, ship: {version: nav/1.2, waves: [50%, 100%], replace: true}}
+  - {after: joined, ship: {version: nav/1.1, install_deadline: 5m, waves: [50%, 100%]}}
+  - {after: started nav/1.1 + 5s, ship: {version: maps/8, install_deadline: 5m, waves: [50%, 100%]}}
+  - {after: wave nav/1.1 + 3s, ship: {version: nav/1.2, install_deadline: 5m, waves: [50%, 100%], replace: true}}
 faults:
   - {when: started maps/8 + 3s, pick: leader, crash: {restart: 30s}}
   - {when: started nav/1.2 + 2s, pick: leader, crash: {restart: 30s}}

@@ -8,7 +8,7 @@ releases:
   - {version: "1.0", size: 512KiB}
   - {version: "1.1", size: 512KiB, shared: 50%}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [50%, 100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [50%, 100%]}}
 faults:
   - {every: 70s, jitter: 15s, times: 6, for: 40s, partition: {shares: [50%, 50%]}}
   - {every: 90s, jitter: 15s, times: 4, for: 20s, partition: {groups: [leader]}}

@@ -7,7 +7,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", shared: 20%}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [50%, 100%], canary_min: 3, prefetch: all}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [50%, 100%], canary_min: 3, prefetch: all}}
 faults:
   - {when: joined, for: 14m, pick: cart-11, lie: {how: stall}}
   - {when: joined, for: 14m, pick: cart-12, lie: {how: false-have, rate: 50%}}

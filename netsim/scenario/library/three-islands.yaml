@@ -10,7 +10,7 @@ releases:
   - {version: "1.0", size: 512KiB}
   - {version: "1.1", size: 512KiB, shared: 60%}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [40%, 100%], silence_deadline: 6m}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [40%, 100%], silence_deadline: 6m}}
 faults:
   - {when: fetching 1.1 + 5s, for: 3m, partition: {x: [100, 200]}}
 expect: {active: "1.1", converge_within: 18m}

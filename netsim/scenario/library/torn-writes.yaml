@@ -7,7 +7,7 @@ releases:
   - {version: "1.0", size: 2MiB}
   - {version: "1.1", size: 2MiB, shared: 50%}
 story:
-  - {after: joined, ship: {version: "1.1", canary: 25%, waves: [50%, 100%], canary_max_failures: 1, max_failures: 7}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, canary: 25%, waves: [50%, 100%], canary_max_failures: 1, max_failures: 7}}
 faults:
   - {from: 8s, every: 5s, jitter: 2s, times: 16, pick: random 2, power_cut: {restart: 3s, torn: true}}
   - {every: 7s, jitter: 3s, times: 14, pick: leader, power_cut: {restart: 3s, torn: true}}

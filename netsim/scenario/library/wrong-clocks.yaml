@@ -7,7 +7,7 @@ releases:
   - {version: "1.0"}
   - {version: "1.1", shared: 50%}
 story:
-  - {after: joined, ship: {version: "1.1", waves: [50%, 100%], expires: 24h}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, waves: [50%, 100%], expires: 24h}}
 faults:
   - {at: 10s, pick: random 2, clock: {jump: 300d}}
   - {at: 15s, pick: random 2, clock: {jump: -300d}}

@@ -81,6 +81,11 @@ func (d *decoder) mapping(n *node, v reflect.Value) {
 		known[i] = f.key
 	}
 	for i, e := range n.entries {
+		for _, f := range fields {
+			if also := f.tag.Get("also"); also != "" && also == strings.ReplaceAll(e.key, "-", "_") && n.get(f.key) == nil {
+				n.entries[i].key = f.key
+			}
+		}
 		if k := human.Key(e.key, known); k != "" && n.get(k) == nil {
 			n.entries[i].key = k
 		}

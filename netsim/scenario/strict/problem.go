@@ -67,14 +67,20 @@ func (doc *Document) At(path, message string) *Problem {
 	if doc == nil || doc.root == nil {
 		return &Problem{File: "scenario", Path: path, Message: message}
 	}
-	at := locate(doc.root, path)
+	at, _ := locate(doc.root, path)
 	p := doc.problem(at.line, at.col, "%s", message)
 	p.Path = path
 	return p
 }
 
-// locate follows path from n as far as the document goes.
-func locate(n *node, path string) *node {
+// Has reports whether the document has a value at path.
+func (doc *Document) Has(path string) bool {
+	_, whole := locate(doc.root, path)
+	return whole
+}
+
+// locate follows path from n as far as the document goes, and says whether that is all of it.
+func locate(n *node, path string) (at *node, whole bool) {
 	for path != "" {
 		var next *node
 		if rest, ok := strings.CutPrefix(path, "["); ok {
@@ -94,11 +100,11 @@ func locate(n *node, path string) *node {
 			next, path = n.get(path[:end]), path[end:]
 		}
 		if next == nil {
-			return n
+			return n, false
 		}
 		n = next
 	}
-	return n
+	return n, true
 }
 
 // Join makes one error of many, at most maxProblems; nil of none.

@@ -11,6 +11,7 @@
 //	yaml:"name"        its key; "name,one" lets a list of one be written bare;
 //	                   ",inline" on an embedded struct means its fields
 //	default:"20MiB"    YAML that an absent key stands for
+//	also:"watch"       another key for it
 //	oneof:"lan mesh"   the words a string may be
 //	min:"1" max:"64"   bounds, in the field's own notation
 //

@@ -3,6 +3,7 @@ name: everything
 about: "Every key of a scenario, with a value that is not its default."
 seed: 18446744073709551615
 duration: 3600s
+to_the_end: true
 world:
   area: [500, 400, 0]
   routing: star
@@ -19,7 +20,8 @@ fleet:
     labels: {site: hall, role: carry}
     radio: wifi-mesh
     range: 120.5
-    device: {hash: 100MiB, flash: 10MB, slow: 2, boot: 10s}
+    up: 8Mbit/s
+    device: {hash: 100MiB, flash: 10MB, receive: 5MiB, switch: 3s, slow: 2, boot: 10s}
     place: {line: {from: [0, 0], to: [10, 0]}}
     mobility: {waypoints: [{at: 1m, to: [5, 5, 2]}, {at: 2m, to: [0, 0]}]}
   - {name: roam, count: 2, model: cart-b, place: {area: {from: [0, 0], to: [5, 5]}}, mobility: {random_waypoint: {speed: 2.5, pause: 3s}}}
@@ -28,10 +30,10 @@ fleet:
   - {name: new, late: true}
 base: {count: 2, radio: tactical, range: 900, place: {at: [3, 3]}}
 operators:
-  - {name: north, radio: lte, range: 5, at: [1, 2]}
+  - {name: north, radio: lte, range: 5, down: 50Mbit/s, start: 1s, at: [1, 2]}
   - {name: south}
 releases:
-  - {version: "1.0", size: 2097152, variants: [{model: cart-a, size: 3MiB, behaviour: ok}, {model: cart-b, behaviour: slow-leak 5m}]}
+  - {version: "1.0", size: 2097152, installed: true, variants: [{model: cart-a, size: 3MiB, behaviour: ok}, {model: cart-b, behaviour: slow-leak 5m}]}
   - {version: "1.1", size: 2MiB, shared: 60.50%, behaviour: unhealthy-after 120s}
   - {version: "1.2", behaviour: fails-on cart-b}
   - {version: "9", component: nav}
@@ -49,6 +51,7 @@ story:
       replace: true
       canary_max_failures: 1
       max_failures: 2
+      max_failures_share: 10%
       waves: [50.0%, 100%]
       soak: 20s
       wave_soak: 15s
@@ -75,6 +78,7 @@ story:
       despite_quarantine: true
       reason: "we know: why"
   - {publish: "1.2"}
+  - {ship: {version: nav/10, brief: true}}
   - {after: canary 1.1 + 5s, pause: ""}
   - {resume: on}
   - {renew: still here}
@@ -105,7 +109,9 @@ faults:
   - {at: 1m, for: 1m, pick: all, mtu: {bytes: 1KiB}}
   - {when: armed 1.1, pick: random 1 of phase=armed, crash: {restart: 10s, step: app/trial}}
   - {at: 1m, pick: all, power_cut: {restart: 0s, step: app/activated, torn: true}}
-  - {at: 1m, pick: operator, restart: {down: 1m}}
+  - {at: 1m, pick: operator, restart: {down: 1m, program_first: 1s}}
+  - {at: 1m, pick: roam, out_of_memory: {}}
+  - {at: 1m, for: 1m, pick: guard, stop_program: {}}
   - {at: 1m, pick: robots, new_address: {}}
   - {at: 1m, for: 8192ms, pick: followers, pause: {}}
   - {at: 1m, for: 1m, pick: canaries, slow_cpu: {factor: 20}}

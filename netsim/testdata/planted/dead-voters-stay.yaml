@@ -6,4 +6,4 @@ fleet: [{name: cart, count: 8}]
 releases: [{version: "1.0", size: 256KiB}]
 faults:
   - {at: 1m, pick: random 1 of followers, crash: {}}
-expect: {holds: for ever} # so that the run lasts as long as it may
+to_the_end: true

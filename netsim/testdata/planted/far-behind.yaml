@@ -8,7 +8,7 @@ releases:
   - {version: "1.0", size: 256KiB}
   - {version: "1.1", size: 256KiB}
 story:
-  - {after: joined, ship: {version: "1.1", soak: 5s, wave_soak: 1s, waves: [50%, 100%]}}
+  - {after: joined, ship: {version: "1.1", install_deadline: 5m, soak: 5s, wave_soak: 1s, waves: [50%, 100%]}}
 faults:
   - {when: joined, for: 4m, partition: {groups: [base]}}
-expect: {holds: for ever} # so that the run lasts as long as it may
+to_the_end: true

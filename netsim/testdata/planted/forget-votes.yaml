@@ -6,4 +6,4 @@ fleet: [{name: cart, count: 6}]
 releases: [{version: "1.0", size: 256KiB}]
 faults:
   - {from: 60s, every: 30s, times: 3, pick: robots, crash: {restart: 5s}}
-expect: {holds: for ever} # so that the run lasts as long as it may
+to_the_end: true

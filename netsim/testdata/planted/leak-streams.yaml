@@ -6,4 +6,4 @@ fleet: [{name: cart, count: 4}]
 releases: [{version: "1.0", size: 256KiB}]
 faults:
   - {from: 60s, every: 40s, times: 8, for: 20s, partition: {groups: [cart-1, cart-2, cart-3, cart-4]}}
-expect: {holds: for ever} # so that the run lasts as long as it may
+to_the_end: true

@@ -5,4 +5,4 @@ fleet: [{name: cart, count: 8}]
 releases: [{version: "1.0", size: 256KiB}]
 faults:
   - {when: joined, for: 4m, partition: {shares: [50%, 50%]}}
-expect: {holds: for ever} # so that the run lasts as long as it may
+to_the_end: true

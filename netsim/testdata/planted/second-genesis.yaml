@@ -3,4 +3,4 @@ about: Robots join one after the other and start their swarm; nothing goes wrong
 duration: 4m
 fleet: [{name: cart, count: 6}]
 releases: [{version: "1.0", size: 256KiB}]
-expect: {holds: for ever} # so that the run lasts as long as it may
+to_the_end: true

@@ -48,6 +48,7 @@ type Driver struct {
 	payload install.Payload // that runs, if found.Running
 	at      time.Time       // since when
 	epoch   int             // of the payload, to tell a stale exit
+	killed  string          // the reason of the last Kill
 	starts  []install.Payload
 
 	turns  chan install.Turn // sent by ByHand, unbuffered
@@ -209,8 +210,12 @@ func (d *Driver) Allow(context.Context) error {
 func (d *Driver) Stopping(context.Context) bool { return d.mayStart() != nil }
 
 // Crash ends the payload now, as an exit that Run tells of.
-func (d *Driver) Crash() {
+func (d *Driver) Crash() { d.Kill("") }
+
+// Kill is Crash by a signal, unless reason is empty.
+func (d *Driver) Kill(reason string) {
 	d.mu.Lock()
+	d.killed = reason
 	d.at = time.Time{} // any ExitAfter has passed
 	d.epoch++
 	d.mu.Unlock()
@@ -298,6 +303,9 @@ func (d *Driver) end(epoch int) (install.Exit, bool) {
 		return install.Exit{}, false
 	}
 	d.found.Running = false
+	if d.at.IsZero() && d.killed != "" {
+		return install.Exit{Slot: d.found.Slot, Code: -1, Reason: d.killed}, true
+	}
 	return install.Exit{Slot: d.found.Slot, Code: 1, Reason: "exit status 1"}, true
 }
 

@@ -1,0 +1,111 @@
+package main
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/netsim"
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+const (
+	fourCarts   = "fleet: [{name: r, count: 4}]"
+	twoReleases = "releases: [{version: a, size: 1KiB}, {version: b, size: 2MiB}]"
+	shipToAll   = "story: [{after: joined, ship: {version: b, prefetch: all, soak: 1s, min_healthy: 1s, waves: [100%]}}]"
+)
+
+// played is the exact run of a scenario of these lines, which breaks no promise.
+func played(t *testing.T, lines ...string) (*netsim.Report, source) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("builds this program with a pinned runtime")
+	}
+	s, err := scenario.Parse("x", []byte("name: x\nabout: x\n"+strings.Join(lines, "\n")))
+	require.NoError(t, err)
+	r, err := exactEngine(t).run(t.Context(), source{Scenario: s}, runOptions{seed: s.Seed})
+	require.NoError(t, err)
+	require.Empty(t, r.Violations)
+	return r, source{Scenario: s}
+}
+
+func TestRatesCount(t *testing.T) {
+	for _, c := range []struct {
+		says        string
+		least, most float64
+	}{
+		{fourCarts, 0.3, 1},
+		{fourCarts + "\nworld: {links: [{from: all, to: all, rate: 2Mbit/s}]}", 8.4, 14},
+		{fourCarts + "\nworld: {links: [{from: r, to: operator, rate: 2Mbit/s, one_way: true}]}", 0.3, 1},
+		{fourCarts + "\nworld: {links: [{from: all, to: all, latency: 100ms}]}", 2, 10},
+		{fourCarts + "\noperators: [{name: o, up: 2Mbit/s}]", 8.4, 11},
+		{fourCarts + "\noperators: [{name: o, down: 2Mbit/s, start: 3s}]", 3, 4},
+		{"fleet: [{name: r, count: 4, down: 2Mbit/s}]", 8.4, 14},
+		{"fleet: [{name: r, count: 4, device: {receive: 256KiB}}]", 6, 11},
+	} {
+		r, _ := played(t, c.says, twoReleases, shipToAll)
+		took := *r.Completion[1].Fetched - *r.Completion[1].Shipped
+		require.True(t, c.least <= took && took <= c.most, "%s: %.1f s", c.says, took)
+		require.Empty(t, r.Idle)
+	}
+}
+
+func TestVotersCount(t *testing.T) {
+	const rest = "fleet: [{name: r, count: 5}, {name: s, count: 2}]\nreleases: [{version: a, size: 1KiB}]"
+	r, _ := played(t, rest, "world: {voters: {prefer: s r-5 r-4}}")
+	require.ElementsMatch(t, []string{"r-4", "r-5", "s-1", "s-2"}, r.Voters[0].Voters)
+	r, _ = played(t, rest, "world: {voters: {count: 7}}")
+	require.Len(t, r.Voters[0].Voters, 7)
+	r, _ = played(t, rest, "world: {voters: {count: 1, prefer: s-2}}")
+	require.Equal(t, []string{"s-2"}, r.Voters[len(r.Voters)-1].Voters)
+	r, _ = played(t, fourCarts, twoReleases, "world: {voters: {count: 7}}")
+	require.Contains(t, r.Idle[0], "world.voters.count is 7, and the swarm began with 4")
+}
+
+func TestAnExpectationChangesNothing(t *testing.T) {
+	bare, _ := played(t, fourCarts, twoReleases, shipToAll)
+	r, _ := played(t, fourCarts, twoReleases, shipToAll, "expect: {reverted: b, untouched: r-1, seed_sends: 0.5, safe_to_leave_within: 1m, converge_within: 1m, except: one-order}")
+	require.Empty(t, bare.Unmet)
+	require.NotEmpty(t, r.Unmet)
+	require.Equal(t, bare.Digest, r.Digest)
+}
+
+func TestWhatIsInstalledIsNotSent(t *testing.T) {
+	r, _ := played(t, fourCarts, "releases: [{version: a, size: 8MiB, installed: true}]", "expect: {active: a}")
+	require.Empty(t, r.Unmet)
+	require.Less(t, r.Bytes["bulk"], uint64(1<<20))
+}
+
+func TestALaptopThatLeavesTooSoon(t *testing.T) {
+	r, s := played(t, fourCarts, twoReleases, "duration: 3m\noperators: [{name: laptop, up: 1Mbit/s}]",
+		"story: [{at: 40s, ship: {version: b, soak: 1s}}, {at: 50s, leave: laptop}]")
+	require.Regexp(t, `^b: the laptop left after \d+\.\d s with [4-8]\d % sent: nobody can finish`, r.Answers[1])
+	require.NoError(t, exactEngine(t).advise(t.Context(), s, r, io.Discard))
+	var b strings.Builder
+	require.NoError(t, netsim.Text(&b, []*netsim.Report{r}))
+	require.Regexp(t, `helps +the laptop stays until it is safe to leave → 4 of 4 robots have it when the run ends, not 0; safe to leave after (1[6-9]|2\d)\.`, b.String())
+	require.Contains(t, b.String(), "no matter  one more base node")
+	require.Contains(t, b.String(), "but b is on 0 of 4 robots\n")
+	require.NotContains(t, b.String(), "raise duration")
+}
+
+func TestTheExampleOfTheHelp(t *testing.T) {
+	example := strings.Split(strings.ReplaceAll(strings.Split(scenarioHelp, "\n\n")[1], "\n  ", "\n"), "\n")
+	r, _ := played(t, example[2:]...)
+	require.Empty(t, r.Unmet)
+	require.Regexp(t, `^1.1 is on 5 of 6 robots after .*\n1.1: safe to leave after .*\n1.1 is not on lift-2: it is off$`, strings.Join(r.Answers, "\n"))
+	require.InDelta(t, 1.2, r.SeedSent["1.1"], 0.21, "though the laptop has left")
+	require.InDelta(t, 0.95, r.Cells[0].Peak, 0.0501)
+}
+
+func TestWhoNeverJoinsIsToldWhy(t *testing.T) {
+	r, _ := played(t, twoReleases, "duration: 1m\noperators: [{name: o, radio: wifi-mesh}]", "fleet: [{name: wired}, {name: far, radio: wifi-mesh, place: {at: [900, 0]}}]")
+	require.Regexp(t, `^wired-1 never joined: radio lan does not hear.*\nfar-1 never joined: the nearest member is 900 m away.*$`, strings.Join(r.Answers, "\n"))
+}
+
+func TestPowerThatComesBackSwitchesNobodyOn(t *testing.T) {
+	r, _ := played(t, fourCarts, twoReleases, "faults: [{at: 40s, pick: r-4, switch_off: {}}, {at: 50s, pick: r, power_cut: {restart: 5s}}]")
+	require.Equal(t, []netsim.Left{{Robot: "r-4", Release: "a", Why: "it is off"}}, r.Behind)
+}

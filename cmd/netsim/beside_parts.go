@@ -1,0 +1,179 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"slices"
+
+	"github.com/starling-swarm/starling/netsim"
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+// measured are real runs of one rollout: when each robot came to each phase, in seconds since the command.
+type measured struct {
+	Schema string    `json:"schema"`
+	Runs   [][]phase `json:"runs"`
+}
+
+const measuredSchema = "starling.measured/v1"
+
+// A part is a stretch of a rollout on both sides, in seconds: medians of their runs.
+type part struct {
+	Name      string  `json:"name"`
+	Real      float64 `json:"real"`
+	Simulated float64 `json:"simulated"`
+	Differs   bool    `json:"differs"`
+}
+
+// A forecast is a scenario held against real runs.
+type forecast struct {
+	Scenario string `json:"scenario"`
+	Runs     int    `json:"runs"`
+	Parts    []part `json:"parts"`
+}
+
+// A part differs by more than tolerance, if that is more than two real runs may: noise seconds.
+const tolerance, noise = 0.1, 0.1
+
+// Marks in a rollout.
+const (
+	atCommand = iota
+	atFirstFetch
+	atLastImage
+	atLastCommit
+	marks
+)
+
+var stretches = []struct {
+	name, about, check string
+	from, to           int
+}{
+	{"start", "the command, until a robot fetches", "the operator's start, and latencies", atCommand, atFirstFetch},
+	{"transfer", "until the last robot has the image", "rates, loss, and the device's receive and flash", atFirstFetch, atLastImage},
+	{"switch", "until the last robot has committed", "the plan's times, and the device's hash and switch", atLastImage, atLastCommit},
+	{"images", "start and transfer", "", atCommand, atLastImage},
+	{"all", "all three", "", atCommand, atLastCommit},
+}
+
+// marksOf finds the marks in one run; whole is false if a robot has not come through.
+func marksOf(run []phase) (at [marks]float64, whole bool) {
+	at[atFirstFetch] = math.Inf(1)
+	image, committed := map[string]float64{}, map[string]bool{}
+	for _, p := range run {
+		committed[p.Robot] = committed[p.Robot] || p.Phase == "committed"
+		if p.Phase == "fetching" {
+			at[atFirstFetch] = min(at[atFirstFetch], p.Seconds)
+		} else if had, ok := image[p.Robot]; !ok || p.Seconds < had {
+			image[p.Robot] = p.Seconds
+		}
+		if p.Phase == "committed" {
+			at[atLastCommit] = max(at[atLastCommit], p.Seconds)
+		}
+	}
+	whole = !math.IsInf(at[atFirstFetch], 0)
+	for robot, done := range committed {
+		at[atLastImage], whole = max(at[atLastImage], image[robot]), whole && done
+	}
+	return at, whole
+}
+
+func partsOf(actual, simulated [][marks]float64) (all []part) {
+	for _, s := range stretches {
+		median := func(runs [][marks]float64) float64 {
+			var took []float64
+			for _, at := range runs {
+				took = append(took, at[s.to]-at[s.from])
+			}
+			slices.Sort(took)
+			return (took[(len(took)-1)/2] + took[len(took)/2]) / 2
+		}
+		p := part{Name: s.name, Real: median(actual), Simulated: median(simulated)}
+		p.Differs = math.Abs(p.Simulated-p.Real) > max(tolerance*p.Real, noise)
+		all = append(all, p)
+	}
+	return all
+}
+
+func readMeasured(path string) (runs [][marks]float64, err error) {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return nil, usage{err}
+	}
+	var m measured
+	if err := json.Unmarshal(data, &m); err != nil || m.Schema != measuredSchema || len(m.Runs) == 0 {
+		return nil, usagef("%s has no measured runs: netsim beside --help shows their form", path)
+	}
+	for i, run := range m.Runs {
+		at, whole := marksOf(run)
+		if !whole {
+			return nil, usagef("%s: in run %d not every robot goes from fetching to committed", path, i+1)
+		}
+		runs = append(runs, at)
+	}
+	return runs, nil
+}
+
+// besideScenario plays a scenario as often as the file has runs of its last rollout.
+func besideScenario(ctx context.Context, name, path string, seed uint64) (*forecast, error) {
+	actual, err := readMeasured(path)
+	if err != nil {
+		return nil, err
+	}
+	s, err := open(name)
+	if err != nil {
+		return nil, err
+	}
+	e, err := makeEngine(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	simulated := make([][marks]float64, len(actual))
+	_, err = e.many(len(actual), func(i int) (*netsim.Report, error) {
+		var notes []netsim.Note
+		r, err := e.run(ctx, s, runOptions{seed: seed + uint64(i), said: func(n netsim.Note) { notes = append(notes, n) }})
+		if err != nil {
+			return nil, err
+		}
+		var whole bool
+		if simulated[i], whole = marksOf(lastRollout(r, notes)); !whole {
+			return nil, usagef("no rollout of %s comes to its end: netsim run %s --seed %d says why", s.Name, quote(name), r.Seed)
+		}
+		return r, nil
+	})
+	return &forecast{s.Name, len(actual), partsOf(actual, simulated)}, err
+}
+
+// lastRollout are the phases of robots in it, from its command on.
+func lastRollout(r *netsim.Report, notes []netsim.Note) (run []phase) {
+	if len(r.Rollouts) == 0 {
+		return nil
+	}
+	x := r.Rollouts[len(r.Rollouts)-1]
+	_, version := scenario.Ref(x.Release).Split()
+	for _, n := range notes {
+		if p, ok := phaseOf(n, version); ok && p.Seconds >= x.Asked {
+			p.Seconds -= x.Asked
+			run = append(run, p)
+		}
+	}
+	return run
+}
+
+func (f *forecast) text(out io.Writer) error {
+	fmt.Fprintf(out, "%-46s %8s %10s\n", fmt.Sprintf("%s, medians of %d", f.Scenario, f.Runs), "real", "simulated")
+	verdict := ""
+	for i, p := range f.Parts {
+		s := stretches[i]
+		fmt.Fprintf(out, "%-9s %-36s %7.2fs %9.2fs %+5.0f %%\n", s.name, s.about, p.Real, p.Simulated, 100*(p.Simulated-p.Real)/max(p.Real, 0.001))
+		if p.Differs && s.check != "" {
+			verdict += fmt.Sprintf("the %s differs, by %.1f s: look at %s\n", s.name, math.Abs(p.Simulated-p.Real), s.check)
+		}
+	}
+	_, err := io.WriteString(out, cmp.Or(verdict, fmt.Sprintf("every part is within %.0f %%, or %.1f s\n", 100*tolerance, noise)))
+	return err
+}

@@ -1,0 +1,180 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/scenario"
+	yaml "github.com/starling-swarm/starling/netsim/scenario/strict"
+	"github.com/starling-swarm/starling/node"
+)
+
+// A livingSwarm is what one node knows of its swarm.
+type livingSwarm struct {
+	status    *node.Status
+	members   []node.NodeView
+	component string
+	newest    *manifest.Release // nil if the node has none
+
+	notes []string // for the head of the file
+}
+
+func (l *livingSwarm) note(format string, args ...any) {
+	l.notes = append(l.notes, fmt.Sprintf("# "+format+"\n", args...))
+}
+
+// scenario is the text of one in which the swarm gets its next release.
+func (l *livingSwarm) scenario() ([]byte, error) {
+	profile := l.status.Transfer.Profile
+	radio := cmp.Or(map[string]string{"mesh": "wifi-mesh", "narrow": "xbee-900"}[profile], "lan")
+	l.note("netsim help scenario explains every key.")
+	l.note("Guessed: radio %s, from the profile; all stand on one spot. Watch times are brief: duration: 3d has those of the command line.", radio)
+	s := &scenario.Scenario{
+		Name: word(l.status.Swarm, "swarm"), About: "The swarm gets its next release.", Duration: 6 * time.Hour,
+		World:     scenario.World{Profile: profile, Control: scenario.Bytes(l.status.Transfer.MaxControl)},
+		Operators: []scenario.Operator{{Name: "laptop", Radio: radio}},
+		Story:     []scenario.Step{{After: &scenario.Condition{Event: scenario.Joined, Delay: 3 * time.Minute}, Ship: &scenario.Ship{Version: "next"}}},
+		Expect:    scenario.Expect{Active: []scenario.Ref{"next"}},
+	}
+	groups := l.fleet(s, radio)
+	if len(groups) == 0 {
+		return nil, errors.New("the swarm has no robots yet: starling invite lets them in; netsim help scenario says how to write one by hand")
+	}
+	l.links(s, groups)
+	s.Releases = []scenario.Release{{Version: "now", Installed: true}, l.next(s, groups)}
+	s.Defaults()
+	if err := s.Validate(); err != nil {
+		return nil, fmt.Errorf("this swarm makes no scenario: %w", err)
+	}
+	return append([]byte(strings.Join(l.notes, "")), yaml.Encode(s)...), nil
+}
+
+var noLetter = regexp.MustCompile(`[^a-z0-9._]+`)
+
+// word makes a name that a scenario takes.
+func word(text, otherwise string) string {
+	w := strings.TrimLeft(noLetter.ReplaceAllString(strings.ToLower(text), "_"), "._")
+	if w == "" || w[0] < 'a' {
+		w = otherwise + w
+	}
+	return w[:min(len(w), 20)]
+}
+
+// mostValues is how many values a label may have and still tell kinds of robots apart, and not single ones.
+const mostValues = 4
+
+// kinds are the labels by which robots are put into groups.
+func (l *livingSwarm) kinds(m node.NodeView) map[string]string {
+	labels := maps.Clone(m.Labels)
+	maps.DeleteFunc(labels, func(key, _ string) bool {
+		values := map[string]bool{}
+		for i := range l.members {
+			values[l.members[i].Labels[key]] = true
+		}
+		delete(values, "")
+		return len(values) > mostValues || !manifest.ValidName(key) || strings.HasPrefix(key, member.PinLabel("")) ||
+			slices.Contains([]string{"model", "platform", "group", "phase", "running"}, key)
+	})
+	return labels
+}
+
+// fleet adds the members to s, and returns the robots of each group.
+func (l *livingSwarm) fleet(s *scenario.Scenario, radio string) (groups [][]node.NodeView) {
+	var off, voters []string
+	for _, m := range l.members {
+		var name string
+		switch {
+		case m.Revoked || m.Role == member.Operator.String():
+			continue
+		case m.Role == member.Base.String():
+			s.Base.Count, s.Base.Radio = s.Base.Count+1, radio
+			name = fmt.Sprint("base-", s.Base.Count)
+		default:
+			model, labels := word(m.Labels["model"], "robot"), l.kinds(m)
+			i := slices.IndexFunc(s.Fleet, func(g scenario.Group) bool { return g.Model == model && maps.Equal(g.Labels, labels) })
+			if i < 0 {
+				i, groups = len(groups), append(groups, nil)
+				s.Fleet = append(s.Fleet, scenario.Group{Name: fmt.Sprint(model, ".", i+1), Model: model, Labels: labels, Radio: radio})
+			}
+			name, groups[i] = s.Fleet[i].Robot(len(groups[i])), append(groups[i], m)
+			s.Fleet[i].Count++
+		}
+		if m.Voter {
+			voters = append(voters, name)
+		}
+		if m.State != "alive" && m.State != "suspect" {
+			off = append(off, name)
+		}
+	}
+	for i, robots := range groups {
+		var names []string
+		for _, m := range robots {
+			names = append(names, string(m.ID))
+		}
+		l.note("Group %s is %s.", s.Fleet[i].Name, strings.Join(names, " "))
+	}
+	if len(voters) > 0 {
+		s.World.Voters = scenario.Voters{Count: len(voters), Prefer: new(scenario.Named(voters...))}
+	}
+	if len(off) > 0 {
+		s.Faults = []scenario.Fault{{When: &scenario.Condition{Event: scenario.Joined}, Pick: new(scenario.Named(off...)), SwitchOff: &scenario.SwitchOff{}}}
+		s.Expect.LeftBehind.Count = len(off)
+	}
+	return groups
+}
+
+// links gives each group the best rate that was measured to one of its robots: those that fetched at the same
+// time have shared the link, so none was faster than it is.
+func (l *livingSwarm) links(s *scenario.Scenario, groups [][]node.NodeView) {
+	for i, robots := range groups {
+		var best int64
+		for _, r := range l.status.Transfer.Measured {
+			if slices.ContainsFunc(robots, func(m node.NodeView) bool { return string(m.ID) == r.Member }) {
+				best = max(best, r.Up, r.Down)
+			}
+		}
+		unit := int64(1e3)
+		if 8*best >= 1e7 {
+			unit = 1e6
+		}
+		s.Fleet[i].Up = scenario.Rate((8*best + unit - 1) / unit * unit)
+		s.Operators[0].Up = max(s.Operators[0].Up, s.Fleet[i].Up)
+	}
+	if s.Operators[0].Up == 0 {
+		l.note("Not measured: the rates are the radio's. The node measures them while it sends an image.")
+		return
+	}
+	l.note("Measured: up is the best rate that this node has seen to a group, or else to any; robots that fetched at once had shared it.")
+	for i := range s.Fleet {
+		s.Fleet[i].Up = cmp.Or(s.Fleet[i].Up, s.Operators[0].Up)
+	}
+}
+
+// next is a release as large as the newest one.
+func (l *livingSwarm) next(s *scenario.Scenario, groups [][]node.NodeView) scenario.Release {
+	r := scenario.Release{Version: "next"}
+	if l.newest == nil {
+		l.note("Guessed: an image of 1MiB, for this node has no release of %s. Give next its size.", l.component)
+		return r
+	}
+	l.note("Release next is as large as %s, and all of it is new.", l.newest.Describe())
+	size := func(v manifest.Variant) scenario.Bytes { return scenario.Bytes(min(v.Bytes>>10+1, 4<<20) << 10) }
+	for i, g := range s.Fleet {
+		at := slices.IndexFunc(l.newest.Variants, func(v manifest.Variant) bool { return v.Match["model"] == groups[i][0].Labels["model"] })
+		v := l.newest.Variants[max(at, 0)]
+		if len(l.newest.Variants) == 1 {
+			r.Size = size(v)
+		} else if !slices.ContainsFunc(r.Variants, func(have scenario.Variant) bool { return have.Model == g.Model }) {
+			r.Variants = append(r.Variants, scenario.Variant{Model: g.Model, Size: new(size(v))})
+		}
+	}
+	return r
+}

@@ -1,0 +1,150 @@
+package netsim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/netsim/scenario/strict"
+)
+
+// An Alternative is a scenario with one change that an operator could make.
+type Alternative struct {
+	Change   string
+	Scenario *scenario.Scenario
+}
+
+// Tried is what an Alternative came to, beside the run without its change.
+type Tried struct {
+	Change string   `json:"change"`
+	Better []string `json:"better"`
+	Worse  []string `json:"worse"`
+}
+
+// Alternatives are changes worth a try for the last rollout of r, a run of s.
+func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
+	if len(r.Rollouts) == 0 {
+		return nil
+	}
+	x := &r.Rollouts[len(r.Rollouts)-1]
+	step := slices.IndexFunc(s.Story, func(st scenario.Step) bool { return st.Ship != nil && string(st.Ship.Version) == x.Release })
+	if step < 0 {
+		return nil
+	}
+	try := func(worth bool, change string, do func(c *scenario.Scenario, p *scenario.Ship)) {
+		c := s.Clone()
+		if do(c, c.Story[step].Ship); worth && c.Validate() == nil {
+			list = append(list, Alternative{change, c})
+		}
+	}
+	was, seeding := s.Story[step].Ship, r.seedingOf(x.Release)
+	early := seeding != nil && seeding.Left != nil && seeding.SafeToLeave == nil
+	try(early, "the laptop stays until it is safe to leave", func(c *scenario.Scenario, p *scenario.Ship) { stay(c, step, p.Version) })
+	try(betterProfile(s) != "", "profile: "+betterProfile(s), func(c *scenario.Scenario, _ *scenario.Ship) { c.World.Profile = betterProfile(s) })
+	for _, prefetch := range []string{"all", "stage"} {
+		try(was.Prefetch != prefetch && !x.cameBack(), "prefetch: "+prefetch, func(_ *scenario.Scenario, p *scenario.Ship) { p.Prefetch = prefetch })
+	}
+	try(!x.cameBack(), "one more base node", func(c *scenario.Scenario, _ *scenario.Ship) { addBase(c) })
+	try(r.OutOfService > 1, fmt.Sprint("batch: ", r.OutOfService/2), func(_ *scenario.Scenario, p *scenario.Ship) { p.Batch = scenario.Amount{Count: r.OutOfService / 2} })
+	try(r.OutOfService > 0 && !x.cameBack(), fmt.Sprint("batch: ", 2*r.OutOfService), func(_ *scenario.Scenario, p *scenario.Ship) { p.Batch = scenario.Amount{Count: 2 * r.OutOfService} })
+	try(len(x.Without) > 0 && x.Status == "running" && !early && was.InstallDeadline > 10*time.Minute, "install_deadline: 10m", func(_ *scenario.Scenario, p *scenario.Ship) { p.InstallDeadline = 10 * time.Minute })
+	// What failed after the canaries had passed it took at most so long to show.
+	late, soak := failedIn(x) != "" && failedIn(x) != "canary" && len(x.Touched) > len(x.Canaries), time.Duration(x.ended()-x.began()+60)*time.Second
+	soak = soak.Truncate(time.Minute)
+	try(late, "soak: "+strict.FormatDuration(soak), func(_ *scenario.Scenario, p *scenario.Ship) { p.Soak = soak })
+	return list
+}
+
+// stay has operators, who went after a step of the story, wait until a release is out.
+func stay(c *scenario.Scenario, shipped int, release scenario.Ref) {
+	safe := scenario.Condition{Event: scenario.SafeToLeave, Release: release}
+	for i := shipped; i < len(c.Story); i++ {
+		if st := &c.Story[i]; st.Leave != nil {
+			st.At, st.After = nil, &safe
+		}
+	}
+	laptops := c.Who(scenario.Term{Key: scenario.Operators})
+	for i := range c.Faults {
+		f := &c.Faults[i]
+		if f.SwitchOff != nil && f.Every == 0 && !f.Pick.Truth() && slices.Equal(f.Pick.Choose(0, c.Who), laptops) {
+			f.At, f.From, f.When = nil, nil, &safe
+		}
+	}
+}
+
+// addBase puts a base machine among the others, or the first one where the laptop stands.
+func addBase(c *scenario.Scenario) {
+	if o := c.Operators[0]; c.Base.Count == 0 {
+		c.Base = scenario.Base{Radio: o.Radio, Range: o.Range, Up: o.Up, Down: o.Down, Place: scenario.Place{At: &o.At}}
+	}
+	c.Base.Count++
+}
+
+// noticeable is by how much two times must differ: any change draws other canaries and losses, too.
+const noticeable = 0.1
+
+// Compare says what the run of an alternative has done better and worse than r, for which it was made.
+func (a Alternative) Compare(r, tried *Report) Tried {
+	t := Tried{Change: a.Change, Better: []string{}, Worse: []string{}}
+	say := func(better, worse bool, format string, args ...any) {
+		if better {
+			t.Better = append(t.Better, fmt.Sprintf(format, args...))
+		} else if worse {
+			t.Worse = append(t.Worse, fmt.Sprintf(format, args...))
+		}
+	}
+	sooner := func(what string, now, was float64) {
+		say(now < was*(1-noticeable)-2, now > was*(1+noticeable)+2, "%s after %s, not %s", what, clock(now), clock(was))
+	}
+	x := &r.Rollouts[len(r.Rollouts)-1]
+	y := tried.rolloutOf(x.Release)
+	say(false, len(tried.Violations) > 0 && len(r.Violations) == 0, "it %s", tried.Kind())
+	if y == nil {
+		say(false, true, "%s never starts", x.Release)
+		return t
+	}
+	was, now := r.completionOf(x.Release), tried.completionOf(x.Release)
+	if x.cameBack() || y.cameBack() && failedIn(x) != "" {
+		say(len(y.Touched) < len(x.Touched), len(y.Touched) > len(x.Touched), "%d robots run it before it is stopped, not %d", len(y.Touched), len(x.Touched))
+		return t
+	}
+	say(now.Robots > was.Robots, now.Robots < was.Robots, "%d of %d robots have it when the run ends, not %d", now.Robots, now.For, was.Robots)
+	if now.Robots == was.Robots && now.Robots > 0 {
+		sooner("the last robot has it", tried.lastCommit(x.Release)-y.began(), r.lastCommit(x.Release)-x.began())
+		say(tried.OutOfService < r.OutOfService, tried.OutOfService > r.OutOfService, "%d out of service at once, not %d", tried.OutOfService, r.OutOfService)
+	}
+	switch old, s := r.seedingOf(x.Release), tried.seedingOf(x.Release); {
+	case old == nil || s == nil:
+	case s.SafeToLeave == nil:
+		say(s.Most > old.Most+noticeable, false, "a robot gets %d %% of it, not %d %%", int(100*s.Most), int(100*old.Most))
+		say(false, old.SafeToLeave != nil || old.Left != nil && s.Left == nil, "when the run ends %s", s.sentence())
+	case old.SafeToLeave == nil:
+		say(true, false, "safe to leave after %s", clockOf(s.SafeToLeave, &s.Shipped))
+	default:
+		sooner("safe to leave", *s.SafeToLeave-s.Shipped, *old.SafeToLeave-old.Shipped)
+	}
+	return t
+}
+
+func (r *Report) textTried(b *strings.Builder) {
+	if len(r.Tried) == 0 {
+		return
+	}
+	b.WriteString("tried, each by itself, with this seed:\n")
+	for _, t := range r.Tried {
+		better, worse := strings.Join(t.Better, "; "), strings.Join(t.Worse, "; ")
+		switch {
+		case better != "" && worse != "":
+			fmt.Fprintf(b, "  a trade    %s → %s; but %s\n", t.Change, better, worse)
+		case better != "":
+			fmt.Fprintf(b, "  helps      %s → %s\n", t.Change, better)
+		case worse != "":
+			fmt.Fprintf(b, "  worse      %s → %s\n", t.Change, worse)
+		default:
+			fmt.Fprintf(b, "  no matter  %s\n", t.Change)
+		}
+	}
+	b.WriteString("\n")
+}

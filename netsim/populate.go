@@ -1,0 +1,210 @@
+package netsim
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/netsim/exact"
+	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/node"
+)
+
+// populate makes the swarm: operators first, then base machines, then robots that
+// are not late, one after the other as people carry them out.
+func (w *World) populate(ctx context.Context) error {
+	s := w.scenario
+	var first []*release
+	have := map[string]bool{}
+	for i := range s.Releases {
+		r, err := w.build(ctx, &s.Releases[i])
+		if err != nil {
+			return err
+		}
+		if !have[r.Component] {
+			have[r.Component] = true
+			first = append(first, r)
+		}
+	}
+	for i, spec := range s.Operators {
+		o := &operator{w: w, key: w.operatorKey(i), starting: spec.Start}
+		if err := w.machine(&o.machine, spec.Name, attachment{spec.Radio, spec.Range, spec.Up, spec.Down}); err != nil {
+			return err
+		}
+		o.cfg.OperatorKey = o.key
+		add(w, &w.operators, o)
+		if i > 0 {
+			continue // brought in by addOperators
+		}
+		if err := w.createSwarm(ctx, o, first); err != nil {
+			return fmt.Errorf("the operator's node: %w", err)
+		}
+	}
+	if err := w.addMembers(ctx); err != nil {
+		return err
+	}
+	return w.addOperators(ctx)
+}
+
+// foundingVoters are as many as start a swarm by themselves.
+const foundingVoters = 4
+
+// addMembers switches on base machines and robots. Those that join first found the swarm.
+func (w *World) addMembers(ctx context.Context) error {
+	s := w.scenario
+	preferred := w.pick(s.World.Voters.Prefer, 0)
+	var first, others []scenario.Machine
+	for _, m := range s.Machines() {
+		switch {
+		case m.Kind == scenario.Operators, m.Kind == scenario.Robots && s.Fleet[m.Group].Late:
+		case slices.Contains(preferred, m.Name):
+			first = append(first, m)
+		default:
+			others = append(others, m)
+		}
+	}
+	voters, begun := min(s.World.Voters.Count, len(first)+len(others)), make(chan error, 1)
+	for i, m := range append(first, others...) {
+		if err := w.addMember(ctx, m); err != nil {
+			return err
+		}
+		if i < min(len(first), voters) {
+			soon, cancel := context.WithTimeout(ctx, headStart)
+			if err := w.machineNamed(m.Name).ready(soon); err != nil {
+				w.truth.note(m.Name, "voters", "has not joined before the others: %v", err)
+			}
+			cancel()
+		}
+		if i+1 == voters {
+			go func() { begun <- w.begin(ctx, voters) }()
+		}
+	}
+	return <-begun
+}
+
+// headStart is how long others wait for a preferred voter to join: it may need them to relay.
+const headStart = 5 * time.Second
+
+func (w *World) addMember(ctx context.Context, m scenario.Machine) error {
+	if m.Kind == scenario.Robots {
+		defer time.Sleep(joinGap)
+		return w.addRobot(ctx, &w.scenario.Fleet[m.Group], m.Index)
+	}
+	r, b := &robot{}, w.scenario.Base
+	if err := w.machine(&r.machine, m.Name, attachment{b.Radio, b.Range, b.Up, b.Down}); err != nil {
+		return err
+	}
+	add(w, &w.bases, r)
+	return w.admit(ctx, r, node.InviteRequest{Role: "base"})
+}
+
+// otherVoters says how the first voters were not as the scenario wanted them.
+func (w *World) otherVoters(all []Electorate) (list []string) {
+	if len(all) == 0 {
+		return nil
+	}
+	want, got := w.scenario.World.Voters, all[0].Voters
+	if want.Count != foundingVoters && len(got) != want.Count {
+		list = append(list, fmt.Sprintf("world.voters.count is %d, and the swarm began with %d: no more were within reach", want.Count, len(got)))
+	}
+	preferred := w.pick(want.Prefer, 0)
+	without := slices.DeleteFunc(slices.Clone(preferred), func(name string) bool { return slices.Contains(got, name) })
+	if len(preferred)-len(without) < min(len(preferred), len(got)) {
+		list = append(list, fmt.Sprintf("world.voters.prefer: %s came within reach too late to vote", some(without)))
+	}
+	return list
+}
+
+// begin starts a swarm with another number of voters by hand, as starling begin does.
+// It is tried again until they have been heard of.
+func (w *World) begin(ctx context.Context, n int) error {
+	if n == foundingVoters {
+		return nil
+	}
+	o := clone(w, &w.operators)[0]
+	for {
+		node, err := o.on()
+		if err == nil && node.View().Order == nil {
+			err = node.Begin(ctx, n)
+		}
+		if err == nil || ctx.Err() != nil {
+			return ctx.Err()
+		}
+		w.truth.note(o.name, "step-failed", "begin: %v", err)
+		if err := sleepUntil(ctx, time.Now().Add(retryPause)); err != nil {
+			return err
+		}
+	}
+}
+
+// addOperators lets further operators' laptops in: as base machines without a vote, which
+// hold the operators' key.
+func (w *World) addOperators(ctx context.Context) error {
+	all := clone(w, &w.operators)
+	for _, o := range all[1:] {
+		i, err := all[0].invite(ctx, node.InviteRequest{Role: "base", NoVote: true})
+		if err != nil {
+			return fmt.Errorf("invite %s: %w", o.name, err)
+		}
+		o.cfg.Invite = i
+		if err := o.start(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// joinGap is how long it takes to switch on the next robot.
+const joinGap = 50 * time.Millisecond
+
+// addRobot makes robot i of a group and boots it with an invite.
+func (w *World) addRobot(ctx context.Context, g *scenario.Group, i int) error {
+	r := &robot{group: g, model: g.Model}
+	if err := w.machine(&r.machine, g.Robot(i), attachmentOf(g)); err != nil {
+		return err
+	}
+	if err := w.equip(r, r.cfg.Dir); err != nil {
+		return err
+	}
+	r.cfg.DownloadBytesPerSec = int64(min(g.Device.Flash, cmp.Or(g.Device.Receive, g.Device.Flash))) / int64(g.Device.Slow)
+	add(w, &w.robots, r)
+	labels := map[string]string{"model": g.Model}
+	for k, v := range g.Labels {
+		labels[k] = v
+	}
+	return w.admit(ctx, r, node.InviteRequest{Labels: labels})
+}
+
+// admit gives a machine an invite and boots it.
+func (w *World) admit(ctx context.Context, r *robot, q node.InviteRequest) error {
+	// A swarm gives itself four voters if as many may vote.
+	count := w.scenario.World.Voters.Count
+	q.NoVote = count < foundingVoters && len(clone(w, &w.bases))+len(w.allRobots()) > count
+	i, err := clone(w, &w.operators)[0].invite(ctx, q)
+	if err != nil {
+		return fmt.Errorf("invite %s: %w", r.name, err)
+	}
+	r.cfg.Invite = i
+	if err := r.start(ctx); err != nil {
+		return err
+	}
+	for _, rel := range w.built() {
+		if rel.spec.Installed {
+			go w.bring(ctx, r, rel)
+		}
+	}
+	return nil
+}
+
+// bring gives a machine a release as from a stick, in the instant in which it has joined.
+func (w *World) bring(ctx context.Context, r *robot, rel *release) {
+	l, err := r.running(), r.ready(ctx)
+	if err == nil {
+		exact.As(r.number, func() { _, err = l.node.Import(ctx, rel.star) })
+	}
+	if err != nil && ctx.Err() == nil {
+		w.truth.note(r.name, "installed", "has to fetch %s: %v", rel.spec.Ref(), err)
+	}
+}

@@ -1,0 +1,135 @@
+package netsim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// answers are what a person asks of each rollout: is it done, when, who is missing, when may I go. Times count
+// from its command.
+func (r *Report) answers() []string {
+	list := []string{}
+	for i := range r.Rollouts {
+		x := &r.Rollouts[i]
+		list = append(list, x.Release+" "+r.fate(x))
+		if x.cameBack() || r.rolloutOf(x.Release) != x {
+			continue
+		}
+		s := r.seedingOf(x.Release)
+		if s != nil && (s.SafeToLeave != nil || len(x.Without) > 0) {
+			list = append(list, x.Release+": "+s.sentence())
+		}
+		if s == nil || !slices.Contains(s.Stranded, "") {
+			list = append(list, x.missing()...)
+		}
+	}
+	return list
+}
+
+// cameBack reports whether the swarm has turned against the release.
+func (x *RolloutResult) cameBack() bool {
+	return slices.Contains([]string{"reverting", "reverted", "aborted"}, x.Status)
+}
+
+// completionOf is that of a release.
+func (r *Report) completionOf(release string) Completion {
+	if i := slices.IndexFunc(r.Completion, func(c Completion) bool { return c.Release == release }); i >= 0 {
+		return r.Completion[i]
+	}
+	return Completion{}
+}
+
+// lastCommit is when a robot last committed a release; 0 is never.
+func (r *Report) lastCommit(release string) (at float64) {
+	for _, s := range r.Switches {
+		if s.Did == Committed && s.Release == release {
+			at = s.At
+		}
+	}
+	return at
+}
+
+// fate is what became of a rollout.
+func (r *Report) fate(x *RolloutResult) string {
+	c := r.completionOf(x.Release)
+	after := func(at float64) string { return clock(max(at-x.began(), 0)) }
+	if x.cameBack() {
+		return fmt.Sprintf("is %s after %s, in %s; %d of %d robots had run it%s", x.Status, after(x.ended()), x.Stage, len(x.Touched), c.For, because(x.Reason))
+	}
+	var text string
+	switch {
+	case len(x.Without) == 0 && c.Last != nil:
+		text = fmt.Sprintf("is on all %d robots after %s", c.For, after(*c.Last))
+	case c.Robots > 0:
+		text = fmt.Sprintf("is on %d of %d robots after %s", c.Robots, c.For, after(r.lastCommit(x.Release)))
+	default:
+		text = "is on no robot"
+	}
+	switch x.Status {
+	case "running":
+		return fmt.Sprintf("%s; when the run ends, after %s, its rollout is still in %s%s", text, after(r.Virtual), x.Stage, because(x.Reason))
+	case "held":
+		return fmt.Sprintf("%s; after %s its rollout waits for a person, in %s%s", text, after(x.ended()), x.Stage, because(x.Reason))
+	}
+	text += "; its rollout is over after " + after(x.ended())
+	var late []string
+	for _, s := range r.Switches {
+		if s.Did == Committed && s.Release == x.Release && s.At > x.ended() && !slices.Contains(late, s.Robot) {
+			late = append(late, s.Robot)
+		}
+	}
+	if len(late) > 0 {
+		text += ", without " + some(late) + ", which caught up later"
+	}
+	return text + because(x.Reason)
+}
+
+// shownReasons is how many reasons for missing robots are told.
+const shownReasons = 4
+
+// missing is a sentence for each reason for which robots do not have the release.
+func (x *RolloutResult) missing() (list []string) {
+	var reasons []string
+	robots := map[string][]string{}
+	for _, l := range x.Without {
+		why := l.Why
+		hadTurn := slices.ContainsFunc(x.Steps, func(s Step) bool { return slices.Contains(s.Open, l.Robot) })
+		if why == notSwitched && !hadTurn && (x.Status == "running" || x.Status == "held") {
+			why = "its turn has not come"
+		} else if why == notSwitched && l.Says != "" {
+			why = strings.TrimLeft(strings.TrimPrefix(l.Says, l.Robot), ": ")
+		}
+		if robots[why] == nil {
+			reasons = append(reasons, why)
+		}
+		robots[why] = append(robots[why], l.Robot)
+	}
+	for i, why := range reasons {
+		if i == shownReasons {
+			return append(list, fmt.Sprintf("%s is not on others for %d more reasons; --json has all", x.Release, len(reasons)-i))
+		}
+		list = append(list, fmt.Sprintf("%s is not on %s: %s", x.Release, some(robots[why]), why))
+	}
+	return list
+}
+
+// some are the first few of names.
+func some(names []string) string {
+	const few = 6
+	if len(names) > few {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:few-1], ", "), len(names)-few+1)
+	}
+	return strings.Join(names, ", ")
+}
+
+// shortfall is what no expectation need have asked for, and a person would: empty if there is none.
+func (r *Report) shortfall() string {
+	for i := range slices.Backward(r.Rollouts) {
+		x := &r.Rollouts[i]
+		if c := r.completionOf(x.Release); len(x.Without) > 0 && !x.Unwanted {
+			return fmt.Sprintf("%s is on %d of %d robots", x.Release, c.Robots, c.For)
+		}
+	}
+	return ""
+}

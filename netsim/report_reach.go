@@ -1,0 +1,67 @@
+package netsim
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+// neverJoined says which robots the swarm has never had, and what their radios and places have to do with it.
+func (w *World) neverJoined() (list []string) {
+	laptop, err := attachment{preset: w.scenario.Operators[0].Radio}.radio()
+	if err != nil {
+		return nil // then no machine was made
+	}
+	for g := range w.scenario.Fleet {
+		group := &w.scenario.Fleet[g]
+		var names []string
+		nearest := math.Inf(1)
+		for _, r := range w.allRobots() {
+			if r.group == group && w.observer.seen[&r.machine].view == nil && w.truth.stateOf(r.parts[0]).committed.IsZero() {
+				names, nearest = append(names, r.name), min(nearest, w.nearestMember(r))
+			}
+		}
+		radio, err := attachmentOf(group).radio()
+		if len(names) == 0 || err != nil {
+			continue
+		}
+		text := some(names) + " never joined"
+		switch {
+		case radio.Name != laptop.Name && radio.Range+laptop.Range > 0:
+			text += fmt.Sprintf(": radio %s does not hear the laptop's %s; give operators the same radio", radio.Name, laptop.Name)
+		case radio.Range > 0 && nearest > 0.8*radio.Range:
+			text += fmt.Sprintf(": the nearest member is %.0f m away, and the radio fades out before %.0f m; move them, or put a base machine between", nearest, radio.Range)
+		}
+		list = append(list, text)
+	}
+	return list
+}
+
+// nearestMember is how many metres a robot is from a machine that has joined.
+func (w *World) nearestMember(r *robot) float64 {
+	nearest := math.Inf(1)
+	for _, m := range w.machines() {
+		if w.observer.seen[m].view != nil {
+			nearest = min(nearest, scenario.Point(r.host.Position()).Distance(scenario.Point(m.host.Position())))
+		}
+	}
+	return nearest
+}
+
+// narrowBelow is the rate, in bits per second, below which the timers of other profiles run out on a busy link.
+const narrowBelow = 1e6
+
+// betterProfile is the one that the robots' radios call for; empty if the scenario has it.
+func betterProfile(s *scenario.Scenario) (profile string) {
+	for i := range s.Fleet {
+		switch r, err := attachmentOf(&s.Fleet[i]).radio(); {
+		case err != nil || s.World.Profile == "narrow":
+		case r.Rate < narrowBelow:
+			return "narrow"
+		case r.Shared && s.World.Profile != "mesh":
+			profile = "mesh"
+		}
+	}
+	return profile
+}

@@ -1,0 +1,8 @@
+name: reboot-on-trial
+about: A reboot kills the program of the canary half a second before its node, and the release is not blamed.
+duration: 15m
+fleet: [{name: cart, count: 6}]
+releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 256KiB}]
+story: [{after: joined, ship: {version: "1.1", min_healthy: 20s}}]
+faults: [{when: trial 1.1 + 4s, pick: phase=trial, restart: {program_first: 500ms}}]
+expect: {active: "1.1"}

@@ -1,0 +1,8 @@
+name: stopped-by-hand
+about: A person stops the program of the canary for longer than its trial may take, and the release is not blamed.
+duration: 15m
+fleet: [{name: cart, count: 6}]
+releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 256KiB}]
+story: [{after: joined, ship: {version: "1.1", min_healthy: 20s}}]
+faults: [{when: trial 1.1 + 4s, for: 3m, pick: phase=trial, stop_program: {}}]
+expect: {active: "1.1"}
