@@ -37,6 +37,7 @@ func init() { // a literal would refer to itself
 		{"rollout-4", "whole nodes from the command on, 32 MiB to 4 robots, every uplink 20 Mbit/s", rollouts(32, 4, 20)},
 		{"rollout-12", "the same to 12 robots", rollouts(32, 12, 20)},
 		{"rollout-4-fast", "the same, 128 MiB to 4 robots, every uplink 100 Mbit/s", rollouts(128, 4, 100)},
+		{"forecast", "five rollouts of whole nodes, each beside what netsim says of it", (*bench).forecasts},
 		{"build", "release build of a tree of 1 GiB, against hashing it", (*bench).building},
 		{"delta", "what a robot fetches that has the version before", (*bench).deltas},
 	}

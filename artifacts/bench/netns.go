@@ -84,6 +84,16 @@ func (w *netnsNetwork) onePacketEach() error {
 	return nil
 }
 
+// lose has every member lose a share of the packets that come to it. Their senders are not told.
+func (w *netnsNetwork) lose(percent int) error {
+	for _, ns := range w.members {
+		if err := run(fmt.Sprintf("ip netns exec %s iptables -t raw -A PREROUTING -i eth0 -m statistic --mode random --probability %g -j DROP", ns, float64(percent)/100)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (w *netnsNetwork) addr(i int) string { return fmt.Sprintf("10.231.0.%d", i+1) }
 
 // prefix is the command that runs a command at member i.
