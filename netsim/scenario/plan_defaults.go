@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
@@ -21,31 +20,32 @@ func (s *Scenario) planDefaults(written func(path string) bool) {
 }
 
 // asOnTheCommandLine takes the deadlines, and then the watch times, each if the run can see them end.
+// A test of package netsim holds these values against rollout.DefaultPlan.
 func (s *Scenario) asOnTheCommandLine(p Ship, written func(key string) bool) Ship {
-	d, q := rollout.DefaultPlan(), p
-	or := func(key string, have time.Duration, seconds uint32) time.Duration {
+	q := p
+	or := func(key string, have, usual time.Duration) time.Duration {
 		if written(key) {
 			return have
 		}
-		return time.Duration(seconds) * time.Second
+		return usual
 	}
-	q.HealthyDeadline = or("healthy_deadline", p.HealthyDeadline, d.HealthyDeadlineSeconds)
-	q.SilenceDeadline = or("silence_deadline", p.SilenceDeadline, d.SilenceDeadlineSeconds)
+	q.HealthyDeadline = or("healthy_deadline", p.HealthyDeadline, 15*time.Minute)
+	q.SilenceDeadline = or("silence_deadline", p.SilenceDeadline, 30*time.Minute)
 	if !written("max_failures") && !written("max_failures_share") {
-		q.MaxFailuresShare = Whole / 1000 * Share(d.WaveGate.MaxFailuresPermille)
+		q.MaxFailuresShare = Whole / 20
 	}
 	if q.HealthyDeadline < q.SilenceDeadline && 2*q.SilenceDeadline <= s.Duration {
 		p = q
 	}
 	q = p
-	q.MinHealthy = or("min_healthy", p.MinHealthy, d.MinHealthySeconds)
-	q.Soak = or("soak", p.Soak, d.CanaryGate.SoakSeconds)
-	q.Exposure = or("exposure", p.Exposure, 10*uint32(q.Soak/time.Second))
+	q.MinHealthy = or("min_healthy", p.MinHealthy, time.Minute)
+	q.Soak = or("soak", p.Soak, 2*time.Hour)
+	q.Exposure = or("exposure", p.Exposure, 10*q.Soak)
 	if q.WaveSoak == nil {
-		q.WaveSoak = new(time.Duration(d.WaveGate.SoakSeconds) * time.Second)
+		q.WaveSoak = new(30 * time.Minute)
 	}
 	if q.FinalSoak == nil {
-		q.FinalSoak = new(time.Duration(d.SoakGate.SoakSeconds) * time.Second)
+		q.FinalSoak = new(24 * time.Hour)
 	}
 	watched := max(q.Soak, q.Exposure) + *q.FinalSoak + time.Duration(len(q.Waves))*(*q.WaveSoak+q.MinHealthy)
 	if q.MinHealthy < q.HealthyDeadline && watched+time.Hour <= s.Duration {
