@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -32,21 +31,18 @@ var errGuard = errors.New("consensus: refused by the guard")
 // it panics on a configuration it cannot parse and on an unknown type of entry,
 // and takes any configuration and any term, in requests and in answers. The guard refuses
 // those. It lets a snapshot through when all of it is here, for raft does nothing else
-// while it reads one. It also counts what each server has acknowledged, which raft tells
-// nobody.
+// while it reads one. It also notes what each server has acknowledged.
 type guard struct {
 	*raft.NetworkTransport
 	term  func() uint64
 	fits  func(raft.Configuration) error
 	spawn func(func()) bool
 	calls chan raft.RPC // from watch to raft; unbuffered, never closed
-
-	mu      sync.Mutex
-	matched map[raft.ServerID]uint64
+	followers
 }
 
 func newGuard(t *raft.NetworkTransport, term func() uint64, fits func(raft.Configuration) error, spawn func(func()) bool) *guard {
-	return &guard{NetworkTransport: t, term: term, fits: fits, spawn: spawn, calls: make(chan raft.RPC), matched: map[raft.ServerID]uint64{}}
+	return &guard{NetworkTransport: t, term: term, fits: fits, spawn: spawn, calls: make(chan raft.RPC), followers: followers{news: make(chan struct{}, 1)}}
 }
 
 // Consumer implements raft.Transport.
@@ -232,10 +228,8 @@ func (g *guard) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raf
 	if err == nil {
 		err = g.leap(resp.Term)
 	}
-	if err == nil && resp.Success && (args.PrevLogEntry > 0 || len(args.Entries) > 0) {
-		g.mu.Lock()
-		g.matched[id] = args.PrevLogEntry + uint64(len(args.Entries))
-		g.mu.Unlock()
+	if err == nil && resp.Success {
+		g.accepted(id, to, args)
 	}
 	return err
 }
@@ -262,13 +256,6 @@ func (g *guard) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *ra
 		return err
 	}
 	return g.leap(resp.Term)
-}
-
-// acknowledged is the last index that the server said it holds, to this leader.
-func (g *guard) acknowledged(id raft.ServerID) uint64 {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.matched[id]
 }
 
 // rpcTimeout is how long one message of raft may take: long enough for the largest

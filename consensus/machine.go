@@ -19,6 +19,7 @@ type machine Replica
 // Apply implements raft.FSM. What it returns is why the decision does not hold.
 func (m *machine) Apply(l *raft.Log) any {
 	r := (*Replica)(m)
+	notify(r.wakeNotice)
 	next := r.State().Clone()
 	err := next.ApplyLog(l.Index, l.Data)
 	switch {

@@ -60,9 +60,9 @@ type Replica struct {
 	restored atomic.Uint64
 
 	// Signals, each of capacity 1: a full one is merged with the next. Nobody closes them.
-	changed, fresh                               chan struct{}
-	wakeSign, wakeKeep, wakeDeliver, wakeCompact chan struct{}
-	ran                                          chan struct{} // closed when Run has ended, or can no longer start
+	changed, fresh                                           chan struct{}
+	wakeSign, wakeKeep, wakeDeliver, wakeCompact, wakeNotice chan struct{}
+	ran                                                      chan struct{} // closed when Run has ended, or can no longer start
 
 	mu              sync.Mutex // guards what follows; never held over I/O, channels or callbacks
 	tally           *tally
@@ -103,7 +103,7 @@ func New(cfg Config) (*Replica, error) {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
 	r := &Replica{
 		cfg: cfg, log: cfg.Log, self: order.Voter{Member: cfg.Self, Key: envelope.KeyOf(cfg.Key), Server: cfg.Server},
-		changed: signal(), fresh: signal(), wakeSign: signal(), wakeKeep: signal(), wakeDeliver: signal(), wakeCompact: signal(),
+		changed: signal(), fresh: signal(), wakeSign: signal(), wakeKeep: signal(), wakeDeliver: signal(), wakeCompact: signal(), wakeNotice: signal(),
 		ran: make(chan struct{}), lackCertificate: map[envelope.Key]uint64{}, prepared: map[string]time.Time{}, objections: map[envelope.Key]uint64{},
 	}
 	start := rollout.NewState(cfg.Genesis, cfg.GenesisDigest, cfg.TrustRoot)

@@ -91,6 +91,7 @@ func (r *Replica) Run(parent context.Context) error {
 	g.Go(func() error { return e.guard.watch(ctx) })
 	g.Go(func() error { return e.layer.accept(func(f func()) { e.tasks.spawn(f) }) })
 	g.Go(func() error { return r.watchElections(ctx, notices) })
+	g.Go(func() error { return r.sendCommitNotices(ctx, e) })
 	g.Go(func() error { return r.sign(ctx) })
 	g.Go(func() error { return r.saveCertified(ctx, e) })
 	g.Go(func() error { return r.deliver(ctx, e) })

@@ -21,7 +21,7 @@ func (r *Replica) raftConfig() *raft.Config {
 	// It need not be sooner, as raft's own h/2 is: nothing here is read under a lease, and
 	// on a full radio an answer takes seconds.
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = h, h, h
-	// Followers learn what is committed within twice this time. Raft sends a message
+	// Followers that miss a commit notice learn of it within twice this time. Raft sends a message
 	// each time even if nothing happens: h/20 would be half of an idle voter's traffic.
 	c.CommitTimeout = h / 10
 	c.MaxAppendEntries = 16

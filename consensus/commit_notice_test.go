@@ -1,0 +1,45 @@
+package consensus
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/stretchr/testify/require"
+)
+
+// Links take no time here, so any time that passes is a timer of raft.
+func TestCertificatesWaitForNoTimer(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := newSwarm(t, 4).found()
+		s.certified(s.propose(checkpoint()))
+		for range 5 {
+			began := time.Now()
+			index := s.propose(checkpoint())
+			synctest.Wait()
+			for i := range 4 {
+				require.Equal(t, index, s.seats[i].r.Certified().Order.Index, "voter %d", i)
+			}
+			require.Zero(t, time.Since(began))
+		}
+	})
+}
+
+func TestCommitNoticesStayWithinWhatWasAcknowledged(t *testing.T) {
+	fs := followers{news: make(chan struct{}, 1)}
+	fs.accepted("a", "", &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 2, LeaderCommitIndex: 4, Entries: []*raft.Log{{Index: 5, Term: 3}}})
+	fs.accepted("a", "", &raft.AppendEntriesRequest{Term: 3}) // a heartbeat says nothing of the log
+	require.Empty(t, fs.due(3, 4), "it knows")
+	require.Empty(t, fs.due(4, 9), "what it acknowledged to an earlier leader may be overwritten")
+	due := fs.due(3, 9)
+	require.Len(t, due, 1)
+	require.Equal(t, raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 5, PrevLogTerm: 3, LeaderCommitIndex: 5}, due[0].next)
+
+	fs.accepted("a", "", &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 5, PrevLogTerm: 3, LeaderCommitIndex: 5, Entries: []*raft.Log{{Index: 6, Term: 3}}})
+	require.Empty(t, fs.due(3, 9), "one at a time")
+	fs.sent("a")
+	require.Len(t, fs.due(3, 9), 1)
+	fs.sent("a")
+	require.Empty(t, fs.due(3, 9), "once")
+}
