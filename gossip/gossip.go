@@ -78,6 +78,7 @@ type Membership struct {
 	changes   chan struct{}      // depth 1, merged
 	metaNews  chan struct{}      // depth 1, merged; read by sendMeta
 	announced chan struct{}      // depth 1, merged; read by deliverPointers
+	forward   chan struct{}      // depth 1, merged; read by forwardPointers
 	heard     chan Heard         // unbuffered, sent by deliverPointers alone: always the best at this moment
 	events    chan event         // to reportEvents; full: dropped and counted
 	clashes   chan Conflict      // to resolveConflicts; full: dropped and counted, they repeat
@@ -132,6 +133,7 @@ func build(cfg Config) (*Membership, error) {
 		heard: make(chan Heard), events: make(chan event, queueDepth), clashes: make(chan Conflict, queueDepth),
 		queries: make(chan identityQuery, queueDepth), replies: make(chan identityReply, queueDepth),
 		conflicts: make(chan Conflict, queueDepth), leaving: make(chan chan error), moved: make(chan struct{}, 1),
+		forward: make(chan struct{}, 1),
 	}
 	m.advertise.Store(&advertise)
 	m.meta.Store(&cfg.Meta)
@@ -220,6 +222,9 @@ func (m *Membership) Announce(p Pointer) {
 	if m.announcements.announce(p) {
 		m.queue.QueueBroadcast(broadcast((&statement{heard: Heard{p, m.cfg.Self}}).encode(kindPointer)))
 		notify(m.announced)
+		if m.cfg.Profile.forwards() {
+			notify(m.forward)
+		}
 	}
 }
 

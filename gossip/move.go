@@ -68,6 +68,7 @@ func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberl
 	defer end()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.sendMeta(ctx, list) })
+	g.Go(func() error { return m.forwardPointers(ctx, list) })
 	g.Go(func() error { return m.rejoin(ctx, list) })
 	g.Go(func() error { return m.meetNewcomers(ctx, list) })
 	g.Go(func() error { return m.resolveConflicts(ctx, list) })

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -360,6 +361,21 @@ func TestAnnounceReachesAll(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestAnnounceWaitsForNoRoundUnlessAirIsScarce(t *testing.T) {
+	for profile, want := range map[Profile]bool{LAN: true, Mesh: false} {
+		inBubble(t, func(t *testing.T, s *swarm) {
+			nodes := s.startAll(forwardTo+1, func(c *Config) { c.Profile = profile })
+			for _, n := range nodes {
+				n.follow()
+			}
+			s.within(settle, "whole", func() bool { return allAlive(nodes) })
+			nodes[0].Announce(pointer(7))
+			time.Sleep(20 * time.Millisecond)
+			require.Equal(t, want, !slices.ContainsFunc(nodes, func(n *node) bool { return !n.holds(pointer(7)) }), "%s", profile)
+		})
+	}
 }
 
 // A member is out of reach while the broadcast goes round, too shortly to be
