@@ -124,6 +124,8 @@ func (f *fetch) run(ctx context.Context, g *errgroup.Group, progress func(int)) 
 		case <-timer.C:
 		case <-f.news:
 			f.reconcile()
+		case k := <-f.h.callers:
+			f.callBack(k)
 		case apply := <-f.events:
 			if err := apply(f); err != nil {
 				return err
@@ -193,6 +195,14 @@ func (f *fetch) connect(ctx context.Context, g *errgroup.Group) {
 			s.run(ctx, sctx)
 			return nil
 		})
+	}
+}
+
+// callBack ends the wait for a member that had nothing when it was tried, and fetches from here now:
+// robots hear of a release a moment apart. One that keeps failing waits for its time.
+func (f *fetch) callBack(k envelope.Key) {
+	if t := f.retries[k]; t.fails == 1 {
+		f.retries[k], f.nextLookup = retry{fails: t.fails}, time.Time{}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/schedule"
 )
@@ -19,6 +20,9 @@ type servedImage struct {
 	pieces []manifest.Piece
 	chunks []manifest.Chunk
 	gone   chan struct{} // closed when nobody holds the image any more
+	// callers are members that have begun to fetch it from here, and so serve it: from servers to
+	// the fetch, if there is one. A full one drops, and they are tried at their time.
+	callers chan envelope.Key
 
 	mu           sync.Mutex // guards the fields below; never held across a call of a Store
 	held         []heldStore
@@ -46,6 +50,7 @@ func newServedImage(x *Exchange, s Store) *servedImage {
 	m := s.Manifest()
 	h := &servedImage{
 		x: x, digest: s.Digest(), bytes: m.Bytes(), pieces: m.Pieces(), chunks: m.Chunks, gone: make(chan struct{}),
+		callers:     make(chan envelope.Key, MaxSessions),
 		downloaders: map[schedule.Peer]*server{}, holds: map[schedule.Peer]manifest.Bitmap{},
 	}
 	if x.cfg.Seed {
@@ -305,6 +310,10 @@ func (h *servedImage) addServer(v *server, have manifest.Bitmap) {
 	h.mu.Unlock()
 	if old != nil {
 		close(old.replaced)
+	}
+	select {
+	case h.callers <- v.peer:
+	default:
 	}
 	h.offer(func(o *schedule.Offers) {
 		if h.downloaders[p] == v {
