@@ -1,12 +1,16 @@
 package consensus
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
 // Links take no time here, so any time that passes is a timer of raft.
@@ -23,6 +27,33 @@ func TestCertificatesWaitForNoTimer(t *testing.T) {
 			}
 			require.Zero(t, time.Since(began))
 		}
+	})
+}
+
+func TestRecheckSignsAtOnceWhatTheCheckerLacked(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := newSwarm(t, 4).found()
+		s.certified(s.propose(checkpoint()))
+		var here atomic.Bool
+		s.mu.Lock()
+		for i := range 4 {
+			s.checker[i] = func(_, _ *rollout.State) error {
+				if !here.Load() {
+					return order.ErrInvalid
+				}
+				return nil
+			}
+		}
+		s.mu.Unlock()
+		index := s.propose(checkpoint())
+		synctest.Wait()
+		require.Less(t, s.seats[0].r.Certified().Order.Index, index)
+		here.Store(true)
+		for i := range 4 {
+			s.seats[i].r.Recheck()
+		}
+		synctest.Wait()
+		require.Equal(t, index, s.seats[0].r.Certified().Order.Index)
 	})
 }
 

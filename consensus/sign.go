@@ -38,6 +38,10 @@ func (r *Replica) sign(ctx context.Context) error {
 	}
 }
 
+// Recheck says that the Checker knows more than before: what it has refused is looked at again
+// now, not after H.
+func (r *Replica) Recheck() { notify(r.wakeSign) }
+
 // unsigned are the candidates that want this voter's signature, by ascending index.
 func (r *Replica) unsigned() []candidate {
 	r.mu.Lock()

@@ -73,6 +73,7 @@ func (n *Node) insist(ctx context.Context, once func(*verified.View) error) erro
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", ErrNoQuorum, last)
+		case <-v.Superseded: // what it waited for, or other voters
 		case <-time.After(n.time.retry):
 		}
 	}

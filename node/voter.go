@@ -159,6 +159,7 @@ func (w *voter) carry(ctx context.Context, r *consensus.Replica) error {
 			return nil
 		case <-r.NewCertificate():
 		case <-v.Superseded:
+			r.Recheck()
 		}
 	}
 }
@@ -289,6 +290,9 @@ func (n *Node) gather(ctx context.Context) error {
 			}
 			if err != nil && ctx.Err() == nil {
 				n.log.Debug("document not found", "kind", w.kind, "err", err)
+			}
+			if r := n.voter.replica.Load(); r != nil && err == nil {
+				r.Recheck()
 			}
 		}
 	}
