@@ -152,31 +152,33 @@ func pick(candidates []string, n int, tried map[string]bool) []string {
 // candidates are the addresses of members that are not alive, and seeds at
 // which nobody alive is.
 func (m *Membership) candidates(ctx context.Context, list *memberlist.Memberlist) []string {
-	skip := map[string]bool{m.advertise.Load().String(): true}
-	var out []string
-	add := func(addr string) {
-		if !skip[addr] {
-			skip[addr] = true
-			out = append(out, addr)
-		}
-	}
 	members, there := m.table.all(), listed(list)
+	present := func(row Member) bool { return row.State <= Suspect && there[row.Index] }
+	var all []string
 	for _, row := range members {
-		if row.State <= Suspect && there[row.Index] {
-			skip[row.Addr()] = true
+		if !present(row) {
+			all = append(all, row.Addr())
 		}
-	}
-	for _, row := range members {
-		add(row.Addr())
 	}
 	if m.cfg.Seeds != nil {
 		for _, seed := range m.cfg.Seeds() {
-			for _, addr := range m.resolve(ctx, seed) {
-				add(addr)
-			}
+			all = append(all, m.resolve(ctx, seed)...)
 		}
 	}
-	return out
+	if len(all) == 0 {
+		return nil // as mostly
+	}
+	skip := map[string]bool{m.advertise.Load().String(): true}
+	for _, row := range members {
+		if present(row) {
+			skip[row.Addr()] = true
+		}
+	}
+	return slices.DeleteFunc(all, func(addr string) bool {
+		again := skip[addr]
+		skip[addr] = true
+		return again
+	})
 }
 
 // resolve turns a seed into addresses. Only a seed that is a name asks a server.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/statedir"
@@ -59,10 +58,11 @@ func (b *addressBook) all() []join.Address {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	out := make([]join.Address, 0, len(b.addrs))
-	for _, a := range b.addrs {
-		out = append(out, a)
+	for i := 0; len(out) < len(b.addrs); i++ { // indexes are dense: this is cheaper than sorting
+		if a, ok := b.addrs[member.Index(i)]; ok {
+			out = append(out, a)
+		}
 	}
-	ordered.Stable(out, func(x, y join.Address) int { return int(x.Member) - int(y.Member) })
 	return out
 }
 

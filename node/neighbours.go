@@ -79,7 +79,9 @@ func (s *seeds) next() []string {
 	v := n.keeper.View()
 	operator := v.Member(n.member.Operator)
 	for _, a := range n.addressBook.all() {
-		out = append(out, net.JoinHostPort(a.Host, itoa(int(a.Gossip))))
+		if m, ok := n.gossip.Lookup(a.Member); !ok || m.Host != a.Host || m.Port != a.Gossip { // else gossip has it
+			out = append(out, net.JoinHostPort(a.Host, itoa(int(a.Gossip))))
+		}
 		if operator == nil || a.Member != operator.Index {
 			continue
 		}
