@@ -13,7 +13,7 @@ const (
 	perEvent, perGossipByte, perByte = 2 << 10, 100, 6
 	// A collection looks at all that is alive, so a large swarm waits for more.
 	collectAfter, collectAfterEach = 100 << 20, 3 << 19
-	collectEvery                   = 3 * time.Minute
+	collectEvery                   = 10 * time.Minute
 	// garbageLook is short, for a crowd that joins makes gigabytes in a second.
 	garbageLook = 50 * time.Millisecond
 )
