@@ -32,7 +32,6 @@ type flowNode struct {
 	audience []int        // who hears what it has
 	queue    []*flowPiece // what it was asked for and has not begun
 	slots    []*flowPiece // what it sends, and what has come of which it was not told yet
-	sent     map[int]int  // how often it has begun each piece
 	news     bool         // its fetch may want something else now
 }
 
@@ -65,7 +64,7 @@ func newFlowSwarm(fetchers, sessions, pieces int, seed uint64) *flowSwarm {
 	}
 	w.offers.Mine(all)
 	for i := range fetchers + 1 {
-		n := &flowNode{name: Peer(fmt.Sprintf("%03d", i)), news: true, sent: map[int]int{}}
+		n := &flowNode{name: Peer(fmt.Sprintf("%03d", i)), news: true}
 		if i > 0 {
 			n.fetch = NewFetch(sizes, nil, rand.New(rand.NewPCG(seed, uint64(i))))
 		}
@@ -151,21 +150,16 @@ func (w *flowSwarm) want(i int) {
 	}
 }
 
-// begin has a node send what it was asked for, to each one piece at a time: first what it has sent least often.
+// begin has a node send what it was asked for, to each one piece at a time.
 func (w *flowSwarm) begin(n *flowNode) {
 	for len(n.slots) < flowSlots {
-		k := -1
-		for i, p := range n.queue {
-			before := func(q *flowPiece) bool { return q.to == p.to && q.left > 0 }
-			if !slices.ContainsFunc(n.slots, before) && !slices.ContainsFunc(n.queue[:i], before) && (k < 0 || n.sent[p.piece] < n.sent[n.queue[k].piece]) {
-				k = i
-			}
-		}
+		k := slices.IndexFunc(n.queue, func(p *flowPiece) bool {
+			return !slices.ContainsFunc(n.slots, func(q *flowPiece) bool { return q.to == p.to && q.left > 0 })
+		})
 		if k < 0 {
 			return
 		}
 		p := n.queue[k]
-		n.sent[p.piece]++
 		n.queue, n.slots = slices.Delete(n.queue, k, k+1), append(n.slots, p)
 		if n == w.nodes[0] {
 			w.sent++
