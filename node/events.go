@@ -265,6 +265,9 @@ func (n *Node) noteExit(component string, x install.Exit) {
 
 // noteStatus records a change of phase.
 func (n *Node) noteStatus(component string, s update.Status) {
+	if n.series.Runs(time.Now(), component, s.Running.Digest) {
+		nudge(n.switched)
+	}
 	ev := Event{
 		Kind: "phase", Member: string(n.id()), Component: component, Release: s.Release.Version, Digest: s.Release.Digest.String(),
 		Phase: s.Phase.String(), Rollout: s.Rollout, Text: s.String(),

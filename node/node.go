@@ -37,6 +37,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/images"
 	"github.com/starling-swarm/starling/node/internal/reports"
+	"github.com/starling-swarm/starling/node/internal/series"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -138,6 +139,7 @@ type Node struct {
 	programs      programs
 	operator      *operator // nil on robots
 	health        *reports.Table
+	series        *series.Store
 
 	called atomic.Pointer[member.ID] // what member says that we are called; nil before it is known
 	kept   chan struct{}             // closed when keeper is there, for the components
@@ -152,6 +154,7 @@ type Node struct {
 	failures    chan []byte   // failing reports to pass on; of depth 64, a full one drops
 	newcomer    chan struct{} // of depth 1: gossip has named a member beyond the roster
 	telling     chan struct{} // of depth 1: report now
+	switched    chan struct{} // of depth 1: a component runs another release
 	relay       *reports.Relay
 	listener    atomic.Uint32 // which voter this robot tells how it is, in a large swarm
 	largeFrom   int           // members of a swarm that is one
@@ -227,8 +230,12 @@ func newNode(cfg Config) *Node {
 		ready: make(chan struct{}), kept: make(chan struct{}), goodbye: make(chan struct{}),
 		events: newEvents(), wake: newBroadcast(), health: reports.NewTable(), interfaces: newInterfaceFilter(cfg.Interfaces),
 		failures: make(chan []byte, 64), newcomer: make(chan struct{}, 1), telling: make(chan struct{}, 1), nearer: make(chan struct{}, 1), wants: make(chan wanted, 64),
-		relay: reports.NewRelay(), largeFrom: largeSwarm,
+		switched: make(chan struct{}, 1), relay: reports.NewRelay(), largeFrom: largeSwarm,
 		catchups: catchups{at: map[member.Index]time.Time{}}, voterLock: voterLock{granted: map[lockHolder]lockGrant{}},
+	}
+	var err error
+	if n.series, err = series.Open(dir.Path("metrics")); err != nil {
+		n.log.Warn("metrics of the last run unreadable, starting without", "err", err)
 	}
 	n.cache = images.New(dir.Path("images"), docs, cfg.ReserveBytes, n.want, cfg.Log)
 	return n
@@ -256,6 +263,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	n.startPrograms() // first: what is installed runs, and goes back, without anybody
 	g.Go(func() error { return n.programs.run(ctx) })
+	g.Go(func() error { return n.keepSeries(ctx) })
 	n.handle()
 	g.Go(func() error { return n.bulk.Run(ctx) })
 	g.Go(func() error { return n.control.Run(ctx) })

@@ -1,0 +1,91 @@
+package series
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/ordered"
+)
+
+const (
+	minute = 60
+	hour   = 60 * minute
+	day    = 24 * hour
+	// maxPoints bounds a series: what thin leaves of a fortnight, and room for new ones.
+	maxPoints = 1024
+)
+
+// span is how many seconds one point stands for at an age.
+func span(age int64) int64 {
+	switch {
+	case age < 2*minute:
+		return 1
+	case age < 30*minute:
+		return 15
+	case age < day:
+		return 5 * minute
+	}
+	return hour
+}
+
+// thin merges the points that fall into one span at their age, but not across a cut, and drops
+// those that are too old. It reuses the slice.
+func thin(points []Point, now int64, cuts []int64) []Point {
+	out := points[:0]
+	for len(points) > 0 {
+		first := points[0].At
+		width := span(now - first)
+		for width > 1 && span(now-first/width*width-width) < width { // its end is not as old yet
+			width = span(now - first/width*width - width)
+		}
+		end := first - (first%width+width)%width + width
+		for _, c := range cuts {
+			if c > first {
+				end = min(end, c)
+			}
+		}
+		n := slices.IndexFunc(points, func(p Point) bool { return p.At >= end })
+		if n < 0 {
+			n = len(points)
+		}
+		if now-first <= int64(Kept/time.Second) {
+			out = append(out, Merge(points[:n]))
+		}
+		points = points[n:]
+	}
+	return out
+}
+
+// Merge is one point for several, of which there are some, oldest first.
+func Merge(points []Point) Point {
+	all := points[0]
+	for _, p := range points[1:] {
+		all.Min, all.Max, all.Count = min(all.Min, p.Min), max(all.Max, p.Max), all.Count+p.Count
+	}
+	median, _ := Median(points)
+	all.Median = float32(median)
+	return all
+}
+
+// Median is that of the points' medians, each as often as it has values; false of none.
+func Median(points []Point) (float64, bool) {
+	if len(points) == 0 {
+		return 0, false
+	}
+	points = slices.Clone(points)
+	ordered.Stable(points, func(a, b Point) int { return cmp.Compare(a.Median, b.Median) })
+	var all, below uint64
+	for _, p := range points {
+		all += uint64(p.Count)
+	}
+	for i, p := range points[:len(points)-1] {
+		switch below += uint64(p.Count); {
+		case 2*below == all:
+			return (float64(p.Median) + float64(points[i+1].Median)) / 2, true
+		case 2*below > all:
+			return float64(p.Median), true
+		}
+	}
+	return float64(points[len(points)-1].Median), true
+}
