@@ -25,7 +25,7 @@ const (
 	// format of the body is the Envelope's own Format field.
 	Format = 1
 	// MaxSignatures bounds the signatures on one envelope. What one robot says
-	// (Health, Armed, Ack) has one.
+	// (Health, Armed, Ack, Sample) has one.
 	MaxSignatures = 8
 	// Overhead is more than an envelope with one signature adds to its body.
 	Overhead = 256
@@ -50,12 +50,13 @@ const (
 	Ack     Kind = "ack"     // order.Ack, by a voter
 	Builder Kind = "builder" // bundle.Provenance, by whoever built
 	Delta   Kind = "delta"   // delta.Notice, by role plan
+	Sample  Kind = "sample"  // rollout.Sample, by the robot
 )
 
 // maxBody is the largest body of each kind, in bytes (DESIGN.md §5).
 var maxBody = map[Kind]int{
 	Plan: 16 << 10, Intent: 1 << 10, Publish: 4 << 10, Roster: 256 << 10, Genesis: 8 << 10, Health: 512 - 161,
-	Report: 4 << 10, Halt: 256, Armed: 256, Ack: 256, Builder: 16 << 10, Delta: 256,
+	Report: 4 << 10, Halt: 256, Armed: 256, Ack: 256, Builder: 16 << 10, Delta: 256, Sample: 320,
 }
 
 // MaxBytes is the largest encoded envelope of kind k, zero for an unknown kind.
@@ -70,7 +71,7 @@ func MaxBytes(k Kind) int {
 // maxSignatures is MaxSignatures, or one for what a single robot says: a relay
 // could otherwise make reports larger by signatures of keys that do not count.
 func maxSignatures(k Kind) int {
-	if k == Health || k == Armed || k == Ack {
+	if k == Health || k == Armed || k == Ack || k == Sample {
 		return 1
 	}
 	return MaxSignatures

@@ -25,8 +25,8 @@ const (
 	Format = 1
 	// Level is the newest feature level this build can replicate. What came with each:
 	// 2, plans that limit transfers; 3, plans that choose robots, and components that roll out
-	// beside each other.
-	Level = 3
+	// beside each other; 4, plans that watch metrics.
+	Level = 4
 	// MaxBytes bounds an encoded order.
 	MaxBytes = 4 << 10
 	// MaxVoters bounds an electorate.

@@ -163,6 +163,9 @@ func (s *State) passStage() (wait string) {
 		if wait := s.mayPass(g); wait != "" {
 			return wait
 		}
+		if wait, passed := s.compare(g); !passed {
+			return wait
+		}
 		onPass = g.OnPass
 	}
 	switch {

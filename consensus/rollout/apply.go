@@ -56,6 +56,9 @@ func (s *State) Apply(index uint64, d *Decision) error {
 	if err := d.form(); err != nil {
 		return err
 	}
+	if d.Kind == KindSample && s.Level < MetricsLevel { // as builds do that do not know it: before the stamp
+		return fmt.Errorf("%w: samples need feature level %d, the swarm is at %d", ErrDecision, MetricsLevel, s.Level)
+	}
 	s.stamp(d.Time)
 	next := s.Clone()
 	next.undoTimeouts()
@@ -107,6 +110,8 @@ func (s *State) apply(d *Decision) error {
 		return nil
 	case KindReport:
 		return s.report(d.Report)
+	case KindSample:
+		return s.sample(d.Observe)
 	}
 	return fmt.Errorf("%w: %s", ErrDecision, d.Kind)
 }
@@ -122,8 +127,8 @@ func (d *Decision) form() error {
 		is   bool
 		kind Kind
 	}{
-		{d.Start != nil, KindStart}, {len(d.Intent) > 0, KindIntent}, {len(d.Observe) > 0 && d.Kind != KindLevel, KindObserve}, {len(d.Publish) > 0, KindPublish},
-		{d.SetVoters != nil, KindSetVoters}, {d.Level != 0, KindLevel}, {len(d.Report) > 0, KindReport},
+		{d.Start != nil, KindStart}, {len(d.Intent) > 0, KindIntent}, {len(d.Observe) > 0 && d.Kind != KindLevel && d.Kind != KindSample, KindObserve}, {len(d.Publish) > 0, KindPublish},
+		{d.SetVoters != nil, KindSetVoters}, {d.Level != 0, KindLevel}, {len(d.Report) > 0, KindReport}, {len(d.Observe) > 0 && d.Kind == KindSample, KindSample},
 	} {
 		if f.is {
 			got, set = f.kind, set+1

@@ -269,6 +269,9 @@ func (s *State) fitsBeside() error {
 	n := 0
 	for _, r := range s.unfinishedRollouts() {
 		n += r.Extract.Robots.Count() * maxRobotBytes
+		if len(r.Plan.Metrics) > 0 {
+			n += comparisonBytes
+		}
 	}
 	if n > MaxStateBytes-restBytes {
 		return fmt.Errorf("%w: %d rollouts beside each other are too many for so many robots; wait until one has ended", ErrFull, len(s.Beside)+1)

@@ -87,7 +87,7 @@ func (r *Rollout) checkForm() error {
 	if !utf8.ValidString(r.Reason) {
 		return errors.New("a reason that is no text")
 	}
-	return nil
+	return r.checkComparison()
 }
 
 // checkRollout checks what the machine promises of a rollout.

@@ -46,6 +46,8 @@ func (p *Plan) Choose(c Choice) {
 // needs is the lowest format that can say what p says.
 func (p *Plan) needs() uint {
 	switch {
+	case len(p.Metrics) > 0:
+		return WatchedPlanFormat
 	case !p.Choice.IsZero():
 		return ChosenPlanFormat
 	case !p.Transfer.IsZero():

@@ -158,11 +158,12 @@ const (
 	KindPublish    Kind = 5
 	KindSetVoters  Kind = 6
 	KindLevel      Kind = 7
-	KindCheckpoint Kind = 8 // a new order index, so that a snapshot can be certified
-	KindReport     Kind = 9 // of a sim or hil stage
+	KindCheckpoint Kind = 8  // a new order index, so that a snapshot can be certified
+	KindReport     Kind = 9  // of a sim or hil stage
+	KindSample     Kind = 10 // robots' metrics; from MetricsLevel on
 )
 
-var kindNames = [...]string{"?", "start", "intent", "observe", "advance", "publish", "set-voters", "level", "checkpoint", "report"}
+var kindNames = [...]string{"?", "start", "intent", "observe", "advance", "publish", "set-voters", "level", "checkpoint", "report", "sample"}
 
 // String is the kind's name.
 func (k Kind) String() string {
@@ -180,7 +181,7 @@ type Decision struct {
 	Start  *Start `cbor:"3,keyasint,omitempty"`
 	Intent []byte `cbor:"4,keyasint,omitempty"` // envelope
 	// Observe holds envelopes of health reports; for a level, one of each voter
-	// that announces it.
+	// that announces it. For KindSample it holds those of samples.
 	Observe   [][]byte   `cbor:"5,keyasint,omitempty"`
 	Publish   []byte     `cbor:"6,keyasint,omitempty"` // envelope
 	SetVoters *SetVoters `cbor:"7,keyasint,omitempty"`

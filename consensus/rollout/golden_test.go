@@ -165,6 +165,8 @@ func TestGolden(t *testing.T) {
 	require.Equal(t, narrow, g.state.Rollout.Plan.Transfer)
 	g = golden(t, 3, chosenLog)
 	require.Equal(t, order.Reverted, g.state.Rollout.Status)
+	g = golden(t, 4, watchedLog)
+	require.Equal(t, ByMetrics, g.state.Rollout.Held)
 }
 
 // golden compares what a log makes of the state with testdata, and returns the end.
@@ -209,6 +211,10 @@ func FuzzApplyLog(f *testing.F) {
 		}
 		f.Add(g.startOf("1.1.0").Encode())
 	}
+	g := watching(f, 10, 1, 3)
+	canary := members(g.state.Rollout.Comparison.Trial)[0]
+	bases = append(bases, g.state)
+	f.Add((&Decision{Format: 1, Kind: KindSample, Time: g.now, Observe: [][]byte{g.sampleOf(canary, worse(canary))}}).Encode())
 	f.Add([]byte{0xa1, 0x00, 0x02})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, base := range bases {
@@ -231,6 +237,7 @@ func FuzzDecodeState(f *testing.F) {
 	f.Add(started(f).state.Encode())
 	f.Add(newRig(f, 3, 3, 1).state.Encode())
 	f.Add(twoStarted(f).state.Encode())
+	f.Add(watching(f, 10, 1, 3).state.Encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s, err := DecodeState(data)
 		if err != nil {

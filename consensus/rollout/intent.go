@@ -135,14 +135,14 @@ func (r *Rollout) unfinished() error {
 	return nil
 }
 
-// pause holds a rollout in the operator's name. One held by its gate or by a stall
+// pause holds a rollout in the operator's name. One held by its gate, a stall or its metrics
 // stays so: that matters more to whoever looks.
 func (s *State) pause(in *Intent) error {
 	r := s.Rollout
 	if err := r.unfinished(); err != nil {
 		return err
 	}
-	known := r.Held == ByGate || r.Held == ByReport || r.Held == ByStall || (r.Held == ByOperator && in.Reason == "")
+	known := r.Held == ByGate || r.Held == ByReport || r.Held == ByStall || r.Held == ByMetrics || (r.Held == ByOperator && in.Reason == "")
 	if !known {
 		s.hold(ByOperator, withReason("paused by the operator", in.Reason))
 	}

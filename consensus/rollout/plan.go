@@ -13,6 +13,8 @@ const (
 	// LimitedPlanFormat that of one with a Transfer, ChosenPlanFormat that of one with a Choice.
 	// A build that does not read the format refuses the plan and asks for an update.
 	PlanFormat, LimitedPlanFormat, ChosenPlanFormat = 1, 2, 3
+	// WatchedPlanFormat is that of a plan with Metrics.
+	WatchedPlanFormat = 4
 	// MaxWaves bounds the waves of a plan.
 	MaxWaves = 16
 	// MaxFloors bounds the availability floors of a plan.
@@ -131,8 +133,10 @@ type Plan struct {
 
 	// Transfer narrows how images may use links meanwhile; from LimitedPlanFormat on.
 	Transfer Transfer `cbor:"29,keyasint,omitzero" json:"transfer,omitzero"`
-	// Choice is what a person has decided of the robots; only with ChosenPlanFormat.
+	// Choice is what a person has decided of the robots; from ChosenPlanFormat on.
 	Choice Choice `cbor:"30,keyasint,omitzero" json:"choice,omitzero"`
+	// Metrics are compared at the end of each stage that has a watch time; only with WatchedPlanFormat.
+	Metrics []Watch `cbor:"31,keyasint,omitempty" json:"metrics,omitempty"`
 }
 
 // DefaultPlan returns the plan that reference values and a careful operator
@@ -165,6 +169,7 @@ func (p *Plan) Check() error {
 	}
 	p.Transfer.check(bad)
 	p.Choice.check(bad)
+	p.checkMetrics(bad)
 	if !manifest.ValidName(p.Component) || p.Release.IsZero() || !manifest.ValidVersion(p.Release.Version) || p.Release.Counter == 0 {
 		bad("names no release")
 	}
@@ -231,7 +236,7 @@ func (p *Plan) Seal() *envelope.Envelope {
 // OpenPlan verifies and parses a plan of swarm signed by keys.
 func OpenPlan(data []byte, swarm string, keys envelope.Keys) (*Plan, *envelope.Envelope, error) {
 	var p Plan
-	e, err := open(data, envelope.Plan, swarm, keys, ChosenPlanFormat, &p)
+	e, err := open(data, envelope.Plan, swarm, keys, WatchedPlanFormat, &p)
 	if err != nil {
 		return nil, nil, err
 	}

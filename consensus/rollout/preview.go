@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/internal/stats"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -66,6 +67,7 @@ func NewPreview(plan *Plan, x Extract, e order.Electorate) (*Preview, error) {
 	}
 	p.simulate(r, &e)
 	p.warn(r)
+	p.warnMetrics(r)
 	return p, p.possible(plan)
 }
 
@@ -169,4 +171,26 @@ func percent(permille int) string {
 		return fmt.Sprint(permille / 10)
 	}
 	return fmt.Sprintf("%d.%d", permille/10, permille%10)
+}
+
+// warnMetrics says which of the first robots are too few for a test of their metrics.
+func (p *Preview) warnMetrics(r *Rollout) {
+	first := *r
+	first.Stage, first.Wave = r.nextStage(order.HIL, 0)
+	g, ok := first.watched()
+	if len(r.Plan.Metrics) == 0 || !ok {
+		return
+	}
+	if !g.watches() {
+		p.Warnings = append(p.Warnings, stageWords(first.Stage, first.Wave)+" has no watch time: its metrics are not compared")
+		return
+	}
+	kinds, controls := r.kinds(r.share(g.cohort)), minus(r.Extract.Robots, union(union(g.cohort, r.Bench), r.Plan.Choice.Last))
+	alpha := first.alpha(len(kinds) * len(r.Plan.Metrics))
+	for _, trial := range kinds {
+		m, n := trial.Count(), min(r.like(members(trial)[0], controls).Count(), MaxCompared/len(kinds))
+		if !(stats.Chance{Cases: 1, Of: stats.Choose(m+n, m)}).AtMost(alpha.Cases, alpha.Of) {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("metrics of %s: %d against %d robots of the model are too few for a test, so only a change beyond the limit holds it", robots(trial), m, n))
+		}
+	}
 }

@@ -66,6 +66,9 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 	if !p.Transfer.IsZero() && s.Level < TransferLevel {
 		return fmt.Errorf("%w: limits for transfers need feature level %d, the swarm is at %d: plan without max-rate and only-when", ErrImpossible, TransferLevel, s.Level)
 	}
+	if len(p.Metrics) > 0 && s.Level < MetricsLevel {
+		return fmt.Errorf("%w: to watch metrics needs feature level %d, the swarm is at %d", ErrImpossible, MetricsLevel, s.Level)
+	}
 	if rel.Format > manifest.PlainReleaseFormat && s.Level < ChoiceLevel {
 		return fmt.Errorf("%w: a release that needs other components takes feature level %d, the swarm is at %d", ErrImpossible, ChoiceLevel, s.Level)
 	}

@@ -23,8 +23,8 @@ import (
 
 const (
 	// StateFormat is the newest state format this build reads and writes. States below
-	// ChoiceLevel are of format 1.
-	StateFormat = 2
+	// ChoiceLevel are of format 1, those below MetricsLevel of format 2.
+	StateFormat = 3
 	// MaxStateBytes bounds an encoded state, and so a snapshot: a larger one could
 	// not be sent over the slowest links before raft gives up.
 	MaxStateBytes = 128 << 10
@@ -93,6 +93,7 @@ const (
 	ByReport   HeldBy = 5 // a sim or hil report says failed
 	ByStall    HeldBy = 6 // the stage came to no end: nobody is left who could bring what its gate lacks
 	ByNext     HeldBy = 7 // another rollout has taken its place; it goes when no robot switches for it any more
+	ByMetrics  HeldBy = 8 // a comparison has found a metric worse, or lacks data
 )
 
 // A Rollout is the last rollout started, with all that Apply needs to go on.
@@ -139,6 +140,8 @@ type Rollout struct {
 	Recalled member.Set `cbor:"29,keyasint,omitempty"`
 	// Gathered says that those of the open batch that switch together may.
 	Gathered bool `cbor:"30,keyasint,omitempty"`
+	// Comparison is that of the newest stage which had one.
+	Comparison *Comparison `cbor:"31,keyasint,omitempty"`
 }
 
 // State is what the voters agree on. One goroutine owns it; Clone for others.
@@ -203,8 +206,11 @@ func NewState(g *order.Genesis, digest, trustRoot manifest.Digest) *State {
 
 // stateFormat is that of a state at a feature level.
 func stateFormat(level uint) uint {
-	if level < ChoiceLevel {
+	switch {
+	case level < ChoiceLevel:
 		return 1
+	case level < MetricsLevel:
+		return 2
 	}
 	return StateFormat
 }
@@ -229,7 +235,7 @@ func DecodeState(data []byte) (*State, error) {
 }
 
 // Clone returns a copy that Apply can change without changing s. What Apply
-// replaces but never changes in place is shared: sets, keys, plans, roles.
+// replaces but never changes in place is shared: sets, keys, plans, roles, comparisons.
 func (s *State) Clone() *State {
 	c := *s
 	c.Electorate.Voters = slices.Clone(s.Electorate.Voters)

@@ -1,0 +1,145 @@
+// Package stats has the exact tests that compare robots. All is integers: every voter computes a
+// verdict anew, and floats differ between processors.
+package stats
+
+import (
+	"math/big"
+	"slices"
+)
+
+// MaxGroup bounds each group of a test: C(64, 32) fits into 63 bits.
+const MaxGroup = 32
+
+// A Chance is a probability: so many of all cases.
+type Chance struct{ Cases, Of uint64 }
+
+// AtMost reports whether c is no more than n in d.
+func (c Chance) AtMost(n, d uint64) bool { return product(c.Cases, d).Cmp(product(n, c.Of)) <= 0 }
+
+// OneIn is 1/c, rounded down; c is above zero.
+func (c Chance) OneIn() uint64 { return c.Of / c.Cases }
+
+func product(a, b uint64) *big.Int {
+	n := new(big.Int).SetUint64(a)
+	return n.Mul(n, new(big.Int).SetUint64(b))
+}
+
+// RankSum is the chance that x lies as high among x and y as it does, or higher, if it is drawn by lot
+// from both: the one-sided exact test of Mann and Whitney (1947), with mid-ranks for ties. Each
+// group has 1 to MaxGroup values.
+func RankSum(x, y []int64) Chance {
+	all := slices.Concat(x, y)
+	for i, v := range all {
+		if slices.Contains(all[:i], v) {
+			return rankSumTied(x, all)
+		}
+	}
+	u := 0 // pairs in which x is below y
+	for _, v := range x {
+		for _, w := range y {
+			if v < w {
+				u++
+			}
+		}
+	}
+	// ways[k] is in how many ways that is k: the coefficients of the product of (1 - q^(n+i)) / (1 - q^i)
+	// for i from 1 to m. What overflows on the way comes right again.
+	ways := make([]uint64, u+1)
+	ways[0] = 1
+	for i := 1; i <= len(x); i++ {
+		for k := u; k >= len(y)+i; k-- {
+			ways[k] -= ways[k-len(y)-i]
+		}
+		for k := i; k <= u; k++ {
+			ways[k] += ways[k-i]
+		}
+	}
+	c := Chance{Of: Choose(len(all), len(x))}
+	for _, n := range ways {
+		c.Cases += n
+	}
+	return c
+}
+
+// rankSumTied counts the ways one by one, which is a hundred times the work. x is among all.
+func rankSumTied(x, all []int64) Chance {
+	doubled := func(v int64) (rank int) { // twice its mid-rank
+		for _, w := range all {
+			switch {
+			case w < v:
+				rank += 2
+			case w == v:
+				rank++
+			}
+		}
+		return rank + 1
+	}
+	seen := 0
+	for _, v := range x {
+		seen += doubled(v)
+	}
+	// ways[k][s] is in how many ways k of the values so far have ranks that add up to s; sums from
+	// seen on are one.
+	ways := make([][]uint64, len(x)+1)
+	for k := range ways {
+		ways[k] = make([]uint64, seen+1)
+	}
+	ways[0][0] = 1
+	for _, v := range all {
+		rank := doubled(v)
+		for k := len(x) - 1; k >= 0; k-- {
+			for s, n := range ways[k] {
+				ways[k+1][min(s+rank, seen)] += n
+			}
+		}
+	}
+	return Chance{ways[len(x)][seen], Choose(len(all), len(x))}
+}
+
+// Sign is the chance of k or more heads in n throws of a fair coin; n is MaxGroup at most.
+func Sign(k, n int) Chance {
+	c := Chance{Of: 1 << n}
+	for ; k <= n; k++ {
+		c.Cases += Choose(n, k)
+	}
+	return c
+}
+
+// Choose is the binomial coefficient, for n up to 2 × MaxGroup.
+func Choose(n, k int) uint64 { return new(big.Int).Binomial(int64(n), int64(k)).Uint64() }
+
+// Median is that of some values, of which no two are 2^63 apart. Between two it rounds down.
+func Median(values []int64) int64 {
+	nth := func(n int) int64 { // few values: counting is cheaper than the code of another sort
+		best := slices.Max(values)
+		for _, v := range values {
+			notAbove := 0
+			for _, w := range values {
+				if w <= v {
+					notAbove++
+				}
+			}
+			if notAbove > n {
+				best = min(best, v)
+			}
+		}
+		return best
+	}
+	low, high := nth((len(values)-1)/2), nth(len(values)/2)
+	return low + (high-low)/2
+}
+
+// MaxPermille is a change of a thousand times, or any from zero.
+const MaxPermille = 1_000_000
+
+// Permille is change in thousandths of the size of base, rounded towards zero, within ± MaxPermille.
+func Permille(change, base int64) int64 {
+	n, most := big.NewInt(change), big.NewInt(MaxPermille)
+	if base != 0 {
+		n.Quo(n.Mul(n, big.NewInt(1000)), new(big.Int).Abs(big.NewInt(base)))
+	}
+	if base == 0 || n.CmpAbs(most) > 0 {
+		return int64(n.Sign()) * MaxPermille
+	}
+	return n.Int64()
+}

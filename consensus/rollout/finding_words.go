@@ -1,0 +1,115 @@
+package rollout
+
+import (
+	"fmt"
+
+	"github.com/starling-swarm/starling/consensus/internal/stats"
+)
+
+// objection says why a judged comparison holds the rollout, the gravest first; "" if it does not.
+func (c *Comparison) objection(p *Plan) string {
+	why, more := "", 0
+	add := func(words string) {
+		if why == "" {
+			why = words
+		} else {
+			more++
+		}
+	}
+	for _, v := range []Verdict{Worse, Lacking} {
+		for m := range c.Findings {
+			if f := &c.Findings[m]; f.Verdict == v {
+				add(f.words(p.Metrics[m], p))
+			}
+		}
+	}
+	if len(c.Silent) > 0 {
+		add(c.silence())
+	}
+	if more > 0 {
+		why += fmt.Sprintf("; and %d more", more)
+	}
+	return why
+}
+
+func (c *Comparison) silence() string { return "no metrics came from " + robots(c.Silent) }
+
+// words say what was found, without what it proves:
+//
+//	robot 3: path_error_m 0.21, the week before 0.12; 9 robots on 1.4: 0.11 to 0.14; worse by 75 %
+func (f *Finding) words(w Watch, p *Plan) string {
+	who := robots(setOf(f.Robots...))
+	switch f.Verdict {
+	case NotMeasured:
+		return "no value of " + w.Name
+	case Lacking:
+		return fmt.Sprintf("no value of %s from %s", w.Name, who)
+	}
+	text := fmt.Sprintf("%s: %s %s", who, w.Name, f.Now)
+	if f.Before != nil {
+		text += fmt.Sprintf(", the week before %s", f.Before)
+	}
+	on := "without it"
+	if !p.From.IsZero() {
+		on = "on " + p.From.Version
+	}
+	switch {
+	case f.Controls == 1:
+		text += fmt.Sprintf("; 1 robot %s: %s", on, f.Low)
+	case f.Controls > 1:
+		text += fmt.Sprintf("; %d robots %s: %s to %s", f.Controls, on, f.Low, f.High)
+	}
+	switch percent := (f.WorsePermille + 5) / 10; {
+	case f.Verdict == Alone:
+		return text + "; nothing to compare it with"
+	case f.WorsePermille == stats.MaxPermille:
+		return text + "; worse, from next to nothing"
+	case percent > 0:
+		return text + fmt.Sprintf("; worse by %d %%", percent)
+	}
+	return text + "; not worse"
+}
+
+// proof says how much a finding shows.
+func (f *Finding) proof() string {
+	switch {
+	case f.Verdict != Worse && f.Verdict != NotWorse:
+		return ""
+	case f.Controls == 0 && f.Verdict == Worse:
+		return "no robot like them runs the release before, so other work or weather would look the same"
+	case f.Controls == 0:
+		return "no robot like them runs the release before, so only a change beyond the limit counts"
+	case !f.Provable && f.Verdict == Worse:
+		return "too few robots to prove it"
+	case !f.Provable:
+		return "too few robots to show less than the limit"
+	case f.Verdict == NotWorse && f.WorsePermille >= 5 && f.OneIn < 20:
+		return "that may well be chance"
+	case f.Verdict == NotWorse && f.WorsePermille < 5:
+		return ""
+	case f.OneIn >= 1_000_000:
+		return "by chance less than once in a million"
+	}
+	return fmt.Sprintf("by chance once in %d", f.OneIn)
+}
+
+// Explain says in sentences what a comparison of plan p waits for or has found, one for each metric.
+// Robots are named by index; see Named. It takes a comparison that nobody has checked.
+func (c *Comparison) Explain(p *Plan) (out []string) {
+	at := stageWords(c.Stage, c.Wave) + ": "
+	if !c.Judged {
+		return []string{fmt.Sprintf("%s%d of %d robots have sent their metrics", at, len(c.Answers), c.Trial.Count()+c.Control.Count())}
+	}
+	for m := range min(len(c.Findings), len(p.Metrics)) {
+		f := &c.Findings[m]
+		text := at + f.words(p.Metrics[m], p)
+		if proof := f.proof(); proof != "" {
+			text += " (" + proof + ")"
+		}
+		out = append(out, text)
+	}
+	if len(c.Silent) > 0 {
+		out = append(out, at+c.silence())
+	}
+	return out
+}
