@@ -53,6 +53,8 @@ func (n *Node) handle() {
 	n.control.Handle(saidProtocol, p2p.Answer(reports.MaxBytes, t, n.answerSaid))
 	n.control.Handle(renameProtocol, p2p.Answer(maxNameBytes, t, n.answerRename))
 	n.control.Handle(roomProtocol, p2p.Answer(maxRoomBytes, t, n.answerRoom))
+	n.control.Handle(sampleProtocol, p2p.Answer(maxQuestionBytes, t, n.answerSample))
+	n.control.Handle(comparisonProtocol, p2p.Answer(maxQuestionBytes, t, n.answerComparison))
 	n.control.Handle(haltProtocol, p2p.Answer(envelope.MaxBytes(envelope.Halt), t, n.answerHalt))
 }
 
@@ -87,7 +89,7 @@ func (n *Node) admit(peer envelope.Key, protocol string) error {
 		return errStranger
 	}
 	switch protocol {
-	case raftProtocol, signProtocol:
+	case raftProtocol, signProtocol, sampleProtocol:
 		if !n.voter.maySit(v, m) {
 			return fmt.Errorf("%w: %s has no seat", errStranger, m.ID)
 		}

@@ -42,6 +42,7 @@ const (
 var levelBrings = map[uint]string{
 	2: "plans that limit transfers",
 	3: "rollouts of several components beside each other, with --only, --replace, --together and skip",
+	4: "rollouts that compare metrics, with --watch METRIC",
 }
 
 // LevelView says why the swarm's feature level is below what this build reads.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -207,6 +208,12 @@ func (w *voter) lead(ctx context.Context, r *consensus.Replica) error {
 
 // reign runs a Controller until leadership is lost.
 func (w *voter) reign(ctx context.Context, r *consensus.Replica) error {
+	var polling sync.WaitGroup
+	defer polling.Wait()
+	pollCtx, stop := context.WithCancel(ctx)
+	defer stop()
+	polls := make(chan struct{}, 1) // merged: a comparison waits for samples
+	polling.Go(func() { w.poll(pollCtx, r, polls) })
 	c := rollout.NewController()
 	var seen *rollout.State
 	results := make(chan error, 8) // of proposals under way; as many at most
@@ -230,6 +237,9 @@ func (w *voter) reign(ctx context.Context, r *consensus.Replica) error {
 		if s := r.State(); s != seen {
 			seen = s
 			do(rollout.StateChanged{State: s})
+			if len(s.Polls()) > 0 {
+				nudge(polls)
+			}
 		}
 		if at := c.Deadline(); !at.IsZero() {
 			timer.Reset(max(time.Until(at), time.Millisecond))

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -125,6 +126,14 @@ func (s *Server) getRollout(r *http.Request) (any, error) {
 		return nil, fmt.Errorf("%w: rollout %q: want a number", node.ErrRequest, r.PathValue("id"))
 	}
 	return s.n.Rollout(id)
+}
+
+func (s *Server) getExplain(r *http.Request) (any, error) {
+	x, err := s.n.Explain(r.FormValue("node"))
+	if err == nil && r.FormValue("node") == "" {
+		x.Details = slices.Insert(x.Details, 0, s.n.ExplainMetrics(r.Context())...)
+	}
+	return x, err
 }
 
 func (s *Server) getDocument(r *http.Request) (any, error) {

@@ -140,7 +140,7 @@ func (s *Server) routes() {
 	get("/v1/store", func(*http.Request) (any, error) { return s.n.Stored() })
 	get("/v1/rollouts", func(*http.Request) (any, error) { return s.n.Rollouts(), nil })
 	get("/v1/rollouts/{id}", s.getRollout)
-	get("/v1/explain", func(r *http.Request) (any, error) { return s.n.Explain(r.FormValue("node")) })
+	get("/v1/explain", s.getExplain)
 	get("/v1/trust", func(*http.Request) (any, error) { return orNotReady(s.n.TrustBytes()) })
 	get("/v1/roster", func(*http.Request) (any, error) { return orNotReady(s.n.RosterBytes()) })
 	get("/v1/documents/{kind}/{digest}", s.getDocument)

@@ -193,9 +193,10 @@ func (s *Store) Runs(now time.Time, component string, release manifest.Digest) b
 }
 
 // Since is from when on the component has run what Runs was told last; zero if it never was.
-func (s *Store) Since(component string) time.Time {
+func (s *Store) Since(now time.Time, component string) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.follow(now)
 	if r, ok := s.kept.Runs[component]; ok {
 		return time.Unix(r.Since, 0)
 	}

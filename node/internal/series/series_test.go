@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
 var noon = time.Unix(1_800_000_000, 0)
@@ -57,7 +58,7 @@ func TestAMonthStaysWithinItsBoundsAndTheReleasesApart(t *testing.T) {
 	require.NoError(t, s.Save(now))
 	s, err := Open(s.path)
 	require.NoError(t, err)
-	since := s.Since("app")
+	since := s.Since(now, "app")
 	require.WithinDuration(t, switched, since, 11*time.Second)
 	before, after := Merge(s.Between("m", noon, since.Add(-time.Second))), Merge(s.Between("m", since, now))
 	require.Equal(t, []float32{1, 1, 2, 2}, []float32{before.Min, before.Max, after.Min, after.Max})
@@ -66,6 +67,21 @@ func TestAMonthStaysWithinItsBoundsAndTheReleasesApart(t *testing.T) {
 	info, err := os.Stat(s.path)
 	require.NoError(t, err)
 	require.Less(t, info.Size()*MaxSeries, int64(MaxFileBytes))
+}
+
+func TestMeasure(t *testing.T) {
+	s := open(t)
+	for minutes, value := range []float64{1, 1, 1, 1, 5, 5, 7, 7, 7} {
+		require.NoError(t, s.Add(noon.Add(time.Duration(minutes)*time.Minute), "m", value))
+	}
+	now, since := noon.Add(8*time.Minute), noon.Add(4*time.Minute)
+	words := func(m rollout.Measure) string { return fmt.Sprint(m.Now, " after ", m.Before) }
+	require.Equal(t, "7 after 1", words(s.Measure("m", now, since, 2*time.Minute, true)))
+	require.Equal(t, "7 after 1", words(s.Measure("m", now, since, time.Hour, true)), "what came before the release is not its")
+	require.Equal(t, "7 after 3", words(s.Measure("m", now, noon, 0, false)), "a control's week ends with the span")
+	require.Equal(t, "7 after 1", words(s.Measure("m", now.Add(time.Hour), since, time.Minute, true)), "it comes seldom")
+	require.Equal(t, "<nil> after 5", words(s.Measure("m", now.Add(time.Hour), now.Add(time.Minute), time.Minute, true)), "the release has ended it")
+	require.Equal(t, rollout.Measure{}, s.Measure("other", now, since, time.Hour, true))
 }
 
 func TestAFloodStaysWithinTheBound(t *testing.T) {
