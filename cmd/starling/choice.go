@@ -120,7 +120,7 @@ func (p *draftPlan) choose(ctx context.Context, v *view, all *node.Nodes) error 
 		c.Together = c.Together.Minus(pinnedRobots(v.roster, p.plan.Component)).Trim() // the others would wait for them
 	}
 	c.InUse = w.inUse
-	if err := w.readBy(v.status); err != nil {
+	if err := cmp.Or(w.readBy(v.status), metricsReadBy(len(p.plan.Metrics) > 0, v.status)); err != nil {
 		return err
 	}
 	if w.replace {

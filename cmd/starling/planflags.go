@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"time"
@@ -29,6 +30,8 @@ type planFlags struct {
 	bench, careful, sim, benchResult, allowBlocked        bool
 	waived, reason, file                                  string
 	lines                                                 map[string]string // where file says a flag: field.yaml:3
+	metrics                                               string
+	watched                                               watchFlag
 	wishes
 }
 
@@ -45,7 +48,9 @@ func (k *planFlags) flags(cmd *cobra.Command) {
 	f.Uint16Var(&k.canaryFailures, "canary-max-failures", 0, "canaries that may fail")
 	k.wishes.flags(cmd)
 	k.requires = requiresFlag(cmd)
-	f.StringVar(&k.watch, "watch", "2h", "how long each canary is watched, and must stay healthy")
+	k.watch, k.watched.time = "2h", &k.watch
+	f.Var(&k.watched, "watch", "how long each canary is watched, and must stay healthy; names among it are --metrics: 30m,path_error_m")
+	f.StringVar(&k.metrics, "metrics", "", "robots' metrics that hold the rollout if they rise by 20 %, or as said: path_error_m,cpu_percent=+50%,speed_mps=-10%")
 	f.StringVar(&k.robotHours, "robot-hours", "20", "healthy hours that all canaries need together (10 times --watch, if only that is given); or a time such as 90m")
 	f.StringVar(&k.waves, "waves", "10%,20%,40%,100%", "rising shares of the robots that follow")
 	f.StringVar(&k.waveWatch, "wave-watch", "30m", "how long each robot of a wave is watched")
@@ -79,7 +84,7 @@ func (k *planFlags) flags(cmd *cobra.Command) {
 // plan is the plan that the flags ask for, without what it is for.
 func (k *planFlags) plan(now time.Time) (*rollout.Plan, error) {
 	p := rollout.DefaultPlan()
-	if err := k.fromFile(k.file); err != nil {
+	if err := cmp.Or(k.sortWatch(), k.fromFile(k.file), k.sortWatch()); err != nil { // what is typed, then the file's
 		return nil, err
 	}
 	r := &reader{err: k.preset(), lines: k.lines}
@@ -126,6 +131,7 @@ func (k *planFlags) plan(now time.Time) (*rollout.Plan, error) {
 		p.Floors = append(p.Floors, r.floor(f))
 	}
 	p.Limit(r.transfer(k.maxRate, k.onlyWhen))
+	p.Watch(r.metrics(k.metrics))
 	p.Sim, p.HIL, p.Waived, p.DespiteQuarantine, p.Reason = k.sim, k.benchResult, k.waived, k.allowBlocked, k.reason
 	p.Created = now.Unix()
 	p.Expires = p.Created + int64(r.seconds("--expires", k.expires))

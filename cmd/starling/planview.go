@@ -115,6 +115,9 @@ func (c *cli) sayPlan(v *view, p *draftPlan) {
 	if !p.plan.Transfer.IsZero() {
 		c.say("images, while it is open: %s", p.plan.Transfer)
 	}
+	if len(p.plan.Metrics) > 0 {
+		c.say("%s", metricsWords(p.plan))
+	}
 	for _, w := range p.warnings(v) {
 		c.say("%s %s", c.paint(yellow, "!"), w)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -76,7 +77,7 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 		return err
 	}
 	defer v.close()
-	if err := k.readBy(v.status); err != nil {
+	if err := cmp.Or(k.readBy(v.status), metricsReadBy(k.metrics != "", v.status)); err != nil {
 		return err
 	}
 	before, now, err := c.awaitTurn(ctx, v, o, k.replace)

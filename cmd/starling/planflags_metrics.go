@@ -1,0 +1,81 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// watchFlag is --watch, which takes how long canaries are watched, and what of them: 30m, path_error_m.
+type watchFlag struct {
+	time    *string
+	metrics []string
+	timed   bool // a time was among what it was told
+}
+
+func (w *watchFlag) String() string { return *w.time }
+func (w *watchFlag) Type() string   { return "string" }
+
+func (w *watchFlag) Set(text string) error {
+	var rest []string
+	for part := range strings.SplitSeq(text, ",") {
+		if name, _, _ := strings.Cut(part, "="); rollout.CheckMetricName(strings.TrimSpace(name)) == nil {
+			w.metrics = append(w.metrics, part)
+		} else {
+			rest = append(rest, part)
+		}
+	}
+	if rest != nil {
+		*w.time, w.timed = strings.Join(rest, ","), true
+	}
+	return nil
+}
+
+// sortWatch hands the metrics that --watch was told to --metrics. If it was told nothing else, its time
+// is still for a file or a preset to say.
+func (k *planFlags) sortWatch() error {
+	f, w := k.cmd.Flags(), &k.watched
+	if len(w.metrics) == 0 {
+		return nil
+	}
+	f.Lookup("watch").Changed = w.timed
+	all := strings.Trim(k.metrics+","+strings.Join(w.metrics, ","), ",")
+	w.metrics = nil
+	return f.Set("metrics", all)
+}
+
+// metrics reads what a plan watches.
+func (r *reader) metrics(text string) (out []rollout.Watch) {
+	for part := range strings.SplitSeq(text, ",") {
+		if strings.TrimSpace(part) == "" {
+			continue
+		}
+		w, err := rollout.ParseWatch(strings.TrimSpace(part))
+		if err != nil && r.err == nil {
+			r.err = usageError(fmt.Sprintf("%s: %v", cmp.Or(r.lines["metrics"], r.lines["watch"], "--watch"), err))
+		}
+		out = append(out, w)
+	}
+	return out
+}
+
+// metricsReadBy refuses a plan with metrics where some machines may not be able to read it.
+func metricsReadBy(watches bool, s *node.Status) error {
+	if !watches || s.Order == nil || s.Order.Level >= rollout.MetricsLevel {
+		return nil
+	}
+	return problem(api.Refused, toChoiceLevel, "to watch metrics needs feature level %d, and the swarm is at %d", rollout.MetricsLevel, s.Order.Level)
+}
+
+// metricsWords say what a plan watches.
+func metricsWords(p *rollout.Plan) string {
+	var all []string
+	for _, w := range p.Metrics {
+		all = append(all, w.String())
+	}
+	return "compared after each watch time, and held if worse: " + strings.Join(all, ", ")
+}
