@@ -63,7 +63,7 @@ func (c *checks) couldGoOn(o *order.Order, plan *shipped) bool {
 	c.mu.Lock()
 	paused := c.paused[r.ID]
 	c.mu.Unlock()
-	held := r.Status == order.Held && (paused || p.LeaseSeconds > 0 || p.CanaryGate.OnPass == rollout.Hold || p.WaveGate.OnPass == rollout.Hold)
+	held := r.Status == order.Held && (paused || p.LeaseSeconds > 0 || p.CanaryGate.OnPass == rollout.Hold || p.WaveGate.OnPass == rollout.Hold || len(p.Metrics) > 0)
 	return (r.Status == order.Running || r.Status == order.Held) && !held && r.Stage > order.HIL && !c.w.observer.isHalted() &&
 		len(c.seats(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters))
 }

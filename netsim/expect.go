@@ -87,18 +87,26 @@ func (w *World) notReverted(ref scenario.Ref) []string {
 	if err != nil {
 		return []string{fmt.Sprintf("reverted %s: %v", ref, err)}
 	}
-	ran := false
+	ran := 0
+	for _, r := range w.allRobots() {
+		if slices.ContainsFunc(r.parts, func(p *payload) bool { return slices.Contains(w.truth.stateOf(p).ran, bad.Digest()) }) {
+			ran++
+		}
+	}
 	on := w.notConverged(func(_ *payload, s payloadState) string {
-		ran = ran || slices.Contains(s.ran, bad.Digest())
 		if s.running.Digest == bad.Digest() || s.committed.Digest == bad.Digest() {
 			return "still runs it"
 		}
 		return ""
 	})
-	if !ran {
+	if ran == 0 {
 		return []string{fmt.Sprintf("reverted %s: it never ran anywhere", ref)}
 	}
-	return w.tolerated("reverted "+string(ref), on)
+	list := w.tolerated("reverted "+string(ref), on)
+	if most := w.expect.RevertedRanOn; most != nil && ran > most.Of(len(w.allRobots())) {
+		list = append(list, fmt.Sprintf("reverted_ran_on %d: %d robots ran %s", most.Of(len(w.allRobots())), ran, ref))
+	}
+	return list
 }
 
 // disturbed lists robots that should not have been, and were.

@@ -67,6 +67,13 @@ func (w *World) plan(r *release, s *scenario.Ship) (*rollout.Plan, error) {
 		return nil, err
 	}
 	p.Limit(rollout.Transfer{UpBytesPerSec: int64(s.MaxRate), DownBytesPerSec: int64(s.MaxRate), OnlyWhen: when})
+	for _, text := range s.Metrics {
+		watch, err := rollout.ParseWatch(text)
+		if err != nil {
+			return nil, err
+		}
+		p.Watch(append(p.Metrics, watch))
+	}
 	i := slices.Index(prefetches, s.Prefetch)
 	if i < 0 {
 		return nil, fmt.Errorf("prefetch %q", s.Prefetch)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
 // answers are what a person asks of each rollout: is it done, when, who is missing, when may I go. Times count
@@ -13,6 +15,9 @@ func (r *Report) answers() []string {
 	for i := range r.Rollouts {
 		x := &r.Rollouts[i]
 		list = append(list, x.Release+" "+r.fate(x))
+		if x.cameBack() {
+			list = append(list, r.wayBack(x)...)
+		}
 		if x.cameBack() || r.rolloutOf(x.Release) != x {
 			continue
 		}
@@ -30,6 +35,32 @@ func (r *Report) answers() []string {
 // cameBack reports whether the swarm has turned against the release.
 func (x *RolloutResult) cameBack() bool {
 	return slices.Contains([]string{"reverting", "reverted", "aborted"}, x.Status)
+}
+
+// wayBack says when the swarm stopped a release that it took back, and when the last robot had left it.
+func (r *Report) wayBack(x *RolloutResult) []string {
+	stop := slices.IndexFunc(x.Steps, func(s Step) bool { return s.Status != "running" })
+	on, back := map[string]bool{}, 0.0
+	for _, s := range r.Switches {
+		component, _ := scenario.Ref(s.Release).Split()
+		if of, _ := scenario.Ref(x.Release).Split(); component != of || s.At < x.began() {
+			continue
+		}
+		if s.Release == x.Release {
+			on[s.Robot] = true
+		} else if on[s.Robot] {
+			delete(on, s.Robot)
+			back = s.At
+		}
+	}
+	if stop < 0 || len(on) > 0 || back == 0 {
+		return nil
+	}
+	first := x.Steps[stop]
+	if first.Status != "held" {
+		first.Status, first.Reason = "stopped", ""
+	}
+	return []string{fmt.Sprintf("%s: all robots are back after %s; it was %s after %s%s", x.Release, clock(back-x.began()), first.Status, clock(max(first.At-x.began(), 0)), because(first.Reason))}
 }
 
 // completionOf is that of a release.

@@ -46,6 +46,7 @@ type payload struct {
 	r         *robot
 	w         *World
 	component string
+	gauges    []*gauge // of the first component; its probe's
 }
 
 var _ install.Driver = (*payload)(nil)
@@ -88,6 +89,9 @@ func (p *payload) Stop(ctx context.Context) error {
 func (w *World) equip(r *robot, dir string) error {
 	for _, c := range w.components() {
 		p := &payload{r: r, w: w, component: c}
+		if c == w.scenario.Releases[0].Component {
+			p.gauges = w.gaugesOf(r.name)
+		}
 		root := filepath.Join(dir, "slots", c)
 		for _, s := range []update.Slot{update.A, update.B} {
 			if err := os.MkdirAll(filepath.Join(root, s.String()), 0o755); err != nil {

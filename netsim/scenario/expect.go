@@ -15,6 +15,8 @@ type Expect struct {
 	Active []Ref `yaml:"active,one"`
 	// Reverted releases went out and came back: no robot runs them.
 	Reverted []Ref `yaml:"reverted,one"`
+	// RevertedRanOn at most is how many robots ever ran each of those.
+	RevertedRanOn *Amount `yaml:"reverted_ran_on"`
 	// MaxOutOfService of the robots at most are between two releases at once.
 	MaxOutOfService *Amount `yaml:"max_out_of_service"`
 	// Untouched robots never ran anything but the first releases.

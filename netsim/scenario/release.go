@@ -35,6 +35,8 @@ type Release struct {
 	Behaviour Behaviour `yaml:"behaviour" default:"ok"`
 	// Variants are one for each model they name; none is one variant for all.
 	Variants []Variant `yaml:"variants"`
+	// Changes are what it does to metrics.
+	Changes []Change `yaml:"changes"`
 }
 
 // Ref is how others name r.

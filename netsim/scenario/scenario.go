@@ -64,6 +64,8 @@ type Scenario struct {
 	Base Base `yaml:"base"`
 	// Operators are one or two laptops with the keys. The first founds the swarm.
 	Operators []Operator `yaml:"operators" default:"[{name: operator}]"`
+	// Metrics are what robots measure.
+	Metrics []Metric `yaml:"metrics"`
 	// Releases in the order in which they are built. The first of each component
 	// is what robots join with.
 	Releases []Release `yaml:"releases"`

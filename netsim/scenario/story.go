@@ -92,6 +92,9 @@ type Ship struct {
 	FinalSoak *time.Duration `yaml:"final_soak" also:"final_watch"`
 	Exposure  time.Duration  `yaml:"exposure" also:"robot_hours"`
 
+	// Metrics are compared when a watch time is over: path_error_m, speed_mps=-10%.
+	Metrics []string `yaml:"metrics,one"`
+
 	// Batch is how many may switch at once.
 	Batch  Amount  `yaml:"batch" default:"25%"`
 	Floors []Floor `yaml:"floors"`

@@ -50,6 +50,7 @@ func (s *Scenario) validate(doc *strict.Document) error {
 	c.fleet()
 	c.names()
 	c.releases()
+	c.metrics()
 	c.references()
 	c.world()
 	c.story()

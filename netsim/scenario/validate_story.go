@@ -162,6 +162,7 @@ func (c *checker) ship(path string, p *Ship) {
 			c.fail(fmt.Sprintf("%s.only_when[%d]", path, i), "want charging, still or idle, each once")
 		}
 	}
+	c.watched(path+".metrics", p.Metrics)
 	c.text(path+".waived", p.Waived, maxReason)
 	c.text(path+".reason", p.Reason, maxReason)
 	if p.DespiteQuarantine && p.Reason == "" {

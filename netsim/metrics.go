@@ -1,0 +1,68 @@
+package netsim
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+// A gauge is one metric of one robot.
+type gauge struct {
+	*scenario.Metric
+	own   float64 // the robot's usual value
+	noise *rand.Rand
+	due   time.Time
+}
+
+// gaugesOf draws how a robot differs from the others.
+func (w *World) gaugesOf(robot string) (all []*gauge) {
+	for i := range w.scenario.Metrics {
+		m := &w.scenario.Metrics[i]
+		r := rand.New(rand.NewChaCha8(w.random("metric", robot, m.Name)))
+		all = append(all, &gauge{Metric: m, own: m.Usual * scatter(r, m.Spread), noise: r})
+	}
+	return all
+}
+
+func scatter(r *rand.Rand, deviation scenario.Share) float64 {
+	return max(0, 1+r.NormFloat64()*float64(deviation)/float64(scenario.Whole))
+}
+
+// Probe asks the payload how it is. One that runs tells its node what is due of its metrics, as a
+// program does by the socket.
+func (p *payload) Probe(ctx context.Context) error {
+	if len(p.gauges) > 0 {
+		if err := p.measure(); err != nil {
+			return err
+		}
+	}
+	return p.Driver.Probe(ctx)
+}
+
+func (p *payload) measure() error {
+	what, runs := p.Running()
+	rel, l := p.w.release(what.Release.Digest), p.r.running()
+	if !runs || rel == nil || l == nil {
+		return nil
+	}
+	now, values := time.Now(), map[string]float64{}
+	for _, g := range p.gauges {
+		if now.Before(g.due) && g.due.Sub(now) <= g.Every { // else its clock was set back
+			continue
+		}
+		g.due, values[g.Name] = now.Add(g.Every), g.own*scatter(g.noise, g.Noise)
+		for _, c := range rel.spec.Changes {
+			if c.Metric != g.Name || c.Model != "" && c.Model != p.r.model {
+				continue
+			}
+			if c.Gone {
+				delete(values, g.Name)
+				break
+			}
+			values[g.Name] *= c.Times
+		}
+	}
+	return l.node.Record(values)
+}
