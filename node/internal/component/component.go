@@ -85,6 +85,8 @@ type Node interface {
 	NoteExit(component string, x install.Exit)
 	NoteStatus(component string, s update.Status)
 	Tell()
+	// Healthy says that the seconds for which the committed release has been healthy have risen.
+	Healthy(release manifest.Ref, from, to uint32)
 	// Trouble is what is wrong with the whole machine, for a report that has nothing to say.
 	Trouble() string
 	// FailPoint lets a test end the process at a named step.

@@ -72,6 +72,7 @@ func (n *loneNode) Announce(context.Context, *store.Image, int) {}
 func (n *loneNode) Note(_, kind, text string)                   { n.notes = append(n.notes, kind+": "+text) }
 func (n *loneNode) NoteExit(string, install.Exit)               {}
 func (n *loneNode) NoteStatus(string, update.Status)            {}
+func (n *loneNode) Healthy(manifest.Ref, uint32, uint32)        {}
 func (n *loneNode) Tell()                                       { n.told++ }
 func (n *loneNode) Trouble() string                             { return "" }
 func (n *loneNode) FailPoint(string)                            {}

@@ -95,6 +95,9 @@ func (r *Runner) publish() {
 	if old != nil && old.Phase != s.Phase && s.Phase == member.Reverted {
 		r.Rejudge() // it may be this robot's turn for another release
 	}
+	if old != nil && old.Healthy < s.Healthy {
+		r.node.Healthy(s.Committed, old.Healthy, s.Healthy)
+	}
 	if old != nil && old.Committed != s.Committed {
 		r.Rejudge()
 		r.node.Moved(r.cfg.Name)
