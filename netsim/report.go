@@ -298,6 +298,9 @@ func (w *World) results() []RolloutResult {
 			Unwanted: slices.Contains(w.expect.Reverted, ref), Asked: asked[o.Plan].Seconds(), Flags: timesOf(x.planOf(id)),
 			Canaries: append([]string{}, firsts[id]...), Steps: append([]Step{}, steps[id]...),
 		})
+		for i, s := range steps[id] {
+			list[len(list)-1].Steps[i].Reason = w.nameRobots(s.Reason)
+		}
 	}
 	return list
 }
