@@ -11,6 +11,23 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
+// The first to begin are enough to fill each other's sessions, and have nothing.
+func TestTheFirstDoNotStayAmongThemselves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const early = artifacts.MaxSessions + 2
+		w := newSwarm(t, 3*early, func(_ int, c *artifacts.Config) { c.Seed, c.Retry = false, artifacts.DefaultRetry })
+		im := newImage(8)
+		_, wait := w.fetch(im, upTo(early)...)
+		time.Sleep(100 * time.Millisecond)
+		for _, m := range w.nodes[early+1:] {
+			m.x.Hold(im.full(t))
+		}
+		began := time.Now()
+		wait()
+		require.Less(t, time.Since(began), 3*artifacts.DefaultRetry)
+	})
+}
+
 // Two members have half of an image each, and the second hears of it a moment after the first.
 func TestWhoBeginsLaterIsAskedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -119,6 +119,9 @@ const (
 	// log2 of the largest swarm is enough (reference: Abeni et al. 2009). When none
 	// of them can help, one has to make room for another.
 	MaxSessions = 10
+	// lateSessions of them wait for members that had nothing when they were first asked. Else the first
+	// dozen to hear of a release would fetch from each other alone, and lag behind all who came later.
+	lateSessions = 3
 	// minSessionRetries is how many times Retry a session stays at least, though its
 	// peer cannot help yet: when a whole swarm waits for the same pieces, other peers
 	// cannot either.

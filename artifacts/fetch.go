@@ -174,7 +174,9 @@ func (f *fetch) connect(ctx context.Context, g *errgroup.Group) {
 		return
 	}
 	f.nextLookup = now.Add(f.x.cfg.Retry)
-	for _, k := range f.x.cfg.Peers.Candidates() {
+	all := f.x.cfg.Peers.Candidates()
+	kept := f.keptFor(all)
+	for _, k := range all {
 		if f.live[k] != nil || f.plan.Out(peerOf(k)) || now.Before(f.retries[k].at) || f.x.bannedSenders.banned(k, now) {
 			continue
 		}
@@ -187,6 +189,11 @@ func (f *fetch) connect(ctx context.Context, g *errgroup.Group) {
 			}
 			return
 		}
+		if f.retries[k].fails == 1 {
+			kept = max(0, kept-1)
+		} else if len(f.live)+kept >= MaxSessions {
+			continue
+		}
 		sctx, end := context.WithCancel(ctx)
 		s := newSession(f, k, now, end)
 		f.live[k] = s
@@ -196,6 +203,16 @@ func (f *fetch) connect(ctx context.Context, g *errgroup.Group) {
 			return nil
 		})
 	}
+}
+
+// keptFor is how many sessions are kept free for those of the candidates that had nothing at the first try.
+func (f *fetch) keptFor(candidates []envelope.Key) (n int) {
+	for _, k := range candidates {
+		if f.live[k] == nil && f.retries[k].fails == 1 && !f.plan.Out(peerOf(k)) {
+			n++
+		}
+	}
+	return min(n, lateSessions)
 }
 
 // callBack ends the wait for a member that had nothing when it was tried, and fetches from here now:
