@@ -15,36 +15,31 @@ import (
 // maxSlotTime at most, and less if many wait: whoever receives slowly does not hold up
 // the others. The last of MaxServed streams waits for maxSlotWait at most, less than
 // schedule.MinPatience.
-//
-// Of the pieces that wait, the one that has left here least often goes first: what has just come
-// must multiply, while what others have too can wait a little. It waits so for maxOvertaken at most.
 const (
 	maxSendSlots = 4
 	maxSlotTime  = time.Second
 	minSlotTime  = 125 * time.Millisecond
 	maxSlotWait  = 4 * time.Second
-	maxOvertaken = time.Second
 )
 
-// sendSlots are those of all streams of a node.
+// sendSlots are given out in the order in which they were asked for.
 type sendSlots struct {
 	mu    sync.Mutex  // guards the fields below
 	inUse int         // <= maxSendSlots
-	queue []*sendSlot // those who wait, oldest first; <= MaxServed
+	queue []*sendSlot // those who wait; <= MaxServed
 }
 
 // A sendSlot is one stream's.
 type sendSlot struct {
 	granted  chan struct{} // closed when the stream has the slot
 	asked    time.Time     // set once
-	sent     *int          // how often its piece has had a slot; sendSlots.mu guards it
 	timer    *time.Timer   // set then; sendSlots.mu guards it
 	released bool          // sendSlots.mu guards it
 }
 
-// acquire queues for a slot for the piece whose slots sent counts. end must be called, whether it is granted or not.
-func (t *sendSlots) acquire(sent *int) (come <-chan struct{}, end func()) {
-	my := &sendSlot{granted: make(chan struct{}), asked: time.Now(), sent: sent}
+// acquire queues for a slot. end must be called, whether it is granted or not.
+func (t *sendSlots) acquire() (come <-chan struct{}, end func()) {
+	my := &sendSlot{granted: make(chan struct{}), asked: time.Now()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.queue = append(t.queue, my)
@@ -69,30 +64,15 @@ func (t *sendSlots) release(my *sendSlot) {
 	t.next()
 }
 
-// next gives out the slots that are free.
+// next lets whoever waits the longest have a slot that is free.
 func (t *sendSlots) next() {
 	for t.inUse < maxSendSlots && len(t.queue) > 0 {
-		i := t.foremost()
-		first := t.queue[i]
-		t.queue = slices.Delete(t.queue, i, i+1)
+		first := t.queue[0]
+		t.queue = slices.Delete(t.queue, 0, 1)
 		t.inUse++
-		*first.sent++
 		first.timer = time.AfterFunc(t.slotTime(), func() { t.release(first) })
 		close(first.granted)
 	}
-}
-
-// foremost is whose turn it is, of a queue that is not empty.
-func (t *sendSlots) foremost() (best int) {
-	if time.Since(t.queue[0].asked) >= maxOvertaken {
-		return 0
-	}
-	for i, q := range t.queue {
-		if *q.sent < *t.queue[best].sent {
-			best = i
-		}
-	}
-	return best
 }
 
 // slotTime is how long a slot may be kept that is given now, so that none of those who

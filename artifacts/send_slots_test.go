@@ -25,12 +25,12 @@ func TestSendSlots(t *testing.T) {
 		var first [maxSendSlots]func()
 		for i := range first {
 			var c <-chan struct{}
-			c, first[i] = all.acquire(new(int))
+			c, first[i] = all.acquire()
 			require.True(t, came(c))
 		}
-		a, endA := all.acquire(new(int))
-		b, endB := all.acquire(new(int))
-		c, endC := all.acquire(new(int))
+		a, endA := all.acquire()
+		b, endB := all.acquire()
+		c, endC := all.acquire()
 		require.Equal(t, []bool{false, false, false}, []bool{came(a), came(b), came(c)})
 		first[0]()
 		first[0]()
@@ -40,7 +40,7 @@ func TestSendSlots(t *testing.T) {
 		endA()
 		require.True(t, came(c))
 		require.False(t, came(b))
-		d, endD := all.acquire(new(int))
+		d, endD := all.acquire()
 		time.Sleep(maxSlotTime - time.Millisecond)
 		require.False(t, came(d))
 		time.Sleep(2 * time.Millisecond)
@@ -59,7 +59,7 @@ func TestSendSlotsAreShorterIfManyWait(t *testing.T) {
 		var last <-chan struct{}
 		began := time.Now()
 		for range MaxServed {
-			last, _ = all.acquire(new(int)) // nobody ever gives a slot back
+			last, _ = all.acquire() // nobody ever gives a slot back
 		}
 		<-last
 		require.LessOrEqual(t, time.Since(began), maxSlotWait)
@@ -67,33 +67,5 @@ func TestSendSlotsAreShorterIfManyWait(t *testing.T) {
 		synctest.Wait()
 		require.Zero(t, all.inUse)
 		require.Less(t, maxSlotWait, schedule.MinPatience)
-	})
-}
-
-func TestSendSlotsGoToWhatHasLeftLeastOften(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var all sendSlots
-		var common, fresh int
-		var ends []func()
-		for range maxSendSlots {
-			_, end := all.acquire(&common)
-			ends = append(ends, end)
-		}
-		began := time.Now()
-		waiting, end := all.acquire(&common)
-		defer end()
-		overtaking, end := all.acquire(&fresh)
-		defer end()
-		ends[0]()
-		require.Len(t, all.queue, 1)
-		<-overtaking
-		require.Zero(t, time.Since(began))
-
-		for range MaxServed / 2 { // more new pieces than can leave in a long time
-			_, end := all.acquire(new(int))
-			defer end()
-		}
-		<-waiting
-		require.LessOrEqual(t, time.Since(began), maxOvertaken+maxSlotTime)
 	})
 }

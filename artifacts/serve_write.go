@@ -131,7 +131,7 @@ func asLost(pieces []uint32) wire.Frame { return wire.Lost{Pieces: pieces} }
 // piece sends the chunks that were asked for; between two of them it passes on what
 // is new, for a piece may take long.
 func (v *server) piece(ctx context.Context, a ask) error {
-	end, err := v.awaitSendSlot(ctx, a.Piece)
+	end, err := v.awaitSendSlot(ctx)
 	defer func() { end() }()
 	if err != nil {
 		return err
@@ -176,8 +176,8 @@ func (v *server) piece(ctx context.Context, a ask) error {
 
 // awaitSendSlot waits until v may send its first ask, or it is canceled. end must be
 // called in any case.
-func (v *server) awaitSendSlot(ctx context.Context, piece uint32) (end func(), err error) {
-	come, end := v.x.sendSlots.acquire(&v.h.slotsHad[piece])
+func (v *server) awaitSendSlot(ctx context.Context) (end func(), err error) {
+	come, end := v.x.sendSlots.acquire()
 	for {
 		select {
 		case <-come:

@@ -22,8 +22,7 @@ type servedImage struct {
 	gone   chan struct{} // closed when nobody holds the image any more
 	// callers are members that have begun to fetch it from here, and so serve it: from servers to
 	// the fetch, if there is one. A full one drops, and they are tried at their time.
-	callers  chan envelope.Key
-	slotsHad []int // by piece: how often it had a send slot; guarded by Exchange.sendSlots
+	callers chan envelope.Key
 
 	mu           sync.Mutex // guards the fields below; never held across a call of a Store
 	held         []heldStore
@@ -54,7 +53,6 @@ func newServedImage(x *Exchange, s Store) *servedImage {
 		callers:     make(chan envelope.Key, MaxSessions),
 		downloaders: map[schedule.Peer]*server{}, holds: map[schedule.Peer]manifest.Bitmap{},
 	}
-	h.slotsHad = make([]int, len(h.pieces))
 	if x.cfg.Seed {
 		h.offers = schedule.NewOffers(len(h.pieces), rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	}
