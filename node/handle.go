@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/measure"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -50,6 +51,7 @@ func (n *Node) handle() {
 	n.control.Handle(armProtocol, p2p.Answer(maxArmBytes, t, n.answerArm))
 	n.control.Handle(proposeProtocol, p2p.Answer(maxProposeBytes, t, n.answerPropose))
 	n.control.Handle(renewProtocol, p2p.Answer(maxRenewBytes, t, n.answerRenew))
+	n.control.Handle(measure.Protocol, p2p.Answer(measure.MaxQuestionBytes, t, n.answerMetrics))
 	n.control.Handle(saidProtocol, p2p.Answer(reports.MaxBytes, t, n.answerSaid))
 	n.control.Handle(renameProtocol, p2p.Answer(maxNameBytes, t, n.answerRename))
 	n.control.Handle(roomProtocol, p2p.Answer(maxRoomBytes, t, n.answerRoom))

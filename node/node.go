@@ -36,6 +36,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/images"
+	"github.com/starling-swarm/starling/node/internal/measure"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/series"
 	"github.com/starling-swarm/starling/node/internal/statedir"
@@ -137,6 +138,7 @@ type Node struct {
 	components    []*component.Runner
 	agent         *component.Runner // nil unless this process updates itself
 	programs      programs
+	board         measure.Board
 	operator      *operator // nil on robots
 	health        *reports.Table
 	series        *series.Store

@@ -1,0 +1,162 @@
+package measure
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/series"
+	"github.com/starling-swarm/starling/node/internal/text"
+)
+
+const (
+	// Protocol asks a member for a Report.
+	Protocol = "/starling/metrics/1"
+	format   = 1
+	// MaxQuestionBytes and MaxReportBytes bound what is said in it.
+	MaxQuestionBytes = 16
+	MaxReportBytes   = 96 << 10
+
+	// Hours is into how many parts a Day is cut.
+	Hours = 24
+	// maxFacts, maxFactBytes, maxTroubles and maxWords bound a Report: more is left out by who makes it,
+	// and refused by who reads it.
+	maxFacts     = 16
+	maxFactBytes = 160
+	maxTroubles  = 64
+	maxWords     = 320
+)
+
+// Detail is how much is asked for; each has all of the one before.
+type Detail uint
+
+// The details.
+const (
+	Facts Detail = iota
+	Now
+	LastDay
+)
+
+type question struct {
+	Format uint   `cbor:"0,keyasint"`
+	Detail Detail `cbor:"1,keyasint"`
+}
+
+// Question is the request for a Report.
+func Question(d Detail) []byte { return canonical.Encode(question{format, d}) }
+
+// ParseQuestion reads one. Errors are those of canonical.DecodeFormat.
+func ParseQuestion(data []byte) (Detail, error) {
+	var q question
+	err := canonical.DecodeFormat(data, MaxQuestionBytes, "metrics", format, &q)
+	return q.Detail, err
+}
+
+// A Report is what a machine says of itself. It has ages in seconds and no times: robots' clocks differ.
+type Report struct {
+	Format   uint              `cbor:"0,keyasint"`
+	Facts    map[string]string `cbor:"1,keyasint,omitempty"`
+	Values   []Value           `cbor:"2,keyasint,omitempty"` // by name
+	Breaches []Trouble         `cbor:"3,keyasint,omitempty"` // of thresholds
+	Faults   []Trouble         `cbor:"4,keyasint,omitempty"` // of sources
+}
+
+// A Value is the newest of one metric.
+type Value struct {
+	_     struct{} `cbor:",toarray"`
+	Name  string
+	Value float64
+	Age   uint32
+	Day   *Day // nil unless it was asked for and there were values
+}
+
+// A Day is the last 24 hours of a metric.
+type Day struct {
+	_                struct{} `cbor:",toarray"`
+	Count            uint32
+	Min, Median, Max float32
+	Hours            [Hours]*float32 // medians, oldest first; nil where there was no value
+}
+
+// A Trouble is a threshold that is breached, or a source that fails.
+type Trouble struct {
+	_     struct{} `cbor:",toarray"`
+	Name  string
+	Words string
+	Age   uint32
+}
+
+// Encode is r as it is sent.
+func (r *Report) Encode() []byte { return canonical.Encode(r) }
+
+// ParseReport reads what another member has sent. Its text is then harmless in a terminal, its numbers finite.
+func ParseReport(data []byte) (*Report, error) {
+	var r Report
+	if err := canonical.DecodeFormat(data, MaxReportBytes, "metrics", format, &r); err != nil {
+		return nil, err
+	}
+	if len(r.Facts) > maxFacts || len(r.Values) > series.MaxSeries || max(len(r.Breaches), len(r.Faults)) > maxTroubles {
+		return nil, fmt.Errorf("metrics: %w", canonical.ErrTooLarge)
+	}
+	var errs []error
+	for name, fact := range r.Facts {
+		errs = append(errs, rollout.CheckMetricName(name))
+		r.Facts[name] = text.Plain(fact, maxFactBytes)
+	}
+	for _, v := range r.Values {
+		errs = append(errs, v.check())
+	}
+	for _, list := range [][]Trouble{r.Breaches, r.Faults} {
+		for i, t := range list {
+			list[i].Name, list[i].Words = text.Plain(t.Name, maxFactBytes), text.Plain(t.Words, maxWords)
+		}
+	}
+	for _, err := range errs {
+		if err != nil {
+			return nil, fmt.Errorf("metrics: %w: %w", canonical.ErrMalformed, err)
+		}
+	}
+	return &r, nil
+}
+
+func (v Value) check() error {
+	all := []*float32{new(float32(v.Value))}
+	if d := v.Day; d != nil {
+		all = append(append(all, &d.Min, &d.Median, &d.Max), d.Hours[:]...)
+	}
+	for _, x := range all {
+		if x != nil && (math.IsNaN(float64(*x)) || math.IsInf(float64(*x), 0)) {
+			return errors.New("a value that is no number")
+		}
+	}
+	return rollout.CheckMetricName(v.Name)
+}
+
+// age is the seconds from then to now; what lies ahead has just happened.
+func age(now, then time.Time) uint32 {
+	return uint32(min(max(0, now.Sub(then)/time.Second), math.MaxUint32))
+}
+
+// dayOf sums up the day before now; nil if it has no values.
+func dayOf(s *series.Store, name string, now time.Time) *Day {
+	points := s.Between(name, now.Add(-Hours*time.Hour), now)
+	if len(points) == 0 {
+		return nil
+	}
+	all := series.Merge(points)
+	d := &Day{Count: all.Count, Min: all.Min, Median: all.Median, Max: all.Max}
+	var hours [Hours][]series.Point
+	for _, p := range points {
+		i := max(0, Hours-1-(now.Unix()-p.At)/3600)
+		hours[i] = append(hours[i], p)
+	}
+	for i, points := range hours {
+		if median, ok := series.Median(points); ok {
+			d.Hours[i] = new(float32(median))
+		}
+	}
+	return d
+}
