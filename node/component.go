@@ -60,7 +60,7 @@ func (n *Node) openComponents() error {
 		}
 		r, err := component.New(component.Config(c), component.Env{
 			Dir: n.dir.Path("state", c.Name), Cache: n.cache, Releases: n.releases,
-			Retry: n.time.retry, Call: n.time.call, Log: n.log,
+			Retry: n.time.retry, Call: n.time.call, Log: n.log, Measure: n.board.Program,
 		}, componentNode{n})
 		if err != nil {
 			return err

@@ -253,6 +253,7 @@ func (n *Node) Events(since uint64) []Event { return n.events.since(since) }
 
 // noteExit records that a payload ended by itself, with more than a report has room for.
 func (n *Node) noteExit(component string, x install.Exit) {
+	n.board.Exited(time.Now(), component)
 	text := component + " ended: " + x.Words()
 	if x.Log != "" {
 		text += "; its log is " + x.Log

@@ -83,7 +83,7 @@ func (n *Node) Metrics(ctx context.Context, id member.ID, day bool) (*MetricsVie
 		detail = measure.LastDay
 	}
 	if id == "" || id == n.id() {
-		return viewMetrics(n.id(), n.board.Report(time.Now(), n.series, detail)), nil
+		return viewMetrics(n.id(), n.board.Report(time.Now(), detail)), nil
 	}
 	v := n.view()
 	if v == nil || v.Roster == nil {
@@ -102,7 +102,7 @@ func (n *Node) Metrics(ctx context.Context, id member.ID, day bool) (*MetricsVie
 
 func (n *Node) askMetrics(ctx context.Context, to envelope.Key, d measure.Detail) (*measure.Report, error) {
 	if to == n.key() {
-		return n.board.Report(time.Now(), n.series, d), nil
+		return n.board.Report(time.Now(), d), nil
 	}
 	data, err := n.ask(ctx, to, measure.Protocol, measure.Question(d), measure.MaxReportBytes)
 	switch {
@@ -127,7 +127,7 @@ func (n *Node) answerMetrics(ctx context.Context, peer envelope.Key, request []b
 		return nil, err
 	}
 	defer done()
-	return n.board.Report(time.Now(), n.series, d).Encode(), nil
+	return n.board.Report(time.Now(), d).Encode(), nil
 }
 
 func viewMetrics(id member.ID, r *measure.Report) *MetricsView {

@@ -92,6 +92,8 @@ type Config struct {
 	// one, those that nobody needs are removed, the oldest first, until below the other.
 	// A zero StoreHigh never removes any.
 	StoreHigh, StoreLow Watermark
+	// Measure says what the machine measures of itself, and its sources and thresholds.
+	Measure Measure
 	// NoReserve does without the file of 1 MiB in Dir that holds space for what must be
 	// written on a full disk.
 	NoReserve bool
@@ -239,6 +241,7 @@ func newNode(cfg Config) *Node {
 	if n.series, err = series.Open(dir.Path("metrics")); err != nil {
 		n.log.Warn("metrics of the last run unreadable, starting without", "err", err)
 	}
+	n.openBoard()
 	n.cache = images.New(dir.Path("images"), docs, cfg.ReserveBytes, n.want, cfg.Log)
 	return n
 }
@@ -265,6 +268,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	n.startPrograms() // first: what is installed runs, and goes back, without anybody
 	g.Go(func() error { return n.programs.run(ctx) })
+	g.Go(func() error { return n.runBoard(ctx) })
 	g.Go(func() error { return n.keepSeries(ctx) })
 	n.handle()
 	g.Go(func() error { return n.bulk.Run(ctx) })

@@ -19,7 +19,7 @@ func (n *Node) Record(values map[string]float64) error {
 	var errs []error
 	now := time.Now()
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		errs = append(errs, n.series.Add(now, name, values[name]))
+		errs = append(errs, n.board.Add(now, name, values[name]))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%w: %w", ErrRequest, err)

@@ -79,7 +79,7 @@ func (n *Node) warnings(v *verified.View, s *Status) []Warning {
 	n.warnImages(v, warn)
 	n.warnEnding(v, warn)
 	n.warnEvents(warn)
-	return out
+	return append(out, metricWarnings(&n.board)...)
 }
 
 // warnDates looks at what ages, and on an operator's node at the clock that dates it.

@@ -9,38 +9,48 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// settingsAt is where sorted entries have the file with settings, or would.
-func settingsAt(entries []manifest.Entry) (int, bool) {
-	return slices.BinarySearchFunc(entries, manifest.SettingsFile, func(e manifest.Entry, p string) int { return strings.Compare(e.Path, p) })
+// entryAt is where sorted entries have a file, or would.
+func entryAt(entries []manifest.Entry, path string) (int, bool) {
+	return slices.BinarySearchFunc(entries, path, func(e manifest.Entry, p string) int { return strings.Compare(e.Path, p) })
 }
 
-// settle adds encoded settings to the tree, in place of those that it has; nil adds nothing.
-func (t *tree) settle(settings []byte) error {
-	if settings == nil {
-		return nil
+// settle adds encoded settings and an encoded measure to the tree, in place of those that it has; nil adds nothing.
+func (t *tree) settle(settings, measure []byte) error {
+	if settings != nil {
+		if _, err := manifest.ParseSettings(settings); err != nil {
+			return fmt.Errorf("image %s: %w", t.path, err)
+		}
+		t.put(manifest.SettingsFile, settings)
 	}
-	if _, err := manifest.ParseSettings(settings); err != nil {
-		return fmt.Errorf("image %s: %w", t.path, err)
+	if measure != nil {
+		if _, err := manifest.ParseMeasure(measure); err != nil {
+			return fmt.Errorf("image %s: %w", t.path, err)
+		}
+		t.put(manifest.MeasureFile, measure)
 	}
-	i, there := settingsAt(t.entries)
-	if !there {
-		t.entries = slices.Insert(t.entries, i, manifest.Entry{})
-	}
-	t.bytes += int64(len(settings)) - int64(t.entries[i].Bytes)
-	t.entries[i] = manifest.Entry{Path: manifest.SettingsFile, Kind: manifest.File, Mode: 0o644, Bytes: uint64(len(settings))}
-	t.from = settledSource{t.from, settings}
 	return nil
 }
 
-// A settledSource has the file with settings, too.
+func (t *tree) put(path string, data []byte) {
+	i, there := entryAt(t.entries, path)
+	if !there {
+		t.entries = slices.Insert(t.entries, i, manifest.Entry{})
+	}
+	t.bytes += int64(len(data)) - int64(t.entries[i].Bytes)
+	t.entries[i] = manifest.Entry{Path: path, Kind: manifest.File, Mode: 0o644, Bytes: uint64(len(data))}
+	t.from = settledSource{t.from, path, data}
+}
+
+// A settledSource has one more file.
 type settledSource struct {
 	source
-	settings []byte
+	path string
+	data []byte
 }
 
 func (s settledSource) open(e *manifest.Entry) (treeFile, error) {
-	if e.Path == manifest.SettingsFile {
-		return memoryFile{bytes.NewReader(s.settings)}, nil
+	if e.Path == s.path {
+		return memoryFile{bytes.NewReader(s.data)}, nil
 	}
 	return s.source.open(e)
 }

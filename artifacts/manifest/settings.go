@@ -42,6 +42,8 @@ type Settings struct {
 	Probes  []Probe  `json:"probes,omitempty"`
 	// Beside lets the container before run until this one has passed its trial.
 	Beside bool `json:"beside,omitempty"`
+	// Measure is encoded apart, for it has a file of its own: see MeasureFile. Nil is none.
+	Measure *Measure `json:"-"`
 }
 
 // Limits bound a program with all that it starts; zero is no limit.

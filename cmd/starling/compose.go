@@ -34,7 +34,7 @@ func (c *cli) stageComposed(ctx context.Context, args []string, o *buildOptions)
 		if o.staged[v.Path], err = scratch("starling-compose-"); err != nil {
 			return done, fmt.Errorf("make a directory for the images: %w", err)
 		}
-		warnings, err := compose.Stage(ctx, v.Path, o.staged[v.Path], probeFiles(v.Settings)...)
+		warnings, err := compose.Stage(ctx, v.Path, o.staged[v.Path], probeFiles(commandsOf(&v))...)
 		if errors.Is(err, compose.ErrNoImages) {
 			return done, problem(api.Failed, "pull or build them first: docker compose build, podman pull", "%s: %v", v.Path, err)
 		}
@@ -62,9 +62,8 @@ func composeOf(v *bundle.VariantSpec) {
 }
 
 // probeFiles are the words of probes' commands that name something in the release.
-func probeFiles(settings []byte) (out []string) {
-	s, _ := manifest.ParseSettings(settings) // they were encoded here, or are none
-	for _, p := range s.Probes {
+func probeFiles(probes []manifest.Probe) (out []string) {
+	for _, p := range probes {
 		for _, word := range p.Exec {
 			if strings.Contains(word, "/") && filepath.IsLocal(word) && !strings.Contains(word, " ") {
 				out = append(out, word)

@@ -90,6 +90,9 @@ func (c *cli) sayRelease(r *manifest.Release, t *trust.Set) {
 		if slices.Contains(v.Requires, manifest.SettingsRequirement) {
 			c.say("%s has settings of its own; robots whose starling is older put it off", v.Name)
 		}
+		if slices.Contains(v.Requires, manifest.ThresholdsRequirement) {
+			c.say("%s has thresholds that fail a trial; robots whose starling knows none put it off", v.Name)
+		}
 		if asked := slices.DeleteFunc(slices.Clone(v.Requires), func(w string) bool { return !slices.Contains(requirable, w) }); len(asked) > 0 {
 			c.say("%s requires %s", v.Name, strings.Join(asked, ", "))
 		}

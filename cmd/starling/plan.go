@@ -34,6 +34,7 @@ type draftPlan struct {
 	room    node.Room  // as robots say; zero before they are asked
 	star    string     // the .star file with the images, while the agent does not have them
 	cost    cost
+	facts   *node.Facts // as robots say; nil before they are asked
 }
 
 func (c *cli) rolloutPlan() *cobra.Command {
@@ -184,7 +185,7 @@ func checkDraft(ctx context.Context, v *view, p *draftPlan) (*draftPlan, error) 
 	if err != nil {
 		return nil, err
 	}
-	if err := p.askRoom(ctx, v); err != nil {
+	if err := p.askRobots(ctx, v); err != nil {
 		return nil, err
 	}
 	if err := p.mistakenAgent(ctx, v, all); err != nil {

@@ -161,6 +161,7 @@ func (p *draftPlan) warnings(v *view) []string {
 	if unlike := p.unlikeCanaries(v.roster); len(unlike) > 0 {
 		out = append(out, fmt.Sprintf("no canary is like %s, by model and role: name one of them (--canary)", strings.Join(short(unlike, 8), " ")))
 	}
+	out = append(out, p.factWarnings(v)...)
 	if pins := v.roster.Names(pinnedRobots(v.roster, p.plan.Component).Minus(p.loose)); len(pins) > 0 {
 		out = append(out, fmt.Sprintf("pinned, and passed by: %s (starling pin ROBOT --clear lets one go on)", strings.Join(short(pins, 8), " ")))
 	}

@@ -111,6 +111,7 @@ The way in:
 	f.StringVar(&c.passphrase, "passphrase-file", "", "`file` with the passphrase of the keys (default $STARLING_PASSPHRASE, or ask)")
 	root.AddCommand(
 		c.initCommand(), c.agentCommand(), c.inviteCommand(), c.joinCommand(), c.adoptCommand(), c.beginCommand(),
+		c.metricsCommand(),
 		c.statusCommand(), c.swarmCommand(), c.nodeCommand(), c.programCommand(), c.lockCommand(), c.conditionCommand(),
 		c.releaseCommand(), c.storeCommand(), c.reportCommand(), c.shipCommand(), c.rolloutCommand(), newDemoCommand(), newTryCommand(), c.driverCommand(),
 		c.watchCommand(), c.rollbackCommand(), c.pinCommand(), c.freezeCommand(), c.drillCommand(), c.keyCommand(), c.restoreCommand(),

@@ -44,6 +44,9 @@ func giveSettings(v *bundle.VariantSpec, file string) error {
 	if err = suit(&s, v.Driver); err == nil {
 		v.Settings, err = s.Encode()
 	}
+	if err == nil && s.Measure != nil {
+		v.Measure, err = s.Measure.Encode()
+	}
 	if err != nil {
 		return problem(api.Usage, "correct the file", "%s: %v", file, err)
 	}
@@ -79,7 +82,7 @@ func unsettled(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning
 			odd = append(odd, bundle.Warning{Name: "env " + name, What: "has " + ref + ", which the program gets as it stands", Advice: "write it out; only $STARLING_SLOT, _DATA, _CACHE, _COMPONENT and _VERSION are put in"})
 		}
 	}
-	for _, p := range s.Probes {
+	for _, p := range commandsOf(v) {
 		if len(p.Exec) == 0 || path.IsAbs(p.Exec[0]) || v.Driver == manifest.ContainerDriver {
 			continue
 		}
@@ -94,8 +97,21 @@ func unsettled(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning
 		default:
 			continue
 		}
-		w.What = "is the command of probe " + p.Name + ", and " + w.What
+		w.What = "is the command of " + p.Name + ", and " + w.What
 		odd = append(odd, w)
 	}
 	return odd, err
+}
+
+// commandsOf are the probes and the sources of a variant, as probes whose names say which they are.
+func commandsOf(v *bundle.VariantSpec) (all []manifest.Probe) {
+	s, _ := manifest.ParseSettings(v.Settings) // both were encoded here, or are none
+	m, _ := manifest.ParseMeasure(v.Measure)
+	for _, p := range s.Probes {
+		all = append(all, manifest.Probe{Name: "probe " + p.Name, Exec: p.Exec})
+	}
+	for _, x := range m.Sources {
+		all = append(all, manifest.Probe{Name: "source " + x.Name, Exec: x.Exec})
+	}
+	return all
 }

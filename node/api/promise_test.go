@@ -35,6 +35,7 @@ func TestKeys(t *testing.T) {
 		node.RolloutsSchema: node.Rollouts{}, node.RolloutDetailSchema: node.RolloutDetail{}, node.ExplainSchema: node.Explanation{},
 		node.GateSchema: node.GateView{}, node.ConditionsSchema: node.Conditions{}, node.PacksSchema: node.Packs{},
 		node.StoreSchema: node.StoreView{}, node.StoreCheckSchema: node.StoreCheck{}, node.CollectedSchema: node.Collected{}, node.RoomSchema: node.Room{}, node.WorksSchema: node.Works{},
+		node.MetricsSchema: node.MetricsView{}, node.FactsSchema: node.Facts{}, "POST /v1/metrics": measured{},
 		"starling.revocation/v1": node.Revocation{}, node.ReachSchema: node.Reached{}, "starling.halt/v1": node.Halting{},
 		"starling.imported/v1": Imported{}, "starling.health/v1": Health{}, DoneSchema: Outcome{}, ProblemSchema: Problem{},
 		"event": node.Event{}, "gap": Gap{}, "invite": join.Invite{},

@@ -8,6 +8,7 @@
 //	GET  /v1/events?since=N    (SSE; id = number, Last-Event-ID, event "gap")
 //	GET  /v1/watch             (SSE; a whole status whenever it changes)
 //	GET  /v1/gate?component=C /v1/conditions
+//	GET  /v1/metrics?node=ID&day=BOOL /v1/facts; POST /v1/metrics
 //	POST /v1/room                                              (a release as bytes)
 //	POST /v1/decisions /v1/trust /v1/halt /v1/publish          (signed bytes)
 //	POST /v1/import /v1/packs /v1/invites /v1/begin /v1/gate /v1/conditions /v1/rollback /v1/program
@@ -137,6 +138,9 @@ func (s *Server) routes() {
 	get("/v1/releases", func(*http.Request) (any, error) { return s.n.Releases(), nil })
 	s.mux.HandleFunc("GET /v1/releases/{component}/{version}/bundle", s.getBundle)
 	get("/v1/work", func(*http.Request) (any, error) { return s.n.Works(), nil })
+	get("/v1/metrics", s.getMetrics)
+	post("/v1/metrics", s.postMetrics)
+	get("/v1/facts", func(r *http.Request) (any, error) { return s.n.Facts(r.Context()) })
 	get("/v1/store", func(*http.Request) (any, error) { return s.n.Stored() })
 	get("/v1/rollouts", func(*http.Request) (any, error) { return s.n.Rollouts(), nil })
 	get("/v1/rollouts/{id}", s.getRollout)

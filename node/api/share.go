@@ -73,14 +73,14 @@ func withCaller(ctx context.Context, c net.Conn) context.Context {
 }
 
 // forPrograms are the requests that change something and that the robot's own program needs
-// (the gate, the conditions), or that carry a signature which decides; and the one that only
+// (the gate, the conditions, metrics), or that carry a signature which decides; and the one that only
 // looks, but at more than fits into an address (room).
 //
 // All else is for the machine's owner, root or who runs the node. A program is not trusted
 // more than the network is: it could go back to an old release with a known hole, past the
 // gate (rollback), have root read any file (import), or take the room and the images that
 // other robots need (store, packs).
-var forPrograms = []string{"/v1/gate", "/v1/conditions", "/v1/halt", "/v1/decisions", "/v1/room"}
+var forPrograms = []string{"/v1/gate", "/v1/conditions", "/v1/halt", "/v1/decisions", "/v1/room", "/v1/metrics"}
 
 // guard refuses what a member of the socket's group may not do.
 func (s *Server) guard(next http.Handler) http.Handler {

@@ -34,7 +34,7 @@ func TestAGroupMayDoWhatAProgramNeeds(t *testing.T) {
 	for _, path := range []string{"/v1/status", "/v1/events"} {
 		require.Equal(t, http.StatusTeapot, ask(stranger, "GET", path), path)
 	}
-	for _, path := range []string{"/v1/gate", "/v1/conditions", "/v1/halt", "/v1/decisions", "/v1/room"} {
+	for _, path := range []string{"/v1/gate", "/v1/conditions", "/v1/halt", "/v1/decisions", "/v1/room", "/v1/metrics"} {
 		require.Equal(t, http.StatusTeapot, ask(stranger, "POST", path), path)
 	}
 	for _, path := range []string{"/v1/rollback", "/v1/import", "/v1/packs", "/v1/store/gc", "/v1/releases/app/1.0/rm", "/v1/begin", "/v1/level", "/v1/gate/"} {

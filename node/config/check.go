@@ -52,6 +52,7 @@ func (c *Config) faults() (all faults) {
 	if !slices.Contains([]string{"lan", "mesh", "narrow", "local"}, c.Profile) {
 		all.bad("profile", "profile %q: want lan, mesh, narrow or local", c.Profile)
 	}
+	all = append(all, c.Measure.faults()...)
 	if err := c.Store.check(); err != nil {
 		all.bad("store", "store: %v", err)
 	}

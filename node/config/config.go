@@ -44,6 +44,8 @@ type Config struct {
 	// Components are the parts of the robot's software by name; empty is one
 	// component "app" with the defaults.
 	Components map[string]Component `yaml:"components"`
+	// Measure has sources of metrics, and thresholds.
+	Measure Measure `yaml:"measure"`
 	// Reserve is disk space that images never use, so that the node's own records can
 	// always be written. Zero is 64 MiB.
 	Reserve Bytes `yaml:"reserve"`

@@ -16,6 +16,7 @@ type releaseFile struct {
 	Devices []string  `yaml:"devices"`
 	Probes  []Probe   `yaml:"probes"`
 	Beside  bool      `yaml:"beside"`
+	Measure Measure   `yaml:"measure"`
 }
 
 // ParseRelease reads the settings of a release as people write them. Errors wrap ErrConfig, and show the lines
@@ -29,7 +30,10 @@ func ParseRelease(name string, data []byte) (manifest.Settings, error) {
 	c := Component{Env: f.Env, Limits: f.Limits, User: f.User, Groups: f.Groups, Devices: f.Devices, Probes: f.Probes}
 	s := c.Settings()
 	s.Beside = f.Beside
-	var all faults
+	if m := f.Measure.Manifest(); len(m.Sources)+len(m.Thresholds) > 0 {
+		s.Measure = &m
+	}
+	all := f.Measure.faults()
 	s.Check(all.bad)
 	for i, p := range f.Probes {
 		key, never := p.senseless()

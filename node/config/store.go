@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// Store bounds the image cache. Above High the cached images that nobody needs are
+// Store bounds the image cache. Beyond High the cached images that nobody needs are
 // removed, the oldest first, until Low holds. What the swarm runs, goes to or may go
 // back to is never removed, nor what is in a slot.
 type Store struct {

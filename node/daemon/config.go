@@ -42,6 +42,7 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 		PeerBytesPerSec: int64(c.Transfer.MaxRate.Peer), ControlBytesPerSec: int64(c.Transfer.MaxRate.Control), Interfaces: c.Transfer.Interfaces,
 	}
 	out.StoreHigh, out.StoreLow = node.Watermark(c.Store.High), node.Watermark(c.Store.Low)
+	out.Measure = measure(c, log)
 	for _, w := range c.Transfer.OnlyWhen {
 		out.OnlyWhen = append(out.OnlyWhen, node.Condition(w))
 	}

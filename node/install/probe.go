@@ -49,16 +49,21 @@ type ExecProbe struct {
 
 // Probe runs the command, and kills its process group when ctx ends.
 func (p ExecProbe) Probe(ctx context.Context) error {
+	_, err := p.run(ctx)
+	return err
+}
+
+// run returns what the command prints.
+func (p ExecProbe) run(ctx context.Context) ([]byte, error) {
 	if len(p.Argv) == 0 {
-		return ErrNoCommand
+		return nil, ErrNoCommand
 	}
 	timeout := DefaultScriptTimeout
 	if end, ok := ctx.Deadline(); ok {
 		timeout = time.Until(end)
 	}
 	c := call{name: p.Argv[0], argv: p.Argv, dir: p.Dir, env: p.Env, input: struct{}{}, timeout: max(timeout, 1), by: p.Launcher, as: p.as, quiet: true}
-	_, err := c.run(ctx)
-	return err
+	return c.run(ctx)
 }
 
 // HTTPProbe gets a URL; a 2xx answer is well.
@@ -74,9 +79,15 @@ var probeClient = &http.Client{
 
 // Probe sends the request, and reads the answer so far as to keep the connection.
 func (p HTTPProbe) Probe(ctx context.Context) error {
+	_, err := p.get(ctx, maxProbeBody)
+	return err
+}
+
+// get returns at most limit bytes of a 2xx answer.
+func (p HTTPProbe) get(ctx context.Context, limit int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.URL, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	client := p.Client
 	if client == nil {
@@ -84,17 +95,17 @@ func (p HTTPProbe) Probe(ctx context.Context) error {
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxProbeBody))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, limit))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
-		return fmt.Errorf("%s: %s", resp.Status, firstLine(body))
+		return nil, fmt.Errorf("%s: %s", resp.Status, firstLine(body))
 	}
-	return nil
+	return body, nil
 }
 
 func firstLine(b []byte) string {

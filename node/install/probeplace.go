@@ -72,15 +72,24 @@ func (d *DirSlot) Watches() []Watch {
 	if err != nil {
 		return unwatchable(err)
 	}
-	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.Watches(l.settings)
+	all := d.asProgram(p, l, l.settings)
 	if p.container != "" {
 		// An engine may take long to say how it has ended. Meanwhile it must not count as well.
-		return append(d.containerWatches(p, all), Watch{Name: "container", Prober: proberFunc(func(context.Context) error {
+		return append(all, Watch{Name: "container", Prober: proberFunc(func(context.Context) error {
 			if !p.alive() {
 				return errNotYet
 			}
 			return nil
 		})})
+	}
+	return append(all, d.composeWatches(p.slot)...)
+}
+
+// asProgram are the probes of s, whose commands run as p does.
+func (d *DirSlot) asProgram(p *process, l *launch, s manifest.Settings) []Watch {
+	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.Watches(s)
+	if p.container != "" {
+		return d.containerWatches(p, all)
 	}
 	for i := range all {
 		if command, is := all[i].Prober.(ExecProbe); is {
@@ -92,23 +101,29 @@ func (d *DirSlot) Watches() []Watch {
 			all[i].Prober = command
 		}
 	}
-	return append(all, d.composeWatches(p.slot)...)
+	return all
 }
 
 // Watches are the probes of the release.
-func (d *Unit) Watches() []Watch {
+func (d *Unit) Watches() []Watch { return d.probePlace().released(d.cfg.Env) }
+
+func (d *Unit) probePlace() ProbePlace {
 	data, cache := d.Folders()
-	return ProbePlace{d.component, filepath.Join(d.dir, linkCurrent), data, cache, d.cfg.Launcher}.released(d.cfg.Env)
+	return ProbePlace{d.component, filepath.Join(d.dir, linkCurrent), data, cache, d.cfg.Launcher}
 }
 
 // Watches are the probes of the release.
-func (d *Data) Watches() []Watch {
+func (d *Data) Watches() []Watch { return d.probePlace().released(d.cfg.Env) }
+
+func (d *Data) probePlace() ProbePlace {
 	in := func(name string) string { return filepath.Join(d.dir, name) }
-	return ProbePlace{d.component, in(linkCurrent), in("data"), in("cache"), d.cfg.Launcher}.released(d.cfg.Env)
+	return ProbePlace{d.component, in(linkCurrent), in("data"), in("cache"), d.cfg.Launcher}
 }
 
 // Watches are the probes of the release.
-func (d *Script) Watches() []Watch {
+func (d *Script) Watches() []Watch { return d.probePlace().released(d.cfg.Settings.Env) }
+
+func (d *Script) probePlace() ProbePlace {
 	in := func(name string) string { return filepath.Join(d.cfg.Root, name) }
-	return ProbePlace{d.cfg.Component, d.SlotDir(update.Slot(d.slot.Load())), in("data"), in("cache"), d.cfg.Launcher}.released(d.cfg.Settings.Env)
+	return ProbePlace{d.cfg.Component, d.SlotDir(update.Slot(d.slot.Load())), in("data"), in("cache"), d.cfg.Launcher}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -58,16 +59,18 @@ type answer struct {
 
 // Run asks until ctx ends. Call it anew for each start of the payload: the time to
 // come up counts from here.
-func (p *Probes) Run(ctx context.Context) error {
-	watches := p.watches
+func (p *Probes) Run(ctx context.Context) error { return p.RunWith(ctx, nil) }
+
+// RunWith is Run with further watches for this start.
+func (p *Probes) RunWith(ctx context.Context, further []Watch) error {
+	watches := slices.Concat(p.watches, further)
 	if p.more != nil {
-		more := p.more.Watches()
-		for i := range more {
-			if err := more[i].fill(); err != nil {
-				return err
-			}
+		watches = append(watches, p.more.Watches()...)
+	}
+	for i := range watches {
+		if err := watches[i].fill(); err != nil {
+			return err
 		}
-		watches = append(watches[:len(watches):len(watches)], more...)
 	}
 	if len(watches) == 0 {
 		return p.always(ctx)

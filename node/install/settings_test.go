@@ -86,6 +86,7 @@ func runsAsUser(t *testing.T, r robot) {
 	require.NoError(t, err)
 	require.Regexp(t, `(?s)Uid:\t65534.*Groups:\t20 `, string(status))
 	require.NoError(t, d.Watches()[0].Prober.Probe(bounded(t)))
+	require.Contains(t, r.read(d, update.B, manifest.Source{Exec: []string{"grep", "^Uid", "/proc/self/status"}}), "Uid:\t65534", "a source has a probe's rights")
 
 	// And on the way back from one that has made its files anew, as root.
 	require.NoError(t, d.Activate(bounded(t), r.write(update.A, `mv "$STARLING_DATA/db" "$STARLING_DATA/old"; `+ready), false))

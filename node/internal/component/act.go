@@ -319,7 +319,12 @@ func (r *Runner) probe(ctx context.Context, g *errgroup.Group) {
 	r.probeMu.Unlock()
 	g.Go(func() error {
 		defer cancel()
-		return r.probes.Run(ctx)
+		if r.env.Measure == nil || r.IsSelf() {
+			return r.probes.Run(ctx)
+		}
+		thresholds, read := r.env.Measure(ctx, r.cfg.Name, r.cfg.Installer)
+		g.Go(read)
+		return r.probes.RunWith(ctx, thresholds)
 	})
 }
 

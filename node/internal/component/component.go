@@ -43,6 +43,9 @@ type Env struct {
 	Retry    time.Duration // after which what did not work is tried again
 	Call     time.Duration // what a request and its answer may take
 	Log      *slog.Logger
+	// Measure is told of each start of the program, with a ctx that ends with it. It returns further probes, and
+	// what is to run meanwhile. Nil is nothing.
+	Measure func(ctx context.Context, component string, d install.Driver) ([]install.Watch, func() error)
 }
 
 // A Node is what a component belongs to, and its way to the swarm.

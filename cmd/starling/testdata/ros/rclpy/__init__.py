@@ -1,0 +1,50 @@
+"""Stands for rclpy: spin plays three rounds of a timer, in a time of its own."""
+import time
+from diagnostic_msgs.msg import DiagnosticArray, DiagnosticStatus, KeyValue
+
+now = 0.0
+time.monotonic = lambda: now
+
+
+class Node:
+    def __init__(self, name):
+        self.subscribers = {}
+
+    def create_subscription(self, msg_type, topic, callback, qos_profile, *, raw=False):
+        assert topic not in self.subscribers
+        self.subscribers[topic] = callback
+
+    def create_timer(self, timer_period_sec, callback):
+        self.period, self.timer = timer_period_sec, callback
+
+    def get_topic_names_and_types(self):
+        return [("/scan", ["sensor_msgs/msg/LaserScan"]), ("/rosout", ["rcl_interfaces/msg/Log"])]
+
+    def get_logger(self):
+        return self
+
+    def warning(self, text):
+        print(text)
+
+    def wait(self):
+        global now
+        now += self.period
+        self.timer()
+
+
+def init():
+    pass
+
+
+create_node = Node
+
+
+def spin(node):
+    node.wait()
+    for _ in range(50):
+        node.subscribers["/scan"](b"")
+    pairs = [KeyValue("Temperature", "61.5 C"), KeyValue("Firmware", "1.2.3"), KeyValue("Current", "4")]
+    node.subscribers["/diagnostics"](DiagnosticArray(None, [DiagnosticStatus(b"\x01", "drive: Left motor", "warm", "m1", pairs)]))
+    node.subscribers["/diagnostics"](DiagnosticArray(None, [DiagnosticStatus(b"\x02", "gps", "no fix", "", [])]))
+    node.wait()
+    node.wait()

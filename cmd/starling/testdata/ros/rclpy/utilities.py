@@ -1,0 +1,5 @@
+import sys
+
+
+def remove_ros_args():
+    return sys.argv[: sys.argv.index("--ros-args")]

@@ -1,0 +1,109 @@
+package measure
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/internal/pick"
+	"github.com/starling-swarm/starling/node/internal/text"
+)
+
+// What a machine measures of itself.
+const (
+	cpuPercent      = "cpu_percent"
+	memoryPercent   = "memory_percent"
+	diskPercent     = "disk_percent"
+	diskFreeBytes   = "disk_free_bytes"
+	temperature     = "temperature_celsius"
+	batteryPercent  = "battery_percent"
+	programRestarts = "program_restarts"
+)
+
+var ownNames = []string{cpuPercent, memoryPercent, diskPercent, diskFreeBytes, temperature, batteryPercent, programRestarts}
+
+const (
+	// yieldFor is how long the machine says nothing of a metric after somebody else has: a program knows the
+	// battery that drives, Linux perhaps another.
+	yieldFor = time.Hour
+	// factsEvery is how often facts are read.
+	factsEvery = 10 * time.Minute
+	// restartsWithin is how far back restarts count. A sum for ever would compare the ages of robots.
+	restartsWithin = time.Hour
+	// maxExits bounds those that are remembered of one program; the oldest is forgotten.
+	maxExits = 4096
+)
+
+// measureOwn measures the machine until ctx ends.
+func (b *Board) measureOwn(ctx context.Context, components []string) error {
+	machine, read := &linux{root: b.cfg.Root}, time.Time{}
+	return each(ctx, b.cfg.Machine.Every, func(now time.Time) {
+		if now.Sub(read) >= factsEvery {
+			facts := machine.facts()
+			b.mu.Lock()
+			b.facts, read = facts, now
+			b.mu.Unlock()
+		}
+		values := machine.values()
+		b.disk(values)
+		b.restarts(now, components, values)
+		b.mu.Lock()
+		maps.DeleteFunc(values, func(name string, _ float64) bool { return now.Sub(b.told[name]) < yieldFor })
+		b.mu.Unlock()
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			if err := b.add(now, name, math.Round(values[name]*100)/100); err != nil {
+				b.cfg.Log.Warn("own metric not kept", "err", err)
+			}
+		}
+	})
+}
+
+// disk counts as df does: what only root may use is neither free nor used.
+func (b *Board) disk(values map[string]float64) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(b.cfg.Disk, &st); err != nil {
+		b.cfg.Log.Debug("disk not measured", "err", err) // status warns of that
+		return
+	}
+	if used, free := float64(st.Blocks-st.Bfree), float64(st.Bavail); used+free > 0 {
+		values[diskPercent], values[diskFreeBytes] = 100*used/(used+free), free*float64(st.Bsize)
+	}
+}
+
+// Exited counts that a component's program has ended by itself.
+func (b *Board) Exited(now time.Time, component string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.cfg.Root != "" {
+		kept := b.exits[component]
+		b.exits[component] = append(kept[max(0, len(kept)-maxExits+1):], now)
+	}
+}
+
+// restarts counts those of the last hour, as far as they are of the releases that run now.
+func (b *Board) restarts(now time.Time, components []string, values map[string]float64) {
+	for _, c := range components {
+		since := b.cfg.Series.Since(c).Add(-time.Second) // which is the second after the switch
+		b.mu.Lock()
+		b.exits[c] = slices.DeleteFunc(b.exits[c], func(at time.Time) bool { return now.Sub(at) > restartsWithin || at.Before(since) })
+		n := float64(len(b.exits[c]))
+		b.mu.Unlock()
+		if values[programRestarts] += n; len(components) > 1 {
+			values[pick.MetricName(programRestarts+"_"+c)] = n
+		}
+	}
+}
+
+// shortened is a fact within maxFactBytes; what does not fit still tells two machines apart.
+func shortened(fact string) string {
+	if len(fact) <= maxFactBytes {
+		return fact
+	}
+	more := " and more (" + manifest.Sum([]byte(fact)).Short() + ")"
+	return text.Clip(fact, maxFactBytes-len(more)) + more
+}

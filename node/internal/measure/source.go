@@ -1,0 +1,158 @@
+package measure
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/pick"
+)
+
+const (
+	// failAfter failures in a row are told: a program takes a moment to come up, and a file to be written.
+	// Until then a source is read again after retry at most.
+	failAfter = 3
+	retry     = 2 * time.Second
+	// defaultMaxAge is how long a file may stay as it is before that is told.
+	defaultMaxAge = 5 * time.Minute
+)
+
+// A fault is why a source gives no values, or not all.
+type fault struct {
+	words string
+	since time.Time
+}
+
+// follow reads sources, and ends breaches that are over, until ctx ends. Then the sources fail no longer.
+func (b *Board) follow(ctx context.Context, component string, s *scope, m install.Measures) error {
+	var g errgroup.Group
+	for _, x := range m.Sources {
+		x.Every, x.Timeout = cmp.Or(x.Every, m.Every), cmp.Or(x.Timeout, install.DefaultProbeTimeout)
+		x.MaxAge = cmp.Or(x.MaxAge, max(defaultMaxAge, 3*x.Every))
+		g.Go(func() error {
+			(&source{Source: x, b: b, began: time.Now()}).run(ctx, func(f *fault) { b.setFault(component, s, x.Name, f) })
+			return nil
+		})
+	}
+	if len(m.Thresholds) > 0 {
+		g.Go(func() error {
+			return each(ctx, leastCalm, func(now time.Time) { b.judge(func(g *guard) string { return g.calm(now) }) })
+		})
+	}
+	return g.Wait()
+}
+
+// setFault says how a source is; nil is well.
+func (b *Board) setFault(component string, s *scope, name string, f *fault) {
+	b.mu.Lock()
+	_, known := s.faults[name]
+	if s.faults[name] = f; f == nil {
+		delete(s.faults, name)
+	}
+	b.mu.Unlock()
+	if f != nil && !known {
+		b.cfg.Log.Warn("source of metrics fails", "component", component, "source", name, "err", f.words)
+	}
+}
+
+// A source is one that is being read. One goroutine owns it.
+type source struct {
+	install.Source
+	b     *Board
+	began time.Time
+
+	written time.Time // of the file when it was last read; zero before
+	changed time.Time // when that was new
+	verdict error     // on what it held
+}
+
+func (s *source) run(ctx context.Context, tell func(*fault)) {
+	defer tell(nil)
+	picker, err := pick.New(s.Name, s.Pick)
+	if err != nil {
+		tell(&fault{err.Error() + "; a newer Starling may know it", s.began})
+		<-ctx.Done()
+		return
+	}
+	var since time.Time
+	for failures := 0; ; {
+		start, wait := time.Now(), s.Every
+		err := s.read(ctx, picker)
+		if ctx.Err() != nil {
+			return
+		}
+		if failures++; failures == 1 {
+			since = start
+		}
+		switch {
+		case err == nil:
+			failures = 0
+			tell(nil)
+		case failures < failAfter:
+			wait = min(wait, retry)
+		default:
+			tell(&fault{strings.ReplaceAll(err.Error(), "\n", "; "), since})
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait - time.Since(start)):
+		}
+	}
+}
+
+// read takes the values that the source has now, if they are new.
+func (s *source) read(ctx context.Context, picker *pick.Picker) error {
+	timed, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	data, written, err := s.Read(timed)
+	now := time.Now()
+	switch {
+	case ctx.Err() != nil: // what it says may be another release's
+		return ctx.Err()
+	case err != nil && timed.Err() != nil:
+		return fmt.Errorf("no answer within %v", s.Timeout)
+	case err != nil:
+		return err
+	case !written.IsZero() && !s.isNew(now, written):
+		if age := now.Sub(s.changed); age > s.MaxAge {
+			return fmt.Errorf("%s was last written %v ago (max_age is %v)", s.File, age.Round(time.Second), s.MaxAge)
+		}
+		return s.verdict
+	case written.IsZero():
+		written = now
+	}
+	values, err := picker.Read(written, data)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		err = errors.Join(err, s.b.Add(now, name, values[name]))
+	}
+	if s.verdict = err; len(data) == 0 {
+		s.written = time.Unix(0, 0) // it may be filled within the same tick of the file system's clock
+	}
+	return err
+}
+
+// isNew reports whether a file has been written since it was last read. What it held at first is from before,
+// perhaps from the release before, unless it was written in the meantime. Any other time than the last is news,
+// for clocks go back too.
+func (s *source) isNew(now, written time.Time) bool {
+	first, last := s.written.IsZero(), s.written
+	s.written = written
+	if first && (written.Before(s.began) || written.After(now)) {
+		s.changed = now.Add(-max(0, now.Sub(written)))
+		return false
+	}
+	if written.Equal(last) {
+		return false
+	}
+	s.changed = now
+	return true
+}

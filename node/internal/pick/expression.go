@@ -1,0 +1,145 @@
+package pick
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// An expression is a term, perhaps divided by another or by a number.
+type expression struct {
+	of  term
+	per *term   // nil is none
+	by  float64 // never 0
+}
+
+// A term is series, perhaps their rates, perhaps folded into one: sum(rate(name{label="value"})).
+type term struct {
+	text   string // as it was written
+	fold   string // one of folds, or empty
+	rate   bool
+	name   *regexp.Regexp
+	labels []matcher
+}
+
+type matcher struct {
+	label, value string
+	not          bool
+}
+
+var folds = []string{"sum", "avg", "min", "max"}
+
+// parse reads what is picked.
+func parse(text string) (*expression, error) {
+	e := &expression{by: 1}
+	rest, err := e.of.parse(text)
+	if divisor, divided := strings.CutPrefix(rest, "/"); err == nil && divided {
+		if n, notNumber := strconv.ParseFloat(strings.TrimSpace(divisor), 64); notNumber == nil {
+			if e.by, rest = n, ""; n == 0 || !finite(n) {
+				err = errors.New("nothing can be divided by that")
+			}
+		} else {
+			e.per = &term{}
+			rest, err = e.per.parse(divisor)
+		}
+	}
+	if err == nil && rest != "" {
+		err = fmt.Errorf("%q is not understood", rest)
+	}
+	if err != nil {
+		return nil, fmt.Errorf(`%w: want name{label="value"}, perhaps within rate, sum, avg, min or max, perhaps divided by another`, err)
+	}
+	return e, nil
+}
+
+// parse reads a term from the start of text, and returns what follows it.
+func (t *term) parse(text string) (rest string, err error) {
+	name, rest := word(text)
+	open := 0
+	for ; strings.HasPrefix(rest, "("); open++ {
+		switch {
+		case slices.Contains(folds, name) && open == 0:
+			t.fold = name
+		case name == "rate" && !t.rate:
+			t.rate = true
+		default:
+			return "", fmt.Errorf("%s( cannot stand here", name)
+		}
+		name, rest = word(rest[1:])
+	}
+	if name == "" {
+		return "", errors.New("a name is missing")
+	}
+	if t.name, err = regexp.Compile("^" + strings.ReplaceAll(regexp.QuoteMeta(name), `\*`, `[^.]*`) + "$"); err != nil {
+		return "", err
+	}
+	if t.labels, rest, err = labels(rest); err != nil {
+		return "", err
+	}
+	for range open {
+		if strings.HasPrefix(rest, "[") {
+			return "", errors.New("a rate is from one reading to the next, and has no [time]")
+		}
+		var closed bool
+		if rest, closed = strings.CutPrefix(rest, ")"); !closed {
+			return "", errors.New("a ) is missing")
+		}
+		rest = strings.TrimSpace(rest)
+	}
+	t.text = strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(text), rest))
+	return rest, nil
+}
+
+// word splits a name from what follows it; spaces around both are left out.
+func word(text string) (name, rest string) {
+	text = strings.TrimSpace(text)
+	end := strings.IndexAny(text, " \t(){}[]/=!,\"")
+	if end < 0 {
+		end = len(text)
+	}
+	return text[:end], strings.TrimSpace(text[end:])
+}
+
+// labels reads {a="b",c!="d"}, if text begins with a brace.
+func labels(text string) (all []matcher, rest string, err error) {
+	rest, braced := strings.CutPrefix(text, "{")
+	for braced {
+		var m matcher
+		if m.label, rest = word(rest); m.label == "" && strings.HasPrefix(rest, "}") {
+			return all, strings.TrimSpace(rest[1:]), nil
+		}
+		rest, m.not = strings.CutPrefix(rest, "!")
+		value, equals := strings.CutPrefix(rest, "=")
+		value = strings.TrimSpace(value)
+		quoted, err := strconv.QuotedPrefix(value)
+		if err == nil {
+			m.value, err = strconv.Unquote(quoted)
+		}
+		if m.label == "" || !equals || err != nil {
+			return nil, "", errors.New(`a label is not written label="value"`)
+		}
+		all = append(all, m)
+		rest = strings.TrimPrefix(strings.TrimSpace(value[len(quoted):]), ",")
+	}
+	return nil, rest, nil
+}
+
+// matches reports whether t means s. A label that s lacks is empty, as in Prometheus.
+func (t *term) matches(s *sample) bool {
+	for _, m := range t.labels {
+		value := ""
+		if i := slices.IndexFunc(s.labels, func(l matcher) bool { return l.label == m.label }); i >= 0 {
+			value = s.labels[i].value
+		}
+		if (value == m.value) == m.not {
+			return false
+		}
+	}
+	return t.name.MatchString(s.name)
+}
+
+func finite(x float64) bool { return !math.IsNaN(x) && !math.IsInf(x, 0) }

@@ -1,0 +1,156 @@
+package pick
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+type values = map[string]float64
+
+var noon = time.Unix(1_800_000_000, 0)
+
+// exporter is what one says after so many seconds.
+func exporter(seconds int) []byte {
+	return fmt.Appendf(nil, `# HELP error_meters How far from the path.
+# TYPE error_meters gauge
+error_meters{planner="local",note="a \"b\", c} d\\"} 0.25 1800000000000
+error_meters{planner="global",} 7.5e-1
+# TYPE replans_total counter
+replans_total{planner="local"} %d
+replans_total{planner="global"} %d
+# TYPE used_wh counter
+used_wh_total %d # {trace="x"} 1
+driven_km %d
+parked_km 5
+# TYPE plan_seconds summary
+plan_seconds{quantile="0.5"} NaN
+plan_seconds{quantile="0.9"} 0.5
+plan_seconds_sum %d
+plan_seconds_count %d
+job:load:avg -1
+unwanted{ broken
+# EOF
+`, 100+2*seconds, 3*seconds, 40*seconds, 2*seconds, seconds, 4*seconds)
+}
+
+func TestPrometheusText(t *testing.T) {
+	for what, want := range map[string]values{
+		`error_meters{planner="local"}`:         {"m": 0.25},
+		`error_meters{ planner != "local" }`:    {"m": 0.75},
+		`error_meters{note="a \"b\", c} d\\"}`:  {"m": 0.25},
+		`error_meters{note=""}`:                 {"m": 0.75},
+		`avg(error_meters)`:                     {"m": 0.5},
+		`min(error_*)`:                          {"m": 0.25},
+		`max(error_meters) / 0.01`:              {"m": 75},
+		`replans_total{planner="local"}`:        {"m": 2},
+		`sum(replans_total)`:                    {"m": 5},
+		`sum( rate( replans_total ) )`:          {"m": 5},
+		`driven_km`:                             {"m": 20},
+		`used_wh_total / rate(driven_km)`:       {"m": 20},
+		`used_wh_total / rate(parked_km)`:       {},
+		`plan_seconds_sum / plan_seconds_count`: {"m": 0.25},
+		`plan_seconds{quantile="0.9"}`:          {"m": 0.5},
+		`plan_seconds{quantile="0.5"}`:          {},
+		`job:load:avg`:                          {"m": -1},
+	} {
+		p, err := New("nav", map[string]string{"m": what})
+		require.NoError(t, err, what)
+		_, err = p.Read(noon, exporter(0))
+		require.NoError(t, err, what)
+		got, err := p.Read(noon.Add(10*time.Second), exporter(10))
+		require.NoError(t, err, what)
+		require.Equal(t, want, got, what)
+	}
+}
+
+func TestACounterThatBeginsAnewHasNoRateOnce(t *testing.T) {
+	p, err := New("nav", map[string]string{"m": "sum(replans_total)"})
+	require.NoError(t, err)
+	for i, step := range []struct {
+		seconds int
+		want    values
+	}{{50, values{}}, {51, values{"m": 5}}, {0, values{}}, {1, values{"m": 5}}} {
+		got, err := p.Read(noon.Add(time.Duration(i)*time.Second), exporter(step.seconds))
+		require.NoError(t, err)
+		require.Equal(t, step.want, got, i)
+	}
+}
+
+func TestWithoutPicks(t *testing.T) {
+	for text, want := range map[string]values{
+		"61.5\n":                 {"motor_left": 61.5},
+		"a 1\r\nb{c=\"d\"} 2":    {"a": 1, "b": 2},
+		"\ufeff{\"a\": 1}":       {"a": 1},
+		`{"a": NaN, "NaN": -1}`:  {"NaN": -1},
+		`{"a": null, "b": true}`: {"b": 1},
+		`{"version": "1.5", "motors": [{"deg C": 60}, {"deg C": 70}], "3d-fix": false}`: {"motors_0_deg_C": 60, "motors_1_deg_C": 70, "_3d_fix": 0},
+	} {
+		p, err := New("motor-left", nil)
+		require.NoError(t, err)
+		got, err := p.Read(noon, []byte(text))
+		require.NoError(t, err, text)
+		require.Equal(t, want, got, text)
+	}
+}
+
+func TestWhatIsGoodIsKeptBesideWhatIsNot(t *testing.T) {
+	p, err := New("nav", map[string]string{"hottest": "max(motors.*.celsius)", "volts": "volts", "gone": "pose.x", "which": "motors.*.celsius"})
+	require.NoError(t, err)
+	got, err := p.Read(noon, []byte(`{"motors": {"left": {"celsius": 60}, "right": {"celsius": 70}}, "volts": "24.1"}`))
+	require.Equal(t, values{"hottest": 70, "volts": 24.1}, got)
+	require.ErrorContains(t, err, "it has no number pose.x")
+	require.ErrorContains(t, err, "motors.*.celsius means 2 series, such as motors.left.celsius: name one")
+}
+
+func TestWhatCannotBeRead(t *testing.T) {
+	for text, want := range map[string]string{
+		" \n":                               "it is empty",
+		`{"a": 1`:                           "not one JSON document",
+		`{"a": 1}{"a": 2}`:                  "not one JSON document",
+		`{"a": "b"}`:                        "no number",
+		"<html>":                            `line 1, "<html>"`,
+		"a 1\nb 1,5":                        `line 2, "b 1,5"`,
+		"a: 1":                              "line 1",
+		"a{b=\"1\"} 1\na{b=\"2\"} 2":        "several numbers called a",
+		strings.Repeat("a 1\n", 33):         "it has 33 numbers",
+		strings.Repeat("a 1\n", 5000):       "more than 4096 series",
+		"[" + strings.Repeat("1,", 200_000): "more than 256 KiB",
+	} {
+		p, err := New("nav", nil)
+		require.NoError(t, err)
+		got, err := p.Read(noon, []byte(text))
+		require.ErrorContains(t, err, want)
+		require.Empty(t, got, want)
+	}
+}
+
+func TestWhatCannotBePicked(t *testing.T) {
+	for what, want := range map[string]string{
+		"": "a name is missing", "rate(a[5m])": "has no [time]", "sum(a": "a ) is missing", "rate(sum(a))": "sum( cannot stand here",
+		"a{b=c}": "a label is not written", `a{b=~"c"}`: "a label is not written", "a / 0": "divided by that", "a + b": `"+ b" is not understood`, "a{": "a label",
+	} {
+		require.ErrorContains(t, Check("m", what), want, what)
+	}
+	require.ErrorContains(t, Check("path error", "a"), "want a name")
+}
+
+func FuzzRead(f *testing.F) {
+	f.Add(`sum(rate(replans_total{planner!="x"})) / driven_km`, exporter(1))
+	f.Add("max(a.*)", []byte(`{"a": [1, NaN, "2"]}`))
+	f.Fuzz(func(t *testing.T, what string, data []byte) {
+		for _, picks := range []map[string]string{nil, {"m": what}} {
+			p, err := New("nav", picks)
+			for i := 0; err == nil && i < 2; i++ {
+				var got values
+				got, err = p.Read(noon.Add(time.Duration(i)*time.Second), data)
+				for _, v := range got {
+					require.True(t, finite(v))
+				}
+			}
+		}
+	})
+}

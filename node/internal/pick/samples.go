@@ -1,0 +1,161 @@
+package pick
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+)
+
+const (
+	// maxSamples bounds what is kept of one reading: the series that are wanted.
+	maxSamples = 4096
+	// maxJSONBytes and maxDepth bound a JSON document, which is held in memory whole.
+	maxJSONBytes = 256 << 10
+	maxDepth     = 16
+)
+
+// A sample is one series of one reading.
+type sample struct {
+	name    string    // in JSON the keys that lead to it, with points between them
+	labels  []matcher // none has not
+	id      string    // name and labels, as written
+	value   float64   // NaN is none
+	counter bool
+	text    bool // it was a string in JSON, and counts only where it is picked
+}
+
+// samples reads a JSON object, one number that is then called own, or Prometheus text. Only series whose names
+// are wanted are kept.
+func samples(data []byte, own string, wanted func(string) bool) (all []sample, err error) {
+	text := strings.TrimSpace(string(human.Text(data)))
+	keep := func(s sample) {
+		if len(all) <= maxSamples {
+			all = append(all, s)
+		}
+	}
+	switch value, notNumber := strconv.ParseFloat(text, 64); {
+	case text == "":
+		err = errors.New("it is empty")
+	case notNumber == nil:
+		keep(sample{name: own, id: own, value: value})
+	case text[0] == '{' || text[0] == '[':
+		err = readJSON(text, wanted, keep)
+	default:
+		err = readLines(text, wanted, keep)
+	}
+	if err == nil && len(all) > maxSamples {
+		err = fmt.Errorf("it has more than %d series: name fewer under pick", maxSamples)
+	}
+	return all, err
+}
+
+// readLines reads the text formats of Prometheus (0.0.4) and OpenMetrics. Timestamps and exemplars are passed by.
+func readLines(text string, wanted func(string) bool, keep func(sample)) error {
+	family, kind, number := "", "", 0
+	for line := range strings.Lines(text) {
+		line, number = strings.TrimSpace(line), number+1
+		if line == "" || line[0] == '#' {
+			if f := strings.Fields(line); len(f) == 4 && f[1] == "TYPE" {
+				family, kind = f[2], f[3]
+			}
+			continue
+		}
+		name, rest := word(line)
+		if name != "" && name[0] != '<' && !wanted(name) { // a web page is said to be one
+			continue
+		}
+		s := sample{name: name, counter: counts(name, family, kind)}
+		var err error
+		if s.labels, rest, err = labels(rest); err == nil {
+			s.id = strings.TrimSpace(strings.TrimSuffix(line, rest))
+			s.value, err = strconv.ParseFloat(append(strings.Fields(rest), "")[0], 64)
+		}
+		if err != nil || name == "" || strings.HasSuffix(name, ":") {
+			return fmt.Errorf("line %d, %.60q: want a JSON object, or lines with a name, a space and a number", number, line)
+		}
+		keep(s)
+	}
+	return nil
+}
+
+// counts reports whether a series only grows, by the TYPE line above it.
+func counts(name, family, kind string) bool {
+	suffix, belongs := strings.CutPrefix(name, family)
+	switch kind {
+	case "counter":
+		return belongs && (suffix == "" || suffix == "_total")
+	case "histogram", "summary":
+		return belongs && (suffix == "_sum" || suffix == "_count" || suffix == "_bucket")
+	}
+	return false
+}
+
+// noNumber finds what Python writes for numbers that JSON does not have; and strings, in which it does not count.
+var noNumber = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|-?Infinity|NaN`)
+
+func readJSON(text string, wanted func(string) bool, keep func(sample)) error {
+	if len(text) > maxJSONBytes {
+		return fmt.Errorf("it has more than %d KiB of JSON", maxJSONBytes>>10)
+	}
+	text = noNumber.ReplaceAllStringFunc(text, func(s string) string {
+		if s[0] == '"' {
+			return s
+		}
+		return "null"
+	})
+	var doc any
+	if err := json.Unmarshal([]byte(text), &doc); err != nil {
+		return fmt.Errorf("it is not one JSON document: %w", err)
+	}
+	flatten(doc, "", 0, func(s sample) {
+		if wanted(s.name) {
+			keep(s)
+		}
+	})
+	return nil
+}
+
+// flatten makes a sample of each value within v, whose own name is path.
+func flatten(v any, path string, depth int, keep func(sample)) {
+	within := func(key string, v any) {
+		if depth < maxDepth {
+			flatten(v, strings.TrimPrefix(path+"."+key, "."), depth+1, keep)
+		}
+	}
+	s := sample{name: path, id: path}
+	switch v := v.(type) {
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(v)) {
+			within(strings.ReplaceAll(key, " ", "_"), v[key])
+		}
+		return
+	case []any:
+		for i := range v {
+			within(strconv.Itoa(i), v[i])
+		}
+		return
+	case float64:
+		s.value = v
+	case bool:
+		if v {
+			s.value = 1
+		}
+	case string:
+		var err error
+		if s.value, err = strconv.ParseFloat(strings.TrimSpace(v), 64); err != nil {
+			return
+		}
+		s.text = true
+	default:
+		s.value = math.NaN()
+	}
+	keep(s)
+}
