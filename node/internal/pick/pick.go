@@ -117,7 +117,7 @@ func (r reading) value(s *sample, rate bool) float64 {
 }
 
 func (r reading) takeAll(values map[string]float64) error {
-	all := slices.DeleteFunc(slices.Clone(r.all), func(s sample) bool { return s.text })
+	all := r.all
 	switch {
 	case len(all) == 0:
 		return errors.New("it has no number")

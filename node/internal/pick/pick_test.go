@@ -87,7 +87,7 @@ func TestWithoutPicks(t *testing.T) {
 		"\ufeff{\"a\": 1}":       {"a": 1},
 		`{"a": NaN, "NaN": -1}`:  {"NaN": -1},
 		`{"a": null, "b": true}`: {"b": 1},
-		`{"version": "1.5", "motors": [{"deg C": 60}, {"deg C": 70}], "3d-fix": false}`: {"motors_0_deg_C": 60, "motors_1_deg_C": 70, "_3d_fix": 0},
+		`{"version": "1.5.0", "motors": [{"deg C": 60}, {"deg C": "70"}], "3d-fix": false}`: {"motors_0_deg_C": 60, "motors_1_deg_C": 70, "_3d_fix": 0},
 	} {
 		p, err := New("motor-left", nil)
 		require.NoError(t, err)

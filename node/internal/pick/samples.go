@@ -29,7 +29,6 @@ type sample struct {
 	id      string    // name and labels, as written
 	value   float64   // NaN is none
 	counter bool
-	text    bool // it was a string in JSON, and counts only where it is picked
 }
 
 // samples reads a JSON object, one number that is then called own, or Prometheus text. Only series whose names
@@ -153,7 +152,6 @@ func flatten(v any, path string, depth int, keep func(sample)) {
 		if s.value, err = strconv.ParseFloat(strings.TrimSpace(v), 64); err != nil {
 			return
 		}
-		s.text = true
 	default:
 		s.value = math.NaN()
 	}
