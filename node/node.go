@@ -36,6 +36,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/images"
+	"github.com/starling-swarm/starling/node/internal/measure"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/series"
 	"github.com/starling-swarm/starling/node/internal/statedir"
@@ -91,6 +92,8 @@ type Config struct {
 	// one, those that nobody needs are removed, the oldest first, until below the other.
 	// A zero StoreHigh never removes any.
 	StoreHigh, StoreLow Watermark
+	// Measure says what the machine measures of itself, and its sources and thresholds.
+	Measure Measure
 	// NoReserve does without the file of 1 MiB in Dir that holds space for what must be
 	// written on a full disk.
 	NoReserve bool
@@ -137,6 +140,7 @@ type Node struct {
 	components    []*component.Runner
 	agent         *component.Runner // nil unless this process updates itself
 	programs      programs
+	board         measure.Board
 	operator      *operator // nil on robots
 	health        *reports.Table
 	series        *series.Store
@@ -237,6 +241,7 @@ func newNode(cfg Config) *Node {
 	if n.series, err = series.Open(dir.Path("metrics")); err != nil {
 		n.log.Warn("metrics of the last run unreadable, starting without", "err", err)
 	}
+	n.openBoard()
 	n.cache = images.New(dir.Path("images"), docs, cfg.ReserveBytes, n.want, cfg.Log)
 	return n
 }
@@ -263,6 +268,7 @@ func (n *Node) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	n.startPrograms() // first: what is installed runs, and goes back, without anybody
 	g.Go(func() error { return n.programs.run(ctx) })
+	g.Go(func() error { return n.runBoard(ctx) })
 	g.Go(func() error { return n.keepSeries(ctx) })
 	n.handle()
 	g.Go(func() error { return n.bulk.Run(ctx) })
