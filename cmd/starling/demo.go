@@ -34,7 +34,8 @@ func newDemoCommand() *cobra.Command {
 		Long: `Run a whole swarm on this machine, with the production code: an operator's node
 and robots of two models, each a process of its own with its own directory, key
 and ports. Release 1.1 is shipped while the operator's node, a downloading robot
-and the leader are killed; release 1.2 fails its health probe and is taken back.
+and the leader are killed; release 1.2 fails its health probe and is taken back;
+release 1.2.1 is healthy, and is held because a metric of it is worse.
 The demo ends with a summary from the robots' own records, and exits 0 only if
 every fact in it held.`,
 		Example: `  starling demo

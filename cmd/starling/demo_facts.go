@@ -24,6 +24,7 @@ type demoSummary struct {
 	SeedSent      map[string]float64 `json:"seed_sent"` // how often the operator's node sent each image of 1.1
 	TouchedByBad  []string           `json:"touched_by_bad"`
 	Explain       string             `json:"explain"`
+	HeldFor       string             `json:"held_for"` // why 1.2.1 was held
 	JoinSeconds   float64            `json:"join_seconds"`
 	ShipSeconds   float64            `json:"ship_seconds"`
 	RevertSeconds float64            `json:"revert_seconds"`
@@ -147,7 +148,7 @@ func (d *demo) check(all map[string]records) {
 	fact := func(held bool, what, seen string, args ...any) {
 		d.summary.Facts = append(d.summary.Facts, demoFact{what, held, fmt.Sprintf(seen, args...)})
 	}
-	s := d.newest()
+	s := d.takenBack
 	digests, took := map[string]int{}, 0
 	for _, name := range d.order {
 		digests[d.summary.Running[name]]++
@@ -174,6 +175,7 @@ func (d *demo) check(all map[string]records) {
 		"ran on %s; canaries %s", strings.Join(d.summary.TouchedByBad, " "), strings.Join(canaries, " "))
 	fact(slices.ContainsFunc(s.Quarantine, func(r node.ReleaseName) bool { return r.Version == "1.2" }), "the digest of 1.2 is blocked", "%d blocked", len(s.Quarantine))
 	fact(strings.Contains(d.summary.Explain, "navigation lost its heartbeat") || strings.Contains(d.summary.Explain, "failed"), "explain says why, in one sentence", "see above")
+	d.checkWorse(all, fact)
 	for v, ratio := range d.summary.SeedSent {
 		fact(ratio < 2, "the seed sent variant "+v+" less than twice", "%.2f times", ratio)
 	}
@@ -195,7 +197,7 @@ func stageOf(s *node.Status) string {
 
 // canaries are the robots that the order opened for 1.2.
 func (d *demo) canaries() []string {
-	s := d.newest()
+	s := d.takenBack
 	if s.Rollout == nil {
 		return nil
 	}

@@ -22,8 +22,12 @@ const programBytes = 3 << 20
 const demoScript = `#!/bin/sh
 # release %s for %s
 echo "ok %s" > "$STARLING_DATA/health"
-%sexec sleep 3600
+error=` + demoPathError + `
+%swhile echo $error > "$STARLING_DATA/path_error"; do sleep 1; done
 `
+
+// demoSettings are those of each release.
+const demoSettings = "measure: {every: 500ms, sources: [{name: path_error_m, file: path_error}]}\n"
 
 // play is the story from the first key to the summary.
 func (d *demo) play(ctx context.Context) error {
@@ -32,7 +36,7 @@ func (d *demo) play(ctx context.Context) error {
 		return fmt.Errorf("find this program: %w", err)
 	}
 	d.summary = demoSummary{Schema: "starling.demo/v1", Robots: d.o.robots}
-	for _, act := range []func(context.Context) error{d.found, d.shipGood, d.shipBad, d.sumUp} {
+	for _, act := range []func(context.Context) error{d.found, d.shipGood, d.shipBad, d.shipWorse, d.sumUp} {
 		if err := act(ctx); err != nil {
 			return err
 		}
@@ -111,6 +115,9 @@ func writeProgram(dir, version, model, fault string) error {
 	}
 	script := fmt.Sprintf(demoScript, version, model, version, fault)
 	if err := os.WriteFile(filepath.Join(dir, "run"), []byte(script), 0o755); err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(dir, "starling-release.yaml"), []byte(demoSettings), 0o644); err != nil {
 		return err
 	}
 	ballast := make([]byte, programBytes)
@@ -194,10 +201,10 @@ func (d *demo) voters() []string {
 
 // startRollout starts a rollout with a canary and two waves; the times are those of
 // a story that is told in a minute.
-func (d *demo) startRollout(ctx context.Context, version, minHealthy string) error {
-	_, err := d.run(ctx, "rollout", "start", version, "--yes", "--canary", "5%", "--canary-min", "2", "--waves", "50%,100%",
+func (d *demo) startRollout(ctx context.Context, version, minHealthy string, more ...string) error {
+	_, err := d.run(ctx, append([]string{"rollout", "start", version, "--yes", "--canary", "5%", "--canary-min", "2", "--waves", "50%,100%",
 		"--watch", "1s", "--robot-hours", "2s", "--wave-watch", "0s", "--final-watch", "0s", "--min-healthy", minHealthy, "--healthy-deadline", "20s", "--silence-deadline", "40s",
-		"--install-deadline", "60s", "--batch", "50%", "--prefetch", "next")
+		"--install-deadline", "60s", "--batch", "50%", "--prefetch", "next"}, more...)...)
 	return err
 }
 
@@ -297,7 +304,7 @@ func (d *demo) shipBad(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d.summary.RevertSeconds = time.Since(began).Seconds()
+	d.summary.RevertSeconds, d.takenBack = time.Since(began).Seconds(), d.newest()
 	text, err := d.run(ctx, "rollout", "explain", "--addr", "unix:"+d.newestRobot().socket)
 	if err != nil {
 		return err

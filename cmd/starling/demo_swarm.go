@@ -41,6 +41,8 @@ type demo struct {
 	lastSaid   string
 	progressAt time.Time // when progress was last told
 	summary    demoSummary
+	takenBack  *node.Status      // when 1.2 was
+	held       *node.RolloutView // of 1.2.1, when it was
 }
 
 // demoRobot is one robot's process, and its newest status as its own API tells it.

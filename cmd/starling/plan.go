@@ -19,22 +19,23 @@ import (
 
 // A draftPlan is a plan and what this swarm makes of it.
 type draftPlan struct {
-	plan    *rollout.Plan
-	sealed  *envelope.Envelope // nil until it is signed
-	release *manifest.Release
-	doc     []byte // the encoded release
-	extract rollout.Extract
-	preview *rollout.Preview
-	wish    wishes     // what a person decides of the robots
-	away    []string   // robots of it that this machine does not hear now
-	loose   member.Set // pinned robots whose starling may be too old for pins
-	lacks   []shortage // what the release needs and robots lack
-	lack    member.Set // these robots, those without room, and pinned ones: they come last
-	stuck   member.Set // those of them that cannot switch while the rollout is open
-	room    node.Room  // as robots say; zero before they are asked
-	star    string     // the .star file with the images, while the agent does not have them
-	cost    cost
-	facts   *node.Facts // as robots say; nil before they are asked
+	plan     *rollout.Plan
+	sealed   *envelope.Envelope // nil until it is signed
+	release  *manifest.Release
+	doc      []byte // the encoded release
+	extract  rollout.Extract
+	preview  *rollout.Preview
+	wish     wishes     // what a person decides of the robots
+	away     []string   // robots of it that this machine does not hear now
+	loose    member.Set // pinned robots whose starling may be too old for pins
+	lacks    []shortage // what the release needs and robots lack
+	lack     member.Set // these robots, those without room, and pinned ones: they come last
+	stuck    member.Set // those of them that cannot switch while the rollout is open
+	room     node.Room  // as robots say; zero before they are asked
+	star     string     // the .star file with the images, while the agent does not have them
+	cost     cost
+	facts    *node.Facts       // as robots say; nil before they are asked
+	measured *node.MetricsView // of one robot, if the plan watches metrics
 }
 
 func (c *cli) rolloutPlan() *cobra.Command {
@@ -230,6 +231,7 @@ func checkDraft(ctx context.Context, v *view, p *draftPlan) (*draftPlan, error) 
 		return nil, err
 	}
 	p.lacks = among(p.lacks, v.roster.Names(taking(p.preview)))
+	p.askMeasured(ctx, v)
 	if err := errors.Join(fits(v, p), needsFit(v, p), needsHere(v, p), transferFits(v, p.plan)); err != nil {
 		return nil, err
 	}

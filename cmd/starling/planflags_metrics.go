@@ -2,10 +2,15 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -78,4 +83,45 @@ func metricsWords(p *rollout.Plan) string {
 		all = append(all, w.String())
 	}
 	return "compared after each watch time, and held if worse: " + strings.Join(all, ", ")
+}
+
+// askMeasured finds out which metrics the first robot that answers has. That none does is no fault: the
+// plan then has nothing to warn of.
+func (p *draftPlan) askMeasured(ctx context.Context, v *view) {
+	if len(p.plan.Metrics) == 0 || p.measured != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, measuredWithin)
+	defer cancel()
+	for _, name := range v.roster.Names(taking(p.preview)) {
+		if m, err := v.client.Metrics(ctx, member.ID(name), false); err == nil || ctx.Err() != nil {
+			p.measured = m
+			return
+		}
+	}
+}
+
+// measuredWithin is how long a person waits for that.
+const measuredWithin = 3 * time.Second
+
+// metricWarnings name what the plan watches and that robot does not measure: mostly it is misspelt.
+func (p *draftPlan) metricWarnings() (out []string) {
+	if p.measured == nil {
+		return nil
+	}
+	var has []string
+	for _, m := range p.measured.Metrics {
+		has = append(has, m.Name)
+	}
+	for _, w := range p.plan.Metrics {
+		if slices.Contains(has, w.Name) {
+			continue
+		}
+		text := fmt.Sprintf("%s has no metric %s; unless the release brings it, the rollout will hold", p.measured.Node, w.Name)
+		if near := human.Nearest(w.Name, has); near != "" {
+			text += "; did you mean " + near + "?"
+		}
+		out = append(out, text)
+	}
+	return out
 }

@@ -171,6 +171,7 @@ func (p *draftPlan) warnings(v *view) []string {
 	if pins := v.roster.Names(p.loose); len(pins) > 0 {
 		out = append(out, fmt.Sprintf("pinned, and may switch all the same: %s; starling is older there and may not know pins: update it first", strings.Join(short(pins, 8), " ")))
 	}
+	out = append(out, p.metricWarnings()...)
 	if w := transferWarning(p.plan); w != "" {
 		out = append(out, w)
 	}

@@ -88,7 +88,7 @@ func (b *Board) Exited(now time.Time, component string) {
 // restarts counts those of the last hour, as far as they are of the releases that run now.
 func (b *Board) restarts(now time.Time, components []string, values map[string]float64) {
 	for _, c := range components {
-		since := b.cfg.Series.Since(c).Add(-time.Second) // which is the second after the switch
+		since := b.cfg.Series.Since(now, c).Add(-time.Second) // which is the second after the switch
 		b.mu.Lock()
 		b.exits[c] = slices.DeleteFunc(b.exits[c], func(at time.Time) bool { return now.Sub(at) > restartsWithin || at.Before(since) })
 		n := float64(len(b.exits[c]))
