@@ -111,7 +111,11 @@ func (n *Node) askMetrics(ctx context.Context, to envelope.Key, d measure.Detail
 	case err != nil && ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err != nil:
-		return nil, fmt.Errorf("%w (%v)", ErrMetricsUnheard, err)
+		n.log.Debug("metrics not known", "peer", to.Short(), "err", err)
+		if errors.Is(err, errPaced) {
+			return nil, fmt.Errorf("%w: %w", ErrMetricsUnheard, errPaced)
+		}
+		return nil, ErrMetricsUnheard
 	}
 	return measure.ParseReport(data)
 }

@@ -59,7 +59,7 @@ func askMetrics(ctx context.Context, cl *api.Client, names []string) (*node.Metr
 	for _, m := range v.Metrics {
 		has = append(has, m.Name)
 	}
-	for i, name := range strings.FieldsFunc(strings.Join(names, ","), func(r rune) bool { return r == ',' }) {
+	for i, name := range strings.Split(strings.Join(names, ","), ",") {
 		found := slices.DeleteFunc(slices.Clone(has), func(m string) bool {
 			is, err := path.Match(name, m)
 			return !is || err != nil
