@@ -34,7 +34,8 @@ var layers = map[string]int{
 	"artifacts/p2p": adapter, "gossip": adapter, "consensus": adapter, "consensus/hostile": adapter, "node/install": adapter, "node/install/recordfile": adapter,
 	"node/install/installtest": adapter, "node/join": adapter, "node/halt": adapter, "node/config": adapter, "node/internal/netif": adapter, "node/internal/nearby": adapter, "node/internal/netnstest": adapter, "cmd/internal/machines": leaf, "cmd/internal/badlink": leaf, "cmd/internal/archives": room, "cmd/internal/compose": room, "cmd/internal/contract": room,
 	"node/internal/statedir": room, "node/internal/series": room, "node/internal/electorate": room, "node/internal/images": room, "node/internal/reports": room, "node/internal/verified": room, "node/internal/component": room, "node/internal/freeze": room, "node/internal/agent": room, "cmd/internal/deb": room, "node/internal/text": leaf, "node/internal/systemd": adapter,
-	"node": composition, "node/api": composition, "node/daemon": composition,
+	"cmd/internal/locks": room,
+	"node":               composition, "node/api": composition, "node/daemon": composition,
 	"netsim":       simulator,
 	"cmd/starling": command, "cmd/starlingd": command, "cmd/netsim": command,
 }
@@ -62,6 +63,8 @@ var owners = map[string]string{
 	"github.com/PlakarKorp/":          "artifacts/bundle",
 	"github.com/spf13/cobra":          "cmd/starling cmd/netsim",
 	"github.com/goccy/go-yaml":        "node/config netsim/scenario/strict",
+	"github.com/pelletier/":           "cmd/internal/locks",
+	"golang.org/x/mod/":               "cmd/internal/locks",
 	"go.yaml.in/":                     "cmd/internal/compose",
 	"github.com/secure-systems-lab/":  "artifacts/trust",
 	"github.com/hashicorp/mdns":       "node/internal/nearby",

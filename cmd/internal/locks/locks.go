@@ -1,0 +1,201 @@
+// Package locks reads the lock files of Go, Cargo, pip and npm, and keeps what they pin in a
+// Record that travels in a release's images. Compare says what two records differ in.
+//
+// A record holds names and versions, and of a dependency from a repository its commit. It holds no
+// address, for addresses in lock files may have passwords in them.
+package locks
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+)
+
+const (
+	// Format is the newest format of a Record that this build reads and writes.
+	Format = 1
+	// maxFileBytes bounds a lock file; those of the largest projects have a tenth of it.
+	maxFileBytes = 64 << 20
+	// maxText bounds each name, version and fault.
+	maxText = 300
+)
+
+// A Record is what the lock files of one build pin.
+type Record struct {
+	Format uint   `json:"format"`
+	Files  []File `json:"files"` // by Path
+}
+
+// A File is one lock file.
+type File struct {
+	Path   string          `json:"path"` // with slashes, from the top of the project
+	Kind   string          `json:"kind"` // "go", "cargo", "pip" or "npm"
+	SHA256 manifest.Digest `json:"sha256"`
+	// Packages are the versions of each dependency, sorted: a build may have several of one.
+	Packages map[string][]string `json:"packages"`
+	// Unpinned are those of them that it names without saying which version it is.
+	Unpinned []string `json:"unpinned,omitempty"`
+	// Fault is why it could not be read; it has no Packages then.
+	Fault string `json:"fault,omitempty"`
+}
+
+// A reader knows one kind of lock file. path is for those that name further files.
+type reader struct {
+	name, kind string
+	read       func(f *File, path string, text []byte) error
+}
+
+var readers = []reader{
+	{"go.mod", "go", readGo}, {"Cargo.lock", "cargo", readCargo},
+	{"requirements.txt", "pip", readRequirements}, {"uv.lock", "pip", readUV}, {"poetry.lock", "pip", readPoetry},
+	{"package-lock.json", "npm", readNPM}, {"npm-shrinkwrap.json", "npm", readNPM},
+}
+
+// Names are what lock files are called.
+func Names() (out []string) {
+	for _, r := range readers {
+		out = append(out, r.name)
+	}
+	return out
+}
+
+// In are the paths of the lock files in a directory, and not below it.
+func In(dir string) (out []string) {
+	for _, name := range Names() {
+		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.Mode().IsRegular() {
+			out = append(out, filepath.Join(dir, name))
+		}
+	}
+	return out
+}
+
+// readerOf goes by the name. Requirements of pip have many.
+func readerOf(path string) (reader, bool) {
+	name := strings.ToLower(filepath.Base(path))
+	if i := slices.IndexFunc(readers, func(r reader) bool { return strings.ToLower(r.name) == name }); i >= 0 {
+		return readers[i], true
+	}
+	return reader{name, "pip", readRequirements}, strings.HasSuffix(name, ".txt") || strings.HasPrefix(name, "requirements")
+}
+
+// Read reads the lock file at path, which the record calls name. What is wrong with it stands in
+// Fault.
+func Read(path, name string) File {
+	f := File{Path: Plain(filepath.ToSlash(name)), Packages: map[string][]string{}}
+	r, ok := readerOf(path)
+	if !ok {
+		f.Fault = "no lock file that starling knows: want one of " + strings.Join(Names(), ", ")
+		return f
+	}
+	data, err := readFile(path)
+	if f.Kind = r.kind; err == nil {
+		f.SHA256 = manifest.Sum(data)
+		err = r.read(&f, path, human.Text(data))
+	}
+	if err != nil {
+		f.Packages, f.Unpinned, f.Fault = map[string][]string{}, nil, Plain(err.Error())
+	}
+	return f
+}
+
+// readFile has no path in its errors: they are the same on every machine.
+func readFile(path string) (data []byte, err error) {
+	defer func() {
+		if p := (*fs.PathError)(nil); errors.As(err, &p) {
+			err = p.Err
+		}
+	}()
+	if info, err := os.Stat(path); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() {
+		return nil, errors.New("it is no file")
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if data, err = io.ReadAll(io.LimitReader(file, maxFileBytes+1)); len(data) > maxFileBytes {
+		return nil, fmt.Errorf("it has more than %d MiB", maxFileBytes>>20)
+	}
+	return data, err
+}
+
+// add notes a version of a dependency.
+func (f *File) add(name, version string) {
+	name = Plain(name)
+	f.Packages[name] = with(f.Packages[name], Plain(version))
+}
+
+// with is a sorted list that has s.
+func with(list []string, s string) []string {
+	if i, there := slices.BinarySearch(list, s); !there {
+		return slices.Insert(list, i, s)
+	}
+	return list
+}
+
+var commitAtEnd = regexp.MustCompile(`(?:^|[#@])([0-9a-f]{12})[0-9a-f]{28}(?:[0-9a-f]{24})?$`)
+
+// atCommit is a version with the commit that source ends in, if it does: a branch moves on, and its
+// version may stay.
+func atCommit(version, source string) string {
+	if m := commitAtEnd.FindStringSubmatch(source); m != nil {
+		return strings.TrimSpace(version + " git " + m[1])
+	}
+	return version
+}
+
+// Plain is s on one line, harmless in a terminal, and not too long.
+func Plain(s string) string {
+	s = strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, s)
+	return strings.ToValidUTF8(s[:min(len(s), maxText)], "")
+}
+
+// Encode returns the record's bytes: equal files give equal bytes, in whatever order they were read.
+func Encode(files []File) ([]byte, error) {
+	r := Record{Format, slices.SortedFunc(slices.Values(files), func(a, b File) int { return strings.Compare(a.Path, b.Path) })}
+	data, err := json.Marshal(r)
+	return append(data, '\n'), err
+}
+
+// Decode reads a record that anybody may have written. Its texts are Plain.
+func Decode(data []byte) (*Record, error) {
+	var r Record
+	err := json.Unmarshal(data, &r)
+	switch {
+	case r.Format > Format:
+		return nil, fmt.Errorf("the record of its lock files has format %d, and this build reads up to %d; update starling", r.Format, Format)
+	case err != nil || r.Format == 0:
+		return nil, errors.New("the record of its lock files is none that starling has written")
+	}
+	for i, read := range r.Files {
+		f := File{Path: Plain(read.Path), Kind: Plain(read.Kind), SHA256: read.SHA256, Packages: map[string][]string{}, Fault: Plain(read.Fault)}
+		for name, versions := range read.Packages {
+			for _, v := range versions {
+				f.add(name, v)
+			}
+		}
+		for _, name := range read.Unpinned {
+			f.Unpinned = append(f.Unpinned, Plain(name))
+		}
+		r.Files[i] = f
+	}
+	return &r, nil
+}

@@ -1,0 +1,74 @@
+package locks
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+// An npmPackage is one of "packages", from lockfileVersion 2 on.
+type npmPackage struct {
+	Name, Version, Resolved string // Name only where it is installed under another
+	Link                    bool
+}
+
+// An npmDependency is one of the tree "dependencies" of lockfileVersion 1.
+type npmDependency struct {
+	Version      string
+	Dependencies map[string]npmDependency
+}
+
+func readNPM(f *File, _ string, text []byte) error {
+	var doc struct {
+		LockfileVersion any
+		Packages        map[string]npmPackage
+		Dependencies    map[string]npmDependency
+	}
+	err := json.Unmarshal(text, &doc)
+	syntax, kind := (*json.SyntaxError)(nil), (*json.UnmarshalTypeError)(nil)
+	switch {
+	case errors.As(err, &syntax):
+		return fmt.Errorf("line %d: %w", 1+bytes.Count(text[:syntax.Offset], []byte("\n")), err)
+	case errors.As(err, &kind):
+		return fmt.Errorf("line %d: npm writes no %s there", 1+bytes.Count(text[:kind.Offset], []byte("\n")), kind.Value)
+	case err != nil:
+		return err
+	case doc.LockfileVersion == nil && doc.Packages == nil && doc.Dependencies == nil:
+		return errors.New("it has no lockfileVersion, and no packages")
+	case doc.Packages == nil:
+		return f.addTree(doc.Dependencies)
+	}
+	const modules = "node_modules/"
+	for _, at := range slices.Sorted(maps.Keys(doc.Packages)) {
+		p, i := doc.Packages[at], strings.LastIndex(at, modules)
+		if i >= 0 && !p.Link { // the others are the project's own
+			err = cmp.Or(err, f.pin(cmp.Or(p.Name, at[i+len(modules):]), atCommit(p.Version, p.Resolved)))
+		}
+	}
+	return err
+}
+
+func (f *File) addTree(tree map[string]npmDependency) (err error) {
+	for _, name := range slices.Sorted(maps.Keys(tree)) {
+		d := tree[name]
+		alias, aliased := strings.CutPrefix(d.Version, "npm:")
+		switch at := strings.LastIndex(alias, "@"); {
+		case strings.HasPrefix(d.Version, "file:"):
+		case aliased && at > 0:
+			f.add(alias[:at], alias[at+1:])
+		case strings.Contains(d.Version, ":"): // an address
+			address, _, _ := strings.Cut(d.Version, "?")
+			f.add(name, cmp.Or(atCommit("", d.Version), path.Base(address)))
+		default:
+			err = cmp.Or(err, f.pin(name, d.Version))
+		}
+		err = cmp.Or(err, f.addTree(d.Dependencies))
+	}
+	return err
+}
