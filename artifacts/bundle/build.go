@@ -44,6 +44,8 @@ type VariantSpec struct {
 	Requires, Run []string
 	// Settings are encoded manifest.Settings, which go into the image that is made of Path; nil is none.
 	Settings []byte
+	// Locks go into that image as LocksFile; nil is none.
+	Locks []byte
 }
 
 // A Spec says what a release is made of. Fields are as in manifest.Release.
@@ -112,13 +114,13 @@ func (v *VariantSpec) imageKey() string {
 		return "image\x00" + v.Image.Manifest().Digest().String()
 	}
 	if IsArchive(v.Path) {
-		key := v.Path + "\x00" + string(v.Settings) + "\x00" + v.Match[platformLabel]
+		key := v.Path + "\x00" + string(v.Settings) + "\x00" + string(v.Locks) + "\x00" + v.Match[platformLabel]
 		if v.Driver == ContainerDriver {
 			key += "\x00" + v.Driver
 		}
 		return key
 	}
-	return v.Path + "\x00" + string(v.Settings)
+	return v.Path + "\x00" + string(v.Settings) + "\x00" + string(v.Locks)
 }
 
 // Robots are the labels that a robot must have, as it says them itself: of its processor no more
@@ -195,7 +197,7 @@ func (b *build) open(spec Spec, out string) error {
 			return fmt.Errorf("variant %q: %w", v.Name, err)
 		}
 		b.images[v.imageKey()] = &image{tree: t}
-		if err := t.settle(v.Settings); err != nil {
+		if err := errors.Join(t.settle(v.Settings), t.lock(v.Locks)); err != nil {
 			return err
 		}
 		b.total += t.bytes
@@ -274,7 +276,7 @@ func requires(v *VariantSpec, m *manifest.Manifest) []string {
 		}
 	}
 	need(manifest.BackslashRequirement, m.Format == manifest.BackslashFormat)
-	_, settled := settingsAt(m.Entries)
+	_, settled := entryAt(m.Entries, manifest.SettingsFile)
 	need(manifest.SettingsRequirement, settled)
 	need(ContainerDriver, v.Driver == ContainerDriver)
 	need(manifest.ComposeDriver, v.Driver == manifest.ComposeDriver)

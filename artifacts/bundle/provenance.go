@@ -66,6 +66,14 @@ func (p *Provenance) seal(builder ed25519.PrivateKey) *envelope.Envelope {
 	return envelope.New(envelope.Builder, ProvenanceFormat, BuildScope, p).Sign(builder)
 }
 
+// OpenProvenance verifies that data is the statement that r names, and returns it with its builder's key.
+func OpenProvenance(data []byte, r *manifest.Release) (*Provenance, envelope.Key, error) {
+	if manifest.Sum(data) != r.Provenance {
+		return nil, envelope.Key{}, errors.New("it is not the one that the release names")
+	}
+	return openProvenance(data, r)
+}
+
 // openProvenance verifies that data is one builder's statement about r.
 func openProvenance(data []byte, r *manifest.Release) (*Provenance, envelope.Key, error) {
 	e, err := envelope.Decode(data, envelope.Builder)

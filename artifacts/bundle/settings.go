@@ -9,9 +9,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// settingsAt is where sorted entries have the file with settings, or would.
-func settingsAt(entries []manifest.Entry) (int, bool) {
-	return slices.BinarySearchFunc(entries, manifest.SettingsFile, func(e manifest.Entry, p string) int { return strings.Compare(e.Path, p) })
+// entryAt is where sorted entries have a path, or would.
+func entryAt(entries []manifest.Entry, path string) (int, bool) {
+	return slices.BinarySearchFunc(entries, path, func(e manifest.Entry, p string) int { return strings.Compare(e.Path, p) })
 }
 
 // settle adds encoded settings to the tree, in place of those that it has; nil adds nothing.
@@ -22,25 +22,31 @@ func (t *tree) settle(settings []byte) error {
 	if _, err := manifest.ParseSettings(settings); err != nil {
 		return fmt.Errorf("image %s: %w", t.path, err)
 	}
-	i, there := settingsAt(t.entries)
-	if !there {
-		t.entries = slices.Insert(t.entries, i, manifest.Entry{})
-	}
-	t.bytes += int64(len(settings)) - int64(t.entries[i].Bytes)
-	t.entries[i] = manifest.Entry{Path: manifest.SettingsFile, Kind: manifest.File, Mode: 0o644, Bytes: uint64(len(settings))}
-	t.from = settledSource{t.from, settings}
+	t.put(manifest.SettingsFile, settings)
 	return nil
 }
 
-// A settledSource has the file with settings, too.
-type settledSource struct {
-	source
-	settings []byte
+// put adds a file to the top of the tree, in place of one that it has.
+func (t *tree) put(name string, data []byte) {
+	i, there := entryAt(t.entries, name)
+	if !there {
+		t.entries = slices.Insert(t.entries, i, manifest.Entry{})
+	}
+	t.bytes += int64(len(data)) - int64(t.entries[i].Bytes)
+	t.entries[i] = manifest.Entry{Path: name, Kind: manifest.File, Mode: 0o644, Bytes: uint64(len(data))}
+	t.from = sourceWith{t.from, name, data}
 }
 
-func (s settledSource) open(e *manifest.Entry) (treeFile, error) {
-	if e.Path == manifest.SettingsFile {
-		return memoryFile{bytes.NewReader(s.settings)}, nil
+// A sourceWith has one more file.
+type sourceWith struct {
+	source
+	name string
+	data []byte
+}
+
+func (s sourceWith) open(e *manifest.Entry) (treeFile, error) {
+	if e.Path == s.name {
+		return memoryFile{bytes.NewReader(s.data)}, nil
 	}
 	return s.source.open(e)
 }

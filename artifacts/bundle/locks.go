@@ -1,0 +1,60 @@
+package bundle
+
+import (
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+)
+
+const (
+	// LocksFile is where an image says what the lock files of its build pin. Provenance has no room for
+	// that which older builds would read; as a file it is signed with the image, travels with it, and
+	// is nothing that a robot must know of.
+	LocksFile = ".starling-locks.json"
+	// MaxLocksBytes bounds it: some 50,000 dependencies.
+	MaxLocksBytes = 2 << 20
+)
+
+// lock adds LocksFile to the tree; nil adds nothing.
+func (t *tree) lock(record []byte) error {
+	if len(record) > MaxLocksBytes {
+		return fmt.Errorf("image %s: its lock files pin more than %d bytes can say", t.path, MaxLocksBytes)
+	}
+	if record != nil {
+		t.put(LocksFile, record)
+	}
+	return nil
+}
+
+// HasLocks reports whether an image has a LocksFile.
+func HasLocks(m *manifest.Manifest) bool {
+	i, there := entryAt(m.Entries, LocksFile)
+	return there && m.Entries[i].Kind == manifest.File
+}
+
+// Locks reads an image's LocksFile, verified; nil if it has none.
+func Locks(img Held) ([]byte, error) {
+	m := img.Manifest()
+	if !HasLocks(m) {
+		return nil, nil
+	}
+	entry, _ := entryAt(m.Entries, LocksFile)
+	if n := m.Entries[entry].Bytes; n > MaxLocksBytes {
+		return nil, fmt.Errorf("%s has %d bytes, the limit is %d", LocksFile, n, MaxLocksBytes)
+	}
+	out, layout := make([]byte, m.Entries[entry].Bytes), manifest.NewLayout(m)
+	for n, left := 0, int64(len(out)); n < len(m.Chunks) && left > 0; n++ {
+		at := int64(0)
+		for _, x := range layout.Extents(n) {
+			if x.Entry == entry {
+				data, err := img.ReadChunk(n, nil)
+				if err != nil {
+					return nil, fmt.Errorf("read %s: %w", LocksFile, err)
+				}
+				left -= int64(copy(out[x.Offset:], data[at:at+x.Bytes]))
+			}
+			at += x.Bytes
+		}
+	}
+	return out, nil
+}

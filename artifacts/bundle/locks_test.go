@@ -1,0 +1,56 @@
+package bundle_test
+
+import (
+	"crypto/ed25519"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+)
+
+func builtWithLocks(t *testing.T, record []byte) *bundle.Bundle {
+	dir, out := t.TempDir(), filepath.Join(t.TempDir(), "a.star")
+	for _, name := range []string{".a", "run"} { // before and behind it
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(name), 0o755))
+	}
+	spec := bundle.Spec{Component: "app", Version: "1", Counter: 1, Variants: []bundle.VariantSpec{{Name: "all", Path: dir, Locks: record}}}
+	_, err := bundle.Build(t.Context(), spec, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), out, nil)
+	require.NoError(t, err)
+	b, err := bundle.Open(out)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, b.Close()) })
+	return b
+}
+
+// Locks come back as they went in, over many chunks too, and ask nothing of robots.
+func TestLocksTravelInTheImage(t *testing.T) {
+	large := make([]byte, bundle.MaxLocksBytes)
+	_, err := rand.NewChaCha8([32]byte{}).Read(large)
+	require.NoError(t, err)
+	for _, record := range [][]byte{nil, []byte("{}"), large} {
+		b := builtWithLocks(t, record)
+		v := b.Release().Variants[0]
+		require.Empty(t, v.Requires)
+		img, err := b.Image(v.Manifest)
+		require.NoError(t, err)
+		got, err := bundle.Locks(img)
+		require.NoError(t, err)
+		require.Equal(t, record, got)
+	}
+}
+
+func TestProvenanceOfAnotherRelease(t *testing.T) {
+	a, b := builtWithLocks(t, []byte("a")), builtWithLocks(t, []byte("b"))
+	_, _, err := bundle.OpenProvenance(a.ProvenanceBytes(), a.Release())
+	require.NoError(t, err)
+	_, _, err = bundle.OpenProvenance(a.ProvenanceBytes(), b.Release())
+	require.Error(t, err)
+	other := *b.Release()
+	other.Provenance = a.Release().Provenance
+	_, _, err = bundle.OpenProvenance(a.ProvenanceBytes(), &other)
+	require.ErrorContains(t, err, "another release")
+}
