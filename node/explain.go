@@ -112,7 +112,7 @@ func nextOf(r *order.Rollout) string {
 		case order.Sim:
 			return "netsim rehearse -o sim.report, and starling report submit sim.report; or with another simulator: starling report sign --stage sim --by TOOL " + r.Release.Version
 		case order.HIL:
-			return "starling report sign --stage bench --by BENCH " + r.Release.Version
+			return "starling bench run " + r.Component + "/" + r.Release.Version + "; or with another bench: starling report sign --stage bench --by BENCH " + r.Release.Version
 		}
 		return "starling watch"
 	case order.Held:

@@ -24,6 +24,8 @@ type buildOptions struct {
 	version, component, run, notes, source, out, key, driver string
 	variants, from, fallbacks, needs                         []string
 	settings                                                 string
+	locks                                                    []string
+	saidBefore                                               *string // the revision of a release that is built again; nil is none
 	requires                                                 *requirements
 	staged                                                   map[string]string    // the directory of each compose file: see stageComposed
 	agents                                                   []bundle.VariantSpec // of a release of Starling itself: see stageAgents
@@ -54,7 +56,8 @@ func (o *buildOptions) flags(cmd *cobra.Command) {
 	f.Uint64Var(&o.counter, "counter", 0, "rises with each release (default one more than the newest that the agent knows)")
 	f.Uint64Var(&o.floor, "security-floor", 0, "the lowest counter that may run once this release is everywhere")
 	f.StringVar(&o.notes, "notes", "", "one line for people")
-	f.StringVar(&o.source, "source", "", "the revision that is built, for the provenance")
+	f.StringVar(&o.source, "source", "", "the revision that is built, for the provenance (default the commit of the git repository that PATH lies in)")
+	f.StringArrayVar(&o.locks, "lock", nil, "a lock `FILE` of Go, Cargo, pip or npm, whose dependencies the release names; may be repeated, or be none (default those from PATH up to the top of its repository)")
 	f.BoolVar(&o.plain, "plain", false, "store chunks uncompressed: a larger file, made a little sooner; the release is the same")
 	f.StringVar(&o.key, "builder-key", "", "the builder's key `file` (default builder.key in the user's configuration, made at its first use)")
 }
@@ -119,7 +122,11 @@ func (c *cli) build(ctx context.Context, args []string, o *buildOptions) (*manif
 	if len(found.faults) > 0 {
 		return nil, nil, &bundle.FaultsError{Faults: found.faults}
 	}
-	warnings := found.texts()
+	warnings, err := o.gather(ctx, spec)
+	if err != nil {
+		return nil, nil, err
+	}
+	warnings = append(found.texts(), warnings...)
 	if o.carry != nil {
 		done, err := o.carry(spec)
 		defer done()

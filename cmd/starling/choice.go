@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/join"
 )
 
 // wishes are what a person decides of the robots of a plan, as it was typed.
@@ -204,13 +203,9 @@ func (v *view) from(ctx context.Context, r *node.RolloutView) (manifest.Ref, err
 	if r.Stage != "soak" || r.Status != "running" {
 		return v.active(r.Component), nil
 	}
-	var p *rollout.Plan
-	data, err := v.client.Document(ctx, join.PlanDocument, r.Plan)
-	if err == nil {
-		p, _, err = rollout.OpenPlan(data, v.status.Swarm, v.trust.Roles().Plan)
-	}
+	p, err := v.planOf(ctx, r)
 	if err != nil {
-		return manifest.Ref{}, fmt.Errorf("the plan of rollout %d, which is to be replaced: %w", r.ID, err)
+		return manifest.Ref{}, fmt.Errorf("replace it: %w", err)
 	}
 	if len(p.Choice.Only) > 0 { // it changes nothing that is active
 		return v.active(r.Component), nil

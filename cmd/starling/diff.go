@@ -26,7 +26,8 @@ func (c *cli) releaseDiff() *cobra.Command {
 		Long: `Show for each variant of NEW how much of it a robot that runs OLD has already, what it
 would fetch as chunks and with a pack, and which files are the reason. Both are .star
 files, or releases that the agent knows; only files can be packed here, to see how
-small that gets. Nothing is changed.`,
+small that gets. It also shows what has changed in the build: revision, builder, and
+each dependency that the lock files pin. Nothing is changed.`,
 		Example: `  starling release diff nav-1.4.2.star nav-1.5.0.star
   starling release diff 1.4.2 1.5.0
   starling release diff nav-1.4.2.star nav-1.5.0.star --json`,
@@ -49,7 +50,8 @@ small that gets. Nothing is changed.`,
 			if err != nil {
 				return err
 			}
-			return c.answer(out, func() { c.sayDiff(out) })
+			out.Build = changeOf(old.build(cmd.Context(), c), fresh.build(cmd.Context(), c))
+			return c.answer(out, func() { c.sayDiff(out); c.sayBuild(out.Build, len(out.Build.Pins)) })
 		},
 	}
 	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
@@ -119,6 +121,7 @@ type diffView struct {
 	From     string        `json:"from"`
 	To       string        `json:"to"`
 	Variants []diffVariant `json:"variants"`
+	Build    *buildChange  `json:"build,omitempty"`
 }
 
 type diffVariant struct {

@@ -22,10 +22,11 @@ var failing = map[string]string{
 	settingsNames[0]: "probes: [{name: drill, exec: [./run], fail_after: 1}]\n",
 }
 
-func (r *drillRun) report(all []node.NodeView) (out node.ReportView) {
+// reportOf is what a robot says of a component; zero if it is off, or has said nothing.
+func reportOf(all []node.NodeView, robot, component string) (out node.ReportView) {
 	for _, n := range all {
 		for _, rep := range n.Reports {
-			if string(n.ID) == r.arg && n.State == "alive" && rep.Component == r.component {
+			if string(n.ID) == robot && n.State == "alive" && rep.Component == component {
 				out = rep
 			}
 		}
@@ -38,7 +39,7 @@ func (r *drillRun) revert(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	before := r.report(all.Nodes).Running
+	before := reportOf(all.Nodes, r.arg, r.component).Running
 	switch {
 	case r.component == manifest.AgentComponent:
 		return usageError("this drill is for the robot's own software, not for component agent")
@@ -61,7 +62,7 @@ func (r *drillRun) revert(ctx context.Context) error {
 		return rep.Phase == "reverted" && ref(rep.Release).Digest == started.Release.Digest && ref(rep.Running).Digest == before.Digest
 	}
 	_, err = r.until(ctx, began.Add(r.limit), func(s *node.Status, all []node.NodeView) bool {
-		now, rep = cmp.Or(latest(s, started.ID), now), r.report(all)
+		now, rep = cmp.Or(latest(s, started.ID), now), reportOf(all, r.arg, r.component)
 		return now.Final && back()
 	})
 	if err == nil {

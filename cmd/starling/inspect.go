@@ -38,6 +38,8 @@ type releaseView struct {
 	Stands  string `json:"stands,omitempty"` // "active", …; known of the agent only
 	// Packs are in the file; verify counts those only that the operator has signed.
 	Packs int `json:"packs,omitempty"`
+	// Build is what the release says of its build.
+	Build *buildView `json:"build,omitempty"`
 }
 
 // A needView is another component that a robot must run first, at this counter or above.
@@ -143,13 +145,17 @@ func (c *cli) releaseShow() *cobra.Command {
 				return err
 			}
 			out := viewBuilt("", rel, nil)
-			out.Root = v.trust.Root().String()
+			out.Root, out.Build = v.trust.Root().String(), c.buildOf(cmd.Context(), v, rel)
 			for i := range all.Releases {
 				if all.Releases[i].Digest == l.Ref.Digest {
 					out.Stands = standsWords(&all.Releases[i])
 				}
 			}
-			return c.answer(out, func() { c.sayRelease(rel, v.trust); c.say("in swarm %s: %s", v.status.Swarm, orDash(out.Stands)) })
+			return c.answer(out, func() {
+				c.sayRelease(rel, v.trust)
+				c.sayBuild(changeOf(nil, out.Build), 0)
+				c.say("in swarm %s: %s", v.status.Swarm, orDash(out.Stands))
+			})
 		},
 	}
 	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
@@ -165,7 +171,7 @@ func (c *cli) showFile(path string) error {
 	rel := b.Release()
 	out := viewBuilt(path, rel, nil)
 	p, key := b.Provenance()
-	out.Builder, out.Source, out.Packs = key.String(), p.Source, len(b.Packs())
+	out.Builder, out.Source, out.Packs, out.Build = key.String(), p.Source, len(b.Packs()), buildIn(b)
 	if md := b.Metadata(); len(md) > 0 {
 		if t, err := trust.DecodeBundle(md); err == nil {
 			out.Root = manifest.Sum(t.Roots[0]).String()
@@ -173,7 +179,8 @@ func (c *cli) showFile(path string) error {
 	}
 	return c.answer(out, func() {
 		c.sayRelease(rel, nil)
-		c.say("built by %s with %s %s", key.Short(), p.Tool, p.Source)
+		c.say("built by %s with %s %s", key.Short(), out.Build.Tool, out.Build.Revision)
+		c.sayBuild(changeOf(nil, out.Build), 0)
 		if out.Packs > 0 {
 			c.say("packs that lead to it: %d", out.Packs)
 		}
@@ -189,6 +196,7 @@ func (c *cli) showFile(path string) error {
 
 func (c *cli) releaseVerify() *cobra.Command {
 	var root string
+	var d demand
 	cmd := &cobra.Command{
 		Use:   "verify FILE.star",
 		Short: "Check every byte of a .star file, and who signed it",
@@ -216,10 +224,11 @@ it says which root the file names: compare it with what you know.`,
 			if err != nil {
 				return err
 			}
-			return c.verified(args[0], b, pin)
+			return c.verified(args[0], b, pin, &d)
 		},
 	}
 	cmd.Flags().StringVar(&root, "root", "", "the trust root, 64 hexadecimal digits; starling init and starling status print it")
+	d.flag(cmd)
 	return cmd
 }
 
@@ -249,7 +258,7 @@ func (c *cli) pin(root string) (*manifest.Digest, error) {
 }
 
 // verified says what was found in a bundle that is whole.
-func (c *cli) verified(path string, b *bundle.Bundle, pin *manifest.Digest) error {
+func (c *cli) verified(path string, b *bundle.Bundle, pin *manifest.Digest, d *demand) error {
 	rel := b.Release()
 	_, key := b.Provenance()
 	out := viewBuilt(path, rel, nil)
@@ -279,10 +288,15 @@ func (c *cli) verified(path string, b *bundle.Bundle, pin *manifest.Digest) erro
 	} else if pin != nil {
 		return problem(api.BadSignature, "starling release sign "+path, "%s is whole, but no owner has signed it", path)
 	}
+	out.Build = buildIn(b)
+	if err := d.metBy(rel.Component, out.Build); err != nil {
+		return err
+	}
 	return c.answer(out, func() {
 		c.say("%s: every byte is what the release promises", path)
 		c.say("%s %s, counter %d   %s", rel.Component, rel.Version, rel.Counter, rel.Digest())
 		c.say("built by %s", key)
+		c.sayBuild(changeOf(nil, out.Build), 0)
 		c.say("%s", trusted)
 		if n := len(b.Packs()); n > 0 {
 			c.say("packs that lead to it: %d, of which the operator has signed %d; robots use no others", n, out.Packs)

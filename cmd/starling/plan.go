@@ -34,6 +34,7 @@ type draftPlan struct {
 	room    node.Room  // as robots say; zero before they are asked
 	star    string     // the .star file with the images, while the agent does not have them
 	cost    cost
+	built   *buildChange
 }
 
 func (c *cli) rolloutPlan() *cobra.Command {
@@ -131,7 +132,11 @@ func (c *cli) draft(ctx context.Context, v *view, name string, k *planFlags) (*d
 	if plan.From.Digest == plan.Release.Digest {
 		return nil, problem(api.Refused, "starling status", "%s %s is active already", comp, version)
 	}
-	return completeDraft(ctx, v, &draftPlan{plan: plan, wish: k.wishes})
+	p, err := completeDraft(ctx, v, &draftPlan{plan: plan, wish: k.wishes})
+	if err == nil {
+		p.built, err = c.verifyBuild(ctx, v, p.release, "", plan.From, &k.demand)
+	}
+	return p, err
 }
 
 // draftUnsigned makes the plan for a release that is not signed yet, and finds what is

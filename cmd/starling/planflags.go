@@ -30,6 +30,8 @@ type planFlags struct {
 	waived, reason, file                                  string
 	lines                                                 map[string]string // where file says a flag: field.yaml:3
 	wishes
+
+	demand demand
 }
 
 func (k *planFlags) flags(cmd *cobra.Command) {
@@ -71,6 +73,7 @@ func (k *planFlags) flags(cmd *cobra.Command) {
 	f.StringVar(&k.waived, "waived", "", "why no result is needed, for people")
 	f.BoolVar(&k.allowBlocked, "allow-blocked", false, "let a release out again that failed before, and is blocked; needs --reason")
 	f.StringVar(&k.reason, "reason", "", "why, for people")
+	k.demand.flag(cmd)
 	formerly(cmd, map[string]string{
 		"soak": "watch", "exposure": "robot-hours", "wave-soak": "wave-watch", "final-soak": "final-watch", "hil": "bench-result", "despite-quarantine": "allow-blocked",
 	})

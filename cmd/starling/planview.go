@@ -30,6 +30,7 @@ type planView struct {
 	Seconds       int64         `json:"earliest_seconds"`
 	WorkingDays   int           `json:"earliest_working_days,omitempty"` // of 8 hours, where only hours of work count
 	Bytes         uint64        `json:"bytes"`                           // of all robots' images together
+	Build         *buildChange  `json:"build,omitempty"`
 	Cost          cost          `json:"cost"`
 	Warnings      []string      `json:"warnings"`
 }
@@ -53,7 +54,7 @@ func (p *draftPlan) view(v *view) *planView {
 		Schema: "starling.plan/v1", Swarm: p.plan.Swarm, Component: p.plan.Component, Release: p.plan.Release.Version, From: p.plan.From.Version,
 		Plan: p.plan, Digest: p.plan.Seal().Digest().String(), Robots: p.preview.Robots, Canaries: names(p.preview.Canaries),
 		NotApplicable: names(p.preview.NotApplicable), Apart: names(p.preview.Apart), Together: names(p.plan.Choice.Together), BatchSize: p.preview.BatchSize, Stages: []stageView{}, Bytes: p.bytes(v), Cost: p.cost,
-		Seconds: int64(p.preview.Earliest / time.Second), Warnings: p.warnings(v),
+		Seconds: int64(p.preview.Earliest / time.Second), Warnings: p.warnings(v), Build: p.built,
 	}
 	if p.plan.Choice.InUse {
 		out.WorkingDays = workingDays(p.preview.Earliest)
@@ -91,6 +92,7 @@ func (c *cli) sayPlan(v *view, p *draftPlan) {
 	}
 	c.say("%s %s → %s   %d robots, %s, %s in all (each robot fetches only what it lacks)",
 		p.plan.Component, from, p.plan.Release.Version, p.preview.Robots, atOnce(p.preview), bytesWords(int64(p.bytes(v))))
+	c.sayBuild(p.built, planPins)
 	rows := [][]string{{"STAGE", "ROBOTS", "BATCHES", "MAY FAIL", "WATCHED FOR", "OPENS AFTER", "NAMES"}}
 	if p.plan.Sim {
 		rows = append(rows, []string{"simulation", "-", "-", "-", "-", "", "waits for its result: netsim rehearse, or starling report sign --stage sim"})

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"math"
 	"os"
@@ -132,13 +133,16 @@ func (c *cli) report(ctx context.Context, name string, o *reportOptions) error {
 	if err != nil {
 		return err
 	}
-	r := rollout.Report{
-		Format: rollout.ReportFormat, Stage: stage, Release: l.Ref.Digest, Passed: o.failed == 0, By: o.by, Runs: o.runs, Failed: o.failed, Summary: o.summary,
-	}
-	e := envelope.New(envelope.Report, rollout.ReportFormat, envelope.TrustScope(v.trust.Root()), r).Sign(key)
-	out, err := c.propose(ctx, v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: e.Encode()})
+	out, err := c.bringReport(ctx, v, key, rollout.Report{Stage: stage, Release: l.Ref.Digest, Passed: o.failed == 0, By: o.by, Runs: o.runs, Failed: o.failed, Summary: o.summary})
 	if err != nil {
 		return err
 	}
 	return c.answer(out, func() { c.say("%s", out.Text); c.next("starling rollout explain") })
+}
+
+// bringReport signs a result, and brings it to the swarm.
+func (c *cli) bringReport(ctx context.Context, v *view, key ed25519.PrivateKey, r rollout.Report) (*api.Outcome, error) {
+	r.Format = rollout.ReportFormat
+	e := r.Seal(envelope.TrustScope(v.trust.Root())).Sign(key)
+	return c.propose(ctx, v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: e.Encode()})
 }

@@ -66,6 +66,9 @@ func TestScripts(t *testing.T) {
 				}
 				return os.Geteuid() == 0 && os.Getenv("STARLING_CONTAINERS") != "", nil
 			}
+			if cond == "long" {
+				return os.Getenv("STARLING_LONG") != "", nil
+			}
 			if cond != "netns" {
 				return cond == "short" && testing.Short(), nil
 			}

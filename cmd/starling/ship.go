@@ -92,6 +92,10 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 		return err
 	}
 	c.note("built %s", rel.Describe())
+	built, err := c.verifyBuild(ctx, v, rel, o.out, v.active(rel.Component), &k.demand)
+	if err != nil {
+		return err
+	}
 	if v.status.Halted { // said before a person signs
 		c.note("updates are frozen: %s; robots switch to it when starling freeze --clear has ended that", v.status.Halt)
 	}
@@ -102,7 +106,7 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 	if err != nil {
 		return err
 	}
-	if !c.json {
+	if p.built = built; !c.json {
 		c.sayPlan(v, p)
 	}
 	if err := c.confirm(fmt.Sprintf("Sign %s %s and roll it out to %d robots?", rel.Component, rel.Version, p.preview.Robots)); err != nil {
@@ -205,6 +209,9 @@ func (c *cli) buildAgain(ctx context.Context, args []string, o *buildOptions, be
 	}
 	again := *o
 	again.counter, again.out = before.Counter, o.out+".again"
+	if o.source == "" { // the repository may have moved on, and the bytes not
+		again.saidBefore = sourceIn(o.out, before)
+	}
 	defer os.Remove(again.out)
 	rel, _, err := c.build(ctx, args, &again)
 	if err != nil {

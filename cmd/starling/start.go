@@ -38,7 +38,9 @@ carries it through by itself, also when this laptop is gone.`,
 			defer v.close()
 			var p *draftPlan
 			if file != "" {
-				p, err = readPlan(cmd.Context(), v, file)
+				if p, err = readPlan(cmd.Context(), v, file); err == nil {
+					p.built, err = c.verifyBuild(cmd.Context(), v, p.release, "", p.plan.From, &k.demand)
+				}
 			} else {
 				p, err = c.draft(cmd.Context(), v, args[0], k)
 			}

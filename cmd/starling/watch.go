@@ -71,7 +71,7 @@ over. Leaving the watch changes nothing. The exit code is that of rollout wait.`
 // follow prints the steps of a rollout until it is over, or has one of the statuses
 // in stop, and returns it. An id of 0 is the last rollout.
 func (c *cli) follow(ctx context.Context, cl *api.Client, id uint64, stop []string) (*node.RolloutView, error) {
-	w := &watcher{c: c, cl: cl}
+	w, wasOpen := &watcher{c: c, cl: cl}, false
 	for s, err := range cl.Watch(ctx) {
 		if err != nil {
 			return nil, err
@@ -93,6 +93,11 @@ func (c *cli) follow(ctx context.Context, cl *api.Client, id uint64, stop []stri
 		}
 		if err := w.show(ctx, s, r); err != nil {
 			return nil, err
+		}
+		if wasOpen = wasOpen || !r.Final && !benchTookBack(r); wasOpen {
+			if next := afterBench(ctx, cl, r); next != 0 {
+				return c.follow(ctx, cl, next, stop)
+			}
 		}
 		if r.Final || slices.Contains(stop, r.Status) {
 			return settle(ctx, cl, r, func(s *node.Status, r *node.RolloutView) error { return w.show(ctx, s, r) })
@@ -256,7 +261,7 @@ func (c *cli) wait(ctx context.Context, id uint64, states []string) error {
 		return err
 	}
 	defer cl.Close()
-	last := "nothing was heard of it"
+	last, wasOpen := "nothing was heard of it", false
 	for s, err := range cl.Watch(ctx) {
 		if err != nil {
 			return err
@@ -275,6 +280,11 @@ func (c *cli) wait(ctx context.Context, id uint64, states []string) error {
 			}
 			r = &d.RolloutView
 			r.Final = true
+		}
+		if wasOpen = wasOpen || !r.Final && !benchTookBack(r); wasOpen {
+			if next := afterBench(ctx, cl, r); next != 0 {
+				return c.wait(ctx, next, states)
+			}
 		}
 		if last = r.Text; r.Final || slices.Contains(states, r.Status) {
 			if r, err = settle(ctx, cl, r, nil); err != nil {

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+)
+
+// A later run reads from a plan how far the one before has come.
+func TestBenchMark(t *testing.T) {
+	for _, m := range []benchMark{{}, {second: true}, {holds: true, reason: "harvest; at last"}, {second: true, holds: true, reason: markFirst}} {
+		require.Equal(t, m, markOf(&rollout.Plan{Reason: m.String()}))
+	}
+	require.Equal(t, benchMark{reason: "a hotfix"}, markOf(&rollout.Plan{Reason: "a hotfix"}))
+	long := benchMark{second: true, reason: "x" + strings.Repeat("é", 100)}.String()
+	require.True(t, len(long) <= maxReason && utf8.ValidString(long), long)
+}
+
+// The way back blocks releases. Whoever is not on the bench and runs one of them would go back too.
+func TestBenchLeavesOthersAlone(t *testing.T) {
+	name := func(version string, counter uint64) *node.ReleaseName {
+		return &node.ReleaseName{Component: "app", Version: version, Counter: counter, Digest: manifest.Sum([]byte(version))}
+	}
+	active, between, tried := name("1.4", 1), name("1.4.9", 2), name("1.5", 3)
+	was := func(r *node.ReleaseName, status, stage string) []node.RolloutView {
+		return []node.RolloutView{{ID: 2, Release: *r, Status: status, Stage: stage}}
+	}
+	for what, c := range map[string]struct {
+		runs    *node.ReleaseName // nil is not heard
+		role    string
+		history []node.RolloutView
+		refused string
+	}{
+		"runs what is active":            {runs: active, history: was(between, "superseded", "canary")},
+		"was meant to keep a newer one":  {runs: between, history: was(between, "done", "done")},
+		"is on the bench":                {runs: tried, role: "hil"},
+		"is off, and had nothing newer":  {history: was(tried, "reverted", "hil")},
+		"has it from a rollout for some": {runs: tried, history: was(tried, "done", "done"), refused: "runs 1.5"},
+		"has one that was replaced":      {runs: between, history: was(between, "superseded", "canary"), refused: "runs 1.4.9"},
+		"is off, and may have that":      {history: was(between, "expired", "wave"), refused: "may run 1.4.9"},
+	} {
+		n := node.NodeView{ID: "r01", Role: "robot", Labels: map[string]string{"role": c.role}}
+		if c.runs != nil {
+			n.Reports = []node.ReportView{{Component: "app", Running: c.runs}}
+		}
+		b := &benchRun{drillRun: drillRun{component: "app"}, release: &manifest.Release{Component: "app", Version: "1.5"}}
+		err := b.othersStay([]node.NodeView{n}, c.history, ref(tried), []manifest.Ref{ref(between), ref(tried)})
+		if c.refused == "" {
+			require.NoError(t, err, what)
+		} else {
+			require.ErrorContains(t, err, c.refused, what)
+		}
+	}
+}
