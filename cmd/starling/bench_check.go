@@ -251,5 +251,6 @@ func (b *benchRun) spent(ctx context.Context) (why string, err error) {
 
 // heldByBench reports whether a rollout is held by a failed bench result, or by a run that has passed.
 func heldByBench(r *node.RolloutView) bool {
-	return strings.HasPrefix(r.Reason, "bench result by ") || strings.Contains(r.Reason, benchOver)
+	asOlderAgentsSay := order.HIL.String() + " report by "
+	return strings.HasPrefix(r.Reason, "bench result by ") || strings.HasPrefix(r.Reason, asOlderAgentsSay) || strings.Contains(r.Reason, benchOver)
 }
