@@ -46,6 +46,8 @@ type VariantSpec struct {
 	Settings []byte
 	// Measure is an encoded manifest.Measure, which goes there likewise; nil is none.
 	Measure []byte
+	// Locks go into that image as LocksFile; nil is none.
+	Locks []byte
 }
 
 // A Spec says what a release is made of. Fields are as in manifest.Release.
@@ -114,13 +116,13 @@ func (v *VariantSpec) imageKey() string {
 		return "image\x00" + v.Image.Manifest().Digest().String()
 	}
 	if IsArchive(v.Path) {
-		key := v.Path + "\x00" + string(v.Settings) + "\x00" + string(v.Measure) + "\x00" + v.Match[platformLabel]
+		key := v.Path + "\x00" + string(v.Settings) + "\x00" + string(v.Measure) + "\x00" + string(v.Locks) + "\x00" + v.Match[platformLabel]
 		if v.Driver == ContainerDriver {
 			key += "\x00" + v.Driver
 		}
 		return key
 	}
-	return v.Path + "\x00" + string(v.Settings) + "\x00" + string(v.Measure)
+	return v.Path + "\x00" + string(v.Settings) + "\x00" + string(v.Measure) + "\x00" + string(v.Locks)
 }
 
 // Robots are the labels that a robot must have, as it says them itself: of its processor no more
@@ -197,7 +199,7 @@ func (b *build) open(spec Spec, out string) error {
 			return fmt.Errorf("variant %q: %w", v.Name, err)
 		}
 		b.images[v.imageKey()] = &image{tree: t}
-		if err := t.settle(v.Settings, v.Measure); err != nil {
+		if err := errors.Join(t.settle(v.Settings, v.Measure), t.lock(v.Locks)); err != nil {
 			return err
 		}
 		b.total += t.bytes

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// entryAt is where sorted entries have a file, or would.
+// entryAt is where sorted entries have a path, or would.
 func entryAt(entries []manifest.Entry, path string) (int, bool) {
 	return slices.BinarySearchFunc(entries, path, func(e manifest.Entry, p string) int { return strings.Compare(e.Path, p) })
 }
@@ -31,25 +31,26 @@ func (t *tree) settle(settings, measure []byte) error {
 	return nil
 }
 
-func (t *tree) put(path string, data []byte) {
-	i, there := entryAt(t.entries, path)
+// put adds a file to the top of the tree, in place of one that it has.
+func (t *tree) put(name string, data []byte) {
+	i, there := entryAt(t.entries, name)
 	if !there {
 		t.entries = slices.Insert(t.entries, i, manifest.Entry{})
 	}
 	t.bytes += int64(len(data)) - int64(t.entries[i].Bytes)
-	t.entries[i] = manifest.Entry{Path: path, Kind: manifest.File, Mode: 0o644, Bytes: uint64(len(data))}
-	t.from = settledSource{t.from, path, data}
+	t.entries[i] = manifest.Entry{Path: name, Kind: manifest.File, Mode: 0o644, Bytes: uint64(len(data))}
+	t.from = sourceWith{t.from, name, data}
 }
 
-// A settledSource has one more file.
-type settledSource struct {
+// A sourceWith has one more file.
+type sourceWith struct {
 	source
-	path string
+	name string
 	data []byte
 }
 
-func (s settledSource) open(e *manifest.Entry) (treeFile, error) {
-	if e.Path == s.path {
+func (s sourceWith) open(e *manifest.Entry) (treeFile, error) {
+	if e.Path == s.name {
 		return memoryFile{bytes.NewReader(s.data)}, nil
 	}
 	return s.source.open(e)

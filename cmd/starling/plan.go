@@ -36,6 +36,7 @@ type draftPlan struct {
 	cost     cost
 	facts    *node.Facts       // as robots say; nil before they are asked
 	measured *node.MetricsView // of one robot, if the plan watches metrics
+	built    *buildChange
 }
 
 func (c *cli) rolloutPlan() *cobra.Command {
@@ -133,7 +134,11 @@ func (c *cli) draft(ctx context.Context, v *view, name string, k *planFlags) (*d
 	if plan.From.Digest == plan.Release.Digest {
 		return nil, problem(api.Refused, "starling status", "%s %s is active already", comp, version)
 	}
-	return completeDraft(ctx, v, &draftPlan{plan: plan, wish: k.wishes})
+	p, err := completeDraft(ctx, v, &draftPlan{plan: plan, wish: k.wishes})
+	if err == nil {
+		p.built, err = c.verifyBuild(ctx, v, p.release, "", plan.From, &k.demand)
+	}
+	return p, err
 }
 
 // draftUnsigned makes the plan for a release that is not signed yet, and finds what is

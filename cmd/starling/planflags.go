@@ -33,6 +33,8 @@ type planFlags struct {
 	metrics                                               string
 	watched                                               watchFlag
 	wishes
+
+	demand demand
 }
 
 func (k *planFlags) flags(cmd *cobra.Command) {
@@ -76,6 +78,7 @@ func (k *planFlags) flags(cmd *cobra.Command) {
 	f.StringVar(&k.waived, "waived", "", "why no result is needed, for people")
 	f.BoolVar(&k.allowBlocked, "allow-blocked", false, "let a release out again that failed before, and is blocked; needs --reason")
 	f.StringVar(&k.reason, "reason", "", "why, for people")
+	k.demand.flag(cmd)
 	formerly(cmd, map[string]string{
 		"soak": "watch", "exposure": "robot-hours", "wave-soak": "wave-watch", "final-soak": "final-watch", "hil": "bench-result", "despite-quarantine": "allow-blocked",
 	})
