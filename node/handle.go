@@ -40,6 +40,8 @@ func (n *Node) handle() {
 	n.bulk.Handle(join.MetaProtocol, p2p.Answer(join.MaxMetaRequestBytes, t, n.paced(n.answerMeta)))
 	n.bulk.Handle(join.DocumentProtocol, p2p.Answer(join.MaxMetaRequestBytes, t, n.paced(n.answerDocument)))
 	n.bulk.Handle(join.PackedDocumentProtocol, p2p.Answer(join.MaxMetaRequestBytes, t, n.paced(n.answerPacked)))
+	n.bulk.Handle(logsProtocol, p2p.Answer(maxLogsRequestBytes, t, n.paced(n.answerLogs)))
+	n.bulk.Handle(preserveProtocol, p2p.Answer(maxPreserveRequestBytes, t, n.paced(n.answerPreserve)))
 	n.bulk.Handle(artifacts.Protocol, n.serveImages)
 	n.control.Handle(raftProtocol, n.acceptRaft)
 	n.control.Handle(signProtocol, p2p.Answer(maxSignedBatch, t, n.answerSign))

@@ -38,6 +38,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/images"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/series"
+	"github.com/starling-swarm/starling/node/internal/spool"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -167,6 +168,7 @@ type Node struct {
 	answering   answerSlots
 	measuring   answerSlots // of room
 	accused     accused
+	spools      spool.Shelf
 	voterLock   voterLock
 	sequence    atomic.Uint64 // of the last health report
 	leaderless  leaderless
@@ -343,6 +345,7 @@ func (n *Node) Close() error {
 	n.closed.Do(func() {
 		var errs []error
 		n.programs.end()
+		n.spools.Close()
 		errs = append(errs, n.cache.Close())
 		for _, r := range n.runners() {
 			errs = append(errs, r.Close())

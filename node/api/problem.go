@@ -121,6 +121,8 @@ var causes = []struct {
 	{node.ErrClock, Refused, "set the clock: sudo timedatectl set-ntp true; if it is right, with today's date: starling key renew --today DATE"},
 	{node.ErrNoMember, Usage, "starling node ls"},
 	{node.ErrNobodyThere, Unreachable, "name another machine that runs starling: its address stands in its own starling status"},
+	{node.ErrNoAnswer, Partly, "see whether it is on and within reach: starling node ls"},
+	{node.ErrNotSpoken, Refused, "try again in a minute; else update Starling there, or log in to it"},
 	{node.ErrNoRollout, Usage, "starling rollout ls"},
 	{node.ErrNoImage, Usage, "give the agent the image: starling release import FILE.star"},
 	{node.ErrNoRelease, Usage, "starling release ls"},

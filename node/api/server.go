@@ -13,6 +13,7 @@
 //	POST /v1/import /v1/packs /v1/invites /v1/begin /v1/gate /v1/conditions /v1/rollback /v1/program
 //	POST /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
 //	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/reach /v1/handover /v1/level
+//	POST /v1/logs /v1/preserve                                 (they only look, at what may hold secrets)
 //
 // Whoever may open the socket may look at everything. What changes the swarm
 // carries a signature that the swarm checks, or needs the operator's key, which
@@ -172,6 +173,8 @@ func (s *Server) routes() {
 	post("/v1/halt", s.postHalt)
 	post("/v1/publish", s.postPublish)
 	post("/v1/handover", s.postHandover)
+	post("/v1/logs", s.postLogs)
+	post("/v1/preserve", s.postPreserve)
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, &Problem{Schema: ProblemSchema, Code: Usage, Reason: "no " + r.Method + " " + r.URL.Path, Next: "GET /v1/status", status: http.StatusNotFound})
 	})

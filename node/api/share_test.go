@@ -37,7 +37,7 @@ func TestAGroupMayDoWhatAProgramNeeds(t *testing.T) {
 	for _, path := range []string{"/v1/gate", "/v1/conditions", "/v1/halt", "/v1/decisions", "/v1/room"} {
 		require.Equal(t, http.StatusTeapot, ask(stranger, "POST", path), path)
 	}
-	for _, path := range []string{"/v1/rollback", "/v1/import", "/v1/packs", "/v1/store/gc", "/v1/releases/app/1.0/rm", "/v1/begin", "/v1/level", "/v1/gate/"} {
+	for _, path := range []string{"/v1/rollback", "/v1/import", "/v1/packs", "/v1/store/gc", "/v1/releases/app/1.0/rm", "/v1/begin", "/v1/level", "/v1/logs", "/v1/preserve", "/v1/gate/"} {
 		require.Equal(t, http.StatusForbidden, ask(stranger, "POST", path), path)
 		require.Equal(t, http.StatusForbidden, ask(nil, "POST", path), path)
 		require.Equal(t, http.StatusTeapot, ask(0, "POST", path), path)

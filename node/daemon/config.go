@@ -23,6 +23,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/logs"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -232,8 +233,9 @@ func Logger(c config.Log, w io.Writer) (*slog.Logger, error) {
 	default:
 		return nil, fmt.Errorf("%w: log.format %q: want text or json", config.ErrConfig, c.Format)
 	}
+	to, ring := withRing(to, level)
 	if level > slog.LevelDebug {
 		to = newFold(to)
 	}
-	return slog.New(to), nil
+	return slog.New(logs.Handler{Handler: to, Ring: ring}), nil
 }

@@ -1,0 +1,168 @@
+package preserved
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/evidence"
+)
+
+const (
+	// lastEvents is how many events the summary shows, and lineRunes how long its lines get.
+	lastEvents, lineRunes = 20, 600
+	stamp                 = "2006-01-02 15:04:05 UTC"
+)
+
+// plain is one line that no terminal obeys.
+func plain(s string) string {
+	var out strings.Builder
+	for i, r := range []rune(s) {
+		if i == lineRunes {
+			return out.String() + " [cut]"
+		}
+		if unicode.IsGraphic(r) {
+			out.WriteRune(r)
+		} else {
+			out.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
+		}
+	}
+	return out.String()
+}
+
+// A summary is summaryFile while it is written. Nothing that the robot has sent is trusted to be well formed.
+type summary struct {
+	contents
+	*swarm
+	text     bytes.Buffer
+	releases []manifest.Digest // that have been named, to be told of
+}
+
+func (s *summary) say(format string, args ...any) {
+	s.text.WriteString(plain(fmt.Sprintf(format, args...)) + "\n")
+}
+
+func (s *summary) head(title string) {
+	fmt.Fprintf(&s.text, "\n%s\n%s\n", title, strings.Repeat("-", len(title)))
+}
+
+// read parses a file, and reports whether that went well.
+func (s *summary) read(name string, into any) bool { return json.Unmarshal(s.data(name), into) == nil }
+
+func summarize(c contents, in *swarm, about collected, signed bool) []byte {
+	s := &summary{contents: c, swarm: in}
+	s.say("%s of swarm %s, preserved %s", about.Of, about.Swarm, about.Time.Format(stamp))
+	s.say("trust root %s", in.trust.Root())
+	var own evidence.About
+	switch said := s.read(robot+evidence.AboutFile, &own); {
+	case signed:
+		s.say("%s has signed its files with its key %s; its clock said %s.", about.Of, own.Key, own.Time.UTC().Format(stamp))
+	case said:
+		s.say("THE FILES IN robot/ ARE NOT WHOLE, AND %s HAS NOT SIGNED THEM.", about.Of)
+	default:
+		s.say("NOTHING HERE IS FROM %s ITSELF: this is what the operator's node knows of it.", about.Of)
+	}
+	s.say("To see that nothing was changed: starling preserve --check FILE; or unpacked, without signatures: sha256sum -c SHA256SUMS")
+	if len(about.Missing) > 0 {
+		s.head("What is missing")
+		for _, m := range about.Missing {
+			s.say("%s", m)
+		}
+	}
+	s.ran()
+	s.head("Who released it")
+	for _, d := range s.releases {
+		s.release(d)
+	}
+	s.head("What the swarm had decided")
+	s.order()
+	s.events()
+	s.head("Files")
+	s.say("Logs are as they were printed, and may hold secrets and escape sequences: read them with less, or an editor.")
+	documents := 0
+	for _, name := range slices.Sorted(maps.Keys(s.files)) {
+		if strings.Contains(name, "/documents/") {
+			documents++
+		} else {
+			s.say("%12d  %s", s.files[name].bytes, name)
+		}
+	}
+	s.say("and %d signed documents in documents/", documents)
+	return s.text.Bytes()
+}
+
+// name is a release for people; it is told of below.
+func (s *summary) name(r *node.ReleaseName) string {
+	if r != nil && r.Version != "" && !slices.Contains(s.releases, r.Digest) {
+		s.releases = append(s.releases, r.Digest)
+	}
+	return r.String()
+}
+
+// ran says what the robot ran, in its own words and as the operator's node has last heard.
+func (s *summary) ran() {
+	s.head("What ran")
+	var status node.Status
+	if s.read(robot+"status.json", &status) {
+		s.say("platform %s", status.Self.Platform)
+		for _, k := range slices.Sorted(maps.Keys(status.Self.Labels)) {
+			s.say("label %s=%s", k, status.Self.Labels[k])
+		}
+		for _, c := range status.Here {
+			s.say("%s: runs %s, %s; committed is %s; %d crashes, %d failed probes", c.Name, s.name(c.Running), c.Phase, s.name(c.Committed), c.Crashes, c.Failures)
+			if c.Release != nil && (c.Running == nil || c.Release.Digest != c.Running.Digest) {
+				s.say("    last update: %s, %s", s.name(c.Release), c.Result)
+			}
+			for _, more := range [][2]string{{"reason", c.Reason}, {"stopped", c.Stopped}, {"last ended", c.LastExit}} {
+				if more[1] != "" {
+					s.say("    %s: %s", more[0], more[1])
+				}
+			}
+		}
+		for _, w := range status.Warnings {
+			s.say("warning: %s", w.Text)
+		}
+	}
+	var m node.NodeView
+	if !s.read(operator+"member.json", &m) {
+		return
+	}
+	s.say("to the operator's node it was %s, for %s", m.State, time.Duration(m.SinceSeconds)*time.Second)
+	for _, r := range m.Reports {
+		s.say("%s: it reported %s before that it ran %s, %s %s", r.Component, time.Duration(r.AgeSeconds)*time.Second, s.name(r.Running), r.Phase, r.Reason)
+	}
+	if status = (node.Status{}); len(m.Reports) == 0 && s.read(operator+"status.json", &status) {
+		s.say("the operator's node has had no report of it since it was started")
+		for _, c := range status.Components {
+			s.say("%s: the swarm's release is %s, which the robot may or may not have run", c.Name, s.name(c.Active))
+		}
+	}
+}
+
+// events are the robot's last, or else what the operator's node has noted of it and of the swarm.
+func (s *summary) events() {
+	var m node.NodeView
+	folder := robot
+	if s.files[robot+"history.jsonl"] == nil && s.read(operator+"member.json", &m) {
+		folder = operator
+	}
+	s.head("Last events, from " + folder + "history.jsonl")
+	var all []node.Event
+	for line := range bytes.Lines(s.data(folder + "history.jsonl")) {
+		var e node.Event
+		if json.Unmarshal(line, &e) == nil && (folder == robot || e.Member == "" || e.Member == string(m.ID)) {
+			all = append(all, e)
+		}
+	}
+	for _, e := range all[max(0, len(all)-lastEvents):] {
+		s.say("%s  %s", e.Time.UTC().Format(stamp), e.Text)
+	}
+}

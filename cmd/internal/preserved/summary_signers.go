@@ -1,0 +1,168 @@
+package preserved
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// What is said here of signatures has been verified.
+
+func keys(all []envelope.Key) string {
+	var out []string
+	for _, k := range all {
+		out = append(out, k.String())
+	}
+	return strings.Join(out, ", ")
+}
+
+// release says who has signed and built a release, and who has sent it out.
+func (s *summary) release(d manifest.Digest) {
+	data := s.document("release/" + hex.EncodeToString(d[:]))
+	if manifest.Sum(data) != d {
+		s.say("%s: no release document is here; a program from before Starling has none", d)
+		return
+	}
+	rel, err := s.trust.VerifyRelease(data)
+	if err != nil {
+		s.say("%s: THE OWNER'S SIGNATURE IS NOT HERE: %v", d, err)
+		return
+	}
+	s.say("%s %s, release %s", rel.Component, rel.Version, d)
+	if rel.Notes != "" {
+		s.say("    notes: %s", rel.Notes)
+	}
+	for _, v := range rel.Variants {
+		s.say("    variant %s: image %s, %d bytes", v.Name, v.Manifest, v.Bytes)
+	}
+	s.say("    signed by the owner, with at least %d of the keys %s", s.trust.Owner().Threshold, keys(s.trust.Owner().Keys))
+	if p, key, err := s.provenance(rel); err != nil {
+		s.say("    who built it is not known: %v", err)
+	} else {
+		s.say("    built by key %s with %s", key, p.Tool)
+		if p.Source != "" {
+			s.say("    from source %s", p.Source)
+		}
+	}
+	s.plans(d)
+}
+
+func (s *summary) provenance(rel *manifest.Release) (p bundle.Provenance, key envelope.Key, err error) {
+	data := s.document("provenance/" + hex.EncodeToString(rel.Provenance[:]))
+	if manifest.Sum(data) != rel.Provenance {
+		return p, key, errors.New("no builder's statement is here")
+	}
+	e, err := envelope.Decode(data, envelope.Builder)
+	if err != nil {
+		return p, key, err
+	}
+	key, _ = e.Signer() // Verify refuses the zero key
+	if err := e.Verify(bundle.BuildScope, envelope.Only(key)); err != nil {
+		return p, key, err
+	}
+	return p, key, e.Open(bundle.ProvenanceFormat, &p)
+}
+
+// plans names those that are here for a release.
+func (s *summary) plans(release manifest.Digest) {
+	var told []manifest.Digest
+	role := s.trust.Roles().Plan
+	for _, name := range slices.Sorted(maps.Keys(s.files)) {
+		if !strings.Contains(name, "/documents/plan/") {
+			continue
+		}
+		p, e, err := rollout.OpenPlan(s.data(name), s.roster.Swarm, role)
+		if err != nil || p.Release.Digest != release || slices.Contains(told, e.Digest()) {
+			continue
+		}
+		told = append(told, e.Digest())
+		var by []envelope.Key
+		for _, sig := range e.Signatures {
+			if slices.Contains(role.Keys, sig.Key) {
+				by = append(by, sig.Key)
+			}
+		}
+		s.say("    plan %s of %s, signed by the operator's key %s", e.Digest().Short(), time.Unix(p.Created, 0).UTC().Format(stamp), keys(by))
+		if p.Reason+p.Waived != "" {
+			s.say("        %s", strings.TrimSpace(p.Reason+" "+p.Waived))
+		}
+	}
+	if told == nil {
+		s.say("    no plan for it is here that today's operator keys have signed; a swarm's first release has none")
+	}
+}
+
+// order says what the robot knew to be decided, or else the operator's node, and who had agreed.
+func (s *summary) order() {
+	folder := robot
+	if s.files[robot+"documents/genesis"] == nil {
+		folder = s.folder
+	}
+	if s.files[folder+"documents/genesis"] == nil {
+		s.say("nothing: the swarm had not started")
+		return
+	}
+	p, err := s.newest(folder + "documents/")
+	if err != nil {
+		s.say("THE DECISION IN %sdocuments IS NOT PROVEN: %v", folder, err)
+		return
+	}
+	o := p.Order
+	s.say("decision %s of %s, from %sdocuments", o.Pointer(), time.Unix(o.Time, 0).UTC().Format(stamp), folder)
+	if p.Certificate == nil {
+		s.say("    it is the start of the swarm, which the operator has signed")
+	} else {
+		var by []string
+		for _, sig := range p.Certificate.Signatures {
+			i := slices.IndexFunc(s.roster.Members, func(m member.Member) bool { return m.Key == sig.Key })
+			if i >= 0 && p.Certificate.Statement.Verify(sig) {
+				by = append(by, string(s.roster.Members[i].ID))
+			}
+		}
+		s.say("    certified by %s", strings.Join(by, ", "))
+	}
+	for _, c := range o.Components {
+		s.say("    %s: active is %s, before it %s", c.Name, c.Active, c.Previous)
+	}
+	if r := o.Rollout; r != nil {
+		s.say("    rollout %d of %s %s, by plan %s: %s", r.ID, r.Component, r.Release, r.Plan.Short(), r.Status)
+	}
+}
+
+// newest follows the orders in a folder from the genesis on, as a robot does.
+func (s *summary) newest(folder string) (order.Proven, error) {
+	g, e, err := order.OpenGenesis(s.data(folder+"genesis"), s.roster.Swarm, s.trust.Roles().Genesis)
+	if err != nil {
+		return order.Proven{}, err
+	}
+	var steps [][2]string
+	for i := 0; s.files[fmt.Sprintf("%schain/%03d.order", folder, i)] != nil; i++ {
+		steps = append(steps, [2]string{fmt.Sprintf("chain/%03d.order", i), fmt.Sprintf("chain/%03d.certificate", i)})
+	}
+	if s.files[folder+"order"] != nil {
+		steps = append(steps, [2]string{"order", "order.certificate"})
+	}
+	ledger := order.NewLedger(g, e)
+	for _, step := range steps {
+		o, err := order.Decode(s.data(folder + step[0]))
+		c, bad := order.DecodeCertificate(s.data(folder + step[1]))
+		if err = errors.Join(err, bad); err == nil {
+			err = ledger.Accept(order.Proven{Order: o, Certificate: c})
+		}
+		if err != nil && !errors.Is(err, order.ErrOld) {
+			return order.Proven{}, err
+		}
+	}
+	return ledger.Newest(), nil
+}

@@ -1,0 +1,238 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/preserved"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// defaultSilence is how long a robot that was there is waited for: enough to boot.
+const defaultSilence = 3 * time.Minute
+
+func (c *cli) preserveCommand() *cobra.Command {
+	var check, root string
+	p := &preservation{c: c}
+	cmd := &cobra.Command{
+		Use:   "preserve [NODE]",
+		Short: "After an accident: keep all that a robot knows, signed, in one file",
+		Long: `Write one zip file with what a robot ran and who released it, its history, its whole
+logs and its metrics of a fortnight, all signed by the robot, and with what the operator's
+node knows of it. SUMMARY.txt in it is for people. Nothing ever trims or replaces the
+file. It may hold secrets, and only you can read it.
+
+It works on the operator's laptop, and without NODE on the robot itself. If the robot is
+off, or its link breaks for good, the file has what there is, says what is missing, and
+the exit code is 11.
+
+--check verifies such a file, without a swarm or a network.`,
+		Example: `  starling preserve r07
+  starling preserve r07 -o /media/stick/r07.zip --wait 1h
+  starling preserve --check r07.zip`,
+		Args:        cobra.MaximumNArgs(1),
+		Annotations: endless,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch checks := cmd.Flags().Changed("check"); {
+			case checks && (len(args) > 0 || p.file != "" || p.wait != 0):
+				return usageError("--check only reads a file: it takes no NODE, -o or --wait")
+			case checks:
+				return c.checkPreserved(check, root)
+			case root != "":
+				return usageError("--root goes with --check")
+			case p.wait < 0:
+				return usageError("--wait: want a time above zero")
+			case len(args) > 0:
+				p.name = args[0]
+			}
+			err := p.run(cmd.Context())
+			if err != nil && cmd.Context().Err() != nil {
+				return ended(cmd.Context(), "it was ended before the file was whole: nothing was written")
+			}
+			return err
+		},
+	}
+	f := cmd.Flags()
+	f.StringVarP(&p.file, "out", "o", "", "the `file` to write, which must be new (default NODE-TIME.zip)")
+	f.Var((*human.Flag)(&p.wait), "wait", "how long the robot may be silent: a `time` (default 3m; none for a robot that is off)")
+	f.StringVar(&check, "check", "", "verify this `file`, and write nothing")
+	f.StringVar(&root, "root", "", "with --check: the trust root, 64 hexadecimal digits (default that of the swarm here)")
+	return cmd
+}
+
+// A preservation is one starling preserve.
+type preservation struct {
+	c          *cli
+	name, file string
+	wait       time.Duration
+	v          *view
+	scratch    []*os.File
+}
+
+func (p *preservation) run(ctx context.Context) (err error) {
+	if p.v, err = p.c.look(ctx); err != nil {
+		return err
+	}
+	defer p.v.close()
+	self := p.v.status.Self
+	if p.name == "" && self.Operator {
+		return problem(api.Usage, "starling node ls", "name the robot: starling preserve NODE")
+	}
+	p.name = cmp.Or(p.name, string(self.ID))
+	if !slices.ContainsFunc(p.v.roster.Members, func(m member.Member) bool { return string(m.ID) == p.name }) {
+		return fmt.Errorf("%w: %q", node.ErrNoMember, p.name)
+	}
+	if p.name != string(self.ID) && self.Role != member.Operator.String() {
+		return fmt.Errorf("%w: logs may hold secrets, and a robot preserves only itself", node.ErrNotOperator)
+	}
+	p.file = cmp.Or(p.file, p.name+time.Now().UTC().Format("-20060102-150405.zip"))
+	if _, err := os.Lstat(p.file); err == nil {
+		return p.taken()
+	}
+	defer func() {
+		for _, f := range p.scratch {
+			f.Close() // it has no name
+		}
+	}()
+	all, err := p.collect(ctx)
+	if err != nil {
+		return err
+	}
+	var checked *preserved.Checked
+	err = replacing(p.file, parted, func() error {
+		checked, err = p.write(all)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	p.c.tellPreserved(p.file, checked, "")
+	p.c.next("keep a copy elsewhere; to read it: unzip -p %s SUMMARY.txt", shellQuote(p.file))
+	if len(checked.Missing) == 0 {
+		return nil
+	}
+	if !checked.SignedByNode {
+		p.c.next("when %s is back, soon, for its logs rotate: starling preserve %s", p.name, p.name)
+	}
+	return outcome{api.Partly}
+}
+
+func (p *preservation) taken() error {
+	return problem(api.Refused, "name a new file with -o", "%s is there already, and is never written over", p.file)
+}
+
+// collect fetches the robot's files as far as it can, and then what this node knows of it.
+func (p *preservation) collect(ctx context.Context) (all preserved.Collection, err error) {
+	all = preserved.Collection{Swarm: p.v.status.Swarm, Of: p.name, Seal: func(list manifest.Digest) ([]byte, error) {
+		signed, err := p.v.client.Evidence(ctx, &node.EvidenceRequest{Seal: list.String()})
+		if err != nil {
+			return nil, err
+		}
+		return signed.Data, nil
+	}}
+	here := p.name == string(p.v.status.Self.ID)
+	if m := p.v.roster.ByID(member.ID(p.name)); m == nil {
+		all.Missing = []string{"everything from " + p.name + " itself: it is revoked, and cannot be asked"}
+	} else {
+		f, file, err := p.fetch(ctx, node.EvidenceRequest{Node: p.name}, p.wait > 0 || !here && isHeard(ctx, p.v.client, p.name))
+		var disk *fs.PathError
+		if err != nil && (here || file == nil || ctx.Err() != nil || unreachable(err) || errors.As(err, &disk)) {
+			return all, err
+		}
+		all.Robot, all.Key, all.Request = f.Stream(file), m.Key, f.Request
+		if err != nil && f.Bytes == 0 {
+			all.Missing = []string{"everything from " + p.name + " itself: " + api.ProblemOf(err).Reason}
+		} else if err != nil {
+			all.Missing = []string{fmt.Sprintf("the rest of the files of %s, after %s, and its signature: %s", p.name, bytesWords(f.Bytes), api.ProblemOf(err).Reason)}
+		}
+	}
+	if !here {
+		f, file, err := p.fetch(ctx, node.EvidenceRequest{Of: p.name}, false)
+		if err != nil {
+			return all, err
+		}
+		all.Operator = f.Stream(file)
+	}
+	return all, nil
+}
+
+// fetch brings a stream into a file without a name, beside the archive. A machine that has not answered yet is
+// waited for if it is expected.
+func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expected bool) (*preserved.Fetch, *os.File, error) {
+	file, err := p.temporary()
+	if err != nil {
+		return nil, nil, err
+	}
+	p.scratch = append(p.scratch, file)
+	if err := os.Remove(file.Name()); err != nil {
+		return nil, nil, err
+	}
+	bar, told, wait := p.c.progress("preserve "+cmp.Or(q.Node, "what is known here")), false, cmp.Or(p.wait, defaultSilence)
+	defer bar.done()
+	f := &preserved.Fetch{Ask: p.v.client.Evidence, Progress: func(done, total int64) {
+		told = false
+		bar.tell(done, total)
+	}}
+	f.Again = func(err error, silent time.Duration, heard bool) bool {
+		passing := hasCode(err, api.Partly) && (heard || expected) || hasCode(err, api.Refused, api.Unreachable) && (heard || p.wait > 0 && q.Node != "")
+		if passing && silent < wait && !told {
+			bar.done()
+			p.c.note("%s; asking again for up to %s (--wait)", api.ProblemOf(err).Reason, span(wait))
+			told = true
+		}
+		return passing && silent < wait
+	}
+	return f, file, f.To(ctx, file, q)
+}
+
+func (p *preservation) temporary() (*os.File, error) {
+	f, err := os.CreateTemp(filepath.Dir(p.file), parted(filepath.Base(p.file))+"*")
+	var failed *fs.PathError
+	if errors.As(err, &failed) {
+		err = fmt.Errorf("write %s: %w", p.file, failed.Err)
+	}
+	return f, err
+}
+
+// write gives the archive its name when it is on the disk and has been checked, unless another file has got that meanwhile.
+func (p *preservation) write(all preserved.Collection) (*preserved.Checked, error) {
+	f, err := p.temporary()
+	if err != nil {
+		return nil, err
+	}
+	defer os.Remove(f.Name()) //nolint:errcheck // it may have been renamed; else the next command sweeps it
+	if err = preserved.Write(f, all); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return nil, err
+	}
+	checked, err := preserved.Check(f.Name())
+	if err != nil {
+		return nil, err
+	}
+	if err = os.Link(f.Name(), p.file); err != nil && !errors.Is(err, fs.ErrExist) { // a stick with FAT has no links
+		var claim *os.File
+		if claim, err = os.OpenFile(p.file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600); err == nil {
+			err = errors.Join(claim.Close(), os.Rename(f.Name(), p.file))
+		}
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return nil, p.taken()
+	}
+	return checked, errors.Join(err, durable.SyncDir(filepath.Dir(p.file)))
+}

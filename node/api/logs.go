@@ -1,0 +1,60 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/starling-swarm/starling/node"
+)
+
+// postLogs and postPreserve only look. They are no GET, for the socket's group may do that, and logs may hold secrets.
+func (s *Server) postLogs(r *http.Request) (any, error) {
+	var q node.LogsRequest
+	if err := input(r, &q); err != nil {
+		return nil, err
+	}
+	return s.n.Logs(r.Context(), &q)
+}
+
+func (s *Server) postPreserve(r *http.Request) (any, error) {
+	var q node.EvidenceRequest
+	if err := input(r, &q); err != nil {
+		return nil, err
+	}
+	return s.n.Evidence(r.Context(), &q)
+}
+
+// Logs is a page of what a machine's programs and its daemon have printed.
+func (c *Client) Logs(ctx context.Context, q *node.LogsRequest) (*node.Logs, error) {
+	return parse[node.Logs](c.peek(ctx, "/v1/logs", q))
+}
+
+// Evidence is a piece of all that a machine knows of itself.
+func (c *Client) Evidence(ctx context.Context, q *node.EvidenceRequest) (*node.EvidencePiece, error) {
+	return parse[node.EvidencePiece](c.peek(ctx, "/v1/preserve", q))
+}
+
+// peek posts a question that changes nothing.
+func (c *Client) peek(ctx context.Context, path string, q any) ([]byte, error) {
+	data, err := json.Marshal(q)
+	if err != nil {
+		return nil, ProblemOf(err)
+	}
+	resp, err := c.open(ctx, http.MethodPost, path, "application/json", data, nil)
+	var p *Problem
+	if errors.As(err, &p) && p.status == http.StatusNotFound && strings.HasSuffix(p.Reason, path) {
+		p.Reason, p.Next = "the agent here runs an older Starling, which does not know this command", "update it, and start it anew"
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if data, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswer)); err != nil {
+		return nil, c.lost(ctx, err)
+	}
+	return data, nil
+}

@@ -1,0 +1,29 @@
+package daemon
+
+import (
+	"log/slog"
+	"strings"
+
+	"github.com/starling-swarm/starling/node/internal/logs"
+)
+
+// ringLines takes what a journal handler writes, a line at a time, and has a word for its priority.
+type ringLines struct{ ring *logs.Ring }
+
+func (w ringLines) Write(p []byte) (int, error) {
+	priority, text, _ := strings.Cut(strings.TrimSuffix(string(p), "\n"), ">")
+	switch priority {
+	case "<3":
+		text = "error: " + text
+	case "<4":
+		text = "warning: " + text
+	}
+	w.ring.Add(text)
+	return len(p), nil
+}
+
+// withRing has the last lines kept in memory too, for starling logs.
+func withRing(to slog.Handler, level slog.Level) (slog.Handler, *logs.Ring) {
+	ring := logs.NewRing()
+	return slog.NewMultiHandler(to, newJournal(ringLines{ring}, level)), ring
+}

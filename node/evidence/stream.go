@@ -1,0 +1,163 @@
+package evidence
+
+import (
+	"bufio"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// frameBytes bounds what one frame holds, unpacked.
+const frameBytes = 64 << 10
+
+// A Writer makes the stream. One goroutine uses it.
+type Writer struct {
+	put        func(frame []byte, vital bool) error
+	packer     join.Packer
+	list, gaps strings.Builder
+	files      int
+	bytes      int64
+	sum        hash.Hash // of the file at hand
+	vital      bool
+	err        error // of a vital frame
+}
+
+// NewWriter hands each frame to put, whole or not at all. put may refuse those that are not vital, when it
+// has no room: the file ends there, and GapsFile says so.
+func NewWriter(put func(frame []byte, vital bool) error) *Writer { return &Writer{put: put} }
+
+func (w *Writer) frame(data []byte, vital bool) error {
+	packed, err := w.packer.Pack(data)
+	if err == nil {
+		err = w.put(append(binary.BigEndian.AppendUint32(nil, uint32(len(packed))), packed...), vital)
+	}
+	if vital {
+		w.err = errors.Join(w.err, err)
+	}
+	return err
+}
+
+// contents takes those of the file at hand.
+type contents struct{ *Writer }
+
+func (c contents) Write(p []byte) (n int, err error) {
+	for n < len(p) {
+		part := p[n:min(len(p), n+frameBytes)]
+		if !c.vital && c.bytes > MaxBytes-MaxStreamBytes {
+			return n, errors.New("it is longer than one machine may give")
+		}
+		if err := c.frame(part, c.vital); err != nil {
+			return n, err
+		}
+		c.sum.Write(part)
+		n, c.bytes = n+len(part), c.bytes+int64(len(part))
+	}
+	return n, nil
+}
+
+// Lacks notes something that cannot be given.
+func (w *Writer) Lacks(what, why string) {
+	w.gaps.WriteString(strings.ReplaceAll(what+": "+why, "\n", "; ") + "\n")
+}
+
+// File adds a file. If fill fails, what it has written is kept, and its error is noted.
+func (w *Writer) File(name string, fill func(io.Writer) error) {
+	if !ValidName(name) || !w.vital && w.files >= MaxFiles-3 {
+		w.Lacks(name, "no such name, or no more files, may be given")
+		return
+	}
+	w.files, w.sum = w.files+1, sha256.New()
+	_ = w.frame([]byte(name), true) // Close tells
+	out := bufio.NewWriterSize(contents{w}, frameBytes)
+	err := fill(out)
+	if refused := out.Flush(); refused != nil { // says more than a command whose output was closed
+		err = refused
+	}
+	if err != nil {
+		w.Lacks(name, "not whole: "+err.Error())
+	}
+	_ = w.frame(nil, true) // likewise
+	w.list.WriteString(Listed(name, manifest.Digest(w.sum.Sum(nil))))
+}
+
+// Bytes adds a file that is at hand.
+func (w *Writer) Bytes(name string, data []byte) {
+	w.File(name, func(to io.Writer) error {
+		_, err := to.Write(data)
+		return err
+	})
+}
+
+// Close adds what is missing, the list and the signature. After an error the stream is useless.
+func (w *Writer) Close(key ed25519.PrivateKey) error {
+	w.vital = true
+	w.Bytes(GapsFile, []byte(w.gaps.String()))
+	list := []byte(w.list.String())
+	w.Bytes(ListFile, list)
+	w.Bytes(SignatureFile, Given.Sign(key, manifest.Sum(list)))
+	return w.err
+}
+
+// Read copies each file of a stream to what create returns for it. It keeps the bounds, and verifies nothing. A
+// stream that breaks off is io.ErrUnexpectedEOF, unless it does so between two files.
+func Read(r io.Reader, create func(name string) (io.Writer, error)) error {
+	var packer join.Packer
+	var to io.Writer // nil between two files
+	names, total := map[string]bool{}, int64(0)
+	for {
+		data, err := readFrame(r, &packer)
+		total += int64(len(data))
+		switch name := string(data[:min(len(data), 512)]); {
+		case err == io.EOF && to == nil:
+			return nil
+		case err == io.EOF:
+			return io.ErrUnexpectedEOF
+		case err != nil:
+			return err
+		case total > MaxBytes:
+			return fmt.Errorf("%w: more than one machine may give", ErrDamaged)
+		case to != nil && len(data) == 0:
+			to = nil
+		case to != nil:
+			_, err = to.Write(data)
+		case !ValidName(name) || names[strings.ToLower(name)] || len(names) == MaxFiles:
+			return fmt.Errorf("%w: a file is called %+.80q", ErrDamaged, name)
+		default:
+			names[strings.ToLower(name)] = true
+			to, err = create(name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func readFrame(r io.Reader, packer *join.Packer) ([]byte, error) {
+	var head [4]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return nil, err
+	}
+	n := binary.BigEndian.Uint32(head[:])
+	if int64(n) > int64(join.MaxPackedBytes(frameBytes)) {
+		return nil, fmt.Errorf("%w: a frame of %d bytes", ErrDamaged, n)
+	}
+	packed := make([]byte, n)
+	if _, err := io.ReadFull(r, packed); err == io.EOF {
+		return nil, io.ErrUnexpectedEOF
+	} else if err != nil {
+		return nil, err
+	}
+	data, err := packer.Unpack(packed, frameBytes)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	return data, nil
+}

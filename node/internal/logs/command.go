@@ -1,0 +1,136 @@
+package logs
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/node/install"
+)
+
+const (
+	// entryBytes bounds an entry as journalctl prints it: a message of 4 KiB, each byte of it as a number.
+	entryBytes = 32 << 10
+	// keptEntries bounds what Keep takes of a journal, which may hold gigabytes.
+	keptEntries = 1_000_000
+	// atStart is the cursor of a journal or a container that has printed nothing yet.
+	atStart = "start"
+)
+
+// lines runs a log's program until it ends or s has enough. With mixed, s gets its standard error too.
+func lines(ctx context.Context, l install.Log, s *splitter, mixed bool, args ...string) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	each, said := s.each, ""
+	s.each = func() bool {
+		taken := each()
+		if !taken {
+			cancel()
+		}
+		return taken
+	}
+	complaints := s
+	if !mixed {
+		complaints = lastLine(&said)
+	}
+	err := l.Run(ctx, s, complaints, args...)
+	if s.done {
+		return nil
+	}
+	return failure(l, said, err)
+}
+
+// lastLine is a writer that keeps that.
+func lastLine(into *string) *splitter {
+	s := &splitter{max: MaxLineBytes / 8}
+	s.each = func() bool { *into = s.text(); return true }
+	return s
+}
+
+func failure(l install.Log, said string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", strings.TrimSpace(filepath.Base(l.Program)+" "+said), err)
+}
+
+// A journal is what systemd keeps of a unit. Its cursors are systemd's.
+type journal struct{ install.Log }
+
+// Where is the command.
+func (j journal) Where() string { return "journalctl -u " + j.Unit }
+
+// Keep hands over the journal as text, with times in UTC.
+func (j journal) Keep(ctx context.Context, file func(string, func(io.Writer) error)) {
+	file("journal", func(w io.Writer) error {
+		n, said := 0, ""
+		count := &splitter{each: func() bool { n++; return true }}
+		err := j.Run(ctx, io.MultiWriter(w, count), lastLine(&said),
+			"--unit="+j.Unit, "--no-pager", "--quiet", "--all", "--utc", "--output=short-iso-precise", "--lines="+strconv.Itoa(keptEntries))
+		if err == nil && n >= keptEntries {
+			return fmt.Errorf("only the last %d entries were taken; %s there has all", keptEntries, j.Where())
+		}
+		return failure(j.Log, said, err)
+	})
+}
+
+func (j journal) read(ctx context.Context, p *page, cursor string, last int) (string, error) {
+	args := []string{"--unit=" + j.Unit, "--no-pager", "--quiet", "--output=json", "--output-fields=MESSAGE"}
+	next, seeks := cursor, false
+	switch cursor {
+	case "":
+		next, args = atStart, append(args, "--lines="+strconv.Itoa(max(last, 1)))
+	case atStart:
+	default: // from the entry that was shown last: if another comes first, that one is gone
+		seeks, args = true, append(args, "--cursor="+cursor)
+	}
+	s := &splitter{max: entryBytes}
+	s.each = func() bool {
+		var e struct {
+			Cursor  string `json:"__CURSOR"`
+			Micros  int64  `json:"__REALTIME_TIMESTAMP,string"`
+			Message any    `json:"MESSAGE"`
+		}
+		if json.Unmarshal(s.head, &e) != nil || e.Cursor == "" {
+			return true // journalctl's own words
+		}
+		if seeks {
+			if seeks = false; e.Cursor == cursor {
+				return true
+			}
+			p.gap("lines may have been skipped: the journal no longer has the one before")
+		}
+		if cursor != "" || last > 0 {
+			if !p.add(time.UnixMicro(e.Micros), message(e.Message)) {
+				return false
+			}
+		}
+		next = e.Cursor
+		return true
+	}
+	err := lines(ctx, j.Log, s, false, args...)
+	return next, err
+}
+
+// message is the text of a field, which journalctl(1) prints as a string, as numbers if it is no text,
+// and as null if it is long.
+func message(field any) string {
+	switch m := field.(type) {
+	case string:
+		return m
+	case []any:
+		var text []byte
+		for _, v := range m {
+			if b, ok := v.(float64); ok {
+				text = append(text, byte(b))
+			}
+		}
+		return string(text)
+	}
+	return "[a line of more than 4 KiB, which starling preserve fetches]"
+}

@@ -1,0 +1,90 @@
+package logs
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/node/install"
+)
+
+// A stamp is a cursor in a container's output: its last line. Lines that were read from the program at once
+// may have one time.
+type stamp struct {
+	nanos int64
+	sum   uint64 // of the text
+	nth   int    // among those with this time and text, from 1; 0 is no line
+}
+
+const stampFormat = "%d %x %d"
+
+// A container's output is with its engine.
+type container struct{ install.Log }
+
+// Where is the command.
+func (c container) Where() string { return filepath.Base(c.Program) + " logs " + c.Container }
+
+// Keep hands over what the engine has, with its times.
+func (c container) Keep(ctx context.Context, file func(string, func(io.Writer) error)) {
+	file("container", func(w io.Writer) error {
+		return failure(c.Log, "", c.Run(ctx, w, w, "logs", "--timestamps", c.Container))
+	})
+}
+
+func (c container) read(ctx context.Context, p *page, cursor string, last int) (string, error) {
+	args := []string{"logs", "--timestamps"}
+	var from stamp
+	switch cursor {
+	case "":
+		args = append(args, "--tail", strconv.Itoa(max(last, 1)))
+	case atStart:
+	default:
+		if _, err := fmt.Sscanf(cursor, stampFormat, &from.nanos, &from.sum, &from.nth); err != nil {
+			return "", errCursor
+		}
+		// Engines differ in whether that moment itself counts, and in how they round it.
+		args = append(args, "--since", time.Unix(0, from.nanos).Add(-time.Millisecond).UTC().Format(time.RFC3339Nano))
+	}
+	next, seeks, said := from, from.nth > 0, ""
+	at, seen := stamp{}, map[uint64]int{} // the line at hand, and those of its time
+	s := &splitter{max: rawLineBytes}
+	s.each = func() bool {
+		when, _, _ := bytes.Cut(s.head, []byte{' '})
+		t, err := time.Parse(time.RFC3339Nano, string(when))
+		if err != nil { // the engine's own words
+			said = s.text()
+			return true
+		}
+		if t.UnixNano() != at.nanos {
+			clear(seen)
+		}
+		at = stamp{nanos: t.UnixNano(), sum: sum(s.head)}
+		seen[at.sum]++
+		if at.nth = seen[at.sum]; seeks && at.nanos <= from.nanos {
+			seeks = at != from
+			return true
+		}
+		if seeks {
+			p.gap("lines may have been skipped: the container is a new one, or its log was rotated")
+		}
+		if seeks = false; (cursor != "" || last > 0) && !p.add(t, strings.TrimPrefix(s.text()[len(when):], " ")) {
+			return false
+		}
+		next = at
+		return true
+	}
+	switch err := lines(ctx, c.Log, s, true, append(args, c.Container)...); {
+	case err != nil && said != "":
+		return "", fmt.Errorf("%s (%w)", said, err)
+	case err != nil:
+		return "", err
+	case next.nth == 0:
+		return atStart, nil
+	}
+	return fmt.Sprintf(stampFormat, next.nanos, next.sum, next.nth), nil
+}

@@ -1,0 +1,200 @@
+package logs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"syscall"
+	"time"
+)
+
+const (
+	// reach bounds what is read of a file for one page: how far back last lines are looked for, and how
+	// far a follower may fall behind before it jumps to the end.
+	reach = 4 << 20
+	// window is how many bytes before a cursor it knows by their sum.
+	window = 1 << 10
+	// settled is how long a line must have been without an end to be shown as it is.
+	settled = time.Second
+	// tries is how often a file is read that is rotated meanwhile.
+	tries = 3
+)
+
+// A file is a log as install keeps it: appended to, and at its limit copied to path.1 and emptied.
+// Nothing in it says how often that was, so a cursor knows its place by what stands before it.
+type file string
+
+// What a cursor in a file knows of the line in which it stands.
+const (
+	between = iota // none
+	begun          // its beginning was shown
+	cut            // as much was shown as ever will be
+)
+
+// A place is a cursor in a file.
+type place struct {
+	old  bool   // in path.1
+	turn int64  // when that was written: another is a rotation
+	at   int64  // offset
+	sum  uint64 // of the window before it
+	line int
+}
+
+const placeFormat = "%t %d %d %x %d"
+
+// A half is one of the two files; without a File it is empty.
+type half struct {
+	*os.File
+	size    int64
+	written time.Time
+}
+
+func openHalf(path string) (half, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait
+	if errors.Is(err, fs.ErrNotExist) {
+		return half{written: time.Unix(0, 0)}, nil
+	}
+	if err != nil {
+		return half{}, err
+	}
+	info, err := f.Stat()
+	if err == nil && !info.Mode().IsRegular() {
+		err = fmt.Errorf("%s is no file that keeps anything", path)
+	}
+	if err != nil {
+		return half{}, errors.Join(err, f.Close())
+	}
+	return half{f, info.Size(), info.ModTime()}, nil
+}
+
+func (h half) close() {
+	if h.File != nil {
+		h.Close() // open for reading only
+	}
+}
+
+// bytes are those from from to to; fewer if it has shrunk.
+func (h half) bytes(from, to int64) ([]byte, error) {
+	if from = max(from, 0); from >= to {
+		return nil, nil
+	}
+	data := make([]byte, to-from)
+	n, err := h.ReadAt(data, from)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return data[:n], err
+}
+
+// halves are both as one stream, in which positions count from the start of the older.
+type halves struct{ old, now half }
+
+func (f file) open() (h halves, err error) {
+	if h.old, err = openHalf(string(f) + ".1"); err == nil {
+		if h.now, err = openHalf(string(f)); err != nil {
+			h.old.close()
+		}
+	}
+	return h, err
+}
+
+func (h halves) close()      { h.old.close(); h.now.close() }
+func (h halves) size() int64 { return h.old.size + h.now.size }
+func (h halves) turn() int64 { return h.old.written.UnixNano() }
+
+// from reads from a position to the end.
+func (h halves) from(pos int64) io.Reader {
+	in := min(pos, h.old.size)
+	return io.MultiReader(io.NewSectionReader(h.old, in, h.old.size-in), io.NewSectionReader(h.now, pos-in, h.now.size-(pos-in)))
+}
+
+// rotated reports whether the files are others than they were when h was opened.
+func (f file) rotated(h halves) bool {
+	again, err := f.open()
+	if err != nil {
+		return true
+	}
+	defer again.close()
+	return again.turn() != h.turn() || again.now.size < h.now.size
+}
+
+// Where is the path.
+func (f file) Where() string { return string(f) }
+
+// Keep hands over log.1 and log.
+func (f file) Keep(_ context.Context, file func(string, func(io.Writer) error)) {
+	h, err := f.open()
+	if err != nil {
+		file("log", func(io.Writer) error { return err })
+		return
+	}
+	defer h.close()
+	if h.old.size > 0 {
+		file("log.1", func(w io.Writer) error {
+			_, err := io.Copy(w, io.NewSectionReader(h.old, 0, h.old.size))
+			return err
+		})
+	}
+	file("log", func(w io.Writer) error {
+		_, err := io.Copy(w, h.from(h.old.size))
+		if err == nil && f.rotated(h) {
+			err = errors.New("it was rotated while it was read, and lines may be missing")
+		}
+		return err
+	})
+}
+
+func (f file) read(_ context.Context, p *page, cursor string, last int) (string, error) {
+	empty := *p
+	for try := 1; ; try++ {
+		h, err := f.open()
+		if err != nil {
+			return "", err
+		}
+		next, err := h.read(p, cursor, last)
+		h.close()
+		if err != nil || !f.rotated(h) {
+			return next, err
+		}
+		if try == tries {
+			p.gap("the log is rotated faster than it can be read; lines may be missing")
+			return next, nil
+		}
+		*p = empty
+	}
+}
+
+func (h halves) read(p *page, cursor string, last int) (string, error) {
+	pos, line, err := h.start(p, cursor, last)
+	if err != nil {
+		return "", err
+	}
+	s := &splitter{max: rawLineBytes}
+	s.each = func() bool {
+		if shown := line == cut || line == begun && len(s.head) == 0; !shown && !p.add(time.Time{}, s.text()) {
+			return false
+		}
+		pos, line = pos+s.size, between
+		return true
+	}
+	if _, err := io.Copy(s, h.from(pos)); err != nil && !s.done {
+		return "", err
+	}
+	if long := s.size > MaxLineBytes; s.size > 0 && (long || cursor == "" || time.Since(h.now.written).Abs() > settled) {
+		if line == cut || p.add(time.Time{}, s.text()) {
+			pos, line = pos+s.size, max(line, begun)
+			if long {
+				line = cut
+			}
+		}
+	}
+	in, c := h.now, place{turn: h.turn(), at: pos - h.old.size, line: line}
+	if c.old = pos < h.old.size; c.old {
+		in, c.at = h.old, pos
+	}
+	before, err := in.bytes(c.at-window, c.at)
+	return fmt.Sprintf(placeFormat, c.old, c.turn, c.at, sum(before), c.line), err
+}

@@ -1,0 +1,134 @@
+package logs
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+)
+
+// start is the position at which a page begins, and what was shown of the line there.
+func (h halves) start(p *page, cursor string, last int) (pos int64, line int, err error) {
+	if cursor == "" {
+		pos, err = h.lastLines(p, last)
+		return pos, between, err
+	}
+	var c place
+	if _, err := fmt.Sscanf(cursor, placeFormat, &c.old, &c.turn, &c.at, &c.sum, &c.line); err != nil || c.at < 0 {
+		return 0, 0, errCursor
+	}
+	pos, lost, err := h.find(c)
+	if err != nil {
+		return 0, 0, err
+	}
+	if lost != "" {
+		p.gap(lost)
+		c.line = between
+	}
+	if h.size()-pos <= reach {
+		return pos, c.line, nil
+	}
+	end, err := h.lastLines(&page{}, linesAtMove)
+	p.gap(fmt.Sprintf("%d KiB were skipped, for they came faster than they were fetched", (end-pos)>>10))
+	return end, between, err
+}
+
+// lastLines is the position of the nth line from the end.
+func (h halves) lastLines(p *page, n int) (int64, error) {
+	if n == 0 {
+		return h.size(), nil
+	}
+	least := max(0, h.size()-reach)
+	block := make([]byte, 32<<10)
+	for to := h.size() - 1; to > least; { // the last byte begins no line, whatever it is
+		from := max(least, to-int64(len(block)))
+		data := block[:to-from]
+		if _, err := io.ReadFull(h.from(from), data); err == io.EOF || err == io.ErrUnexpectedEOF {
+			return from, nil // it was rotated, and is read again
+		} else if err != nil {
+			return 0, err
+		}
+		for i := bytes.LastIndexByte(data, '\n'); i >= 0; i = bytes.LastIndexByte(data[:i], '\n') {
+			if n--; n == 0 {
+				return from + int64(i) + 1, nil
+			}
+		}
+		to = from
+	}
+	if least > 0 {
+		p.gap("what came before is too far back; starling preserve fetches all of it")
+	}
+	return least, nil
+}
+
+// What is said where a cursor's place is gone, or not sure.
+const (
+	skipped = "lines were skipped: the log was rotated or emptied before they were fetched"
+	unsure  = "the log was rotated; lines may have been skipped"
+)
+
+// find is the position of a cursor today, and what must be said of lines that are lost.
+func (h halves) find(c place) (pos int64, lost string, err error) {
+	turned := c.turn != h.turn()
+	switch {
+	case c.old && !turned && c.at <= h.old.size:
+		return c.at, "", nil
+	case c.old:
+		return 0, skipped, nil
+	case c.at == 0 && turned:
+		return 0, unsure, nil
+	}
+	if c.at <= h.now.size {
+		before, err := h.now.bytes(c.at-window, c.at)
+		if err != nil || sum(before) == c.sum {
+			if turned { // it is being copied just now, or the program repeats itself
+				lost = unsure
+			}
+			return h.old.size + c.at, lost, err
+		}
+	}
+	full := c.at >= h.old.size && h.old.size > 0 // so it may have been copied before the cursor was made
+	if !turned && !full {
+		return h.old.size, skipped, nil
+	}
+	// The copy lacks the beginning of what was copied, so the place has moved towards its start.
+	to := min(c.at, h.old.size)
+	from := max(0, to-reach)
+	data, err := h.old.bytes(from, to)
+	switch end, times := search(data, int(min(c.at, window)), c.sum); {
+	case times == 1:
+		return from + int64(end), "", err
+	case times > 1:
+		return from + int64(end), unsure, err
+	case full:
+		return h.old.size, skipped, err
+	}
+	return 0, skipped, err
+}
+
+// base is that of the polynomial sums, which roll (Karp and Rabin): FNV's prime.
+const base = 1099511628211
+
+func sum(data []byte) (s uint64) {
+	for _, b := range data {
+		s = s*base + uint64(b) + 1
+	}
+	return s
+}
+
+// search says how often n bytes with this sum stand in data, and where the last of them end.
+func search(data []byte, n int, want uint64) (end, times int) {
+	leaving := uint64(1)
+	for range n {
+		leaving *= base
+	}
+	var s uint64
+	for i, b := range data {
+		if s = s*base + uint64(b) + 1; i >= n {
+			s -= leaving * (uint64(data[i-n]) + 1)
+		}
+		if i+1 >= n && s == want {
+			end, times = i+1, times+1
+		}
+	}
+	return end, times
+}

@@ -1,0 +1,93 @@
+package node
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/evidence"
+	"github.com/starling-swarm/starling/node/internal/logs"
+	"github.com/starling-swarm/starling/node/internal/spool"
+)
+
+const (
+	// preserveProtocol, on the bulk host, asks a member for a piece of its evidence.
+	preserveProtocol        = "/starling/preserve/1"
+	maxPreserveRequestBytes = 256
+	maxPreserveAnswerBytes  = spool.MaxPieceBytes + 4<<10
+	// EvidenceSchema is that of an EvidencePiece.
+	EvidenceSchema = "starling.evidence/v1"
+)
+
+type (
+	// EvidenceRequest asks a machine for a piece of all that it knows of itself.
+	EvidenceRequest = spool.Request
+	// EvidencePiece is a part of the stream that package evidence reads.
+	EvidencePiece = spool.Piece
+)
+
+// Evidence returns a piece of what a machine knows of itself, signed by it: documents, history, metrics and
+// whole logs, as they were at the first request. An operator's node may ask any member, others only themselves.
+func (n *Node) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidencePiece, error) {
+	if !n.taking() {
+		return nil, ErrNotReady
+	}
+	if q.Seal != "" {
+		list, err := manifest.ParseDigest(q.Seal)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrRequest, err)
+		}
+		return &EvidencePiece{Schema: EvidenceSchema, Data: evidence.Collected.Sign(n.priv, list)}, nil
+	}
+	m, err := n.confidant(q.Node)
+	if err != nil {
+		return nil, err
+	}
+	p, from := &EvidencePiece{}, n.id()
+	if m == nil {
+		p = n.giveEvidence(ctx, q)
+	} else {
+		from = m.ID
+		ask := *q
+		ask.Format = spool.Format
+		data, err := n.confide(ctx, m, preserveProtocol, canonical.Encode(ask), maxPreserveAnswerBytes)
+		if err != nil {
+			return nil, err
+		}
+		if err := canonical.DecodeFormat(data, maxPreserveAnswerBytes, "evidence", spool.Format, p); err != nil {
+			return nil, fmt.Errorf("%s has sent something else than its files: %s", from, logs.Clean(err.Error()))
+		}
+	}
+	if p.Refusal != "" {
+		return nil, fmt.Errorf("%w: %s says: %s", ErrRequest, from, logs.Clean(p.Refusal))
+	}
+	p.Schema = EvidenceSchema
+	return p, nil
+}
+
+// answerPreserve answers an operator's node.
+func (n *Node) answerPreserve(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	if !n.isOperator(peer) {
+		return canonical.Encode(EvidencePiece{Format: spool.Format, Refusal: operatorsOnly}), nil
+	}
+	var q EvidenceRequest
+	if err := canonical.DecodeFormat(request, maxPreserveRequestBytes, "evidence", spool.Format, &q); err != nil {
+		return nil, err
+	}
+	return canonical.Encode(n.giveEvidence(ctx, &q)), nil
+}
+
+func (n *Node) giveEvidence(ctx context.Context, q *EvidenceRequest) *EvidencePiece {
+	id, of := q.ID, q.Of
+	p, err := n.spools.Piece(ctx, q, n.cfg.Dir, func(ctx context.Context, put func([]byte, bool) error) error {
+		w := witness{n: n, v: n.keeper.View(), Writer: evidence.NewWriter(put)}
+		w.testify(ctx, id, of)
+		return w.Close(n.priv)
+	})
+	if err != nil {
+		return &EvidencePiece{Format: spool.Format, Refusal: logs.Clean(err.Error())}
+	}
+	return p
+}
