@@ -64,7 +64,15 @@ func (w witness) testify(ctx context.Context, request, of string) {
 		path := w.n.dir.Path("history")
 		return errors.Join(copyIfThere(to, path+".1"), copyIfThere(to, path), w.n.events.refused())
 	})
+	if w.n.events.refused() != nil { // the newest are in memory alone
+		w.json("history-in-memory.json", w.n.events.since(0))
+	}
 	if of == self {
+		if now, err := w.n.Metrics(ctx, "", false); err != nil {
+			w.Lacks("machine.json", err.Error())
+		} else {
+			w.json("machine.json", now)
+		}
 		w.File("metrics.csv", w.metrics)
 		w.logs(ctx)
 	}

@@ -47,7 +47,7 @@ type summary struct {
 }
 
 func (s *summary) say(format string, args ...any) {
-	s.text.WriteString(plain(fmt.Sprintf(format, args...)) + "\n")
+	s.text.WriteString(plain(strings.TrimRight(fmt.Sprintf(format, args...), " ")) + "\n")
 }
 
 func (s *summary) head(title string) {
@@ -79,6 +79,12 @@ func summarize(c contents, in *swarm, about collected, signed bool) []byte {
 	}
 	s.ran()
 	s.head("Who released it")
+	for _, name := range slices.Sorted(maps.Keys(s.files)) { // what ran at the accident may have been taken back since
+		_, digits, _ := strings.Cut(name, "/documents/release/")
+		if d, err := manifest.ParseDigest(digits); err == nil && !slices.Contains(s.releases, d) {
+			s.releases = append(s.releases, d)
+		}
+	}
 	for _, d := range s.releases {
 		s.release(d)
 	}
@@ -112,12 +118,20 @@ func (s *summary) ran() {
 	s.head("What ran")
 	var status node.Status
 	if s.read(robot+"status.json", &status) {
-		s.say("platform %s", status.Self.Platform)
+		var machine node.MetricsView
+		if s.read(robot+"machine.json", &machine) {
+			for _, k := range slices.Sorted(maps.Keys(machine.Facts)) {
+				s.say("%s: %s", k, machine.Facts[k])
+			}
+			for _, b := range machine.Breached {
+				s.say("threshold breached since %s: %s", b.Since.UTC().Format(stamp), b.Words)
+			}
+		}
 		for _, k := range slices.Sorted(maps.Keys(status.Self.Labels)) {
 			s.say("label %s=%s", k, status.Self.Labels[k])
 		}
 		for _, c := range status.Here {
-			s.say("%s: runs %s, %s; committed is %s; %d crashes, %d failed probes", c.Name, s.name(c.Running), c.Phase, s.name(c.Committed), c.Crashes, c.Failures)
+			s.say("%s: runs %s, in phase %s; the last that proved good is %s; %d crashes, %d failed probes", c.Name, s.name(c.Running), c.Phase, s.name(c.Committed), c.Crashes, c.Failures)
 			if c.Release != nil && (c.Running == nil || c.Release.Digest != c.Running.Digest) {
 				s.say("    last update: %s, %s", s.name(c.Release), c.Result)
 			}

@@ -124,7 +124,7 @@ func (f file) rotated(h halves) bool {
 // Where is the path.
 func (f file) Where() string { return string(f) }
 
-// Keep hands over log.1 and log.
+// Keep hands over log, which tells most, and then log.1.
 func (f file) Keep(_ context.Context, file func(string, func(io.Writer) error)) {
 	h, err := f.open()
 	if err != nil {
@@ -132,19 +132,18 @@ func (f file) Keep(_ context.Context, file func(string, func(io.Writer) error)) 
 		return
 	}
 	defer h.close()
-	if h.old.size > 0 {
-		file("log.1", func(w io.Writer) error {
-			_, err := io.Copy(w, io.NewSectionReader(h.old, 0, h.old.size))
+	keep := func(name string, from half) {
+		file(name, func(w io.Writer) error {
+			_, err := io.Copy(w, io.NewSectionReader(from, 0, from.size))
+			if err == nil && f.rotated(h) {
+				err = errors.New("it was rotated while it was read, and lines may be missing")
+			}
 			return err
 		})
 	}
-	file("log", func(w io.Writer) error {
-		_, err := io.Copy(w, h.from(h.old.size))
-		if err == nil && f.rotated(h) {
-			err = errors.New("it was rotated while it was read, and lines may be missing")
-		}
-		return err
-	})
+	if keep("log", h.now); h.old.size > 0 {
+		keep("log.1", h.old)
+	}
 }
 
 func (f file) read(_ context.Context, p *page, cursor string, last int) (string, error) {
