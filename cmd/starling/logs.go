@@ -39,8 +39,7 @@ cut at 2 KiB. With -f it goes on through a rotation of the log, a restart of the
 and a lost link, and says where lines were skipped. starling preserve fetches whole logs.`,
 		Example: `  starling logs r07
   starling logs r07 -f --program
-  starling logs r07 -n 500 --component nav
-  starling logs --daemon`,
+  starling logs --daemon -n 500`,
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: endless,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {

@@ -30,7 +30,9 @@ const (
 const (
 	// heldBytes is how much of the end of a file is held for the summary, and heldTotal how much of a folder.
 	heldBytes, heldTotal = 2 << 20, 32 << 20
-	format               = 1
+	// maxGaps bounds what is repeated of one machine's list of what it lacks.
+	maxGaps = 100
+	format  = 1
 )
 
 // collected is collectedFile.

@@ -105,11 +105,16 @@ func (c contents) signer(folder string, d evidence.Domain) (envelope.Key, error)
 // gaps are what the machines say that they lack, but for documents that the other one has given.
 func (c contents) gaps() (out []string) {
 	for i, folder := range []string{robot, operator} {
-		other := []string{operator, robot}[i]
+		other, n := []string{operator, robot}[i], 0
 		for line := range strings.Lines(string(c.data(folder + evidence.GapsFile))) {
 			what, _, _ := strings.Cut(line, ": ")
 			given := strings.HasPrefix(what, "documents/") && c.files[other+what] != nil
-			if !given && len(out) < evidence.MaxFiles {
+			if given {
+				continue
+			}
+			if n++; n == maxGaps {
+				out = append(out, "more, which "+folder+evidence.GapsFile+" lists")
+			} else if n < maxGaps {
 				out = append(out, plain(folder+strings.TrimSpace(line)))
 			}
 		}

@@ -132,7 +132,9 @@ func stream(t *testing.T, files ...string) (out []byte) {
 	for i := 0; i < len(files); i += 2 {
 		w.Bytes(files[i], []byte(files[i+1]))
 	}
-	w.Lacks("logs/app/journal", "\x1b[2J")
+	for range 2 * maxGaps {
+		w.Lacks("logs/app/journal", "\x1b[2J")
+	}
 	require.NoError(t, w.Close(key(4)))
 	return out
 }
@@ -164,6 +166,7 @@ func TestWhatARobotSendsIsKeptAndNotBelieved(t *testing.T) {
 		require.True(t, strings.EqualFold(evil, files["robot/logs/app/log"]), "as it was printed")
 		checked, err := Check(path)
 		require.NoError(t, err)
+		require.LessOrEqual(t, len(checked.Missing), maxGaps+1)
 		require.False(t, checked.SignedByNode, "the roster does not have that key")
 	}
 }

@@ -54,8 +54,10 @@ func (s *summary) head(title string) {
 	fmt.Fprintf(&s.text, "\n%s\n%s\n", title, strings.Repeat("-", len(title)))
 }
 
-// read parses a file, and reports whether that went well.
-func (s *summary) read(name string, into any) bool { return json.Unmarshal(s.data(name), into) == nil }
+// read parses a file of a sensible length, and reports whether that went well.
+func (s *summary) read(name string, into any) bool {
+	return len(s.data(name)) <= heldBytes/2 && json.Unmarshal(s.data(name), into) == nil
+}
 
 func summarize(c contents, in *swarm, about collected, signed bool) []byte {
 	s := &summary{contents: c, swarm: in}
