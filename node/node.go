@@ -39,6 +39,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/measure"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/series"
+	"github.com/starling-swarm/starling/node/internal/spool"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -171,6 +172,7 @@ type Node struct {
 	answering   answerSlots
 	measuring   answerSlots // of room
 	accused     accused
+	spools      spool.Shelf
 	voterLock   voterLock
 	sequence    atomic.Uint64 // of the last health report
 	leaderless  leaderless
@@ -349,6 +351,7 @@ func (n *Node) Close() error {
 	n.closed.Do(func() {
 		var errs []error
 		n.programs.end()
+		n.spools.Close()
 		errs = append(errs, n.cache.Close())
 		for _, r := range n.runners() {
 			errs = append(errs, r.Close())
