@@ -81,3 +81,20 @@ func TestLeaveAllAtOnce(t *testing.T) {
 		require.Less(t, time.Since(began), 2*leaveTimeout)
 	})
 }
+
+func TestAGoodbyeIsKnownToWhoComesLater(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *swarm) {
+		nodes := s.startAll(4, mesh)
+		s.within(settle, "whole", func() bool { return allAlive(nodes) })
+		s.halt(nodes[1])
+		require.NoError(t, nodes[3].Leave(t.Context()))
+		s.halt(nodes[3])
+		s.halt(nodes[2]) // without a word
+		time.Sleep(10 * time.Minute)
+		nodes[1] = s.start(1, mesh)
+		s.within(5*time.Minute, "told of it", func() bool { return nodes[1].LeftUnheard(3) })
+		require.False(t, nodes[1].LeftUnheard(2))
+		nodes[3] = s.start(3, mesh)
+		s.within(3*time.Minute, "back", func() bool { return !nodes[1].LeftUnheard(3) })
+	})
+}

@@ -70,6 +70,8 @@ type table struct {
 	rows   []Member // by Index
 	lent   bool     // rows were handed out: who changes one copies them all first
 	living int      // those that are alive or suspect
+
+	goodbyes manifest.Bitmap // members without a row, of which another has said that they left
 }
 
 func newTable(self member.Index) *table { return &table{self: self} }
@@ -227,9 +229,19 @@ func (t *table) markLeft(left manifest.Bitmap, now time.Time) bool {
 		if at, known := t.find(member.Index(i)); known && t.rows[at].State == Dead {
 			t.set(at, Left, now)
 			changed = true
+		} else if !known {
+			t.goodbyes = t.goodbyes.With(i)
 		}
 	}
 	return changed
+}
+
+// LeftUnheard reports whether a member that was never heard in this run has said goodbye to another.
+func (m *Membership) LeftUnheard(i member.Index) bool {
+	m.table.mu.Lock()
+	defer m.table.mu.Unlock()
+	_, known := m.table.find(i)
+	return !known && m.table.goodbyes.Has(int(i))
 }
 
 // setOwnMeta records what this node says of itself; a goodbye stays said.

@@ -35,6 +35,7 @@ var layers = map[string]int{
 	"node/install/installtest": adapter, "node/join": adapter, "node/halt": adapter, "node/config": adapter, "node/internal/netif": adapter, "node/internal/nearby": adapter, "node/internal/netnstest": adapter, "cmd/internal/machines": leaf, "cmd/internal/badlink": leaf, "cmd/internal/archives": room, "cmd/internal/compose": room, "cmd/internal/contract": room,
 	"node/internal/statedir": room, "node/internal/series": room, "node/internal/electorate": room, "node/internal/images": room, "node/internal/reports": room, "node/internal/verified": room, "node/internal/component": room, "node/internal/freeze": room, "node/internal/agent": room, "cmd/internal/deb": room, "node/internal/text": leaf, "node/internal/systemd": adapter,
 	"node": composition, "node/api": composition, "node/daemon": composition,
+	"node/internal/alert": machine, "node/internal/alerting": composition, "node/internal/exposition": composition,
 	"netsim":       simulator,
 	"cmd/starling": command, "cmd/starlingd": command, "cmd/netsim": command,
 }
@@ -51,7 +52,9 @@ var within = map[string][]string{
 	"node/internal/freeze":      {"node/internal/statedir"},
 	"node/internal/agent":       {"node/internal/statedir"},
 	"node/api":                  {"node"},
-	"node/daemon":               {"node", "node/api"},
+	"node/daemon":               {"node", "node/api", "node/internal/alerting", "node/internal/exposition"},
+	"node/internal/alerting":    {"node", "node/api"},
+	"node/internal/exposition":  {"node", "node/api"},
 }
 
 // owners are the only packages that may name a library, with a space between them.

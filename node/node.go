@@ -68,6 +68,8 @@ type Config struct {
 	Advertise string
 	// Warnings come first in Status: what a person should know of how this Config was made.
 	Warnings []Warning
+	// Amend adds to each Status what runs beside the node; it must not block. Nil adds nothing.
+	Amend func(*Status)
 	// Profile is "lan" (the default), "mesh", "narrow" or "local"; the same in a whole swarm.
 	Profile string
 	// Components are the parts of the robot's software; none for a machine that

@@ -41,6 +41,8 @@ type NodeView struct {
 	Halted       bool              `json:"halted"`
 	Leaving      bool              `json:"leaving"`
 	Reports      []ReportView      `json:"reports"`
+	// Goodbye says of a member that is off that it said so before, to this node or to another.
+	Goodbye bool `json:"goodbye,omitempty"`
 }
 
 // A ReportView is what a robot last said of one component.
@@ -97,6 +99,7 @@ func (n *Node) Nodes() *Nodes {
 		for _, r := range reports[m.Index] {
 			w.add(n.viewReport(v, r))
 		}
+		w.Goodbye = w.State == gossip.Left.String() || w.State == gossip.Dead.String() && w.Leaving || n.gossip.LeftUnheard(m.Index)
 		out.Nodes = append(out.Nodes, w)
 	}
 	return out

@@ -56,6 +56,8 @@ type Status struct {
 	Seeds     []Seed          `json:"seeds"`             // images served from here
 	Transfer  Transfer        `json:"transfer"`          // how images use this machine's links
 	LastEvent uint64          `json:"last_event"`        // number of the newest event of this node
+	// Prometheus is the URL at which this node is scraped, if it can be.
+	Prometheus string `json:"prometheus,omitempty"`
 }
 
 // A Warning is something that a person should look at.
@@ -210,6 +212,9 @@ func (n *Node) Status() *Status {
 	s := &Status{
 		Schema: StatusSchema, Time: time.Now().UTC(), Warnings: []Warning{},
 		Quorum: Quorum{Voters: []Voter{}}, Components: []SwarmComponent{}, Quarantine: []ReleaseName{}, Here: n.here(), Seeds: []Seed{},
+	}
+	if n.cfg.Amend != nil {
+		defer n.cfg.Amend(s)
 	}
 	s.LastEvent, s.Transfer = n.events.last(), n.transfer()
 	s.Self.Key, s.Self.Platform, s.Self.Operator = n.key(), platform(), n.operator != nil

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
@@ -167,7 +168,7 @@ func (n *Node) warnIdle(v *verified.View, warn func(on bool, code, next, format 
 }
 
 // diskRefuses begins the reason in reports of a robot whose disk takes nothing.
-const diskRefuses = "its disk takes nothing: "
+const diskRefuses = reports.DiskRefuses
 
 // unwritten is why this node's disk takes nothing, in short; empty if it does.
 func (n *Node) unwritten() string {
@@ -209,7 +210,7 @@ func (n *Node) warnDisk(warn func(on bool, code, next, format string, args ...an
 
 const (
 	// noRoom begins the reason in reports of a robot that has no room for a release.
-	noRoom = "store: no space"
+	noRoom = reports.NoRoom
 	// keepLess is how a robot with a small disk takes releases.
 	keepLess = "a smaller reserve: in its configuration, and then: sudo systemctl restart starlingd"
 	makeRoom = "make room on its disk, or keep less in reserve: " + keepLess + "; it fetches again by itself"

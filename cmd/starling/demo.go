@@ -24,6 +24,8 @@ type demoOptions struct {
 	keep   bool
 	json   bool
 	stop   string
+
+	prometheus bool
 }
 
 func newDemoCommand() *cobra.Command {
@@ -49,6 +51,7 @@ every fact in it held.`,
 	}
 	c.Flags().IntVar(&o.robots, "robots", 12, "how many robots, 6 to 40")
 	c.Flags().BoolVar(&o.keep, "keep", false, "leave the swarm up, and print how to ship a directory of yours to it")
+	c.Flags().BoolVar(&o.prometheus, "prometheus", false, "as --keep, and leave a configuration with which Prometheus scrapes the swarm")
 	c.Flags().StringVar(&o.stop, "stop", "", "end a swarm that --keep left in this `directory`")
 	return c
 }
@@ -60,6 +63,11 @@ func runDemo(ctx context.Context, o demoOptions, out, errOut io.Writer) (err err
 	}
 	if o.robots < 6 || o.robots > 40 {
 		return usageError(fmt.Sprintf("--robots %d: want 6 to 40, so that there are canaries, two waves and four deciding robots", o.robots))
+	}
+	if o.keep = o.keep || o.prometheus; o.prometheus {
+		if err := openToPrometheus(); err != nil {
+			return err
+		}
 	}
 	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	defer cancel()
@@ -85,6 +93,11 @@ func runDemo(ctx context.Context, o demoOptions, out, errOut io.Writer) (err err
 			d.showLogs(errOut)
 		}
 		return err
+	}
+	if o.prometheus {
+		if err := d.writePrometheus(ctx); err != nil {
+			return err
+		}
 	}
 	if o.keep {
 		d.sayHowToGoOn()

@@ -37,6 +37,7 @@ func TestKeys(t *testing.T) {
 		"starling.invite/v1": invitation{}, "starling.join/v1": joined{}, "starling.node/v1": nodeDoc{}, "starling.plan/v1": planView{},
 		"starling.release/v1": releaseView{}, "starling.rollout/v1": rolloutDoc{}, "starling.signed/v1": signedRelease{}, "starling.step/v1": robotStep{},
 		"starling.verified/v1": releaseView{}, "starling.version/v1": versionInfo{}, stickSchema: freezeStick{}, drillSchema: drillRecord{}, "starling.drills/v1": listedDrills{},
+		"starling.prometheus-rules/v1": rulesFile{},
 	} {
 		lines = append(lines, promise.Keys("json", name, of)...)
 	}

@@ -124,6 +124,9 @@ func (c *cli) sayStatus(s *node.Status) {
 	rows = append(rows, hereRows(s)...)
 	rows = append(rows, seedRows(s)...)
 	rows = append(rows, transferRows(&s.Transfer)...)
+	if s.Prometheus != "" {
+		rows = append(rows, []string{"prometheus", s.Prometheus})
+	}
 	rows = append(rows, []string{"view of", seenWords(s)})
 	c.table(rows)
 }

@@ -25,7 +25,8 @@ var (
 // logs are for those who know the code.
 func TestMessagesSpeakToUsers(t *testing.T) {
 	var files []string
-	for _, pattern := range []string{"*.go", "../starlingd/*.go", "../netsim/*.go", "../../node/api/*.go", "../../node/daemon/*.go", "../../node/config/*.go", "../../node/status*.go", "../../node/warn*.go", "../../node/explain*.go"} {
+	for _, pattern := range []string{"*.go", "../starlingd/*.go", "../netsim/*.go", "../../node/api/*.go", "../../node/daemon/*.go", "../../node/config/*.go", "../../node/status*.go", "../../node/warn*.go", "../../node/explain*.go",
+		"../../node/internal/alerting/*.go", "../../node/internal/exposition/*.go"} {
 		found, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		require.NotEmpty(t, found, pattern)

@@ -37,6 +37,7 @@ func TestKeys(t *testing.T) {
 		node.StoreSchema: node.StoreView{}, node.StoreCheckSchema: node.StoreCheck{}, node.CollectedSchema: node.Collected{}, node.RoomSchema: node.Room{}, node.WorksSchema: node.Works{},
 		"starling.revocation/v1": node.Revocation{}, node.ReachSchema: node.Reached{}, "starling.halt/v1": node.Halting{},
 		"starling.imported/v1": Imported{}, "starling.health/v1": Health{}, DoneSchema: Outcome{}, ProblemSchema: Problem{},
+		AlertsSchema: Alerts{}, AlertTestSchema: AlertTest{}, AlertMessageSchema: AlertMessage{},
 		"event": node.Event{}, "gap": Gap{}, "invite": join.Invite{},
 		"POST /v1/conditions": node.ConditionsRequest{}, "POST /v1/gate": node.GateRequest{}, "POST /v1/invites": node.InviteRequest{}, "POST /v1/packs": packRequest{},
 	} {

@@ -7,11 +7,11 @@
 //	GET  /v1/trust /v1/roster /v1/documents/{kind}/{digest}    (bytes)
 //	GET  /v1/events?since=N    (SSE; id = number, Last-Event-ID, event "gap")
 //	GET  /v1/watch             (SSE; a whole status whenever it changes)
-//	GET  /v1/gate?component=C /v1/conditions
+//	GET  /v1/gate?component=C /v1/conditions /v1/alerts
 //	POST /v1/room                                              (a release as bytes)
 //	POST /v1/decisions /v1/trust /v1/halt /v1/publish          (signed bytes)
 //	POST /v1/import /v1/packs /v1/invites /v1/begin /v1/gate /v1/conditions /v1/rollback /v1/program
-//	POST /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
+//	POST /v1/alerts/test /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
 //	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/reach /v1/handover /v1/level
 //
 // Whoever may open the socket may look at everything. What changes the swarm
@@ -53,6 +53,8 @@ type Options struct {
 	// owner may look, and do what a robot's program needs.
 	Shared bool
 	Log    *slog.Logger // nil discards
+	// Alerts raises this node's alerts; nil is nobody.
+	Alerts Alerter
 }
 
 // A Server answers for one node. It is safe for concurrent use.
@@ -146,6 +148,8 @@ func (s *Server) routes() {
 	get("/v1/documents/{kind}/{digest}", s.getDocument)
 	get("/v1/gate", func(r *http.Request) (any, error) { return s.n.Gate(r.FormValue("component")) })
 	get("/v1/conditions", func(*http.Request) (any, error) { return s.n.Conditions(), nil })
+	get("/v1/alerts", s.getAlerts)
+	post("/v1/alerts/test", s.postAlertTest)
 	get("/v1/health", s.getHealth)
 	s.mux.HandleFunc("GET /v1/events", s.events)
 	s.mux.HandleFunc("GET /v1/watch", s.watch)

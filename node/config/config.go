@@ -53,6 +53,10 @@ type Config struct {
 	Transfer Transfer `yaml:"transfer"`
 	// Network is for networks that allow less than usual.
 	Network Network `yaml:"network"`
+	// Alerts says what people are told, and how.
+	Alerts Alerts `yaml:"alerts"`
+	// Prometheus lets Prometheus scrape this node.
+	Prometheus Prometheus `yaml:"prometheus"`
 	// API is the unix socket of the local API; empty is api.sock in Dir.
 	API string `yaml:"api"`
 	// APIGroup is a group of this machine that may use the local API as the robot's program

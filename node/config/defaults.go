@@ -25,6 +25,7 @@ func (c *Config) resolve(base string) {
 	for i, w := range c.Transfer.OnlyWhen {
 		c.Transfer.OnlyWhen[i] = human.Word(w)
 	}
+	c.Alerts.resolve(base)
 	c.Dir = StateDir(c.Dir)
 	if c.Components == nil {
 		c.Components = map[string]Component{manifest.DefaultComponent: {}}

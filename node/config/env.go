@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 )
@@ -52,6 +53,15 @@ func overrideStruct(v reflect.Value, prefix string, vars map[string]string) erro
 			*p = is
 		case *Mark:
 			if err := p.UnmarshalText([]byte(val)); err != nil {
+				return fmt.Errorf("%w: %s%s: %w", ErrConfig, EnvPrefix, key, err)
+			}
+		case *AlertLevel:
+			if err := p.UnmarshalText([]byte(val)); err != nil {
+				return fmt.Errorf("%w: %s%s: %w", ErrConfig, EnvPrefix, key, err)
+			}
+		case *time.Duration:
+			var err error
+			if *p, err = human.Duration(val); err != nil {
 				return fmt.Errorf("%w: %s%s: %w", ErrConfig, EnvPrefix, key, err)
 			}
 		case *Bytes:

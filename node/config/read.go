@@ -116,6 +116,12 @@ func (r *reader) tidy(n ast.Node, t reflect.Type) ast.Node {
 		if err := reflect.New(t).Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(text)); err != nil {
 			r.bad(n, "%v", err)
 		}
+	case t == reflect.TypeFor[Prometheus]():
+		is, ok := human.Bool(text)
+		if !ok {
+			r.bad(n, "%q: want true, false, or with an address: prometheus: {listen: \"HOST:PORT\"}", text)
+		}
+		return ast.Bool(like(n, fmt.Sprint(is)))
 	case t.Kind() == reflect.Bool:
 		is, ok := human.Bool(text)
 		if !ok {

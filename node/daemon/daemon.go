@@ -39,6 +39,7 @@ type Options struct {
 	again    bool // not the first try of this process; see Keep
 	warnings []node.Warning
 	agent    *agent.Config // nil unless this process updates itself
+	told     *telling
 }
 
 // Run opens a node and its API and runs both until ctx ends; then the node says
@@ -73,6 +74,8 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	if _, err := node.SwarmOf(c.Dir); err == nil && programs > 0 {
 		cfg.AnyPort = underSystemd(opts.Env)
 	}
+	opts.told = newTelling(c, opts.OperatorKey != nil, log)
+	cfg.Amend = opts.told.amend
 	n, err := node.New(cfg)
 	if err == nil {
 		err = errors.Join(serve(ctx, n, c, log, opts), n.Close())
@@ -105,7 +108,10 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 	defer stop()
 	g, inner := errgroup.WithContext(inner)
 	g.Go(func() error { return n.Run(inner) })
-	g.Go(func() error { return l.serve(inner, api.New(n, api.Options{Log: log, Shared: c.APIGroup != ""})) })
+	g.Go(func() error {
+		return l.serve(inner, api.New(n, api.Options{Log: log, Shared: c.APIGroup != "", Alerts: opts.told.alerts}))
+	})
+	g.Go(func() error { return opts.told.run(inner, n) })
 	g.Go(func() error { return systemd.run(inner, n, log) })
 	g.Go(func() error {
 		defer stop()

@@ -22,5 +22,5 @@ func oversights(c *config.Config) (all []string) {
 			}
 		}
 	}
-	return all
+	return append(all, unheard(c)...)
 }

@@ -9,6 +9,12 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
+// How the reason in a report begins.
+const (
+	DiskRefuses = "its disk takes nothing: "
+	NoRoom      = "store: no space" // for a release
+)
+
 // Table is member.Table for several goroutines.
 type Table struct {
 	mu sync.Mutex // guards t and at; never held across I/O

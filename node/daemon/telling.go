@@ -1,0 +1,64 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os/exec"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/alerting"
+	"github.com/starling-swarm/starling/node/internal/exposition"
+)
+
+// telling is what tells people of a node without their asking. Nothing that goes wrong with it ends the node.
+type telling struct {
+	alerts *alerting.Service
+	page   *exposition.Server // nil unless it is switched on
+}
+
+func newTelling(c *config.Config, operator bool, log *slog.Logger) *telling {
+	t := &telling{alerts: alerting.New(alerting.Config{
+		Alerts: c.Alerts, Dir: c.Dir, Profile: c.Profile, Swarm: operator || c.Base, Log: log,
+		Launcher: sync.OnceValue(func() install.Launcher { return launcher("alerts", c.Dir, log) }),
+	})}
+	if c.Prometheus.Enabled {
+		t.page = exposition.NewServer(c.Prometheus.Address(), log)
+	}
+	return t
+}
+
+func (t *telling) amend(s *node.Status) {
+	t.alerts.Amend(s)
+	if t.page != nil {
+		t.page.Amend(s)
+	}
+}
+
+// run returns nil when ctx has ended.
+func (t *telling) run(ctx context.Context, n *node.Node) error {
+	var g errgroup.Group
+	g.Go(func() error { return t.alerts.Run(ctx, n) })
+	if t.page != nil {
+		g.Go(func() error { return t.page.Run(ctx, n, t.alerts) })
+	}
+	return g.Wait()
+}
+
+// unheard are the oversights by which nobody would hear of an alert.
+func unheard(c *config.Config) (all []string) {
+	if argv := c.Alerts.Command; len(argv) > 0 {
+		if _, err := exec.LookPath(argv[0]); err != nil {
+			all = append(all, fmt.Sprintf("alerts.command cannot be run: %v", err))
+		}
+	}
+	if len(c.Alerts.WebhookHeaders) > 0 && c.Alerts.Webhook == "" {
+		all = append(all, "alerts.webhook_headers go nowhere: alerts.webhook is missing")
+	}
+	return all
+}

@@ -1,0 +1,39 @@
+package daemon
+
+import (
+	"context"
+	"net"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/config"
+)
+
+func TestANodeRunsWithoutItsPortForPrometheus(t *testing.T) {
+	other, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer other.Close()
+	c, key := operator(t, t.TempDir())
+	c.Prometheus = config.Prometheus{Enabled: true, Listen: other.Addr().String()}
+	ctx, cancel := context.WithCancel(t.Context())
+	opened, done := make(chan *node.Node, 1), make(chan error, 1)
+	go func() {
+		done <- Run(ctx, c, nil, Options{OperatorKey: key, Started: func(n *node.Node) { opened <- n }})
+	}()
+	n := <-opened
+	require.Eventually(t, func() bool {
+		s := n.Status()
+		return s.Joined && slices.ContainsFunc(s.Warnings, func(w node.Warning) bool { return w.Code == "prometheus_port" })
+	}, time.Minute, 10*time.Millisecond)
+	cancel()
+	require.NoError(t, <-done)
+}
+
+func TestACommandForAlertsThatIsNotThere(t *testing.T) {
+	c := &config.Config{Alerts: config.Alerts{Command: []string{"no-such-pager"}}}
+	require.Contains(t, oversights(c)[0], `alerts.command cannot be run: exec: "no-such-pager"`)
+}

@@ -1,0 +1,148 @@
+package alert
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	pace  = Pace{Apart: 5 * time.Minute, Calm: time.Minute, Memory: 2 * time.Hour}
+)
+
+// play steps once a minute through a story of one condition: x holds, . is well, ? is unknown, - is not watched,
+// and | is a restart. It returns what was told, below the minute: b, o or d.
+func play(story string, after time.Duration) string {
+	t, told := New(pace, nil), ""
+	for i, c := range story {
+		var holding []Condition
+		switch c {
+		case '|':
+			t, told = New(pace, t.Told()), told+" "
+			continue
+		case 'x':
+			holding = []Condition{{Key: Key{Rule: "r"}, For: after}}
+		}
+		said := " "
+		for _, n := range t.Step(start.Add(time.Duration(i)*time.Minute), holding, func(Key) Standing { return map[rune]Standing{'?': Unknown, '-': Unwatched}[c] }) {
+			said = string(n.State[:1])
+		}
+		told += said
+	}
+	return strings.TrimRight(told, " ")
+}
+
+func TestStories(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		after       time.Duration
+		story, told string
+	}{
+		{"once, and again when it is over", 0,
+			".xxxxxxxxxx....",
+			" b          o"},
+		{"not before its time", 3 * time.Minute,
+			"xxx.xxx.xxxx",
+			"           b"},
+		{"time in which nobody can tell does not count", 3 * time.Minute,
+			"xx?????xxx",
+			"         b"},
+		{"a short rest is no end", 0,
+			"x.x.x.x.x.x..",
+			"b           o"},
+		{"who cannot be asked stays as it was", 0,
+			"x????????.?.?..",
+			"b             o"},
+		{"a restart tells nothing again", 3 * time.Minute,
+			"xxxx|xxxxxx|??..|...",
+			"   b           o"},
+		{"a restart counts the time anew", 3 * time.Minute,
+			"xxx|xxxx",
+			"       b"},
+		{"what ends while the node is off is told", 0,
+			"x|..",
+			"b  o"},
+		{"what nobody watches is not called over", 0,
+			"xx--",
+			"b d"},
+		{"what ends before its turn is told all the same", 0,
+			"x..x.........",
+			"b o  b  o"},
+		{"what comes back must stay away for longer, until it is quiet", 0,
+			strings.Repeat("xxx...", 20),
+			"b   o b    ob"},
+	} {
+		t.Run(c.name, func(t *testing.T) { require.Equal(t, c.told, play(c.story, c.after)) })
+	}
+}
+
+func TestAHundredRobotsAreFewMessages(t *testing.T) {
+	tr := New(Pace{Gather: 15 * time.Second, Apart: 5 * time.Minute}, nil)
+	var holding []Condition
+	var counts []int
+	for step := range 100 { // one more falls silent every five seconds
+		for range 2 {
+			if len(holding) < 100 {
+				holding = append(holding, Condition{Key: Key{Rule: "silent", Member: fmt.Sprint("r", len(holding))}})
+			}
+		}
+		for _, n := range tr.Step(start.Add(time.Duration(step)*10*time.Second), holding, nil) {
+			counts = append(counts, len(n.Alerts))
+		}
+	}
+	require.Equal(t, []int{6, 60, 34}, counts)
+}
+
+func TestBound(t *testing.T) {
+	tr := New(Pace{}, nil)
+	var holding []Condition
+	for i := range Max + 3 {
+		holding = append(holding, Condition{Key: Key{Rule: "r", Name: fmt.Sprint(i)}})
+	}
+	well := func(Key) Standing { return Well }
+	tr.Step(start, holding, well)
+	require.Len(t, tr.On(), Max)
+	require.Equal(t, 3, tr.LeftOut())
+	tr.Step(start, holding[3:], well)
+	require.Len(t, tr.Step(start, holding[3:], well)[0].Alerts, 3, "they are taken up when there is room")
+	require.Zero(t, tr.LeftOut())
+}
+
+// Whatever happens, restarts too: beginnings and ends alternate, and at last people know how it stands.
+func TestBeginningsAndEndsAlternate(t *testing.T) {
+	for seed := range uint64(50) {
+		r, pace := rand.New(rand.NewPCG(seed, 0)), Pace{Gather: time.Minute, Apart: 5 * time.Minute, Calm: time.Minute, Memory: time.Hour}
+		tr, known, state := New(pace, nil), map[Key]bool{}, [6]int{}
+		keyOf := func(i int) Key { return Key{Rule: fmt.Sprint(i % 2), Member: string(rune('0' + i))} }
+		for step := range 600 {
+			var holding []Condition
+			for i := range state {
+				if step < 400 && r.IntN(6) == 0 {
+					state[i] = r.IntN(4) // a Standing, or it holds
+				}
+				if state[i] == 3 {
+					holding = append(holding, Condition{Key: keyOf(i), For: time.Duration(i) * time.Minute})
+				}
+			}
+			if step < 400 && r.IntN(40) == 0 {
+				tr = New(pace, tr.Told())
+			}
+			for _, n := range tr.Step(start.Add(time.Duration(step)*time.Minute), holding, func(k Key) Standing { return Standing(state[k.Member[0]-'0']) }) {
+				for _, a := range n.Alerts {
+					require.NotEqual(t, n.State == Begun, known[a.Key], "seed %d, step %d: %v", seed, step, n)
+					known[a.Key] = n.State == Begun
+				}
+			}
+		}
+		for i, s := range state {
+			if s != int(Unknown) {
+				require.Equal(t, s == 3, known[keyOf(i)], "seed %d, key %d", seed, i)
+			}
+		}
+	}
+}

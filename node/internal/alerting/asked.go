@@ -1,0 +1,60 @@
+package alerting
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// blank is what is shown while nothing is wrong.
+func (s *Service) blank() *api.Alerts {
+	a := &api.Alerts{Schema: api.AlertsSchema, Watches: "self", Rules: s.rules, On: []api.Alert{}, Unasked: []string{}, Older: []string{}}
+	switch {
+	case len(s.rules) == 0:
+		a.Watches = "nothing"
+	case s.cfg.Swarm:
+		a.Watches = "swarm"
+	}
+	return a
+}
+
+// Alerts are those that were on at the last look, and how the ways fare now.
+func (s *Service) Alerts() *api.Alerts {
+	a := *s.shown.Load()
+	a.Ways = append([]api.AlertWay{{Way: "log", Sent: s.said.Load()}}, s.out.standing()...)
+	return &a
+}
+
+// Test sends a message by each way, once, ahead of those that wait. Errors are node.ErrNotReady and ctx's.
+func (s *Service) Test(ctx context.Context) (*api.AlertTest, error) {
+	self := s.self.Load()
+	if self == nil {
+		return nil, node.ErrNotReady
+	}
+	select {
+	case s.testing <- struct{}{}:
+		defer func() { <-s.testing }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	m := heading(time.Now(), self, "test", "test")
+	m.Text = "a test of the alerts of " + m.Swarm + ", from " + m.From + ": nothing is wrong"
+	say(s.cfg.Log, &m)
+	out := &api.AlertTest{Schema: api.AlertTestSchema, Ways: make([]api.AlertWay, 1+len(s.out.ways))}
+	out.Ways[0].Way = "log"
+	var all sync.WaitGroup
+	for i, w := range s.out.ways {
+		all.Go(func() {
+			_, err := w.send(ctx, &m, 1)
+			out.Ways[1+i] = api.AlertWay{Way: w.name, To: w.to, Error: words(err)}
+			if err == nil {
+				s.out.tried(i, m.ID, nil, false) // it works: status warns no more
+			}
+		})
+	}
+	all.Wait()
+	return out, ctx.Err()
+}

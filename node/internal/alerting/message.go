@@ -1,0 +1,88 @@
+package alerting
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/internal/alert"
+)
+
+const (
+	// maxListed bounds the alerts that a message has in full, maxNamed the members that its text names, and
+	// maxSentences the alerts that its text spells out.
+	maxListed    = 20
+	maxNamed     = 10
+	maxSentences = 3
+)
+
+// heading is a message without its alerts.
+func heading(now time.Time, s *node.Status, rule, state string) api.AlertMessage {
+	id := sha256.Sum256(fmt.Append(nil, s.Self.Key, now.UnixNano(), rule, state))
+	return api.AlertMessage{
+		Schema: api.AlertMessageSchema, ID: hex.EncodeToString(id[:8]), Time: now.UTC().Truncate(time.Second), Swarm: s.Swarm, From: string(s.Self.ID),
+		Rule: rule, State: state, Members: []string{}, Alerts: []api.Alert{},
+	}
+}
+
+// compose puts a notice into words.
+func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
+	m := heading(now, s, n.Rule, string(n.State))
+	m.Count, m.Alerts = len(n.Alerts), view(n.Alerts[:min(len(n.Alerts), maxListed)])
+	var sentences []string
+	for i, a := range n.Alerts {
+		if a.Member != "" && (i == 0 || a.Member != n.Alerts[i-1].Member) {
+			m.Members = append(m.Members, a.Member)
+		}
+		said := a.Text
+		if n.State == alert.Over {
+			said = a.Over
+		}
+		if i == 0 || said != sentences[len(sentences)-1] {
+			sentences = append(sentences, said)
+		}
+	}
+	m.Text = some(sentences, maxSentences, "; ")
+	for _, r := range rules {
+		if r.name == n.Rule && r.many != "" && len(m.Members) > maxSentences {
+			format := r.many
+			if n.State == alert.Over {
+				format = r.manyOver
+			}
+			m.Text = fmt.Sprintf(format, len(m.Members)) + ": " + some(m.Members, maxNamed, " ")
+		}
+	}
+	switch n.State {
+	case alert.Begun:
+		m.Next = n.Alerts[0].Next
+		for _, a := range n.Alerts {
+			if a.Next != m.Next {
+				m.Next = "starling alerts"
+				break
+			}
+		}
+	case alert.Dropped:
+		m.Text = "not watched any more: " + m.Text
+	}
+	return m
+}
+
+// some joins the first few of a list, and counts the others.
+func some(list []string, few int, between string) string {
+	if len(list) <= few {
+		return strings.Join(list, between)
+	}
+	return fmt.Sprintf("%s%sand %d more", strings.Join(list[:few], between), between, len(list)-few)
+}
+
+func view(all []alert.Alert) []api.Alert {
+	out := make([]api.Alert, len(all))
+	for i, a := range all {
+		out[i] = api.Alert{Rule: a.Rule, Member: a.Member, Name: a.Name, Text: a.Text, Next: a.Next, Since: a.Since.UTC().Truncate(time.Second), Unknown: a.Unknown}
+	}
+	return out
+}

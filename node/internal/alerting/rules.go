@@ -1,0 +1,220 @@
+package alerting
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/internal/alert"
+	"github.com/starling-swarm/starling/node/internal/text"
+)
+
+const (
+	// maxText bounds each sentence of an alert, and maxName its name, in bytes.
+	maxText = 300
+	maxName = 100
+	// lately is how long after its last lie a member is a liar, as long as status warns of it.
+	lately = time.Hour
+	// signedTwice is the event of a lie that is never over.
+	signedTwice = "signed-twice"
+)
+
+// A look is all that the rules judge by.
+type look struct {
+	now      time.Time
+	status   *node.Status
+	nodes    []node.NodeView
+	events   []node.Event
+	answers  map[string]answer // by member
+	goodbyes map[string]bool   // members that are off and said so
+}
+
+// A rule finds what is wrong of one kind.
+type rule struct {
+	name  string
+	own   bool // a robot judges itself by it
+	judge func(*verdict)
+	// many and manyOver are said of several members, with their number.
+	many, manyOver string
+}
+
+var rules = []rule{
+	{"silent", false, silent, "%d robots are silent", "%d robots are not silent any more"},
+	{"battery", true, battery, "%d robots have a low battery", "%d robots have a charged battery again"},
+	{"disk", true, disk, "%d machines have a full disk", "%d machines have room on their disks again"},
+	{"threshold", true, threshold, "%d robots breach a threshold", "%d robots are back within a threshold"},
+	{"held", false, held, "", ""},
+	{"quorum", false, quorum, "", ""},
+	{"lies", false, lies, "%d members have sent what is not true", "%d members have sent nothing wrong for an hour"},
+	{"trust", false, trust, "", ""},
+}
+
+// A verdict is what the rules make of a look.
+type verdict struct {
+	look
+	cfg     *config.Alerts
+	rules   []string
+	members []*node.NodeView // those that are watched
+	watched map[string]bool  // the same by name
+	rule    string           // the one that judges now
+	holding []alert.Condition
+	unknown map[alert.Key]bool // anyName stands for all names
+}
+
+const anyName = "*"
+
+// judge applies the rules of these names, to all members or to this one.
+func judge(l look, cfg *config.Alerts, names []string, swarm bool) *verdict {
+	v := &verdict{look: l, cfg: cfg, rules: names, watched: map[string]bool{}, unknown: map[alert.Key]bool{}}
+	for i := range l.nodes {
+		if w := &l.nodes[i]; !w.Revoked && (swarm || w.Self) && !slices.Contains(cfg.Ignore, string(w.ID)) {
+			v.members, v.watched[string(w.ID)] = append(v.members, w), true
+		}
+	}
+	for _, r := range rules {
+		if v.rule = r.name; slices.Contains(names, r.name) {
+			r.judge(v)
+		}
+	}
+	return v
+}
+
+// holds notes a condition of the rule that judges.
+func (v *verdict) holds(member, name string, after time.Duration, w alert.Words) {
+	w = alert.Words{Text: text.Plain(w.Text, maxText), Next: text.Plain(w.Next, maxText), Over: text.Plain(w.Over, maxText)}
+	v.holding = append(v.holding, alert.Condition{Key: alert.Key{Rule: v.rule, Member: member, Name: text.Plain(name, maxName)}, Words: w, For: after})
+}
+
+// cannotTell keeps a condition of that rule from ending.
+func (v *verdict) cannotTell(member, name string) {
+	v.unknown[alert.Key{Rule: v.rule, Member: member, Name: text.Plain(name, maxName)}] = true
+}
+
+// standing is for conditions that do not hold.
+func (v *verdict) standing(k alert.Key) alert.Standing {
+	switch {
+	case !slices.Contains(v.rules, k.Rule), k.Member != "" && !v.watched[k.Member]:
+		return alert.Unwatched
+	case v.unknown[k], v.unknown[alert.Key{Rule: k.Rule, Member: k.Member, Name: anyName}]:
+		return alert.Unknown
+	}
+	return alert.Well
+}
+
+// warned makes a condition of the first warning with this code.
+func (v *verdict) warned(code, member, name string, after time.Duration, over string) bool {
+	for _, w := range v.status.Warnings {
+		if w.Code == code {
+			v.holds(member, name, after, alert.Words{Text: w.Text, Next: w.Next, Over: over})
+			return true
+		}
+	}
+	return false
+}
+
+// isOn reports whether a member is heard.
+func isOn(w *node.NodeView) bool { return w.State == "alive" || w.State == "suspect" }
+
+// alone reports whether this node hears nobody: then it knows nothing of the swarm.
+func (v *verdict) alone() bool { return v.status.Members.Alive+v.status.Members.Suspect <= 1 }
+
+func silent(v *verdict) {
+	next := "look for it; if it is gone for good: starling node revoke NAME"
+	if v.alone() {
+		next = "this machine hears nobody, and may be the one that is out of reach: starling status"
+	}
+	for _, w := range v.members {
+		if id := string(w.ID); !isOn(w) && w.Role != "operator" && !v.goodbyes[id] {
+			v.holds(id, "", v.cfg.SilentFor, alert.Words{
+				Text: id + " has been silent for " + span(v.cfg.SilentFor) + " or more, and said no goodbye", Next: next, Over: id + " is not silent any more",
+			})
+		}
+	}
+}
+
+func held(v *verdict) {
+	all := v.status.Beside
+	if r := v.status.Rollout; r != nil {
+		all = append([]node.RolloutView{*r}, all...)
+	}
+	for i := range all {
+		r := &all[i]
+		id := strconv.FormatUint(r.ID, 10)
+		which := fmt.Sprintf("rollout %s of %s %s", id, r.Component, r.Release.Version)
+		switch {
+		case r.Status == "held":
+			v.holds("", id, v.cfg.HeldFor, alert.Words{
+				Text: which + " is held: " + r.Reason, Over: which + " is not held any more",
+				Next: "starling rollout explain; to go on: starling rollout resume " + id + "; to take it back: starling rollout rollback " + id,
+			})
+		case i == 0: // status looks only at this one
+			v.warned("rollout_stands", "", id, v.cfg.HeldFor, which+" does not stand still any more")
+		}
+	}
+}
+
+func quorum(v *verdict) {
+	const danger, lost, back = "danger", "lost", "the swarm can decide again"
+	q := &v.status.Quorum
+	var off []string
+	for _, w := range q.Voters {
+		if !w.Alive {
+			off = append(off, string(w.ID))
+		}
+	}
+	switch {
+	case v.alone() && len(off) > 0: // all are switched off, or the rule silent tells
+		v.cannotTell("", anyName)
+	case v.warned("no_quorum", "", lost, v.cfg.QuorumFor, back), v.warned("no_leader", "", lost, 0, back):
+		v.cannotTell("", danger)
+	case !q.OK: // this node has just started
+		v.cannotTell("", anyName)
+	case len(off) > 0 && q.Alive <= q.Need:
+		v.holds("", danger, v.cfg.QuorumFor, alert.Words{
+			Text: fmt.Sprintf("%d of %d deciding robots are on: with one less nothing new can start; off: %s", q.Alive, len(q.Voters), strings.Join(off, ", ")),
+			Next: "switch on a deciding robot that is off, or bring it within reach", Over: "the swarm can spare a deciding robot again",
+		})
+	}
+}
+
+func lies(v *verdict) {
+	for _, e := range slices.Backward(v.events) { // the newest words count
+		next := "look at that machine, or take it out: starling node revoke " + e.Member
+		switch {
+		case !v.watched[e.Member]:
+		case e.Kind == signedTwice:
+			v.holds(e.Member, signedTwice, 0, alert.Words{Text: e.Text, Next: next})
+		case (e.Kind == "peer-fault" || e.Kind == "chunk-rejected") && v.now.Sub(e.Time).Abs() < lately:
+			v.holds(e.Member, "", 0, alert.Words{Text: e.Text, Next: next, Over: e.Member + " has sent nothing wrong for an hour"})
+		}
+	}
+	for _, w := range v.members {
+		v.cannotTell(string(w.ID), signedTwice) // events are forgotten, and this must not be
+	}
+	v.warned("alarm", "", "alarm", 0, "updates are not suspended any more")
+	v.warned("clone", "", "clone", 0, "no two machines are heard under one name any more")
+}
+
+func trust(v *verdict) {
+	const renewed = "the trust metadata was renewed"
+	if v.warned("trust_expired", "", "expired", 0, renewed) {
+		v.cannotTell("", "expires")
+	}
+	v.warned("trust_expires", "", "expires", 0, renewed)
+}
+
+// span is a time without zeros at its end.
+func span(d time.Duration) string {
+	s := d.String()
+	if strings.HasSuffix(s, "m0s") {
+		s = strings.TrimSuffix(s, "0s")
+	}
+	if strings.HasSuffix(s, "h0m") {
+		s = strings.TrimSuffix(s, "0m")
+	}
+	return s
+}

@@ -1,0 +1,125 @@
+package alerting
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/internal/alert"
+	"github.com/starling-swarm/starling/node/internal/reports"
+)
+
+const (
+	// margin is by how many hundredths a battery or disk must be better than its level for the alert to end.
+	margin = 5
+	// stale is the age of a value, when the robot answers, from which on it says nothing.
+	stale = 15 * time.Minute
+	// maxBreaches bounds the thresholds of one robot that are alerts at a time.
+	maxBreaches = 8
+)
+
+// An answer is what the rules need of a robot's metrics.
+type answer struct {
+	at            time.Time // when it was last asked
+	known         bool      // it has answered then; else the rest is empty
+	older         bool      // it does not know the question
+	battery, disk float64   // in hundredths; NaN is not known
+	breached      []node.MetricTrouble
+	// whole says that a threshold which is not among them is not breached. A robot that has just started knows
+	// of no breach yet, so that takes two answers in a row.
+	whole  bool
+	before []node.MetricTrouble // what the first of them had
+}
+
+// answerOf is the answer that follows last.
+func answerOf(now time.Time, m *node.MetricsView, last answer) answer {
+	fresh := func(name string) float64 {
+		if x, ok := m.Metric(name); ok && x.AgeSeconds < int64(stale/time.Second) {
+			return x.Value
+		}
+		return math.NaN()
+	}
+	return answer{
+		at: now, known: true, battery: fresh("battery_percent"), disk: fresh("disk_percent"),
+		breached: append([]node.MetricTrouble(nil), m.Breached[:min(len(m.Breached), maxBreaches)]...),
+		whole:    last.known && len(m.Breached) <= maxBreaches, before: last.breached,
+	}
+}
+
+// measured is what a member that is on has answered last.
+func (v *verdict) measured(w *node.NodeView) answer {
+	if a := v.answers[string(w.ID)]; a.known && isOn(w) {
+		return a
+	}
+	return answer{battery: math.NaN(), disk: math.NaN()}
+}
+
+func battery(v *verdict) {
+	low := float64(v.cfg.BatteryBelow)
+	for _, w := range v.members {
+		switch id, left := string(w.ID), v.measured(w).battery; {
+		case w.Role == "operator": // a laptop says so itself
+		case left < low:
+			v.holds(id, "", 0, alert.Words{Text: fmt.Sprintf("the battery of %s is at %.0f %%", id, math.Floor(left)), Next: "charge it", Over: "the battery of " + id + " is charged again"})
+		case !(left >= min(low+margin, (low+100)/2)): // nor NaN
+			v.cannotTell(id, "")
+		}
+	}
+}
+
+func disk(v *verdict) {
+	const next, refuses = "make room there; starling store gc on that machine may help", "refuses"
+	full := float64(v.cfg.DiskAbove)
+	for _, w := range v.members {
+		id := string(w.ID)
+		switch used := v.measured(w).disk; {
+		case used > full:
+			v.holds(id, "", 0, alert.Words{Text: fmt.Sprintf("the disk of %s is %.0f %% full", id, math.Ceil(used)), Next: next, Over: "the disk of " + id + " has room again"})
+		case !(used <= max(full-margin, full/2)):
+			v.cannotTell(id, "")
+		}
+		if why := v.diskRefuses(w); why != "" {
+			v.holds(id, refuses, 0, alert.Words{Text: id + ": " + why, Next: next, Over: "the disk of " + id + " takes what it must again"})
+		} else if !w.Self && (!isOn(w) || len(w.Reports) == 0) {
+			v.cannotTell(id, refuses)
+		}
+	}
+}
+
+// diskRefuses is what a member's node says of a disk that keeps it from its work; empty is nothing.
+func (v *verdict) diskRefuses(w *node.NodeView) string {
+	if w.Self {
+		for _, x := range v.status.Warnings {
+			if x.Code == "disk_full" || x.Code == "disk_reserve" || x.Code == "disk_refuses" && !strings.Contains(x.Text, reports.DiskRefuses) {
+				return x.Text
+			}
+		}
+	}
+	for i := range w.Reports {
+		switch r := &w.Reports[i]; {
+		case !isOn(w):
+		case strings.HasPrefix(r.Reason, reports.DiskRefuses):
+			return r.Reason
+		case strings.HasPrefix(r.Reason, reports.NoRoom) && r.Result == "deferred":
+			return "no room for a release" + strings.TrimPrefix(r.Reason, reports.NoRoom)
+		}
+	}
+	return ""
+}
+
+func threshold(v *verdict) {
+	for _, w := range v.members {
+		id, a := string(w.ID), v.measured(w)
+		if !a.whole {
+			v.cannotTell(id, anyName)
+		}
+		for _, b := range a.before {
+			v.cannotTell(id, b.Name)
+		}
+		for _, b := range a.breached {
+			v.holds(id, b.Name, 0, alert.Words{Text: id + ": " + b.Words, Next: "starling metrics " + id, Over: id + " is back within its threshold " + b.Name})
+		}
+	}
+}

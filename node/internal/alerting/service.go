@@ -1,0 +1,217 @@
+// Package alerting raises the alerts of a node: it looks at what the node knows, asks robots for what only they
+// know, has rules judge it and package alert decide what is news, and takes that out by the log, a command and a
+// webhook.
+//
+// The node never waits for it, and nothing that goes wrong here ends the node: status says so instead. What people
+// were told is written down, so a restart tells nothing again. Only a message that was leaving at the moment of a
+// power cut leaves twice, with the same id.
+package alerting
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/alert"
+)
+
+// Node is what is needed of a *node.Node.
+type Node interface {
+	Ready() <-chan struct{}
+	Status() *node.Status
+	Nodes() *node.Nodes
+	Events(since uint64) []node.Event
+	Metrics(ctx context.Context, id member.ID, day bool) (*node.MetricsView, error)
+}
+
+// Config is what a Service is made of.
+type Config struct {
+	config.Alerts
+	Dir     string // the node's
+	Profile string
+	// Swarm has it watch all members. Else it watches this one, if there is a command or a webhook.
+	Swarm    bool
+	Launcher func() install.Launcher // of the command
+	Log      *slog.Logger
+}
+
+// A Service is the alerts of one node. It is safe for concurrent use; Run runs once.
+type Service struct {
+	cfg     Config
+	tempo   tempo
+	rules   []string // those that are on
+	out     *outbox
+	asker   *asker
+	testing chan struct{} // holds a token while a test is under way
+
+	self    atomic.Pointer[node.Status] // names this node in a test; nil before it takes part
+	shown   atomic.Pointer[api.Alerts]  // without Ways
+	said    atomic.Uint64               // messages in the log
+	unsaved atomic.Pointer[string]      // why the file is behind; nil if it is not
+
+	// Run's own.
+	began    time.Time
+	tracker  *alert.Tracker
+	goodbyes map[string]bool
+}
+
+// New makes a Service; it opens and starts nothing.
+func New(c Config) *Service {
+	c.Alerts = c.Alerts.WithDefaults()
+	s := &Service{cfg: c, tempo: tempos[cmp.Or(c.Profile, node.DefaultProfile)], rules: []string{}, testing: make(chan struct{}, 1)}
+	s.out, s.asker = newOutbox(waysOf(&s.cfg), c.Log), &asker{every: c.AskEvery, pause: s.tempo.ask}
+	for _, r := range rules {
+		if (c.Swarm || r.own && len(s.out.ways) > 0) && !slices.Contains(c.Disable, r.name) && !slices.Contains(c.Disable, "all") {
+			s.rules = append(s.rules, r.name)
+		}
+	}
+	s.shown.Store(s.blank())
+	return s
+}
+
+// Run raises alerts from when the node takes part until ctx ends, and returns nil.
+func (s *Service) Run(ctx context.Context, n Node) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-n.Ready():
+	}
+	s.self.Store(n.Status())
+	if !s.cfg.Swarm && len(s.out.ways) == 0 {
+		return nil
+	}
+	m, err := recall(s.path(), s.self.Load().Swarm)
+	if err != nil {
+		s.cfg.Log.Warn("alerts of the last run unreadable, some may be told again", "err", err)
+	}
+	quiet := s.cfg.QuietTime
+	s.began = time.Now()
+	s.tracker, s.goodbyes = alert.New(alert.Pace{Gather: quiet / 20, Apart: quiet, Calm: quiet / 5, Memory: 24 * quiet}, m.Told), m.Goodbyes
+	s.out.add(m.Letters)
+
+	var others sync.WaitGroup
+	for i := range s.out.ways {
+		others.Go(func() { s.out.carry(ctx, i) })
+	}
+	if s.cfg.Swarm && s.measures() {
+		others.Go(func() {
+			s.asker.run(ctx, n, func(id string, err error) { s.cfg.Log.Debug("metrics not known", "member", id, "err", err) })
+		})
+	}
+	tick := time.NewTicker(s.tempo.look)
+	defer tick.Stop()
+	for s.step(ctx, n); ctx.Err() == nil; {
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+			s.step(ctx, n)
+		case <-s.out.changed:
+			s.save(nil)
+		}
+	}
+	others.Wait()
+	if len(s.out.changed) > 0 {
+		s.save(nil)
+	}
+	return nil
+}
+
+// measures reports whether a rule that is on needs metrics.
+func (s *Service) measures() bool {
+	return slices.ContainsFunc(rules, func(r rule) bool { return r.own && slices.Contains(s.rules, r.name) })
+}
+
+// step looks once, and tells what is news.
+func (s *Service) step(ctx context.Context, n Node) {
+	l := look{now: time.Now(), status: n.Status(), nodes: n.Nodes().Nodes, events: n.Events(0)}
+	if len(l.nodes) == 0 {
+		return // without a roster all would look revoked
+	}
+	l.goodbyes = goodbyesOf(l.nodes, s.goodbyes)
+	shown := s.blank()
+	l.answers = s.answers(ctx, n, l.nodes, shown)
+	v := judge(l, &s.cfg.Alerts, s.rules, s.cfg.Swarm)
+	var messages []api.AlertMessage
+	for _, notice := range s.tracker.Step(l.now, v.holding, v.standing) {
+		messages = append(messages, compose(l.now, l.status, notice))
+	}
+	letters, news := s.out.address(messages), s.cfg.Swarm && !maps.Equal(l.goodbyes, s.goodbyes)
+	if s.goodbyes = l.goodbyes; news || len(messages) > 0 || s.unsaved.Load() != nil {
+		s.save(letters)
+	}
+	for i := range messages {
+		say(s.cfg.Log, &messages[i])
+		s.said.Add(1)
+	}
+	s.out.add(letters)
+	shown.On, shown.LeftOut = view(s.tracker.On()), s.tracker.LeftOut()
+	s.shown.Store(shown)
+	s.self.Store(l.status)
+}
+
+// answers are the newest of the members that are on; shown is told whose are lacking.
+func (s *Service) answers(ctx context.Context, n Node, nodes []node.NodeView, shown *api.Alerts) map[string]answer {
+	if !s.measures() {
+		return nil
+	}
+	var others []string
+	for i := range nodes {
+		if w := &nodes[i]; s.cfg.Swarm && isOn(w) && !w.Self && !w.Revoked && w.Role != "operator" && !slices.Contains(s.cfg.Ignore, string(w.ID)) {
+			others = append(others, string(w.ID))
+		}
+	}
+	all := s.asker.want(others)
+	for _, id := range others {
+		if !all[id].known {
+			shown.Unasked = append(shown.Unasked, id)
+		}
+		if all[id].older {
+			shown.Older = append(shown.Older, id)
+		}
+	}
+	if m, err := n.Metrics(ctx, "", false); err == nil { // else its own alerts stay as they are
+		all[string(m.Node)] = answerOf(time.Now(), m, answer{known: time.Since(s.began) >= s.cfg.AskEvery})
+	}
+	return all
+}
+
+func (s *Service) path() string { return filepath.Join(s.cfg.Dir, "alerts") }
+
+// save writes down what was told, with letters that are about to be. People are told whether that works or not.
+func (s *Service) save(more []letter) {
+	letters := append(s.out.waiting(), more...)
+	m := memory{memoryFormat, s.self.Load().Swarm, s.tracker.Told(), letters[max(0, len(letters)-maxLetters):], s.goodbyes}
+	if err := m.save(s.path()); err != nil {
+		s.cfg.Log.Warn("alerts not written down", "err", err)
+		s.unsaved.Store(new(words(err)))
+		return
+	}
+	s.unsaved.Store(nil)
+}
+
+// Amend adds to a status what keeps alerts from people.
+func (s *Service) Amend(to *node.Status) {
+	for _, w := range s.out.standing() {
+		if w.Error != "" {
+			to.Warnings = append(to.Warnings, node.Warning{
+				Code: "alerts_unsent", Text: fmt.Sprintf("alerts do not get out by the %s, %d wait and %d are lost: %s", w.Way, w.Waiting, w.Lost, w.Error),
+				Next: "mend it, or alerts." + w.Way + " in this node's configuration, and then: starling alerts test",
+			})
+		}
+	}
+	if why := s.unsaved.Load(); why != nil {
+		to.Warnings = append(to.Warnings, node.Warning{Code: "alerts_unsaved", Text: "alerts are not written down, and a restart may tell them again: " + *why, Next: "look at the disk of " + s.cfg.Dir})
+	}
+}

@@ -1,0 +1,183 @@
+package exposition
+
+import (
+	"strconv"
+
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// forgotten is the age in seconds from which on a metric's last value is left out.
+const forgotten = 24 * 60 * 60
+
+// A view is what a page is made of.
+type view struct {
+	status  *node.Status
+	nodes   []node.NodeView // only where the whole swarm is watched: else each robot would have a series for each other
+	alerts  *api.Alerts
+	metrics *node.MetricsView
+}
+
+func (v *view) page() []byte {
+	p, s := &page{}, v.status
+	p.one("node_info", "Which member of which swarm this node is.", 1, "swarm", s.Swarm, "member", string(s.Self.ID), "role", s.Self.Role, "platform", s.Self.Platform)
+	p.one("node_joined", "Whether this node takes part in its swarm.", is(s.Joined))
+	p.family("warning", "A warning that starling status shows here.")
+	for _, w := range s.Warnings {
+		p.add(1, "code", w.Code)
+	}
+	if s.Joined {
+		p.swarm(s)
+		p.members(s, v.nodes)
+		p.rollouts(s)
+	}
+	p.components(s.Here)
+	p.alerts(v.alerts)
+	p.measured(v.metrics)
+	return p.text
+}
+
+func (p *page) swarm(s *node.Status) {
+	p.one("updates_frozen", "Whether updates are frozen.", is(s.Halted))
+	p.one("node_deciding", "Whether this node is one of those that decide.", is(s.Self.Voter))
+	p.one("node_leading", "Whether this node leads them.", is(s.Self.Leader))
+	if o, q := s.Order, &s.Quorum; o != nil {
+		p.one("order_index", "Number of the newest order that this node has verified.", float64(o.Index))
+		p.one("feature_level", "Feature level of the swarm.", float64(o.Level))
+		p.one("deciding_seats", "How many robots decide.", float64(len(q.Voters)))
+		p.one("deciding_needed", "How many of them must be on.", float64(q.Need))
+		p.one("deciding_on", "How many of them are on, as seen from here.", float64(q.Alive))
+		p.one("leader_known", "Whether one of them leads, as seen from here.", is(q.Leader != ""))
+	}
+	p.family("release_active_info", "The release that the swarm has made active.")
+	for _, c := range s.Components {
+		if c.Active != nil {
+			p.add(1, "component", c.Name, "version", c.Active.Version)
+		}
+	}
+	p.one("releases_blocked", "How many releases are blocked.", float64(len(s.Quarantine)))
+	p.family("peer_faults_total", "What others did wrong to this node.")
+	faults := map[string]uint64{}
+	for _, f := range s.Transfer.Faults {
+		faults[f.Kind] += f.Count
+	}
+	for _, kind := range []string{"wrong-bytes", "protocol", "false-have", "stalled", "flood"} {
+		p.add(float64(faults[kind]), "kind", kind)
+	}
+}
+
+func (p *page) members(s *node.Status, all []node.NodeView) {
+	m := &s.Members
+	p.family("members", "Members by how this node hears them.")
+	p.add(float64(m.Alive), "state", "alive")
+	p.add(float64(m.Suspect), "state", "suspect")
+	p.add(float64(m.Dead), "state", "dead")
+	p.add(float64(m.Left), "state", "left")
+	p.add(float64(m.Unheard), "state", "unheard")
+	each := func(value func(w *node.NodeView, on bool) bool) {
+		for i := range all {
+			if w := &all[i]; !w.Revoked {
+				p.add(is(value(w, w.State == "alive" || w.State == "suspect")), "member", string(w.ID), "role", w.Role)
+			}
+		}
+	}
+	p.family("member_up", "Whether this node hears the member.")
+	each(func(_ *node.NodeView, on bool) bool { return on })
+	p.family("member_silent", "Whether the member is not heard, and no goodbye of it is known.")
+	each(func(w *node.NodeView, on bool) bool { return !on && !w.Goodbye })
+}
+
+func (p *page) rollouts(s *node.Status) {
+	if s.Rollout == nil {
+		return
+	}
+	all := append([]node.RolloutView{*s.Rollout}, s.Beside...)
+	p.family("rollout_info", "The last rollout of a component, and where it stands.")
+	for i := range all {
+		r := &all[i]
+		p.add(1, "component", r.Component, "rollout", strconv.FormatUint(r.ID, 10), "version", r.Release.Version, "stage", r.Stage, "status", r.Status)
+	}
+	p.family("rollout_held", "Whether that rollout is held.")
+	for i := range all {
+		p.add(is(all[i].Status == "held"), "component", all[i].Component)
+	}
+	p.family("rollout_robots", "Robots by how far they are with that rollout, as far as this node hears them.")
+	for i := range all {
+		if c := all[i].Counts; c != nil {
+			states := []string{"fetching", "switching", "committed", "failed", "deferred"}
+			for j, count := range []int{c.Fetching, c.Switching, c.Committed, c.Failed, c.Deferred} {
+				p.add(float64(count), "component", all[i].Component, "state", states[j])
+			}
+		}
+	}
+}
+
+func (p *page) components(here []node.ComponentView) {
+	p.family("component_info", "What a component of this robot runs, and its phase.")
+	for i := range here {
+		c, version := &here[i], ""
+		if c.Running != nil {
+			version = c.Running.Version
+		}
+		p.add(1, "component", c.Name, "version", version, "phase", c.Phase)
+	}
+	each := func(name, help string, value func(*node.ComponentView) float64) {
+		p.family(name, help)
+		for i := range here {
+			p.add(value(&here[i]), "component", here[i].Name)
+		}
+	}
+	each("component_failed", "Whether it has failed with its newest release.", func(c *node.ComponentView) float64 { return is(c.Result == "failed") })
+	each("component_stopped", "Whether its program does not run though it may.", func(c *node.ComponentView) float64 { return is(c.Stopped != "") })
+	each("component_locked", "Whether its update lock keeps it from switching.", func(c *node.ComponentView) float64 { return is(!c.Gate.Open) })
+	each("component_healthy_seconds", "How long its program has been well.", func(c *node.ComponentView) float64 { return float64(c.HealthySeconds) })
+	each("component_crashes", "How often its program has ended by itself with this release.", func(c *node.ComponentView) float64 { return float64(c.Crashes) })
+	each("component_probe_failures", "How often its probes have failed with this release.", func(c *node.ComponentView) float64 { return float64(c.Failures) })
+	each("component_progress_ratio", "How much of the release on its way is here.", func(c *node.ComponentView) float64 { return float64(c.Progress) / 1000 })
+}
+
+func (p *page) alerts(a *api.Alerts) {
+	if a.Watches == "nothing" {
+		return
+	}
+	p.family("alert", "An alert that is on here.")
+	count := map[string]int{}
+	for _, x := range a.On {
+		count[x.Rule]++
+		p.add(1, "rule", x.Rule, "member", x.Member, "name", x.Name)
+	}
+	p.family("alerts", "How many alerts of a rule are on here.")
+	for _, rule := range a.Rules {
+		p.add(float64(count[rule]), "rule", rule)
+	}
+	each := func(name, help string, value func(api.AlertWay) uint64) {
+		p.family(name, help)
+		for _, w := range a.Ways {
+			p.add(float64(value(w)), "way", w.Way)
+		}
+	}
+	each("alert_messages_sent_total", "Messages that have left.", func(w api.AlertWay) uint64 { return w.Sent })
+	each("alert_messages_lost_total", "Messages that were given up.", func(w api.AlertWay) uint64 { return w.Lost })
+	each("alert_messages_waiting", "Messages that have not left yet.", func(w api.AlertWay) uint64 { return uint64(w.Waiting) })
+}
+
+func (p *page) measured(m *node.MetricsView) {
+	p.family("measured", "The newest value of a metric of this machine, in the unit of its source.")
+	for _, x := range m.Metrics {
+		if x.AgeSeconds < forgotten {
+			p.add(x.Value, "metric", x.Name)
+		}
+	}
+	p.family("measured_age_seconds", "How old that value is.")
+	for _, x := range m.Metrics {
+		p.add(float64(x.AgeSeconds), "metric", x.Name)
+	}
+	p.family("threshold_breached", "A threshold of this machine that is breached.")
+	for _, x := range m.Breached {
+		p.add(1, "threshold", x.Name)
+	}
+	p.family("source_failing", "A source of metrics that gives no values.")
+	for _, x := range m.Failing {
+		p.add(1, "source", x.Name)
+	}
+}
