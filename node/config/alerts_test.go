@@ -33,8 +33,8 @@ func TestPrometheusIsSwitchedOn(t *testing.T) {
 	} {
 		c, _, err := loadTelling(t, text)
 		require.NoError(t, err, text)
-		if require.Equal(t, want != "", c.Prometheus.Enabled, text); want != "" {
-			require.Equal(t, want, c.Prometheus.Address())
+		if require.Equal(t, want != "", c.Scraped.Enabled, text); want != "" {
+			require.Equal(t, want, c.Scraped.Address())
 		}
 	}
 }

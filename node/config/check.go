@@ -55,7 +55,7 @@ func (c *Config) faults() (all faults) {
 	if err := c.Store.check(); err != nil {
 		all.bad("store", "store: %v", err)
 	}
-	all = append(append(all, c.Alerts.faults()...), c.Prometheus.faults()...)
+	all = append(append(all, c.Alerts.faults()...), c.Scraped.faults()...)
 	for _, err := range c.checkTransfer() {
 		all.bad("transfer", "transfer: %v", err)
 	}

@@ -55,8 +55,8 @@ type Config struct {
 	Network Network `yaml:"network"`
 	// Alerts says what people are told, and how.
 	Alerts Alerts `yaml:"alerts"`
-	// Prometheus lets Prometheus scrape this node.
-	Prometheus Prometheus `yaml:"prometheus"`
+	// Scraped lets Prometheus scrape this node.
+	Scraped Prometheus `yaml:"prometheus"`
 	// API is the unix socket of the local API; empty is api.sock in Dir.
 	API string `yaml:"api"`
 	// APIGroup is a group of this machine that may use the local API as the robot's program

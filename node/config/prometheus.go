@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// Prometheus has the node answer /metrics over HTTP. "prometheus: true" is enough.
+// Prometheus may read the page /metrics of this node. "prometheus: true" is enough.
 type Prometheus struct {
 	// Enabled switches it on; where the file has other keys of this section and not this one, it is true.
 	Enabled bool `yaml:"enabled"`

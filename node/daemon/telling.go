@@ -27,8 +27,8 @@ func newTelling(c *config.Config, operator bool, log *slog.Logger) *telling {
 		Alerts: c.Alerts, Dir: c.Dir, Profile: c.Profile, Swarm: operator || c.Base, Log: log,
 		Launcher: sync.OnceValue(func() install.Launcher { return launcher("alerts", c.Dir, log) }),
 	})}
-	if c.Prometheus.Enabled {
-		t.page = exposition.NewServer(c.Prometheus.Address(), log)
+	if c.Scraped.Enabled {
+		t.page = exposition.NewServer(c.Scraped.Address(), log)
 	}
 	return t
 }

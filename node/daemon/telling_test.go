@@ -18,7 +18,7 @@ func TestANodeRunsWithoutItsPortForPrometheus(t *testing.T) {
 	require.NoError(t, err)
 	defer other.Close()
 	c, key := operator(t, t.TempDir())
-	c.Prometheus = config.Prometheus{Enabled: true, Listen: other.Addr().String()}
+	c.Scraped = config.Prometheus{Enabled: true, Listen: other.Addr().String()}
 	ctx, cancel := context.WithCancel(t.Context())
 	opened, done := make(chan *node.Node, 1), make(chan error, 1)
 	go func() {
