@@ -26,6 +26,7 @@ func (c *Config) resolve(base string) {
 		c.Transfer.OnlyWhen[i] = human.Word(w)
 	}
 	c.Alerts.resolve(base)
+	c.Measure.resolve(base)
 	c.Dir = StateDir(c.Dir)
 	if c.Components == nil {
 		c.Components = map[string]Component{manifest.DefaultComponent: {}}
