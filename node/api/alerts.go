@@ -59,7 +59,7 @@ type AlertWay struct {
 	Error   string `json:"error,omitempty"` // of the last try
 }
 
-// An AlertTest says how a test message fared; only Way, To and Error of each are set.
+// An AlertTest says how a test message fared by each way: Sent is 1, or Error says why not.
 type AlertTest struct {
 	Schema string     `json:"schema"`
 	Ways   []AlertWay `json:"ways"`

@@ -29,7 +29,7 @@ func TestAlerts(t *testing.T) {
 func TestPrometheusIsSwitchedOn(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "", "prometheus: false": "", "prometheus: {enabled: no, listen: ':1'}": "",
-		"prometheus: true": "127.0.0.1:7949", "prometheus: on": "127.0.0.1:7949", "prometheus: {enabled: yes}": "127.0.0.1:7949", "prometheus:\n  listen: ':9100'": ":9100",
+		"prometheus:": "127.0.0.1:7949", "prometheus: true": "127.0.0.1:7949", "prometheus: on": "127.0.0.1:7949", "prometheus: {enabled: yes}": "127.0.0.1:7949", "prometheus:\n  listen: ':9100'": ":9100",
 	} {
 		c, _, err := loadTelling(t, text)
 		require.NoError(t, err, text)

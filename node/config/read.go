@@ -83,6 +83,10 @@ func (r *reader) bad(n ast.Node, format string, args ...any) {
 func (r *reader) tidy(n ast.Node, t reflect.Type) ast.Node {
 	text, isScalar := scalar(n)
 	switch n := n.(type) {
+	case *ast.NullNode:
+		if t == reflect.TypeFor[Prometheus]() { // who writes the key alone wants it
+			return ast.Bool(like(n, "true"))
+		}
 	case *ast.AnchorNode:
 		n.Value = r.tidy(n.Value, t)
 	case *ast.MappingNode:

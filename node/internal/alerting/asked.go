@@ -44,13 +44,14 @@ func (s *Service) Test(ctx context.Context) (*api.AlertTest, error) {
 	m.Text = "a test of the alerts of " + m.Swarm + ", from " + m.From + ": nothing is wrong"
 	say(s.cfg.Log, &m)
 	out := &api.AlertTest{Schema: api.AlertTestSchema, Ways: make([]api.AlertWay, 1+len(s.out.ways))}
-	out.Ways[0].Way = "log"
+	out.Ways[0] = api.AlertWay{Way: "log", Sent: 1}
 	var all sync.WaitGroup
 	for i, w := range s.out.ways {
 		all.Go(func() {
 			_, err := w.send(ctx, &m, 1)
 			out.Ways[1+i] = api.AlertWay{Way: w.name, To: w.to, Error: words(err)}
 			if err == nil {
+				out.Ways[1+i].Sent = 1
 				s.out.tried(i, m.ID, nil, false) // it works: status warns no more
 			}
 		})

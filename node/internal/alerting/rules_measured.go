@@ -119,7 +119,7 @@ func threshold(v *verdict) {
 			v.cannotTell(id, b.Name)
 		}
 		for _, b := range a.breached {
-			v.holds(id, b.Name, 0, alert.Words{Text: id + ": " + b.Words, Next: "starling metrics " + id, Over: id + " is back within its threshold " + b.Name})
+			v.holds(id, b.Name, 0, alert.Words{Text: id + ": " + b.Words, Next: "starling metrics " + id, Over: id + " does not breach this threshold any more: " + b.Name})
 		}
 	}
 }

@@ -122,7 +122,7 @@ func TestThreshold(t *testing.T) {
 		s.within(hour)
 		s.set("alive", 1)
 		s.within(4 * minute)
-		s.within(3*minute, "over: r01 is back within its threshold motor")
+		s.within(3*minute, "over: r01 does not breach this threshold any more: motor")
 	})
 }
 

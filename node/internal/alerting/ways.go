@@ -93,7 +93,9 @@ func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, er
 	why := "write into alerts.webhook the URL that it leads to"
 	if code/100 != 3 {
 		words, _ := io.ReadAll(io.LimitReader(resp.Body, maxComplaint)) // the number says enough without
-		why = string(words)
+		if why = string(words); strings.Contains(resp.Header.Get("Content-Type"), "html") { // its beginning says nothing
+			why = ""
+		}
 		if path := req.URL.Path; len(path) > 1 {
 			why = strings.ReplaceAll(why, path, "/…")
 		}
