@@ -92,7 +92,7 @@ func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, er
 	}
 	why := "write into alerts.webhook the URL that it leads to"
 	if code/100 != 3 {
-		words, _ := io.ReadAll(io.LimitReader(resp.Body, maxComplaint)) // the number says enough without
+		words, _ := io.ReadAll(io.LimitReader(resp.Body, maxComplaint))                     // the number says enough without
 		if why = string(words); strings.Contains(resp.Header.Get("Content-Type"), "html") { // its beginning says nothing
 			why = ""
 		}
