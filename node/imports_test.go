@@ -37,6 +37,7 @@ var layers = map[string]int{
 	"cmd/internal/locks": room,
 	"node/evidence":      adapter, "node/internal/logs": room, "node/internal/spool": room, "cmd/internal/preserved": composition,
 	"node": composition, "node/api": composition, "node/daemon": composition,
+	"node/internal/alert": machine, "node/internal/alerting": composition, "node/internal/exposition": composition,
 	"netsim":       simulator,
 	"cmd/starling": command, "cmd/starlingd": command, "cmd/netsim": command,
 }
@@ -55,7 +56,9 @@ var within = map[string][]string{
 	"node/evidence":             {"node/join"},
 	"cmd/internal/preserved":    {"node"},
 	"node/api":                  {"node"},
-	"node/daemon":               {"node", "node/api"},
+	"node/daemon":               {"node", "node/api", "node/internal/alerting", "node/internal/exposition"},
+	"node/internal/alerting":    {"node", "node/api"},
+	"node/internal/exposition":  {"node", "node/api"},
 }
 
 // owners are the only packages that may name a library, with a space between them.

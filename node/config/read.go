@@ -83,6 +83,10 @@ func (r *reader) bad(n ast.Node, format string, args ...any) {
 func (r *reader) tidy(n ast.Node, t reflect.Type) ast.Node {
 	text, isScalar := scalar(n)
 	switch n := n.(type) {
+	case *ast.NullNode:
+		if t == reflect.TypeFor[Prometheus]() { // who writes the key alone wants it
+			return ast.Bool(like(n, "true"))
+		}
 	case *ast.AnchorNode:
 		n.Value = r.tidy(n.Value, t)
 	case *ast.MappingNode:
@@ -116,6 +120,12 @@ func (r *reader) tidy(n ast.Node, t reflect.Type) ast.Node {
 		if err := reflect.New(t).Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(text)); err != nil {
 			r.bad(n, "%v", err)
 		}
+	case t == reflect.TypeFor[Prometheus]():
+		is, ok := human.Bool(text)
+		if !ok {
+			r.bad(n, "%q: want true, false, or with an address: prometheus: {listen: \"HOST:PORT\"}", text)
+		}
+		return ast.Bool(like(n, fmt.Sprint(is)))
 	case t.Kind() == reflect.Bool:
 		is, ok := human.Bool(text)
 		if !ok {
