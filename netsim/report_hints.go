@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -26,7 +27,7 @@ func (w *World) hints(r *Report) []string {
 		if p == nil {
 			continue
 		}
-		for _, h := range []string{hintCutShort(r, x, p, w.scenario.Duration), hintWideFailure(r, x, p), hintBriefCanary(r, x, p)} {
+		for _, h := range []string{hintCutShort(r, x, p, w.scenario.Duration), hintWideFailure(r, x, p), hintBriefCanary(r, x, p), hintWaitedInVain(r, x)} {
 			if h != "" {
 				list = append(list, h)
 			}
@@ -132,6 +133,38 @@ func hintBriefCanary(r *Report, x *RolloutResult, p *rollout.Plan) string {
 		return ""
 	}
 	return fmt.Sprintf("canary soak too brief: robots failed %s after they had switched to %s, the canaries soaked for %s", clock(late), x.Release, clock(soak))
+}
+
+// hintWaitedInVain is about batches that stayed open for robots that are off, when all others in them had committed.
+func hintWaitedInVain(r *Report, x *RolloutResult) string {
+	var waited float64
+	off := map[string]bool{}
+	for i := 1; i < len(x.Steps); i++ {
+		step, until := x.Steps[i-1], x.Steps[i].At
+		from, absent := step.At, []string(nil)
+		for _, robot := range step.Open {
+			done := slices.IndexFunc(r.Switches, func(s Switch) bool { return s.Robot == robot && s.Release == x.Release && s.Did == Committed })
+			switch {
+			case done >= 0:
+				from = max(from, r.Switches[done].At)
+			case slices.ContainsFunc(x.Without, func(l Left) bool { return l.Robot == robot && l.Why == isOff }):
+				absent = append(absent, robot)
+			default:
+				from = until
+			}
+		}
+		if step.Status != "running" || absent == nil || from >= until {
+			continue
+		}
+		waited += until - from
+		for _, robot := range absent {
+			off[robot] = true
+		}
+	}
+	if waited < max(time.Minute.Seconds(), (x.ended()-x.began())/10) {
+		return ""
+	}
+	return fmt.Sprintf("%s waited %s for robots that are off (%s): starling rollout skip, or a shorter --install-deadline", x.Release, clock(waited), strings.Join(slices.Sorted(maps.Keys(off)), " "))
 }
 
 // hintFullChannel is about radios that had no airtime left.

@@ -193,3 +193,16 @@ func TestClock(t *testing.T) {
 		require.Equal(t, want, clock(seconds))
 	}
 }
+
+// A batch that waits for a robot that is off counts from when its last other robot has committed.
+func TestHintOfWaitingInVain(t *testing.T) {
+	r := &Report{Switches: []Switch{{At: 160, Robot: "a", Release: "1.1", Did: Committed}}}
+	x := &RolloutResult{Release: "1.1", Asked: 90, Without: []Left{{Robot: "b", Why: isOff}}, Steps: []Step{
+		{At: 100, Status: "running", Open: []string{"a", "b"}}, {At: 400, Status: "running"}, {At: 410, Status: "done"},
+	}}
+	require.Contains(t, hintWaitedInVain(r, x), "1.1 waited 4m00s for robots that are off (b)")
+	r.Switches[0].At = 390
+	require.Empty(t, hintWaitedInVain(r, x), "the robot that is on took nearly as long")
+	r.Switches = nil
+	require.Empty(t, hintWaitedInVain(r, x), "or never came to an end")
+}
