@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -66,7 +65,7 @@ func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error)
 	if err != nil {
 		return nil, refuse(err.Error(), ErrUnable)
 	}
-	said, refused := exec.CommandContext(ctx, "systemd-run", args...).CombinedOutput()
+	said, refused := systemdTool(ctx, "systemd-run", args...).CombinedOutput()
 	s, err := serviceState(ctx, name)
 	if err != nil {
 		return nil, refuse(err.Error(), ErrUnable)

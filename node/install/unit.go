@@ -91,9 +91,16 @@ func NewUnit(cfg UnitConfig) (*Unit, error) {
 	}, nil
 }
 
+// systemdTool runs one of systemd's programs. They would tell NOTIFY_SOCKET how they end, and systemd complain of it.
+func systemdTool(ctx context.Context, name string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, name, args...)
+	cmd.Env = environ("NOTIFY_SOCKET")
+	return cmd
+}
+
 func systemctl(ctx context.Context, args ...string) ([]byte, error) {
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, "systemctl", args...)
+	cmd := systemdTool(ctx, "systemctl", args...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
