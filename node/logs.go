@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/logs"
@@ -94,6 +95,13 @@ func (n *Node) confidant(name string) (*member.Member, error) {
 	m := v.Roster.ByID(member.ID(name))
 	switch {
 	case m == nil:
+		var names []string
+		for i := range v.Roster.Members {
+			names = append(names, string(v.Roster.Members[i].ID))
+		}
+		if near := human.Nearest(name, names); near != "" && near != name {
+			return nil, fmt.Errorf("%w: %q; %s is a member", ErrNoMember, name, near)
+		}
 		return nil, fmt.Errorf("%w: %q", ErrNoMember, name)
 	case !n.isOperator(n.key()):
 		return nil, fmt.Errorf("%w: %s", ErrNotOperator, operatorsOnly)

@@ -22,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/install/recordfile"
+	"github.com/starling-swarm/starling/node/internal/series"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -119,6 +120,8 @@ func (d *decades) open(n *Node) {
 	require.NoError(d.t, err)
 	require.NoError(d.t, n.absences.open(n.dir.Path("absences")))
 	n.events, err = openEvents(n.dir.Path("history"))
+	require.NoError(d.t, err)
+	n.series, err = series.Open(n.dir.Path("metrics"))
 	require.NoError(d.t, err)
 	k, err := verified.Open(n.dir, n.member, n.key(), n.log)
 	require.NoError(d.t, err)

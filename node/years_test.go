@@ -36,6 +36,7 @@ var most = map[string]int64{
 	"docs/plan":     64,       // 64
 	"docs/roster":   8 * 128, "docs/trust": 8 * 64,
 	"history": 16 << 10, // two files
+	"metrics": 2 << 10,  // a fortnight of 64
 	"invites": 256,      // 256 of those that count no longer
 	"raft":    4 << 10,  // the logs and snapshots of two generations
 	"state/":  4,        // the record of an update, and the one before
@@ -122,6 +123,8 @@ func (d *decades) day(n int) {
 		n.absences.look(time.Now(), n.began, n.keeper.View(), map[member.Index]gossip.Member{i: {State: gossip.Alive}})
 		require.NoError(d.t, n.absences.save())
 	}
+	require.NoError(d.t, d.robot.series.Add(time.Now(), fmt.Sprintf("metric_%d", n/30), float64(n))) // names come and go
+	require.NoError(d.t, d.robot.series.Save(time.Now()))
 	if rest := 24*time.Hour - time.Since(began); rest > 0 {
 		time.Sleep(rest)
 	}

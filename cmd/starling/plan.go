@@ -34,8 +34,8 @@ type draftPlan struct {
 	room     node.Room  // as robots say; zero before they are asked
 	star     string     // the .star file with the images, while the agent does not have them
 	cost     cost
-	facts    *node.Facts       // as robots say; nil before they are asked
-	measured *node.MetricsView // of one robot, if the plan watches metrics
+	facts    *node.Facts // as robots say; nil before they are asked
+	measured *measuredBy // if the plan watches metrics
 	built    *buildChange
 }
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -30,6 +30,8 @@ func (w *watchFlag) Set(text string) error {
 	for part := range strings.SplitSeq(text, ",") {
 		if name, _, _ := strings.Cut(part, "="); rollout.CheckMetricName(strings.TrimSpace(name)) == nil {
 			w.metrics = append(w.metrics, part)
+		} else if t := strings.TrimSpace(part); len(t) > 2 && unicode.IsLetter(rune(t[0])) && strings.ContainsAny(t, "-./") {
+			w.metrics = append(w.metrics, part) // no time either: what is wrong with the name is said later
 		} else {
 			rest = append(rest, part)
 		}
@@ -85,43 +87,47 @@ func metricsWords(p *rollout.Plan) string {
 	return "compared after each watch time, and held if worse: " + strings.Join(all, ", ")
 }
 
-// askMeasured finds out which metrics the first robot that answers has. That none does is no fault: the
+// measuredBy is which metrics some robots have between them.
+type measuredBy struct{ robots, names []string }
+
+// lacks are those of the plan that none of them has.
+func (m *measuredBy) lacks(p *rollout.Plan) []rollout.Watch {
+	return slices.DeleteFunc(slices.Clone(p.Metrics), func(w rollout.Watch) bool { return slices.Contains(m.names, w.Name) })
+}
+
+// A person waits for so long, while so many robots are asked at most.
+const measuredWithin, mostMeasured = 3 * time.Second, 8
+
+// askMeasured asks robots until each metric of the plan is found. That none answers is no fault: the
 // plan then has nothing to warn of.
 func (p *draftPlan) askMeasured(ctx context.Context, v *view) {
-	if len(p.plan.Metrics) == 0 || p.measured != nil {
+	if p.measured != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, measuredWithin)
 	defer cancel()
+	m := &measuredBy{}
 	for _, name := range v.roster.Names(taking(p.preview)) {
-		if m, err := v.client.Metrics(ctx, member.ID(name), false); err == nil || ctx.Err() != nil {
-			p.measured = m
+		if len(m.lacks(p.plan)) == 0 || len(m.robots) == mostMeasured || ctx.Err() != nil {
 			return
+		}
+		if answer, err := v.client.Metrics(ctx, member.ID(name), false); err == nil {
+			p.measured, m.robots = m, append(m.robots, name)
+			for _, metric := range answer.Metrics {
+				m.names = append(m.names, metric.Name)
+			}
 		}
 	}
 }
 
-// measuredWithin is how long a person waits for that.
-const measuredWithin = 3 * time.Second
-
-// metricWarnings name what the plan watches and that robot does not measure: mostly it is misspelt.
+// metricWarnings name what the plan watches and those robots do not measure: mostly it is misspelt.
 func (p *draftPlan) metricWarnings() (out []string) {
 	if p.measured == nil {
 		return nil
 	}
-	var has []string
-	for _, m := range p.measured.Metrics {
-		has = append(has, m.Name)
-	}
-	for _, w := range p.plan.Metrics {
-		if slices.Contains(has, w.Name) {
-			continue
-		}
-		text := fmt.Sprintf("%s has no metric %s; unless the release brings it, the rollout will hold", p.measured.Node, w.Name)
-		if near := human.Nearest(w.Name, has); near != "" {
-			text += "; did you mean " + near + "?"
-		}
-		out = append(out, text)
+	for _, w := range p.measured.lacks(p.plan) {
+		out = append(out, fmt.Sprintf("no robot that was asked (%s) has a metric %s; unless the release brings it, the rollout will hold%s",
+			strings.Join(p.measured.robots, " "), w.Name, didYouMean(w.Name, p.measured.names)))
 	}
 	return out
 }

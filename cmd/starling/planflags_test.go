@@ -72,8 +72,8 @@ func TestFormerNamesOfFlags(t *testing.T) {
 	require.EqualValues(t, 10800, now.CanaryGate.SoakSeconds)
 	require.True(t, now.HIL && now.DespiteQuarantine)
 
-	_, err := parsePlan(t, "--soak", "soon")
-	require.ErrorContains(t, err, `--watch "soon"`)
+	_, err := parsePlan(t, "--soak", "2 ages")
+	require.ErrorContains(t, err, `--watch "2 ages"`)
 }
 
 // --careful asks for days, and for a person; what is typed counts on top of it.
@@ -129,7 +129,7 @@ func TestTransferKnobs(t *testing.T) {
 func TestNonsenseKnobs(t *testing.T) {
 	for _, args := range [][]string{
 		{"--canary", "5"}, {"--canary", "101%"}, {"--canary", "-1%"}, {"--canary", "NaN%"}, {"--canary", "1.23%"}, {"--canary", ""},
-		{"--waves", ""}, {"--waves", "50%,,100%"}, {"--soak", "soon"}, {"--soak", "-1s"}, {"--soak", "99999d"}, {"--soak", "xd"},
+		{"--waves", ""}, {"--waves", "50%,,100%"}, {"--soak", "2 ages"}, {"--watch", "path-error"}, {"--soak", "-1s"}, {"--soak", "99999d"}, {"--soak", "1xd"},
 		{"--batch", "0"}, {"--batch", "many"}, {"--batch", "70000"}, {"--floor", "role:2"}, {"--floor", "role=x"}, {"--floor", "role=x:-1"},
 		{"--prefetch", "some"}, {"--on-operator-lost", "revert"}, {"--on-canary-fail", "advance"}, {"--hold-after", "lunch"},
 		{"--max-rate", "fast"}, {"--max-rate", "0"}, {"--max-rate", "1KiB/s"}, {"--max-rate", "-1MiB/s"}, {"--max-rate", "up=1MiB/s,up=1MiB/s"},
@@ -190,7 +190,7 @@ func TestAPlanMayBeAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "field.yaml")
 	text := k.planText()
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
-	require.Contains(t, text, "\n# how long each canary is watched, and must stay healthy\nwatch: 3h\n")
+	require.Contains(t, text, "\n# how long each canary is watched, and must stay healthy; names among it are --metrics: 30m,path_error_m\nwatch: 3h\n")
 	require.Contains(t, text, "\n#wave-watch: 30m\n")
 	again := flags()
 	again.file = path
@@ -204,7 +204,7 @@ func TestAPlanMayBeAFile(t *testing.T) {
 		"version: 1.2":     `there is no "version" in a plan`,
 		"max-failures: no": "want a number",
 		"canary: 5%\n- x":  "field.yaml: ",
-		"soak: soon":       "--watch \"soon\"",
+		"soak: 2 ages":       "--watch \"soon\"",
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		k := flags()

@@ -84,10 +84,10 @@ func TestAWorseMetricHoldsAndNeverReverts(t *testing.T) {
 	require.Equal(t, Revert, r.Plan.CanaryGate.OnFail)
 	require.Equal(t, ByMetrics, r.Held)
 	who := robots(c.Trial)
-	require.Equal(t, "canary: "+who+": path_error_m 0.21, the week before 0.12; 9 robots on 1.4: 0.11 to 0.14; worse by 75 %", r.Reason)
+	require.Equal(t, "canary: "+who+": path_error_m 0.21, before the release 0.12; 9 robots on 1.4: 0.11 to 0.14; worse by 75 %", r.Reason)
 	require.Equal(t, []string{
 		r.Reason + " (too few robots to prove it)",
-		"canary: " + who + ": speed_mps 1.5, the week before 1.5; 9 robots on 1.4: 1.5 to 1.5; not worse (too few robots to show less than the limit)",
+		"canary: " + who + ": speed_mps 1.5, before the release 1.5; 9 robots on 1.4: 1.5 to 1.5; not worse (too few robots to show less than the limit)",
 	}, r.Comparison.Explain(&r.Plan))
 	require.Empty(t, g.state.Polls())
 	require.Empty(t, r.Comparison.Answers)
@@ -114,7 +114,7 @@ func TestEachStageIsComparedAndTheLastWithItsHistory(t *testing.T) {
 		g.untilCompared()
 	}
 	require.Equal(t, []string{"canary: 2 against 18", "wave 1: 6 against 12", "wave 2: 12 against 0", "soak: 20 against 0"}, seen)
-	require.Contains(t, Explain(g.state.Order()), "final watch: robot 0, robot 2 and 8 more: path_error_m 0.21, the week before 0.12; worse by 75 %")
+	require.Contains(t, Explain(g.state.Order()), "final watch: robot 0, robot 2 and 8 more: path_error_m 0.21, before the release 0.12; worse by 75 %")
 	g.command(VerbResume)
 	require.NoError(t, g.advance())
 	require.Equal(t, order.Finished, g.state.Rollout.Status)

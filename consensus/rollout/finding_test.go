@@ -54,7 +54,7 @@ func TestFind(t *testing.T) {
 		"a good robot that got worse":   {200, "100/50", "100/100 101/100 99/100", Worse, "worse by 100 %"},
 		"errors where there were none":  {200, "1/0", "0/0 0/0", Worse, "worse, from next to nothing"},
 		"all are zero":                  {200, "0/0", "0/0 0/0", NotWorse, "not worse"},
-		"below zero":                    {200, "-5/-10", "-10/-10 -10/-10", Worse, "-5, the week before -10"},
+		"below zero":                    {200, "-5/-10", "-10/-10 -10/-10", Worse, "-5, before the release -10"},
 		"history alone":                 {200, "130/100 125/100 122/100 99/100", "", Worse, "other work or weather would look the same"},
 		"history alone, a little":       {200, "110/100 110/100 110/100 110/100 110/100 110/100 110/100", "", NotWorse, "only a change beyond the limit counts"},
 		"history alone, up and down":    {200, "200/100 200/100 50/100", "", NotWorse, ""},
@@ -192,5 +192,5 @@ func TestTwoDeviationsAreFoundByFiveAgainstTwenty(t *testing.T) {
 // Every processor must find the same, to the word: .ci/long runs this one on others.
 func TestFindingsAreTheSameEverywhere(t *testing.T) {
 	n, found := fleet{robots: 100, metrics: 3, spread: 10, noise: 10, history: true}.held(t, DefaultPlan(), 200, 8, false)
-	require.Equal(t, "110 92373980296e26df871ea7e04ea414829505574fb71cccfcb5abb4efd6320feb", fmt.Sprint(n, " ", found))
+	require.Equal(t, "110 3063e34fb54b7a39a3de07a1a10a70ee5c0c6b3fdc99d18a7322174b6f765e2c", fmt.Sprint(n, " ", found))
 }

@@ -36,7 +36,7 @@ func (c *Comparison) silence() string { return "no metrics came from " + robots(
 
 // words say what was found, without what it proves:
 //
-//	robot 3: path_error_m 0.21, the week before 0.12; 9 robots on 1.4: 0.11 to 0.14; worse by 75 %
+//	robot 3: path_error_m 0.21, before the release 0.12; 9 robots on 1.4: 0.11 to 0.14; worse by 75 %
 func (f *Finding) words(w Watch, p *Plan) string {
 	who := robots(setOf(f.Robots...))
 	switch f.Verdict {
@@ -47,7 +47,7 @@ func (f *Finding) words(w Watch, p *Plan) string {
 	}
 	text := fmt.Sprintf("%s: %s %s", who, w.Name, f.Now)
 	if f.Before != nil {
-		text += fmt.Sprintf(", the week before %s", f.Before)
+		text += fmt.Sprintf(", before the release %s", f.Before)
 	}
 	on := "without it"
 	if !p.From.IsZero() {

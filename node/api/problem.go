@@ -124,7 +124,7 @@ var causes = []struct {
 	{node.ErrNoAnswer, Partly, "see whether it is on and within reach: starling node ls"},
 	{node.ErrNotSpoken, Refused, "try again in a minute; else update Starling there, or log in to it"},
 	{node.ErrNoMetrics, Refused, "update starling there"},
-	{node.ErrMetricsUnheard, Unreachable, "see whether it is on and within reach: starling node ls"},
+	{node.ErrMetricsUnheard, Partly, "see whether it is on and within reach: starling node ls"},
 	{node.ErrNoRollout, Usage, "starling rollout ls"},
 	{node.ErrNoImage, Usage, "give the agent the image: starling release import FILE.star"},
 	{node.ErrNoRelease, Usage, "starling release ls"},

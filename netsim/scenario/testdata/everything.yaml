@@ -32,10 +32,11 @@ base: {count: 2, radio: tactical, range: 900, place: {at: [3, 3]}}
 operators:
   - {name: north, radio: lte, range: 5, down: 50Mbit/s, start: 1s, at: [1, 2]}
   - {name: south}
+metrics: [{name: path_error_m, usual: 0.12, spread: 5%, noise: 20%, every: 30s}, {name: speed_mps}]
 releases:
   - {version: "1.0", size: 2097152, installed: true, variants: [{model: cart-a, size: 3MiB, behaviour: ok}, {model: cart-b, behaviour: slow-leak 5m}]}
   - {version: "1.1", size: 2MiB, shared: 60.50%, behaviour: unhealthy-after 120s}
-  - {version: "1.2", behaviour: fails-on cart-b}
+  - {version: "1.2", behaviour: fails-on cart-b, changes: [{metric: path_error_m, times: 1.75, model: cart-a}, {metric: speed_mps, gone: true}]}
   - {version: "9", component: nav}
   - {version: "10", component: nav, behaviour: fails-after-reboot}
 story:
@@ -45,6 +46,7 @@ story:
       version: "1.1"
       canary: 10%
       canary_min: 2
+      metrics: [path_error_m, speed_mps=-10%]
       first: cart-1 cart-2
       together: roam-1 roam-2
       only: robots but group=ring
@@ -131,6 +133,7 @@ expect:
   converge_within: 50m
   active: [nav/10]
   reverted: ["1.1"]
+  reverted_ran_on: 2
   max_out_of_service: 6%
   untouched: base
   left_behind: 10%
