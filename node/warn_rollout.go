@@ -38,6 +38,7 @@ func (n *Node) warnRollout(v *verified.View, all func() *Nodes, warn func(on boo
 	still, of := v.Now().Sub(n.moved(v.Order, p)), r.Open
 	if still < waitOf(r, p)+standsAfter {
 		n.warnAway(v, r, p, all, warn)
+		warnUnwatched(r, p, all, warn)
 		return
 	}
 	if of.Count() == 0 {
@@ -90,6 +91,27 @@ func (n *Node) warnAway(v *verified.View, r *order.Rollout, p *rollout.Plan, all
 		}
 	}
 	warn(len(why) > 0, "rollout_waits", next, "rollout %d of %s %s waits: %s", r.ID, r.Component, r.Release.Version, strings.Join(why[:min(len(why), maxNamed)], "; "))
+}
+
+// warnUnwatched names the robots that went out of reach before their watch time was over. The stage waits
+// for them, which nobody should learn when that time has passed. Its words do not change by the second.
+func warnUnwatched(r *order.Rollout, p *rollout.Plan, all func() *Nodes, warn func(on bool, code, next, format string, args ...any)) {
+	if r.Status != order.Running || r.Open.Count() > 0 || r.Stage != order.Canary && r.Stage != order.Wave {
+		return
+	}
+	g := gateNow(p, r.Stage)
+	var away []string
+	for _, w := range all().Nodes {
+		rep := w.report(r.Component)
+		if !r.Opened.Has(int(w.Index)) || w.Revoked || w.State != "dead" || w.Leaving || rep == nil || rep.runs() != r.Release.Digest {
+			continue
+		}
+		if rep.HealthySeconds < g.SoakSeconds || r.Opened.Count() == 1 && uint64(rep.HealthySeconds) < g.ExposureSeconds {
+			away = append(away, string(w.ID))
+		}
+	}
+	warn(len(away) > 0, "watch_waits", fmt.Sprintf("switch it on, or bring it within reach; to take the release back: starling rollout rollback %d", r.ID),
+		"the watch time stands still for %s: out of reach, without a goodbye", text.Clip(strings.Join(away, " "), 100))
 }
 
 // standsFor is what a rollout waits for that does not move, and what to do; empty if a robot in

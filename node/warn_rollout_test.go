@@ -131,6 +131,8 @@ func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 		{"it has no room", order.Running, order.Wave, false, time.Hour, NodeView{State: "alive", Reports: saysOf("1.0.0", "1.1.0", "fetching", "deferred", noRoom+": free 9 MiB more")}, batch + "1h0m0s; r01 is deferred: store: no space: free 9 MiB more → " + makeRoom + back},
 		{"it fetches", order.Running, order.Wave, false, time.Hour, NodeView{State: "alive", Reports: fetching}, ""},
 		{"a soak has its time", order.Running, order.Wave, true, 39 * time.Minute, NodeView{State: "dead"}, ""},
+		{"out of reach while it is watched", order.Running, order.Wave, true, time.Minute, NodeView{State: "dead", Reports: r02.Reports}, "watch_waits: the watch time stands still for r01: out of reach, without a goodbye → switch it on, or bring it within reach; to take the release back: starling rollout rollback 4"},
+		{"switched off while it is watched", order.Running, order.Wave, true, time.Minute, NodeView{State: "left", Reports: r02.Reports}, ""},
 		{"out of reach after the commit", order.Running, order.Wave, true, 40 * time.Minute, NodeView{State: "dead", SinceSeconds: 60}, soaks + "40m0s; r01 is out of reach from op since 1m0s → switch it on, or bring it within reach; it catches up by itself" + verbs},
 		{"a report is to come", order.Running, order.HIL, true, time.Hour, r02, "rollout_stands: rollout 4 of app 1.1.0 waits for the signed result of a bench test; nothing has moved for 1h0m0s → starling bench run app/1.1.0; or with another bench: starling report sign --stage bench --by BENCH 1.1.0"},
 		{"held", order.Held, order.Wave, true, 0, NodeView{}, "rollout_held: rollout 4 of app 1.1.0 is held in wave 0: r02 failed → to go on: starling rollout resume 4; to take it back: starling rollout rollback 4"},

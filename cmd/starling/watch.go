@@ -143,10 +143,11 @@ func (w *watcher) show(ctx context.Context, s *node.Status, r *node.RolloutView)
 	return nil
 }
 
-// stuck says why a rollout does not go on though nothing is wrong with it: the swarm cannot decide.
+// stuck says why a rollout does not go on though nothing is wrong with it: the swarm cannot decide, or
+// robots that are watched are not there.
 func stuck(s *node.Status, r *node.RolloutView) string {
 	for _, w := range s.Warnings {
-		if !r.Final && (w.Code == "no_quorum" || w.Code == "no_leader") {
+		if !r.Final && (w.Code == "no_quorum" || w.Code == "no_leader" || w.Code == "watch_waits") {
 			return "; " + w.Text
 		}
 	}
