@@ -57,6 +57,8 @@ type Alert struct {
 	Since time.Time `json:"since"` // when it was first seen
 	// Unknown says that it could not be looked at in the last step.
 	Unknown bool `json:"-"`
+	// Passed says that it was seen not to hold then.
+	Passed bool `json:"-"`
 }
 
 // A State is what a Notice says of its alerts.

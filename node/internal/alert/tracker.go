@@ -111,7 +111,7 @@ func (t *Tracker) holds(now time.Time, c Condition) {
 	if e.holds {
 		e.held += now.Sub(t.last)
 	}
-	e.Words, e.holds, e.Unknown, e.well = c.Words, true, false, time.Time{}
+	e.Words, e.holds, e.Unknown, e.Passed, e.well = c.Words, true, false, false, time.Time{}
 	switch {
 	case e.phase == pending && e.held >= c.For:
 		e.phase, e.waits = due, now
@@ -121,7 +121,7 @@ func (t *Tracker) holds(now time.Time, c Condition) {
 }
 
 func (t *Tracker) lacks(now time.Time, e *entry, s Standing) {
-	e.holds, e.Unknown = false, s == Unknown
+	e.holds, e.Unknown, e.Passed = false, s == Unknown, s == Well
 	switch {
 	case s == Unknown:
 		e.well = time.Time{}

@@ -38,7 +38,7 @@ func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 		if a.Member != "" && (i == 0 || a.Member != n.Alerts[i-1].Member) {
 			m.Members = append(m.Members, a.Member)
 		}
-		said := a.Text
+		said := textOf(a)
 		if n.State == alert.Over {
 			said = a.Over
 		}
@@ -71,6 +71,14 @@ func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 	return m
 }
 
+// textOf is what is wrong, or was: news may have waited, and an alert stays on until all has been well for a while.
+func textOf(a alert.Alert) string {
+	if a.Passed {
+		return a.Text + " (no longer)"
+	}
+	return a.Text
+}
+
 // some joins the first few of a list, and counts the others.
 func some(list []string, few int, between string) string {
 	if len(list) <= few {
@@ -82,7 +90,7 @@ func some(list []string, few int, between string) string {
 func view(all []alert.Alert) []api.Alert {
 	out := make([]api.Alert, len(all))
 	for i, a := range all {
-		out[i] = api.Alert{Rule: a.Rule, Member: a.Member, Name: a.Name, Text: a.Text, Next: a.Next, Since: a.Since.UTC().Truncate(time.Second), Unknown: a.Unknown}
+		out[i] = api.Alert{Rule: a.Rule, Member: a.Member, Name: a.Name, Text: textOf(a), Next: a.Next, Since: a.Since.UTC().Truncate(time.Second), Unknown: a.Unknown}
 	}
 	return out
 }

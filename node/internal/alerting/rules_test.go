@@ -278,3 +278,17 @@ func TestADiskThatFailsKeepsNobodyUntold(t *testing.T) {
 		s.within(hour, "begun: expired")
 	})
 }
+
+// News that has waited for its turn does not say that what has passed is so now.
+func TestWhatHasPassedIsToldAsSuch(t *testing.T) {
+	inSwarm(t, 2, func(s *swarm) {
+		s.measure("r01", "battery_percent", 10)
+		s.measure("r02", "battery_percent", 90)
+		s.start(config.Alerts{AskEvery: 20 * time.Second})
+		s.within(minute, "begun: the battery of r01 is at 10 %")
+		s.measure("r02", "battery_percent", 12)
+		s.within(minute)
+		s.measure("r02", "battery_percent", 90)
+		s.within(4*minute, "begun: the battery of r02 is at 12 % (no longer)")
+	})
+}
