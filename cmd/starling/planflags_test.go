@@ -204,7 +204,7 @@ func TestAPlanMayBeAFile(t *testing.T) {
 		"version: 1.2":     `there is no "version" in a plan`,
 		"max-failures: no": "want a number",
 		"canary: 5%\n- x":  "field.yaml: ",
-		"soak: 2 ages":       "--watch \"2 ages\"",
+		"soak: 2 ages":     "--watch \"2 ages\"",
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		k := flags()
