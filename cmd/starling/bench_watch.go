@@ -88,6 +88,7 @@ func (b *benchRun) installs(ctx context.Context, again string) error {
 // goesBack sees every robot of the bench keep the release before. The rollout is over as soon as they
 // try that; their trial, which no plan rules, takes longer.
 func (b *benchRun) goesBack(ctx context.Context) error {
+	b.c.note("waiting until the bench has been well on %s for its own min_healthy, a minute unless robot.yaml says otherwise", b.plan.From.Version)
 	over := func([]node.NodeView) bool { return b.r.Final }
 	return b.arrive(ctx, b.plan.From, "gone back to "+b.plan.From.Version, time.Time{}, benchBackTime, false, over)
 }
