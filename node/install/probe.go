@@ -148,10 +148,23 @@ func (p FileProbe) Probe(context.Context) error {
 		return err
 	}
 	if !bytes.Contains(data, []byte(p.Contains)) {
+		if p.leadsToPrivate(st) {
+			return fmt.Errorf("%s does not say %q", filepath.Base(p.Path), p.Contains)
+		}
 		line, _, _ := strings.Cut(strings.TrimSpace(string(data)), "\n")
 		return fmt.Errorf("%s says %q, not %q", filepath.Base(p.Path), line[:min(len(line), 60)], p.Contains)
 	}
 	return nil
+}
+
+// leadsToPrivate reports whether what was opened is not for everybody to read, and Path only a link to it. A
+// payload with fewer rights than the node may have laid that link, to have the node tell the swarm what is there.
+func (p FileProbe) leadsToPrivate(opened fs.FileInfo) bool {
+	if opened.Mode()&0o004 != 0 {
+		return false
+	}
+	named, err := os.Lstat(p.Path)
+	return err != nil || !os.SameFile(named, opened)
 }
 
 // A Watch is a prober, and how its answers are counted.

@@ -172,6 +172,9 @@ func (p FileProbe) read(context.Context) ([]byte, time.Time, error) {
 	if !st.Mode().IsRegular() {
 		return nil, time.Time{}, fmt.Errorf("%s is no plain file", p.Path)
 	}
+	if p.leadsToPrivate(st) {
+		return nil, time.Time{}, fmt.Errorf("%s is a link to a file that not everybody may read: name that file itself", p.Path)
+	}
 	data, err := io.ReadAll(io.LimitReader(in, maxSourceBytes))
 	data, written, err := whole(data, maxSourceBytes, err)
 	if !strings.HasPrefix(p.Path, "/sys/") && !strings.HasPrefix(p.Path, "/proc/") { // the kernel makes those as they are read
