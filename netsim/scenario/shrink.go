@@ -201,6 +201,10 @@ func (s *Scenario) simpler(try func(func(*Scenario))) {
 	for i := range s.Releases {
 		try(func(c *Scenario) { c.Releases[i].Variants = nil })
 		try(func(c *Scenario) { c.Releases[i].Behaviour = Behaviour{Kind: OK} })
+		try(func(c *Scenario) { c.Releases[i].Changes = nil })
+	}
+	for i := len(s.Metrics) - 1; i >= 0; i-- {
+		try(func(c *Scenario) { c.Metrics = slices.Delete(c.Metrics, i, i+1) })
 	}
 	for i := range s.Story {
 		try(func(c *Scenario) {
@@ -209,7 +213,7 @@ func (s *Scenario) simpler(try func(func(*Scenario))) {
 				strict.Fill(p)
 			}
 		})
-		for _, key := range []string{"first", "together", "only", "replace"} {
+		for _, key := range []string{"first", "together", "only", "replace", "metrics"} {
 			try(func(c *Scenario) {
 				if p := c.Story[i].Ship; p != nil {
 					fieldByKey(p, key).SetZero()
