@@ -88,7 +88,7 @@ func (s *terminal) upgrades(old *machine) {
 	s.refuses("starling swarm upgrade --yes", "waits for "+old.name+" (reads 2)", "→ update starling there")
 	s.restart(s.todays, old)
 	s.types(0, "starling swarm upgrade --yes")
-	s.operator.until("sees feature level 3", func(st *node.Status) bool { return st.Order.Level == 3 })
+	s.operator.until("sees the newest feature level", func(st *node.Status) bool { return st.Order.Level == st.Order.BuildLevel })
 }
 
 // choosesRobots leaves r4 out of a rollout.
