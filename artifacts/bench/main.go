@@ -26,12 +26,13 @@ import (
 
 // A bench runs cases.
 type bench struct {
-	dir    string // everything is below
-	out    io.Writer
-	rounds int
-	scale  int // sizes are divided by it
-	own    bool
-	picked []string // names of systems; none is all
+	stripes []byte // see settle
+	dir     string // everything is below
+	out     io.Writer
+	rounds  int
+	scale   int // sizes are divided by it
+	own     bool
+	picked  []string // names of systems; none is all
 	// profiles is where members that are Go programs leave profiles of their processor
 	// time; none if empty.
 	profiles string

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -73,7 +72,9 @@ func (b *bench) measureNodes(ctx context.Context, s setup) (r result, err error)
 	if err != nil {
 		return result{}, err
 	}
-	syscall.Sync() // as swarm.begin
+	if err := b.settle(); err != nil {
+		return result{}, err
+	}
 	used := f.cpuSeconds()
 	began := time.Now()
 	var come errgroup.Group

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
@@ -50,6 +49,7 @@ type swarm struct {
 	argv     []string
 	netns    *netnsNetwork // nil on loopback
 	profiles string        // see bench
+	prepare  func() error  // bench.settle
 	children []*child
 	began    time.Time
 }
@@ -64,7 +64,7 @@ func (b *bench) newSwarm(ctx context.Context, s setup) (*swarm, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &swarm{setup: s, dir: dir, argv: argv, profiles: b.profiles, children: make([]*child, s.fetchers+1)}
+	w := &swarm{setup: s, dir: dir, argv: argv, profiles: b.profiles, prepare: b.settle, children: make([]*child, s.fetchers+1)}
 	if err := w.open(ctx); err != nil {
 		return nil, errors.Join(err, w.close())
 	}
@@ -152,10 +152,11 @@ func (w *swarm) each(f func(i int, c *child) error) error {
 	return errors.Join(errs...)
 }
 
-// begin lets everybody go, once the disk has what the round before left in memory: it
-// would be this one's to wait for.
+// begin lets everybody go.
 func (w *swarm) begin() error {
-	syscall.Sync()
+	if err := w.prepare(); err != nil {
+		return err
+	}
 	w.began = time.Now()
 	return w.each(func(_ int, c *child) error { return c.tell("go") })
 }
