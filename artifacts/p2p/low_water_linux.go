@@ -1,7 +1,9 @@
 package p2p
 
 import (
+	"fmt"
 	"os"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -19,6 +21,18 @@ const (
 	// smaller overflows when its reader sleeps, and what is lost comes again much later.
 	leastBuffer = 64 << 10
 )
+
+// wakesWhenFull reports whether this is Linux 5.12 or later, which makes room for the mark, and wakes
+// the reader of a socket that has none left.
+var wakesWhenFull = sync.OnceValue(func() bool {
+	var u unix.Utsname
+	var major, minor int
+	if unix.Uname(&u) != nil {
+		return false
+	}
+	_, err := fmt.Sscanf(unix.ByteSliceToString(u.Release[:]), "%d.%d", &major, &minor)
+	return err == nil && (major > 5 || major == 5 && minor >= 12)
+})
 
 // A lowWater is from how many bytes on the kernel wakes the reader of a socket
 // (SO_RCVLOWAT). An end of the connection wakes it at once. The reader owns it.
@@ -39,6 +53,9 @@ func newLowWater(sys syscall.RawConn) (l lowWater) {
 		buffer, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF)
 		if err == nil && buffer >= leastBuffer {
 			l.most = buffer / lowWaterParts
+			if wakesWhenFull() {
+				l.most = max(l.most, bufferBytes)
+			}
 		}
 	})
 	return l
@@ -51,7 +68,7 @@ func (l *lowWater) await(fd, bytes int) (again bool, err error) {
 	if is <= want && want-is < packetBytes {
 		return false, nil
 	}
-	err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, want)
+	err = setSocketOption(fd, unix.SO_RCVLOWAT, int32(want))
 	switch {
 	case err == nil:
 		l.mark = want

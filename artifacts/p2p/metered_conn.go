@@ -107,7 +107,7 @@ func (p *meteredConn) Write(b []byte) (int, error) {
 
 // writeRaw writes to the raw connection.
 func (p *meteredConn) writeRaw(b []byte) (int, error) {
-	n, err := p.Conn.Write(b)
+	n, err := writeSocket(p.Conn, p.sys, b)
 	p.sent.Add(int64(n))
 	return n, err
 }
@@ -203,9 +203,9 @@ func (p *meteredConn) missing() int {
 // tryFill reads what the kernel has; done is false if that is nothing.
 func (p *meteredConn) tryFill(fd int) (done bool, err error) {
 	in := buffers.Get().(*buffer)
-	n, err := unix.Read(fd, in.b[:])
+	n, err := readSocket(fd, in.b[:])
 	for err == unix.EINTR {
-		n, err = unix.Read(fd, in.b[:])
+		n, err = readSocket(fd, in.b[:])
 	}
 	if n > 0 {
 		in.to = n

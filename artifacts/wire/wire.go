@@ -3,7 +3,8 @@
 // A stream of Protocol carries one image one way. The robot that fetches opens it
 // and says Hello: which image, which pieces it has. The robot that serves answers
 // with its own Hello, and tells of further pieces with Have, and with Lost of pieces
-// that turned out damaged. The fetcher tells the same to a seed, which counts
+// that turned out damaged. A server may tell of a piece whose last chunks are still on their
+// way to it, and sends them as they come. The fetcher tells the same to a seed, which counts
 // copies; others hear from it only what they have sent it, for then it is the turn of the
 // next. The fetcher sends Ask for a piece and gets its
 // missing chunks as Data. Each Ask is ended by exactly one Sent or Refuse; Cancel
@@ -57,7 +58,7 @@ type Hello struct {
 	Seed     bool            `cbor:"3,keyasint"` // offers: ask only for what is offered, unless a fallback request is due
 }
 
-// Have announces further pieces, verified and written.
+// Have announces further pieces, verified and written; from a server, perhaps their first chunks only.
 type Have struct {
 	_      struct{} `cbor:",toarray"`
 	Pieces []uint32
@@ -143,11 +144,14 @@ func Write(w io.Writer, f Frame) error {
 	if d, ok := f.(Data); ok {
 		return writeData(w, d)
 	}
-	body := canonical.Encode(f)
-	b := make([]byte, 5, 5+len(body))
-	binary.BigEndian.PutUint32(b, uint32(1+len(body)))
+	head := make([]byte, 5, 32)
+	b, ok := appendShort(head, f)
+	if !ok {
+		b = append(head, canonical.Encode(f)...)
+	}
+	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
 	b[4] = f.frameType()
-	_, err := w.Write(append(b, body...))
+	_, err := w.Write(b)
 	return err
 }
 
@@ -206,6 +210,9 @@ func (r *Reader) Read() (Frame, error) {
 			err = io.ErrUnexpectedEOF
 		}
 		return nil, err
+	}
+	if f := parseShort(head[4], body); f != nil {
+		return f, nil
 	}
 	return parse(head[4], body)
 }
