@@ -4,7 +4,7 @@
 // lacks, from all members at once: which piece of whom is the business of
 // package schedule, the frames are package wire's, the bytes lie in a Store.
 // What arrives is verified before it is written, and written before it is
-// announced, so no wrong byte is ever passed on; whoever sends wrong bytes is
+// passed on, so no wrong byte ever is; whoever sends wrong bytes is
 // named and banned. An operator's node seeds: it offers each piece once before
 // it repeats any, and says when it is safe to leave.
 package artifacts

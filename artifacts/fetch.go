@@ -27,6 +27,7 @@ type fetch struct {
 	live         map[envelope.Key]*session
 	retries      map[envelope.Key]retry // of members that have no session
 	nextLookup   time.Time              // when to look for members again
+	checked      time.Time              // when checkStalls looked last
 	dial         context.Context        // of dials alone: ends when the image is complete, for then nobody waits for them
 	recentChunks *recentChunks          // what came last, for those who fetch from here
 	bytes        int64                  // verified so far
@@ -243,10 +244,17 @@ func (f *fetch) oldest() *session {
 	return old
 }
 
+// stallsEvery is how often checkStalls looks at most: silence counts in seconds.
+const stallsEvery = 50 * time.Millisecond
+
 // checkStalls tells the schedule whom bytes came from, and ends sessions with peers that
 // owe something and have been silent for too long.
 func (f *fetch) checkStalls() {
 	now := time.Now()
+	if now.Sub(f.checked) < stallsEvery {
+		return
+	}
+	f.checked = now
 	for _, s := range f.live {
 		heard, owes := s.lastHeard()
 		f.plan.Heard(peerOf(s.peer), heard)
@@ -265,7 +273,7 @@ func (f *fetch) execute(asks []schedule.Ask) {
 			continue
 		}
 		if a.Abandon || a.Recall {
-			s.cancel(a.Piece)
+			s.cancel(a.Piece, a.Abandon)
 			s.send(wire.Cancel{Piece: uint32(a.Piece), Waiting: a.Recall})
 			continue
 		}

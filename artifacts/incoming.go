@@ -34,12 +34,15 @@ type incoming struct {
 	next  int       // the chunk that would follow
 	since time.Time // when the first of run came
 	last  time.Time // when a chunk came last
+
+	took time.Duration // how long the last chunk was waited for
 }
 
 // data takes one chunk. What it is may be found out later, in flush.
 func (in *incoming) data(ctx context.Context, d wire.Data) error {
 	s, n := in.s, int(d.Chunk)
-	if !s.chunkArrived(n) {
+	asked, ok := s.chunkArrived(n)
+	if !ok {
 		return fmt.Errorf("%w: sends chunk %d, which nobody asked for", errProtocol, n)
 	}
 	if s.f.store.HasChunk(n) {
@@ -51,7 +54,7 @@ func (in *incoming) data(ctx context.Context, d wire.Data) error {
 	}
 	now := time.Now()
 	fast := now.Sub(in.last) < batchTime
-	in.last = now
+	in.took, in.last = min(now.Sub(in.last), now.Sub(asked), stallTimeout), now
 	if len(in.batch) > 0 && (n != in.next || len(in.batch)+len(data) > batchBytes) {
 		if err := in.flush(ctx); err != nil {
 			return err
@@ -84,12 +87,14 @@ func (in *incoming) flush(ctx context.Context) error {
 func (in *incoming) take(ctx context.Context, first, end int, data []byte) error {
 	f := in.s.f
 	held, err := f.store.WriteRun(first, data)
-	if f.h.hasDownloaders() {
+	if held > 0 && f.h.hasDownloaders() {
+		bytes := 0
 		for n := first; n < first+held; n++ {
-			bytes := f.store.Manifest().Chunks[n].Bytes
+			bytes = int(f.store.Manifest().Chunks[n].Bytes)
 			f.recentChunks.put(n, data[:bytes])
 			data = data[bytes:]
 		}
+		in.passOn(first+held-1, bytes)
 	}
 	switch {
 	case errors.Is(err, manifest.ErrDigest):

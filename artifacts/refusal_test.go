@@ -47,7 +47,7 @@ func TestRefusals(t *testing.T) {
 	all := manifest.Bitmap{0b111}
 	for range 3 * maxRefused {
 		s.expect(3, all)
-		s.cancel(3)
+		s.cancel(3, false)
 		require.True(t, s.refusal(3))
 	}
 	s.expect(3, all) // once more, and now it is wanted

@@ -15,17 +15,28 @@ import (
 // maxSlotTime at most, and less if many wait: whoever receives slowly does not hold up
 // the others. The last of MaxServed streams waits for maxSlotWait at most, less than
 // schedule.MinPatience.
+//
+// The first pieces of an image are all that others have to pass on, and the links of those who
+// receive them are free. So a node that has rested begins with one slot, and has another after each
+// piecesPerSlot pieces; or all of them, once a slot's time has run out.
 const (
-	maxSendSlots = 4
-	maxSlotTime  = time.Second
-	minSlotTime  = 125 * time.Millisecond
-	maxSlotWait  = 4 * time.Second
+	maxSendSlots  = 5
+	piecesPerSlot = 3
+	restTime      = 3 * time.Second
+	maxSlotTime   = 1500 * time.Millisecond
+	minSlotTime   = 125 * time.Millisecond
+	maxSlotWait   = 4 * time.Second
 )
+
+// allSlots is after how many pieces there are maxSendSlots.
+const allSlots = (maxSendSlots - 1) * piecesPerSlot
 
 // sendSlots are given out in the order in which they were asked for.
 type sendSlots struct {
 	mu    sync.Mutex  // guards the fields below
 	inUse int         // <= maxSendSlots
+	sent  int         // pieces since the last rest, as far as they count; <= allSlots
+	last  time.Time   // when a slot was given back
 	queue []*sendSlot // those who wait; <= MaxServed
 }
 
@@ -42,13 +53,16 @@ func (t *sendSlots) acquire() (come <-chan struct{}, end func()) {
 	my := &sendSlot{granted: make(chan struct{}), asked: time.Now()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.inUse == 0 && my.asked.Sub(t.last) >= restTime {
+		t.sent = 0
+	}
 	t.queue = append(t.queue, my)
 	t.next()
-	return my.granted, func() { t.release(my) }
+	return my.granted, func() { t.release(my, 1) }
 }
 
-// release gives a slot back, or up.
-func (t *sendSlots) release(my *sendSlot) {
+// release gives a slot back, which counts as so many pieces, or up.
+func (t *sendSlots) release(my *sendSlot, pieces int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if my.released {
@@ -58,19 +72,27 @@ func (t *sendSlots) release(my *sendSlot) {
 	if my.timer != nil {
 		my.timer.Stop()
 		t.inUse--
+		t.sent, t.last = min(t.sent+pieces, allSlots), time.Now()
 	} else {
 		t.queue = slices.DeleteFunc(t.queue, func(q *sendSlot) bool { return q == my })
 	}
 	t.next()
 }
 
+// crowded reports whether somebody waits.
+func (t *sendSlots) crowded() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.queue) > 0
+}
+
 // next lets whoever waits the longest have a slot that is free.
 func (t *sendSlots) next() {
-	for t.inUse < maxSendSlots && len(t.queue) > 0 {
+	for t.inUse < 1+t.sent/piecesPerSlot && len(t.queue) > 0 {
 		first := t.queue[0]
 		t.queue = slices.Delete(t.queue, 0, 1)
 		t.inUse++
-		first.timer = time.AfterFunc(t.slotTime(), func() { t.release(first) })
+		first.timer = time.AfterFunc(t.slotTime(), func() { t.release(first, allSlots) })
 		close(first.granted)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 func TestSendSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var all sendSlots
+		all := sendSlots{sent: allSlots, last: time.Now()}
 		came := func(c <-chan struct{}) bool {
 			synctest.Wait()
 			select {
@@ -67,5 +67,38 @@ func TestSendSlotsAreShorterIfManyWait(t *testing.T) {
 		synctest.Wait()
 		require.Zero(t, all.inUse)
 		require.Less(t, maxSlotWait, schedule.MinPatience)
+	})
+}
+
+func TestSendSlotsBeginWithOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var all sendSlots
+		inUse := func() int {
+			synctest.Wait()
+			all.mu.Lock()
+			defer all.mu.Unlock()
+			return all.inUse
+		}
+		queue := func() (ends []func()) {
+			for range allSlots + 2*maxSendSlots {
+				_, end := all.acquire()
+				ends = append(ends, end)
+			}
+			return ends
+		}
+		for sent, end := range queue() {
+			if sent <= allSlots+1 {
+				require.Equal(t, min(1+sent/piecesPerSlot, maxSendSlots), inUse(), "after %d pieces", sent)
+			}
+			end()
+		}
+		time.Sleep(restTime)
+		ends := queue()
+		require.Equal(t, 1, inUse(), "it has rested")
+		time.Sleep(maxSlotTime)
+		require.Equal(t, maxSendSlots, inUse(), "a slow receiver does not hold up the others")
+		for _, end := range ends {
+			end()
+		}
 	})
 }

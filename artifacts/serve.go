@@ -50,6 +50,7 @@ type server struct {
 	announcedHave     manifest.Bitmap // pieces the other side knows we have
 	announcedCrossing manifest.Bitmap // pieces the other side knows are on their way here
 	announcedOffers   manifest.Bitmap // pieces the other side knows it is offered
+	gathering         time.Time       // since when it has not been told what is new; see gather
 	readAhead         readAhead
 	packer            packer
 }

@@ -15,6 +15,9 @@ import (
 // A server's writer tells the other side what is here and sends what it asked for,
 // one piece after the other; between chunks it passes on what is new.
 
+// gatherTime is how long a node that is busy sending keeps what is new to itself.
+const gatherTime = 150 * time.Millisecond
+
 // write says what is here and sends what is asked for.
 func (v *server) write(ctx context.Context) error {
 	v.announcedHave = v.h.have()
@@ -70,7 +73,7 @@ func (v *server) announce() error {
 	}
 	offers := v.h.outstanding(peerOf(v.peer)) // before what is here: an offer is of that
 	soon := v.h.getCrossing()                 // before as well: what has come is told as such
-	here := v.h.worthTelling(peerOf(v.peer), v.h.have(), v.announcedHave)
+	here := v.gather(v.h.worthTelling(peerOf(v.peer), v.h.announceable(), v.announcedHave))
 	if err := announceDiff(here, &v.announcedHave, v.put); err != nil {
 		return err
 	}
@@ -85,6 +88,23 @@ func (v *server) announce() error {
 		}
 	}
 	return nil
+}
+
+// gather is what of the pieces here is told now. While others wait for a send slot, to be asked for more is
+// of no use: what is new goes with the next chunk, or after gatherTime, for each packet wakes somebody.
+func (v *server) gather(here manifest.Bitmap) manifest.Bitmap {
+	fresh := here.Minus(v.announcedHave)
+	switch {
+	case fresh.Count() == 0 || v.w.Buffered() > 0 || v.x.cfg.Seed || !v.x.sendSlots.crowded():
+	case v.gathering.IsZero():
+		v.gathering = time.Now()
+		time.AfterFunc(gatherTime, func() { notify(v.wake) })
+		fallthrough
+	case time.Since(v.gathering) < gatherTime:
+		return here.Minus(fresh)
+	}
+	v.gathering = time.Time{}
+	return here
 }
 
 // announceCrossing says what is on its way here from another partition, and what no
@@ -145,6 +165,11 @@ func (v *server) piece(ctx context.Context, a ask) error {
 			return v.end(wire.Refuse{Piece: a.Piece})
 		}
 		n := p.First + k
+		if here, err := v.awaitChunk(ctx, int(a.Piece), n); err != nil {
+			return err
+		} else if !here {
+			return v.takeBack(a.Piece)
+		}
 		data, err := v.readAhead.next(v.h, n, n+consecutive(asked[i:]))
 		if err != nil {
 			return v.unreadable(a, n, err)

@@ -29,6 +29,7 @@ type servedImage struct {
 	subscribers  []chan struct{} // each of depth 1: what is here has changed; in the order of sessions, so that runs replay
 	downloaders  map[schedule.Peer]*server
 	holds        map[schedule.Peer]manifest.Bitmap // see setHolds; replaced, never changed
+	arriving     map[int]arrival                   // by piece; <= schedule.PerPeer for each session
 	offers       *schedule.Offers                  // nil unless seeding; set once
 	reofferTimer *time.Timer                       // fires when offers have not changed for a while; nil before the first
 	lookups      [2]int                            // how often what is here was looked up: begun, newest applied
@@ -51,7 +52,7 @@ func newServedImage(x *Exchange, s Store) *servedImage {
 	h := &servedImage{
 		x: x, digest: s.Digest(), bytes: m.Bytes(), pieces: m.Pieces(), chunks: m.Chunks, gone: make(chan struct{}),
 		callers:     make(chan envelope.Key, MaxSessions),
-		downloaders: map[schedule.Peer]*server{}, holds: map[schedule.Peer]manifest.Bitmap{},
+		downloaders: map[schedule.Peer]*server{}, holds: map[schedule.Peer]manifest.Bitmap{}, arriving: map[int]arrival{},
 	}
 	if x.cfg.Seed {
 		h.offers = schedule.NewOffers(len(h.pieces), rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
@@ -176,11 +177,17 @@ func (h *servedImage) setCrossing(soon manifest.Bitmap) {
 	h.mu.Lock()
 	same := bytes.Equal(h.crossing, soon)
 	h.crossing = soon
+	h.mu.Unlock()
+	if !same {
+		h.wakeServers()
+	}
+}
+
+// wakeServers wakes those who tell others what is here.
+func (h *servedImage) wakeServers() {
+	h.mu.Lock()
 	wake := slices.Clone(h.subscribers)
 	h.mu.Unlock()
-	if same {
-		return
-	}
 	for _, c := range wake {
 		notify(c)
 	}

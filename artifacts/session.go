@@ -36,6 +36,7 @@ type session struct {
 	news chan struct{} // depth 1: what is here has changed, or seed
 
 	mu    sync.Mutex // guards the fields below
+	asked time.Time  // when the peer began to owe some
 	heard time.Time  // when bytes came last, or when the peer began to owe some
 	// pendingChunks is the chunks, by piece, that were asked for and have not come. A
 	// piece stays until the peer has said its last of it.
@@ -44,6 +45,7 @@ type session struct {
 	// though it had said that it holds it, and nobody had told it to stop.
 	delivered, refused int
 	canceled           manifest.Bitmap // pieces that it was told to stop
+	abandoned          manifest.Bitmap // those of them that it shall stop though it has begun
 }
 
 // seedNews is how long what has come from others is gathered before a seed hears of it: it
@@ -77,16 +79,23 @@ func (s *session) expect(piece int, chunks manifest.Bitmap) {
 	defer s.mu.Unlock()
 	if len(s.pendingChunks) == 0 {
 		s.heard = time.Now()
+		s.asked = s.heard
 	}
 	s.pendingChunks[piece] = chunks.Clone()
-	s.canceled = s.canceled.Without(piece)
+	s.canceled, s.abandoned = s.canceled.Without(piece), s.abandoned.Without(piece)
 }
 
 // cancel notes that the peer is told to stop a piece: it may refuse it.
-func (s *session) cancel(piece int) {
+func (s *session) cancel(piece int, evenIfBegun bool) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.canceled = s.canceled.With(piece)
+	if evenIfBegun {
+		s.abandoned = s.abandoned.With(piece)
+	}
+	s.mu.Unlock()
+	if evenIfBegun {
+		s.f.h.arrivalOver(piece, s)
+	}
 }
 
 // refusal notes a refusal; false says that there have been too many.
@@ -114,25 +123,46 @@ func (s *session) hasDelivered() bool {
 	return s.delivered > 0
 }
 
-// chunkArrived takes a chunk off what is owed; false says that it is not.
-func (s *session) chunkArrived(chunk int) bool {
+// chunkArrived takes a chunk off what is owed, and says since when anything is; false says that it is not.
+func (s *session) chunkArrived(chunk int) (since time.Time, ok bool) {
 	piece := s.f.h.pieceOf(chunk)
 	if piece < 0 {
-		return false
+		return since, false
 	}
 	k := chunk - s.f.h.pieces[piece].First
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.pendingChunks[piece].Has(k) {
-		return false
+		return since, false
 	}
 	s.pendingChunks[piece] = s.pendingChunks[piece].Without(k)
-	return true
+	return s.asked, true
+}
+
+// owedBytes is what has not come of a piece, and whether it is still waited for.
+func (s *session) owedBytes(piece int) (bytes int, wanted bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, k := range s.pendingChunks[piece].All() {
+		bytes += int(s.f.h.chunks[s.f.h.pieces[piece].First+k].Bytes)
+	}
+	return bytes, !s.abandoned.Has(piece)
+}
+
+// owedPieces are those of which the peer has not said its last.
+func (s *session) owedPieces() (pieces manifest.Bitmap) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for piece := range s.pendingChunks {
+		pieces = pieces.With(piece)
+	}
+	return pieces
 }
 
 // pieceEnded notes that the peer has said its last of a piece. It returns how many chunks
 // did not come; ok is false if the piece was not asked for.
 func (s *session) pieceEnded(piece int) (left int, ok bool) {
+	s.f.h.arrivalOver(piece, s)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	chunks, ok := s.pendingChunks[piece]
@@ -179,6 +209,9 @@ func (s *session) emit(ctx context.Context, apply func(*fetch) error) error {
 // context of the whole fetch.
 func (s *session) run(all, ctx context.Context) {
 	err := s.exchange(ctx)
+	for _, piece := range s.owedPieces().All() {
+		s.f.h.arrivalOver(piece, s)
+	}
 	// An error says that the fetch is over.
 	_ = s.emit(all, func(f *fetch) error { f.sessionEnded(s, err); return nil })
 }
@@ -218,7 +251,6 @@ func (s *session) write(ctx context.Context, stream Stream) error {
 		return wire.Write(w, f)
 	}
 	store := s.f.store
-	defer s.f.h.subscribe(s.news)()
 	var gathered <-chan time.Time // when a seed hears what is new; nil is nothing
 	told := store.Have()
 	if err := put(wire.Hello{Format: wire.Format, Manifest: store.Digest(), Have: told.Trim()}); err != nil {
@@ -274,6 +306,7 @@ func (s *session) read(ctx context.Context, stream Stream) error {
 	}
 	if hello.Seed {
 		s.seed.Store(true)
+		defer s.f.h.subscribe(s.news)()
 		notify(s.news)
 	}
 	err = s.emit(ctx, func(f *fetch) error {

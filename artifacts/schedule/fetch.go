@@ -26,6 +26,9 @@ const (
 	// way and the next, so that the link never idles. A piece that was given up
 	// counts until the peer has stopped sending it.
 	PerPeer = 2
+	// plenty is from how many pieces in flight on the link is busy without that: a piece then does
+	// not queue behind another at one peer, but is asked of the first who is free.
+	plenty = 4
 	// MaxInFlightBytes bounds what is asked for and not yet here. One piece may
 	// exceed it.
 	MaxInFlightBytes = 16 << 20
@@ -99,6 +102,7 @@ type request struct {
 
 // A source is what is known of a peer.
 type source struct {
+	name          Peer
 	have          manifest.Bitmap
 	offered       manifest.Bitmap // by a seed, to us
 	abandoned     manifest.Bitmap // given up, but the peer has not stopped yet
@@ -245,11 +249,16 @@ func (f *Fetch) startRequest(p Peer, piece int, now time.Time) Ask {
 	return Ask{Peer: p, Piece: piece}
 }
 
+// mayAsk reports whether a peer may be asked for one more piece. What a seed offers nobody else has.
+func (f *Fetch) mayAsk(s *source) bool {
+	return s.pending == 0 || s.pending < PerPeer && (s.seed || len(f.inFlight) < plenty)
+}
+
 // askable is the set of missing pieces that somebody can be asked for.
 func (f *Fetch) askable(fallback bool) manifest.Bitmap {
 	var all manifest.Bitmap
 	for _, p := range f.order {
-		if s := f.peers[p]; s.pending < PerPeer && len(s.have) > 0 {
+		if s := f.peers[p]; f.mayAsk(s) && len(s.have) > 0 {
 			all = all.Union(f.allowedPieces(s, fallback))
 		}
 	}
@@ -310,7 +319,7 @@ func (f *Fetch) source(piece int, fallback bool) Peer {
 	ties := 0
 	for _, p := range f.order {
 		s := f.peers[p]
-		if s.pending >= PerPeer || !f.allowed(s, piece, fallback) {
+		if !f.mayAsk(s) || !f.allowed(s, piece, fallback) {
 			continue
 		}
 		order := -1

@@ -29,10 +29,11 @@ type flowSwarm struct {
 type flowNode struct {
 	name     Peer
 	fetch    *Fetch
-	audience []int        // who hears what it has
-	queue    []*flowPiece // what it was asked for and has not begun
-	slots    []*flowPiece // what it sends, and what has come of which it was not told yet
-	news     bool         // its fetch may want something else now
+	audience []int              // who hears what it has
+	queue    []*flowPiece       // what it was asked for and has not begun
+	slots    []*flowPiece       // what it sends, and what has come of which it was not told yet
+	arriving map[int]*flowPiece // what it passes on before it is whole
+	news     bool               // its fetch may want something else now
 }
 
 type flowPiece struct {
@@ -47,8 +48,9 @@ type flowWord struct {
 }
 
 const (
-	flowSlots = 4 // pieces that a node sends at a time
-	flowStep  = 5 * time.Millisecond
+	flowChunks = 3 // of a piece
+	flowSlots  = 5 // pieces that a node sends at a time
+	flowStep   = 5 * time.Millisecond
 )
 
 func newFlowSwarm(fetchers, sessions, pieces int, seed uint64) *flowSwarm {
@@ -64,7 +66,7 @@ func newFlowSwarm(fetchers, sessions, pieces int, seed uint64) *flowSwarm {
 	}
 	w.offers.Mine(all)
 	for i := range fetchers + 1 {
-		n := &flowNode{name: Peer(fmt.Sprintf("%03d", i)), news: true}
+		n := &flowNode{name: Peer(fmt.Sprintf("%03d", i)), news: true, arriving: map[int]*flowPiece{}}
 		if i > 0 {
 			n.fetch = NewFetch(sizes, nil, rand.New(rand.NewPCG(seed, uint64(i))))
 		}
@@ -173,19 +175,31 @@ func (w *flowSwarm) flow(p *flowPiece) {
 	from, to := w.nodes[p.from], w.nodes[p.to]
 	to.fetch.Heard(from.name, w.now)
 	if p.left -= p.rate * flowStep.Seconds(); p.left > 0 {
+		if to.arriving[p.piece] == nil && w.chunks(p) > 0 {
+			to.arriving[p.piece] = p
+			w.tell(func() { w.announce(to, p.piece) })
+		}
 		return
 	}
+	delete(to.arriving, p.piece)
 	to.fetch.Got(from.name, p.piece, w.now)
 	to.news = true
 	has := []uint32{uint32(p.piece)}
 	w.tell(func() {
 		from.slots = slices.DeleteFunc(from.slots, func(q *flowPiece) bool { return q == p })
 		w.offers.Has(to.name, has)
-		for _, k := range to.audience {
-			w.nodes[k].fetch.Has(to.name, has)
-			w.nodes[k].news = true
-		}
+		w.announce(to, p.piece)
 	})
+}
+
+// chunks is how many of a piece have come.
+func (w *flowSwarm) chunks(p *flowPiece) int { return int(flowChunks * (1 - p.left/w.piece)) }
+
+func (w *flowSwarm) announce(n *flowNode, piece int) {
+	for _, k := range n.audience {
+		w.nodes[k].fetch.Has(n.name, []uint32{uint32(piece)})
+		w.nodes[k].news = true
+	}
 }
 
 // share gives each piece that flows its rate: all grow alike until a link is full.
@@ -201,8 +215,8 @@ func (w *flowSwarm) share() {
 	}
 	for _, n := range w.nodes {
 		for _, p := range n.slots {
-			if p.left > 0 {
-				p.rate = 0
+			p.rate = 0
+			if in := n.arriving[p.piece]; p.left > 0 && (in == nil || w.chunks(p) < w.chunks(in)) {
 				ups[p.from].n++
 				downs[p.to].n++
 				flows = append(flows, p)
@@ -254,7 +268,7 @@ func TestNarrowLinks(t *testing.T) {
 		fetchers int
 		down     float64
 		most     float64 // times the bound
-	}{{16, 1e6, 1.27}, {100, 1e6, 1.36}, {12, 1e9, 1.17}} {
+	}{{16, 1e6, 1.2}, {100, 1e6, 1.28}, {12, 1e9, 1.15}} {
 		w := newFlowSwarm(c.fetchers, 10, 128, 1)
 		w.down = c.down
 		ratio, sent := w.run(t)

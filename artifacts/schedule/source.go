@@ -13,7 +13,7 @@ func (f *Fetch) Join(p Peer, have manifest.Bitmap, seed bool) {
 	f.Leave(p)
 	s := f.peers[p]
 	if s == nil {
-		s = &source{}
+		s = &source{name: p}
 		f.peers[p] = s
 		i, _ := slices.BinarySearch(f.order, p)
 		f.order = slices.Insert(f.order, i, p)

@@ -44,8 +44,9 @@ func (f *Fetch) timeoutAt(req request) time.Time {
 // who have them, while those who have just got them are idle.
 func (f *Fetch) handOver(now time.Time) []Ask {
 	var out []Ask
+	idle := f.idlePeers()
 	for _, piece := range f.inFlightPieces() {
-		p, recall, at := f.takeoverPeer(piece)
+		p, recall, at := f.takeoverPeer(piece, idle)
 		req := f.inFlight[piece]
 		switch {
 		case p == "":
@@ -53,6 +54,7 @@ func (f *Fetch) handOver(now time.Time) []Ask {
 			f.abandon(piece)
 			f.peers[req.peer].partitionPeer = f.peers[req.peer].partitionPeer && f.peers[p].partitionPeer
 			out = append(out, f.startRequest(p, piece, now))
+			idle = f.idlePeers()
 		case !req.recalled && !now.Before(recall):
 			req.recalled = true
 			f.inFlight[piece] = req
@@ -71,17 +73,26 @@ func (f *Fetch) inFlightPieces() []int {
 	return pieces
 }
 
+// idlePeers are those who send nothing now, and have sent well.
+func (f *Fetch) idlePeers() (idle []*source) {
+	for _, p := range f.order {
+		if s := f.peers[p]; s.pending == 0 && s.rate > 0 && s.stalls == 0 {
+			idle = append(idle, s)
+		}
+	}
+	return idle
+}
+
 // takeoverPeer is the idle peer that could take a piece in flight over the soonest: at
 // is when it could have sent the piece handoverFactor times, recall when it could have
 // sent it once. A seed waits longer, and so does a peer of another partition for
 // deferred pieces; nothing is recalled for them.
-func (f *Fetch) takeoverPeer(piece int) (best Peer, recall, at time.Time) {
-	req := f.inFlight[piece]
-	for _, p := range f.order {
-		s := f.peers[p]
-		if p == req.peer || s.pending > 0 || s.rate == 0 || s.stalls > 0 || !s.available(piece) {
+func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at time.Time) {
+	for _, s := range idle { // whoever is asked for the piece is not idle
+		if !s.available(piece) {
 			continue
 		}
+		req := f.inFlight[piece]
 		need := time.Duration(float64(f.sizes[piece]) / s.rate * float64(time.Second))
 		once, often := max(need, minRecall), max(handoverFactor*need, minHandover)
 		if s.seed || !f.allowed(s, piece, true) {
@@ -89,7 +100,7 @@ func (f *Fetch) takeoverPeer(piece int) (best Peer, recall, at time.Time) {
 			once = often
 		}
 		if t := req.since.Add(often); best == "" || t.Before(at) {
-			best, recall, at = p, req.since.Add(once), t
+			best, recall, at = s.name, req.since.Add(once), t
 		}
 	}
 	return best, recall, at
@@ -103,9 +114,10 @@ func (f *Fetch) Deadline() time.Time {
 			at = t
 		}
 	}
+	idle := f.idlePeers()
 	for piece, req := range f.inFlight {
 		earlier(f.timeoutAt(req))
-		if p, recall, t := f.takeoverPeer(piece); p != "" {
+		if p, recall, t := f.takeoverPeer(piece, idle); p != "" {
 			earlier(t)
 			if !req.recalled {
 				earlier(recall)

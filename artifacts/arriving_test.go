@@ -1,0 +1,139 @@
+package artifacts_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/artifacts/wire"
+)
+
+// A relay is node 1 between a source that sends what the test says, and the test as a fetcher. The image is
+// one piece of three chunks.
+type relay struct {
+	t      *testing.T
+	im     *image
+	source chan wire.Frame // nil hangs up
+	heard  chan wire.Frame
+	s      artifacts.Stream
+}
+
+func withRelay(t *testing.T, test func(r relay)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newSwarm(t, 3, func(_ int, c *artifacts.Config) { c.Seed = false })
+		r := relay{t: t, im: newImage(3), source: make(chan wire.Frame), heard: make(chan wire.Frame, 16)}
+		require.Len(t, r.im.m.Pieces(), 1)
+		ctx, cancel := context.WithCancel(t.Context())
+		actHostile(w.nodes[0], r.im, func(v *adversary, _ wire.Ask) bool {
+			for {
+				select {
+				case f := <-r.source:
+					if f == nil || !v.send(f) {
+						return false
+					}
+				case <-ctx.Done():
+					return false
+				}
+			}
+		})
+		fetched := make(chan error)
+		go func() { fetched <- w.nodes[1].x.Fetch(ctx, store.NewMem(r.im.m), nil) }()
+		synctest.Wait()
+		var frames *wire.Reader
+		r.s, frames = w.dial(t, 2, w.nodes[1])
+		require.NoError(t, wire.Write(r.s, wire.Hello{Format: wire.Format, Manifest: r.im.m.Digest()}))
+		go func() {
+			for f, err := frames.Read(); err == nil; f, err = frames.Read() {
+				if d, ok := f.(wire.Data); ok {
+					f = wire.Data{Chunk: d.Chunk}
+				}
+				r.heard <- f
+			}
+		}()
+		require.IsType(t, wire.Hello{}, <-r.heard)
+		test(r)
+		cancel()
+		<-fetched // it is over, one way or the other
+		require.NoError(t, r.s.Close())
+	})
+}
+
+// brings has the source send a frame after so long.
+func (r relay) brings(after time.Duration, f wire.Frame) {
+	time.Sleep(after)
+	r.source <- f
+}
+
+func (r relay) says(want ...wire.Frame) {
+	r.t.Helper()
+	synctest.Wait()
+	var got []wire.Frame
+	for len(r.heard) > 0 {
+		got = append(got, <-r.heard)
+	}
+	require.Equal(r.t, want, got)
+}
+
+// begun has the first chunk arrive, and be passed on.
+func (r relay) begun() {
+	r.brings(soon, good(0, r.im.chunks[0]))
+	r.says(wire.Have{Pieces: []uint32{0}})
+	require.NoError(r.t, wire.Write(r.s, wire.Ask{Chunks: manifest.Bitmap{0b111}}))
+	r.says(wire.Data{Chunk: 0})
+}
+
+const soon = 100 * time.Millisecond
+
+var takenBack = []wire.Frame{wire.Lost{Pieces: []uint32{0}}, wire.Refuse{}}
+
+func TestPieceIsPassedOnWhileItArrives(t *testing.T) {
+	withRelay(t, func(r relay) {
+		r.begun()
+		r.brings(soon, good(1, r.im.chunks[1]))
+		r.says(wire.Data{Chunk: 1})
+		r.brings(soon, good(2, r.im.chunks[2]))
+		r.says(wire.Data{Chunk: 2}, wire.Sent{})
+	})
+}
+
+func TestPieceThatStopsArrivingIsTakenBack(t *testing.T) {
+	for name, last := range map[string]func(*image) wire.Frame{
+		"hung up":     func(*image) wire.Frame { return nil },
+		"refused":     func(*image) wire.Frame { return wire.Refuse{} },
+		"wrong bytes": func(im *image) wire.Frame { return flipped(1, im.chunks[1]) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRelay(t, func(r relay) {
+				r.begun()
+				r.brings(soon, last(r.im))
+				r.says(takenBack...)
+			})
+		})
+	}
+}
+
+func TestPieceThatComesAfterAllIsAnnouncedAnew(t *testing.T) {
+	withRelay(t, func(r relay) {
+		r.begun()
+		time.Sleep(4 * time.Second)
+		r.says(takenBack...)
+		r.brings(0, good(1, r.im.chunks[1]))
+		r.brings(soon, good(2, r.im.chunks[2]))
+		r.brings(0, wire.Sent{})
+		time.Sleep(soon)
+		require.Equal(t, wire.Have{Pieces: []uint32{0}}, <-r.heard)
+	})
+}
+
+func TestPieceThatArrivesSlowlyIsNotAnnounced(t *testing.T) {
+	withRelay(t, func(r relay) {
+		r.brings(4*time.Second, good(0, r.im.chunks[0]))
+		r.says()
+	})
+}
