@@ -29,11 +29,15 @@ const (
 	askShare = 10
 )
 
-// answerDocument hands a member one document.
-func (n *Node) answerDocument(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+// answerDocument hands a member one document. A voter that is getting it waits for it, but not for
+// another voter, who might be waiting for this one.
+func (n *Node) answerDocument(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	q, err := join.DecodeDocumentRequest(request)
 	if err != nil {
 		return nil, err
+	}
+	if v := n.keeper.View(); n.large(v) && v.Votes() && v.Electorate.Seat(peer) < 0 {
+		n.coming.await(ctx, q.Digest, n.time.call/askShare)
 	}
 	data, err := n.docs.Get(q.Kind, q.Digest)
 	if errors.Is(err, verified.ErrNoDocument) {
@@ -70,6 +74,7 @@ func (n *Node) document(ctx context.Context, k join.DocumentKind, d manifest.Dig
 	if data, err := n.docs.Get(k, d); err == nil {
 		return data, nil
 	}
+	defer n.coming.begin(d)()
 	request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: k, Digest: d})
 	from := n.documentFrom(n.keeper.View())
 	from = from[:min(len(from), askMost)]
@@ -95,11 +100,11 @@ func (n *Node) manifest(ctx context.Context, d manifest.Digest) (*manifest.Manif
 }
 
 // documentFrom lists whom to ask for a document. In a large swarm the voters come before the
-// operators, robot by robot another one: they do not sign what they have not seen, and
+// operators, robot by robot another one: they have it or are getting it, and
 // the operator's node alone would be asked by all at once.
 func (n *Node) documentFrom(v *verified.View) []envelope.Key {
 	all := n.candidates()
-	if !n.large(v) || v.Electorate == nil {
+	if !n.large(v) || v.Electorate == nil || v.Votes() {
 		return all
 	}
 	var first []envelope.Key

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
 // hosts are members that are asked for a document: how long each takes, and what
@@ -101,5 +102,23 @@ func TestDocumentsDoNotWaitForTheSlow(t *testing.T) {
 			require.Equal(t, 3, asked)
 			require.Equal(t, 90*time.Second, took)
 		})
+	})
+}
+
+func TestDocumentThatIsComingIsWaitedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c comingDocuments
+		waited := func(d manifest.Digest) time.Duration {
+			began := time.Now()
+			c.await(t.Context(), d, 3*time.Second)
+			return time.Since(began)
+		}
+		end := c.begin(manifest.Digest{1})
+		require.Zero(t, waited(manifest.Digest{2}))
+		c.begin(manifest.Digest{1})() // somebody else here has given up
+		require.Equal(t, 3*time.Second, waited(manifest.Digest{1}))
+		time.AfterFunc(time.Second, end)
+		require.Equal(t, time.Second, waited(manifest.Digest{1}))
+		require.Zero(t, waited(manifest.Digest{1}))
 	})
 }

@@ -172,6 +172,7 @@ type Node struct {
 	catchups    catchups
 	faults      faults
 	answering   answerSlots
+	coming      comingDocuments
 	measuring   answerSlots // of room
 	accused     accused
 	spools      spool.Shelf
