@@ -11,9 +11,11 @@ import (
 const (
 	// Bytes of garbage for an event, for a byte of gossip, which is packed and tells of many members, and for any other.
 	perEvent, perGossipByte, perByte = 2 << 10, 100, 6
-	// A collection looks at all that is alive, so a large swarm waits for more.
-	collectAfter, collectAfterEach = 100 << 20, 3 << 19
-	collectEvery                   = 10 * time.Minute
+	// A collection looks at all that is alive, so a large swarm waits for more: much more for each of
+	// its first robots, little for those of a swarm that fills the machine.
+	collectAfter, collectAfterEach   = 100 << 20, 3 << 18
+	firstRobots, afterEachOfTheFirst = 100, 7 << 20
+	collectEvery                     = 10 * time.Minute
 	// garbageLook is short, for a crowd that joins makes gigabytes in a second.
 	garbageLook = 50 * time.Millisecond
 )
@@ -26,7 +28,8 @@ type collector struct {
 
 // sleep collects garbage meanwhile.
 func (c *collector) sleep(w *World, d time.Duration) {
-	enough := collectAfter + collectAfterEach*uint64(len(w.allRobots()))
+	robots := uint64(len(w.allRobots()))
+	enough := collectAfter + collectAfterEach*robots + afterEachOfTheFirst*min(robots, firstRobots)
 	for range d / garbageLook {
 		made := perEvent*w.net.Happened() + perGossipByte*w.net.Carried(7946) + perByte*(w.net.Carried(7947)+w.net.Carried(7948))
 		if made-c.made >= enough || time.Since(c.last) >= collectEvery {

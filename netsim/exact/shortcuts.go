@@ -5,6 +5,9 @@ import _ "embed"
 //go:embed facts.go.txt
 var factsCode string
 
+//go:embed secrets.go.txt
+var secretsCode string
+
 // shortcuts spare a process with many nodes work, and change no result: the same bytes come out, the same
 // signatures hold, timers fire at the same times.
 var shortcuts = []Patch{
@@ -138,5 +141,65 @@ var shortcuts = []Patch{
 		Why:  "what the edits above need",
 		find: "\t\"strconv\"\n",
 		with: "\t\"strconv\"\n\t\"sync\"\n\t\"crypto/sha256\"\n",
+	},
+	{
+		Name: "cipher-known", File: "crypto/aes/aes.go",
+		Why:  "gossip makes the cipher of the swarm's one key anew for each packet",
+		find: "\treturn aes.New(key)\n}\n",
+		with: "\tif last := exactLast.Load(); last != nil && last.key == string(key) {\n\t\treturn last.block, nil\n\t}\n" +
+			"\tblock, err := aes.New(key)\n\tif err == nil {\n\t\texactLast.Store(&exactCipher{string(key), block})\n\t}\n\treturn block, err\n}\n\n" +
+			"type exactCipher struct {\n\tkey string\n\tblock *aes.Block\n}\n\nvar exactLast atomic.Pointer[exactCipher]\n",
+	},
+	{
+		Name: "cipher-import", File: "crypto/aes/aes.go",
+		Why:  "what the edit above needs",
+		find: "\t\"strconv\"\n",
+		with: "\t\"strconv\"\n\t\"sync/atomic\"\n",
+	},
+	{
+		Name: "cipher-mode-known", File: "crypto/cipher/gcm.go",
+		Why:  "the same for its tables",
+		find: "\treturn newGCM(cipher, gcmStandardNonceSize, gcmTagSize)\n}\n",
+		with: "\tblock, _ := cipher.(*aes.Block)\n\tif last := exactLast.Load(); last != nil && last.block == block {\n\t\treturn last.mode, nil\n\t}\n" +
+			"\tmode, err := newGCM(cipher, gcmStandardNonceSize, gcmTagSize)\n\tif err == nil && block != nil {\n\t\texactLast.Store(&exactMode{block, mode})\n\t}\n\treturn mode, err\n}\n\n" +
+			"type exactMode struct {\n\tblock *aes.Block\n\tmode AEAD\n}\n\nvar exactLast atomic.Pointer[exactMode]\n",
+	},
+	{
+		Name: "cipher-mode-import", File: "crypto/cipher/gcm.go",
+		Why:  "what the edit above needs",
+		find: "\t\"internal/byteorder\"\n",
+		with: "\t\"internal/byteorder\"\n\t\"sync/atomic\"\n",
+	},
+	{
+		Name: "secret-known", File: "crypto/ecdh/x25519.go",
+		Why:  "both ends of a handshake compute the same secret",
+		find: "\tx25519ScalarMult(out, local.privateKey, remote.publicKey)\n",
+		with: "\tif !exactSecrets.recall(out, remote.publicKey, local.publicKey.publicKey) {\n\t\tx25519ScalarMult(out, local.privateKey, remote.publicKey)\n" +
+			"\t\texactSecrets.note(out, local.publicKey.publicKey, remote.publicKey)\n\t}\n",
+	},
+	{
+		Name: "secret-import", File: "crypto/ecdh/x25519.go",
+		Why:  "what the edit above needs",
+		find: "\t\"io\"\n)\n",
+		with: "\t\"io\"\n\t\"sync\"\n)\n\n" + secretsCode,
+	},
+	{
+		Name: "capsule-known", File: "crypto/mlkem/mlkem.go",
+		Why:  "one end of a handshake unpacks the secret that the other has just packed for it",
+		find: "func (dk *DecapsulationKey768) Decapsulate(ciphertext []byte) (sharedKey []byte, err error) {\n",
+		with: "func (dk *DecapsulationKey768) Decapsulate(ciphertext []byte) (sharedKey []byte, err error) {\n" +
+			"\tif sharedKey = make([]byte, SharedKeySize); exactSecrets.recall(sharedKey, ciphertext, dk.key.EncapsulationKey().Bytes()) {\n\t\treturn sharedKey, nil\n\t}\n",
+	},
+	{
+		Name: "capsule-made", File: "crypto/mlkem/mlkem.go",
+		Why:  "the same, where it is packed",
+		find: "func (ek *EncapsulationKey768) Encapsulate() (sharedKey, ciphertext []byte) {\n",
+		with: "func (ek *EncapsulationKey768) Encapsulate() (sharedKey, ciphertext []byte) {\n\tdefer func() { exactSecrets.note(sharedKey, ciphertext, ek.key.Bytes()) }()\n",
+	},
+	{
+		Name: "capsule-import", File: "crypto/mlkem/mlkem.go",
+		Why:  "what the edits above need",
+		find: "\t\"crypto/internal/fips140/mlkem\"\n)\n",
+		with: "\t\"crypto/internal/fips140/mlkem\"\n\t\"sync\"\n)\n\n" + secretsCode,
 	},
 }

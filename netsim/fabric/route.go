@@ -163,7 +163,7 @@ func (n *Net) reaches(a, b *Host) bool {
 
 // open reports whether anything gets from a to b over these hops.
 func (n *Net) open(a, b *Host, hops []*Host) bool {
-	if !a.wired || !b.wired {
+	if !a.wired || !b.wired || a != b && len(hops) == 0 {
 		return false
 	}
 	p := n.sketch(a, b, hops)

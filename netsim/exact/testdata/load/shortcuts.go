@@ -3,9 +3,13 @@ package main
 import (
 	"bytes"
 	"compress/lzw"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/ecdh"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
+	"crypto/mlkem"
 	crand "crypto/rand"
 	"io"
 	"math/rand/v2"
@@ -31,6 +35,7 @@ func shortcuts(t *exact.Writer) {
 		sig, err := ecdsa.SignASN1(crand.Reader, one, a)
 		t.Event("%v %v %v %v", err, ecdsa.VerifyASN1(&one.PublicKey, a, sig), ecdsa.VerifyASN1(&one.PublicKey, b, sig), ecdsa.VerifyASN1(&two.PublicKey, a, sig))
 	}
+	secrets(t, a[32:], b[32:])
 	for n := range 20 {
 		var out bytes.Buffer
 		w := lzw.NewWriter(&out, lzw.LSB, 8)
@@ -60,4 +65,28 @@ func shortcuts(t *exact.Writer) {
 	}
 	all.Wait()
 	t.Event("%v", late)
+}
+
+// secrets uses keys of 32 bytes, again and in turns. What fails is nil, and panics.
+func secrets(t *exact.Writer, a, b []byte) {
+	for _, key := range [][]byte{a, a, b, a} {
+		block, _ := aes.NewCipher(key)
+		mode, _ := cipher.NewGCM(block)
+		t.Event("%x", mode.Seal(nil, a[:12], b, nil))
+	}
+	for _, pair := range [][2][]byte{{a, b}, {b, a}, {a, a}, {b, b}, {a, b}} {
+		mine, _ := ecdh.X25519().NewPrivateKey(pair[0])
+		other, _ := ecdh.X25519().NewPrivateKey(pair[1])
+		secret, err := mine.ECDH(other.PublicKey())
+		t.Event("%x %v", secret, err)
+	}
+	one, _ := mlkem.NewDecapsulationKey768(slices.Concat(a, b))
+	two, _ := mlkem.NewDecapsulationKey768(slices.Concat(b, a))
+	packed, capsule := one.EncapsulationKey().Encapsulate()
+	for _, key := range []*mlkem.DecapsulationKey768{one, two} {
+		for _, c := range [][]byte{capsule, capsule[:9], nil} {
+			secret, err := key.Decapsulate(c)
+			t.Event("%v %v", bytes.Equal(secret, packed), err)
+		}
+	}
 }
