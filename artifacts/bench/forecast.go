@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -95,7 +94,9 @@ func (b *bench) phases(ctx context.Context, c forecast) (run []phase, signing ti
 	if err := errors.Join(f.netns.onePacketEach(), f.netns.lose(c.lossPercent), f.publish(ctx, version, im)); err != nil {
 		return nil, 0, err
 	}
-	syscall.Sync()
+	if err := b.settle(); err != nil {
+		return nil, 0, err
+	}
 	began := time.Now()
 	if _, err := f.run(ctx, "rollout", "plan", version, "-o", filepath.Join(f.dir, "unused.plan")); err != nil {
 		return nil, 0, err

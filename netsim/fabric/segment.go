@@ -14,10 +14,11 @@ const segmentTime = 5 * time.Millisecond
 
 // Timeouts of a stream, as Linux has them.
 const (
-	minRetry  = 200 * time.Millisecond // TCP_RTO_MIN
-	maxRetry  = 2 * time.Minute        // TCP_RTO_MAX
-	giveUp    = 15 * time.Minute       // tcp_retries2 = 15 makes 924 s of it
-	maxResend = 15                     // of one segment on a link that loses
+	minRetry   = 200 * time.Millisecond // TCP_RTO_MIN
+	probeSlack = 2 * time.Millisecond   // TCP_TIMEOUT_MIN_US
+	maxRetry   = 2 * time.Minute        // TCP_RTO_MAX
+	giveUp     = 15 * time.Minute       // tcp_retries2 = 15 makes 924 s of it
+	maxResend  = 15                     // of one segment on a link that loses
 )
 
 // firstWindow is what a new stream may send before it hears anything (RFC 6928).
@@ -45,6 +46,7 @@ type halfStream struct {
 	tries      int            // in vain, one after the other
 	since      time.Duration  // of the first of tries
 	last       time.Duration  // when the last segment arrives; none overtakes it
+	tail       *tailLoss      // the last segment, if it is one
 	finished   bool           // the end is in unsent, or sent
 	done       bool           // the end has been acknowledged
 	writing    bool           // a Write has the turn
@@ -166,22 +168,53 @@ func (h *halfStream) send(now time.Duration) {
 	h.window = min(h.window, limit)
 	h.segment = p.segmentBytes(limit)
 	s.packets = max(1, (s.size+p.mss()-1)/p.mss())
-	wait, resent := h.recovery(p, q, s.packets)
+	wait, resent, unnoticed := h.recovery(p, q, s.packets)
 	packets, bytes := s.packets+resent, s.size+tcpHeader*s.packets
 	bytes += resent * min(bytes, p.mtu)
 	h.sent.sent(packets, bytes)
 	done := p.serve(now, packets, bytes, s.acks(), h.from.urgent)
 	h.from.host.air.free = max(h.from.host.air.free, done.mine)
 	h.inFlight += s.size
-	h.last = max(h.last, done.through+p.delay(h.dataPath.nextSegment())+wait)
 	n := h.from.host.net
-	n.plan(h.last, s)
+	h.arrive(s, done.through+p.delay(h.dataPath.nextSegment()), wait, rtt(p, q), unnoticed)
 	if done.served > now+ring {
 		h.busy = true
 		n.plan(done.served-ring, (*serversFree)(h))
 		return
 	}
 	h.ready(now)
+}
+
+// arrive plans the arrival of s, which is due then if nothing is lost, and waits so much longer. Its
+// acknowledgement tells the sender of a loss before it that nothing had told of.
+func (h *halfStream) arrive(s *segment, due, wait, rtt time.Duration, unnoticed bool) {
+	n := h.from.host.net
+	if t := h.tail; t != nil && t.s != nil && wait == 0 && due+rtt < h.last {
+		h.last = max(t.after, due+rtt)
+		n.plan(h.last, t.s)
+		t.s = nil
+	}
+	after := h.last
+	h.last, h.tail = max(h.last, due+wait), nil
+	if !unnoticed {
+		n.plan(h.last, s)
+		return
+	}
+	h.tail = &tailLoss{s, after}
+	n.plan(h.last, h.tail)
+}
+
+// A tailLoss is a lost segment that nothing follows. It arrives after a timeout, unless something does.
+type tailLoss struct {
+	s     *segment      // nil once it has arrived, or will otherwise
+	after time.Duration // when the one before it arrives
+}
+
+func (t *tailLoss) run(n *Net, now time.Duration) {
+	if s := t.s; s != nil {
+		t.s = nil
+		s.run(n, now)
+	}
 }
 
 // serversFree is the end of a halfStream's wait for the servers.
@@ -207,26 +240,30 @@ func (h *halfStream) take() *segment {
 }
 
 // recovery draws how much later a segment arrives because packets of it were lost,
-// and how many had to be sent again. A loss costs a round trip if enough follows for
-// the receiver to tell (fast retransmit), else a timeout; one more loss, a timeout
-// twice as long.
-func (h *halfStream) recovery(p, q *path, packets int) (wait time.Duration, resent int) {
+// and how many had to be sent again. As with Linux's RACK-TLP (RFC 8985), a loss costs a
+// round trip if something follows for the receiver to tell, three if a probe for the tail
+// finds it, and a timeout if the packet was alone: then it is unnoticed. One more loss costs a
+// timeout twice as long.
+func (h *halfStream) recovery(p, q *path, packets int) (wait time.Duration, resent int, unnoticed bool) {
 	k := h.dataPath.nextSegment()
 	loss := p.meanLoss()
 	if !k.hit(forLoss, 1-math.Pow(1-loss, float64(packets))) {
-		return 0, 0
+		return 0, 0, false
 	}
 	timeout := retryAfter(p, q)
-	if h.inFlight+packets*p.mss()+h.waiting >= 4*p.mss() {
+	switch {
+	case h.waiting > 0 || h.inFlight+packets*p.mss() >= 4*p.mss():
 		wait = rtt(p, q)
-	} else {
-		wait, timeout = timeout, 2*timeout
+	case packets > 1:
+		wait = min(3*rtt(p, q)+probeSlack, timeout)
+	default:
+		wait, timeout, unnoticed = timeout, 2*timeout, true
 	}
 	for resent = 1; resent < maxResend && k.with(forRetry).hit(uint64(resent), loss); resent++ {
 		wait += timeout
 		timeout = min(2*timeout, maxRetry)
 	}
-	return wait, resent
+	return wait, resent, unnoticed && resent == 1
 }
 
 // stall waits before it tries again, longer each time, and gives up in the end.

@@ -286,3 +286,30 @@ func TestHTTP(t *testing.T) {
 		require.ErrorIs(t, <-served, http.ErrServerClosed)
 	})
 }
+
+// A lost message that another follows is missed at once; only the last waits for a timeout.
+func TestLossIsToldByWhatFollows(t *testing.T) {
+	bubble(t, Config{Seed: 2}, func(t *testing.T, w world) {
+		r := plain
+		r.Loss = 0.05
+		c, s := w.stream(w.host(r), w.host(r))
+		late := 0
+		for i := range 400 {
+			began := time.Now()
+			for k := range 4 {
+				_, err := c.Write([]byte{byte(i + k)})
+				require.NoError(t, err)
+				time.Sleep(time.Millisecond)
+			}
+			var b [4]byte
+			_, err := io.ReadFull(s, b[:])
+			require.NoError(t, err)
+			require.Equal(t, [4]byte{byte(i), byte(i + 1), byte(i + 2), byte(i + 3)}, b)
+			if time.Since(began) >= minRetry {
+				late++
+			}
+			time.Sleep(5 * time.Second)
+		}
+		require.InDelta(t, 25, late, 15, "one of four, and what is lost twice; all four would be 74")
+	})
+}
