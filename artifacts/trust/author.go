@@ -237,13 +237,17 @@ func targetOf(r *manifest.Release) (*metadata.TargetFiles, error) {
 	if len(doc) > manifest.MaxReleaseBytes {
 		return nil, fmt.Errorf("%w: release %s of %d bytes, the limit is %d", ErrInvalid, r.Target(), len(doc), manifest.MaxReleaseBytes)
 	}
-	c, err := json.Marshal(customFields{Component: r.Component, Version: r.Version, Counter: r.Counter})
+	return targetOfListed(listing(r))
+}
+
+func targetOfListed(l Listed) (*metadata.TargetFiles, error) {
+	path := (&manifest.Release{Component: l.Component, Version: l.Ref.Version}).Target()
+	c, err := json.Marshal(customFields{Component: l.Component, Version: l.Ref.Version, Counter: l.Ref.Counter})
 	if err != nil {
-		return nil, fmt.Errorf("encode custom of %s: %w", r.Target(), err)
+		return nil, fmt.Errorf("encode custom of %s: %w", path, err)
 	}
 	raw := json.RawMessage(c)
-	d := manifest.Sum(doc)
-	return &metadata.TargetFiles{Length: int64(len(doc)), Hashes: metadata.Hashes{"sha256": d[:]}, Custom: &raw, Path: r.Target()}, nil
+	return &metadata.TargetFiles{Length: l.Bytes, Hashes: metadata.Hashes{"sha256": l.Ref.Digest[:]}, Custom: &raw, Path: path}, nil
 }
 
 // pinOf binds a document by version, length and hash.

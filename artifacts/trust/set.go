@@ -27,18 +27,20 @@ func byCounter(a, b Listed) int {
 
 // A Set is a verified bundle. It never changes and may be shared.
 type Set struct {
-	bundle   *Bundle
-	ref      order.TrustRef
-	pin      manifest.Digest
-	roles    order.Roles
-	owner    envelope.Keys // of role targets
-	operator envelope.Keys // of role timestamp
-	releases []Listed      // sorted by byCounter
-	files    map[string]*metadata.TargetFiles
-	signedAt time.Time
-	expires  time.Time
-	owners   time.Time // when the first part expires that owners sign
-	floor    time.Time
+	bundle    *Bundle
+	ref       order.TrustRef
+	pin       manifest.Digest
+	roles     order.Roles
+	owner     envelope.Keys // of role targets
+	operator  envelope.Keys // of role timestamp
+	holders   map[envelope.Key]string
+	publisher envelope.Key // of the timestamp
+	releases  []Listed     // sorted by byCounter
+	files     map[string]*metadata.TargetFiles
+	signedAt  time.Time
+	expires   time.Time
+	owners    time.Time // when the first part expires that owners sign
+	floor     time.Time
 }
 
 // newSet reads what a verified bundle says.
@@ -60,6 +62,11 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 	}
 	if s.operator, err = rootRole(p.root(), metadata.TIMESTAMP); err != nil {
 		return nil, err
+	}
+	if s.holders = holdersOf(p.targets); len(s.holders) > 0 {
+		if s.publisher, err = p.publisher(); err != nil {
+			return nil, err
+		}
 	}
 	s.signedAt = p.signedAt()
 	s.owners = earlier(p.root().Signed.Expires, p.targets.Signed.Expires).UTC()

@@ -23,7 +23,8 @@
 // bundles into bundles and signs with the keys it is given. Equal arguments give
 // equal bytes. Where the owner's keys are k-of-n, a change that fewer have
 // signed is a draft: it does not open; CoSign adds signatures, and an operator's
-// key, there or in Renew, finishes it.
+// key, there or in Renew, finishes it. Between people a Change goes by Draft, ChangeOf,
+// CoSign and Finish.
 //
 // The package reads no clock, file or network. Verification is go-tuf's
 // (metadata/trustedmetadata); this package feeds it only documents that are
