@@ -99,7 +99,7 @@ func (o *operator) revoke(ctx context.Context, v *verified.View, i member.Index)
 	if err := envelope.Fits(envelope.Roster, next); err != nil {
 		return err
 	}
-	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(o.key)
+	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(o.signer())
 	keys := append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...)
 	if err := o.n.keeper.OfferOwn(ctx, &join.MetaReply{Format: join.MetaFormat, Roster: e.Encode(), GossipKeys: keys, GossipKey: next.GossipKey}); err != nil {
 		return err

@@ -34,7 +34,7 @@ const founder member.Index = 0
 // publish rosters and trust metadata, seed releases.
 type operator struct {
 	n     *Node
-	key   ed25519.PrivateKey
+	key   atomic.Pointer[ed25519.PrivateKey] // see signer
 	book  *join.Book
 	joins chan joining // unbuffered; from answerJoin to serve
 	asks  chan ask     // unbuffered; from asOperator to serve
@@ -63,7 +63,9 @@ func (n *Node) newOperator() (*operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &operator{n: n, key: n.cfg.OperatorKey, book: b, joins: make(chan joining), asks: make(chan ask), packs: make(chan packJob, maxPackJobs), packing: make(chan struct{}, 1)}, nil
+	o := &operator{n: n, book: b, joins: make(chan joining), asks: make(chan ask), packs: make(chan packJob, maxPackJobs), packing: make(chan struct{}, 1)}
+	o.key.Store(&n.cfg.OperatorKey)
+	return o, nil
 }
 
 // answerJoin hands a request to the operator's goroutine, and answers when the swarm
@@ -212,7 +214,7 @@ func (o *operator) signRoster(ctx context.Context, v *verified.View, next *membe
 	if err := errors.Join(next.Check(), envelope.Fits(envelope.Roster, next)); err != nil {
 		return err
 	}
-	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(o.key)
+	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(o.signer())
 	if err := o.n.keeper.OfferOwn(ctx, &join.MetaReply{Roster: e.Encode()}); err != nil {
 		return err
 	}
@@ -270,7 +272,7 @@ func (o *operator) writeGenesis(ctx context.Context, g *order.Genesis) error {
 	if err := errors.Join(g.Order.Check(), g.Roles.Check(), o.n.keeper.View().CheckClock()); err != nil {
 		return err
 	}
-	e := g.Seal().Sign(o.key)
+	e := g.Seal().Sign(o.signer())
 	if err := o.n.keeper.OfferOwn(ctx, &join.MetaReply{Genesis: e.Encode()}); err != nil {
 		return err
 	}

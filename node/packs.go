@@ -111,7 +111,7 @@ func (n *Node) makePacks(ctx context.Context, j packJob) (*Packs, error) {
 	tell, end := n.works.begin("pack", j.from.Version+" to "+j.to.Version)
 	defer end()
 	defer debug.FreeOSMemory() // the owner works with the machine, and the next pack is far
-	packs, err := n.cache.MakePacks(ctx, n.keeper.View(), n.operator.key, j.from, j.to, tell)
+	packs, err := n.cache.MakePacks(ctx, n.keeper.View(), n.operator.signer(), j.from, j.to, tell)
 	if err != nil {
 		return nil, err
 	}

@@ -106,7 +106,7 @@ func (o *operator) publishOnce(ctx context.Context, v *verified.View) error {
 	ctx, cancel := context.WithTimeout(ctx, o.n.time.call)
 	defer cancel()
 	err := o.n.propose(ctx, &rollout.Decision{
-		Format: rollout.DecisionFormat, Kind: rollout.KindPublish, Publish: p.Seal().Sign(o.key).Encode(),
+		Format: rollout.DecisionFormat, Kind: rollout.KindPublish, Publish: p.Seal().Sign(o.signer()).Encode(),
 	})
 	if errors.Is(err, ErrProposal) {
 		o.refusal.note(p, time.Now(), o.n.time)

@@ -207,6 +207,9 @@ func (w *renewal) promise(generation uint32, to envelope.Key, now time.Time) boo
 	if w.generation == generation && w.by != to && now.Sub(w.at) < renewOnce {
 		return false
 	}
+	if w.generation != generation { // the last pause has served its end
+		w.paused = time.Time{}
+	}
 	w.generation, w.by, w.at = generation, to, now
 	return true
 }

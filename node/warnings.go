@@ -50,6 +50,8 @@ func (n *Node) warnings(v *verified.View, s *Status) []Warning {
 	warn(v.Me() == nil, "revoked", comeBack, "this machine is no member of the swarm any more: it was revoked")
 	warn(len(n.displaced) > 0, "port_taken", "end what has it (sudo ss -tulpn shows it), and then: sudo systemctl restart starlingd",
 		"another program has port %s: this node listens at others, which a firewall may not let through", strings.Join(n.displaced, " and "))
+	warn(n.operator != nil && v.Me() != nil && !n.operator.counts(v), "operator_key", "starling key ls says why, and what to type",
+		"this node's operator's key does not count in the swarm: it can let nobody in, and publish nothing")
 	n.warnNetwork(v, s, warn)
 	n.warnLeaderless(v, s, warn)
 	warn(v.Order == nil, "no_voters", noVotersNext(s.Quorum.Text), "%s", s.Quorum.Text)

@@ -10,10 +10,10 @@
 //	GET  /v1/gate?component=C /v1/conditions /v1/alerts
 //	GET  /v1/metrics?node=ID&day=BOOL /v1/facts; POST /v1/metrics
 //	POST /v1/room                                              (a release as bytes)
-//	POST /v1/decisions /v1/trust /v1/halt /v1/publish          (signed bytes)
+//	POST /v1/decisions /v1/trust /v1/halt /v1/publish /v1/succession (signed bytes)
 //	POST /v1/import /v1/packs /v1/invites /v1/begin /v1/gate /v1/conditions /v1/rollback /v1/program
 //	POST /v1/alerts/test /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
-//	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/reach /v1/handover /v1/level
+//	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/reach /v1/handover /v1/level /v1/operator-key
 //	POST /v1/logs /v1/preserve                                 (they only look, at what may hold secrets)
 //
 // Whoever may open the socket may look at everything. What changes the swarm
@@ -180,6 +180,8 @@ func (s *Server) routes() {
 	post("/v1/program", s.postProgram)
 	post("/v1/halt", s.postHalt)
 	post("/v1/publish", s.postPublish)
+	post("/v1/succession", s.postSuccession)
+	post("/v1/operator-key", s.postOperatorKey)
 	post("/v1/handover", s.postHandover)
 	post("/v1/logs", s.postLogs)
 	post("/v1/preserve", s.postPreserve)

@@ -105,6 +105,9 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	if err := k.Take(reply, false); err != nil {
 		log.Error("stored documents refused, asking other members", "err", err)
 	}
+	if err := k.resumeSuccession(); err != nil {
+		log.Error("stored documents refused, asking other members", "err", err)
+	}
 	if k.now.Trust == nil || k.now.Roster == nil {
 		if err := k.recall(reply); err != nil {
 			log.Warn("documents of before are not taken either", "err", err)
@@ -220,6 +223,13 @@ func (v *View) same(w *View) bool {
 // trust metadata twice, for a newer order may be what names it.
 // keep writes what is new to disk before it counts.
 func (k *Keeper) Take(r *join.MetaReply, keep bool) error {
+	if b := k.succeeds(r); b != nil && keep {
+		return k.takeSuccession(r, b)
+	}
+	return k.takeParts(r, keep)
+}
+
+func (k *Keeper) takeParts(r *join.MetaReply, keep bool) error {
 	var errs []error
 	for _, part := range []func(*join.MetaReply, bool) error{
 		k.takeTrust, k.takeGenesis, k.takeOrders, k.settleTrust, k.takeTrust, k.takeRoster, k.takeNamedKeys, k.takeHalt,

@@ -63,7 +63,7 @@ func (k *Keeper) wantsRoster(roster *member.Roster, ref order.RosterRef) bool {
 	}
 	named := k.ledger.Newest().Order.Roster
 	if ref == named {
-		return ref.Epoch >= known.Epoch || k.docs.Forked(k.now.Roster, known, named)
+		return ref.Epoch >= known.Epoch || k.docs.Forked(k.now.Roster, known, named) || !k.rosterCounts()
 	}
 	return ref.Epoch > known.Epoch && !k.docs.Forked(roster, ref, named)
 }

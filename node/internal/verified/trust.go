@@ -1,6 +1,7 @@
 package verified
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -223,5 +224,5 @@ func LostTrust(ours, swarms *trust.Set) string {
 	if len(names) > 1 {
 		was = " were"
 	}
-	return strings.Join(names, ", ") + was + " not published: another laptop published first; publish it again"
+	return strings.Join(names, ", ") + was + " not published: " + cmp.Or(swarms.Publisher(), "another laptop") + " published first; publish it again"
 }

@@ -1,0 +1,42 @@
+package verified
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// Read verifies documents by each other and by the first root alone, and keeps nothing. The view has trust
+// metadata, a roster, and orders if there is a genesis; its halt and gossip keys are not verified.
+func Read(swarm string, root manifest.Digest, r *join.MetaReply) (*View, error) {
+	v := &View{Swarm: swarm, Root: root, SealedRoster: r.Roster, SealedHalt: r.Halt, GossipKeys: r.GossipKeys, GossipKey: r.GossipKey}
+	b, err := trust.DecodeBundle(r.Trust)
+	if err != nil {
+		return nil, err
+	}
+	if v.Trust, err = trust.Open(root, b, nil, time.Time{}); err != nil {
+		return nil, fmt.Errorf("trust metadata refused: %w", err)
+	}
+	roster, e, err := member.OpenRoster(r.Roster, swarm, v.Roles().Roster)
+	if err != nil {
+		return nil, fmt.Errorf("roster refused: %w", err)
+	}
+	v.Roster, v.RosterRef = roster, order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}
+	if len(r.Genesis) == 0 {
+		return v, nil
+	}
+	if v.Genesis, e, err = order.OpenGenesis(r.Genesis, swarm, v.Roles().Genesis); err != nil {
+		return nil, fmt.Errorf("genesis refused: %w", err)
+	}
+	k := Keeper{ledger: order.NewLedger(v.Genesis, e)}
+	if err := k.accept(append(append([]join.Proof(nil), r.Chain...), r.Order...)); err != nil {
+		return nil, err
+	}
+	v.Order, v.Electorate = k.ledger.Newest().Order, k.ledger.Electorate()
+	return v, nil
+}

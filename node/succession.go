@@ -1,0 +1,197 @@
+package node
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// A Succession starts a swarm anew in one step with all that an operator signs: trust metadata, roster,
+// genesis and halt. It takes no quorum and no operator's node, and is how an operator's key is taken out: what that key
+// has signed counts no more, so all of it is signed anew. A rollout that was under way is over.
+type Succession struct {
+	Format    uint   `cbor:"0,keyasint"`
+	Documents []byte `cbor:"1,keyasint"` // an encoded join.MetaReply
+	// Confirm has an operator's node ask the voters first, as Renew does, so that nothing they have
+	// decided is lost.
+	Confirm bool `cbor:"2,keyasint"`
+}
+
+// Successors say who goes on.
+type Successors struct {
+	Trust *trust.Set // that of the Handover, or one that goes on from it
+	// Members changes a copy of the roster's members: it revokes and labels. Nil changes nothing.
+	Members func([]member.Member)
+	// Voters take the seats; none is those who have them. Who is revoked gets none.
+	Voters []order.Voter
+	Reason string
+	// Keys all sign. One must count in Trust; with one that has counted so far, builds that know
+	// no succession follow as well.
+	Keys []ed25519.PrivateKey
+}
+
+// NewSuccession signs a succession to what a member of a swarm has handed over, which it verifies
+// against the root of next.Trust.
+func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, error) {
+	v, err := handedOver(swarm, next.Trust.Root(), h)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := trust.Open(v.Root, next.Trust.Bundle(), v.Trust.Bundle(), time.Time{}); err != nil {
+		return nil, fmt.Errorf("%w: %w", verified.ErrOvertaken, err)
+	}
+	sign := func(e *envelope.Envelope) []byte {
+		for _, k := range next.Keys {
+			e.Sign(k)
+		}
+		return e.Encode()
+	}
+	docs := &join.MetaReply{Format: join.MetaFormat, Trust: next.Trust.Bundle().Encode()}
+	roster, err := succeedingRoster(v, next.Members, docs)
+	if err != nil {
+		return nil, err
+	}
+	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(swarm), roster)
+	docs.Roster = sign(e)
+	was := v.Trust.Roles()
+	v.Trust, v.RosterRef = next.Trust, order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}
+	if t, err := halt.Open(v.SealedHalt, swarm, was); err == nil { // else there is none
+		if _, err := halt.Open(v.SealedHalt, swarm, v.Roles()); err != nil && t.Counter+1 > t.Counter {
+			t.Counter++
+			if sealed := sign(t.Seal()); opensHalt(sealed, v) { // an end that several must sign is not said again
+				docs.Halt = sealed
+			}
+		}
+		v.HaltCounter = t.Counter
+	}
+	if v.Order != nil {
+		g, err := succeedingGenesis(v, roster, next)
+		if err != nil {
+			return nil, err
+		}
+		docs.Genesis = sign(g.Seal())
+	}
+	return &Succession{Format: 1, Documents: canonical.Encode(docs)}, nil
+}
+
+func opensHalt(sealed []byte, v *verified.View) bool {
+	_, err := halt.Open(sealed, v.Swarm, v.Roles())
+	return err == nil
+}
+
+// handedOver verifies what a member has handed over, as a node would that knows nothing else.
+func handedOver(swarm string, root manifest.Digest, h *Handover) (*verified.View, error) {
+	docs, err := join.DecodeMetaReply(h.Documents)
+	if err != nil {
+		return nil, err
+	}
+	return verified.Read(swarm, root, docs)
+}
+
+// succeedingRoster is the roster after that of v. If anybody is revoked in it, docs get a new gossip key.
+func succeedingRoster(v *verified.View, change func([]member.Member), docs *join.MetaReply) (*member.Roster, error) {
+	next := nextRoster(v.Roster)
+	next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest
+	if change != nil {
+		change(next.Members)
+	}
+	if !slices.EqualFunc(next.Members, v.Roster.Members, func(a, b member.Member) bool { return a.Revoked == b.Revoked }) {
+		key := make([]byte, gossip.KeyBytes)
+		if _, err := rand.Read(key); err != nil {
+			return nil, fmt.Errorf("make the gossip key: %w", err)
+		}
+		next.GossipKey, next.GossipProof = max(v.GossipKey, v.Roster.GossipKey)+1, manifest.Sum(key)
+		docs.GossipKeys, docs.GossipKey = append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...), next.GossipKey
+	}
+	return next, errors.Join(next.Check(), envelope.Fits(envelope.Roster, next))
+}
+
+func succeedingGenesis(v *verified.View, roster *member.Roster, next Successors) (*order.Genesis, error) {
+	voters := next.Voters
+	if len(voters) == 0 {
+		voters = v.Electorate.Voters
+	}
+	voters = slices.DeleteFunc(slices.Clone(voters), func(s order.Voter) bool { return roster.ByKey(s.Key) == nil })
+	if len(voters) == 0 {
+		return nil, fmt.Errorf("%w: none of the deciding robots would be left; give others their place first: starling recover", ErrRequest)
+	}
+	g := v.NextGenesis(voters, next.Reason)
+	return g, errors.Join(g.Order.Check(), g.Roles.Check())
+}
+
+// Succeed takes an encoded Succession, which members then hear of from this one. The error wraps
+// ErrOvertaken if the swarm has decided something since it was signed.
+func (n *Node) Succeed(ctx context.Context, data []byte) error {
+	var s Succession
+	if err := canonical.DecodeFormat(data, MaxPublicationBytes, "succession", 1, &s); err != nil {
+		return err
+	}
+	docs, err := join.DecodeMetaReply(s.Documents)
+	if err != nil {
+		return err
+	}
+	if !n.taking() {
+		return ErrNotReady
+	}
+	v := n.keeper.View()
+	next, err := verified.Read(v.Swarm, v.Root, docs)
+	if err != nil {
+		return err
+	}
+	if s.Confirm && n.operator != nil && v.Order != nil {
+		if v, err = n.confirmed(ctx, v); err != nil {
+			return err
+		}
+	}
+	if (next.Genesis == nil) != (v.Order == nil) || next.Roster.Previous != v.RosterRef.Digest ||
+		next.Genesis != nil && (next.Genesis.After.Generation != v.Generation() || s.Confirm && next.Genesis.After != v.Pointer()) {
+		return fmt.Errorf("%w: the swarm has decided more since this was signed; do it again", verified.ErrOvertaken)
+	}
+	if err := n.keeper.OfferOwn(ctx, docs); err != nil {
+		return err
+	}
+	for _, m := range next.Roster.Members {
+		if m.Revoked {
+			n.exchange.Gone(m.Key)
+		}
+	}
+	return nil
+}
+
+// SetOperatorKey has an operator's node sign with another key from now on, which must count.
+func (n *Node) SetOperatorKey(key ed25519.PrivateKey) error {
+	switch {
+	case n.operator == nil:
+		return ErrNotOperator
+	case !n.taking():
+		return ErrNotReady
+	case len(key) != ed25519.PrivateKeySize || !slices.Contains(n.keeper.View().Roles().Roster.Keys, envelope.KeyOf(key)):
+		return fmt.Errorf("%w: that is no operator's key of this swarm", ErrRequest)
+	}
+	n.operator.key.Store(&key)
+	n.changed()
+	return nil
+}
+
+// signer is the operator's key.
+func (o *operator) signer() ed25519.PrivateKey { return *o.key.Load() }
+
+// counts reports whether the swarm goes by that key.
+func (o *operator) counts(v *verified.View) bool {
+	return slices.Contains(v.Roles().Roster.Keys, envelope.KeyOf(o.signer()))
+}
