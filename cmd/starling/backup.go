@@ -51,7 +51,8 @@ type backedUp struct {
 }
 
 func (c *cli) keyCommand() *cobra.Command {
-	return group("key", "Keep a way back for the day the laptop is lost, and renew what expires", c.keyBackup(), c.keyRenew())
+	return group("key", "List, rotate, split, back up and renew keys",
+		c.keyLs(), c.keyBackup(), c.keyRotate(), c.keyRenew(), c.keyNew(), c.keyAdd(), c.keyRm(), c.keyThreshold(), c.keyCosign(), c.keyPublish())
 }
 
 func (c *cli) keyBackup() *cobra.Command {

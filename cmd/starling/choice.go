@@ -228,10 +228,10 @@ func (v *view) mayStart(component string, replace bool) error {
 		case level < rollout.ChoiceLevel && replace && r.Component == component && r.Status != "reverting": // see endOpen
 		case level < rollout.ChoiceLevel:
 			return problem(api.Refused, fmt.Sprintf("wait for it: starling rollout wait %d; or take it back: starling rollback", r.ID),
-				"rollout %d of %s %s is %s, and at feature level %d there is one at a time", r.ID, r.Component, &r.Release, r.Status, level)
+				"%srollout %d of %s %s is %s, and at feature level %d there is one at a time", v.whoWasFirst(r.ID), r.ID, r.Component, &r.Release, r.Status, level)
 		case r.Component == component && (!replace || r.Status == "reverting"):
 			return problem(api.Refused, fmt.Sprintf("wait for it: starling rollout wait %d; or end it with the new one: --replace; or take it back: starling rollback %d", r.ID, r.ID),
-				"rollout %d of %s %s is %s, and a component has one at a time", r.ID, r.Component, &r.Release, r.Status)
+				"%srollout %d of %s %s is %s, and a component has one at a time", v.whoWasFirst(r.ID), r.ID, r.Component, &r.Release, r.Status)
 		}
 	}
 	return nil

@@ -69,6 +69,9 @@ func (v *view) enrol(ctx context.Context, operator ed25519.PrivateKey, key envel
 		if err != nil {
 			return nil, err
 		}
+		if name := v.trust.Holder(envelope.KeyOf(operator)); name != "" {
+			next.ByKey(key).Labels[personLabel] = name
+		}
 		e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.status.Swarm), next).Sign(operator)
 		err = v.publish(ctx, operator, nil, e, next.Epoch)
 		if err != nil && (try == publishTries || !v.overtaken(ctx, err)) {

@@ -113,11 +113,14 @@ func (c *cli) freeze(ctx context.Context, halted bool, reason string) error {
 	if halted && missing(h.path("keys", "operator.key")) {
 		c.note("with a stick that was prepared it needs no key: sudo starling freeze --from FILE")
 	}
+	t := halt.Token{Format: halt.Format, Swarm: swarm, Halted: halted, Reason: reason}
+	if !halted && v.trust.Roles().EstopClear.Threshold > 1 {
+		return c.draftUnfreeze(v, h, t)
+	}
 	key, err := c.openKey(h, "operator")
 	if err != nil {
 		return err
 	}
-	t := halt.Token{Format: halt.Format, Swarm: swarm, Halted: halted, Reason: reason}
 	out, err := c.sendFreeze(ctx, v, h, key, t)
 	if err != nil {
 		return err

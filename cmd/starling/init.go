@@ -176,8 +176,13 @@ func (h home) found(name, operator string, passphrase []byte, links string) (*in
 	if err := node.Found(h.path("node"), out.Swarm, member.ID(operator), b, oper); err != nil {
 		return nil, err
 	}
-	text := fmt.Sprintf("# The operator's node of this swarm: starling agent\nswarm: %s\nname: %s\ndir: node\nbase: true\n%s", out.Swarm, operator, links)
-	return out, writeFile(h.path(operatorFile), []byte(text), 0o600)
+	return out, h.writeOperator(out.Swarm, operator, links)
+}
+
+// writeOperator writes the configuration of an operator's node.
+func (h home) writeOperator(swarm, name, links string) error {
+	text := fmt.Sprintf("# The operator's node of this swarm: starling agent\nswarm: %s\nname: %s\ndir: node\nbase: true\n%s", swarm, name, links)
+	return writeFile(h.path(operatorFile), []byte(text), 0o600)
 }
 
 // randomName is n random characters that a name may hold.

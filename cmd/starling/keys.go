@@ -72,6 +72,9 @@ func longEnough(passphrase []byte) error {
 
 // openKey opens a sealed key of the swarm: "owner" or "operator".
 func (c *cli) openKey(h home, role string) (ed25519.PrivateKey, error) {
+	if err := h.settleKept(role); err != nil {
+		c.note("warning: %v", err)
+	}
 	path := h.path("keys", role+".key")
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) && !missing(h.path(robotFile)) {

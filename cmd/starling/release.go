@@ -33,7 +33,8 @@ func (c *cli) releaseSign() *cobra.Command {
 the file, so that a stick with it carries all a robot needs. If the agent runs, the
 swarm learns of it at once; nothing is installed by that.
 
-It needs owner.key and operator.key.`,
+It needs owner.key and operator.key. Where several owners must sign, or you are none, it
+writes FILE.star.draft for starling key cosign; type it again when that is back.`,
 		Example: `  starling release sign nav-1.5.0.star
   starling release publish nav-1.5.0.star
   starling release sign nav-1.5.0.star --passphrase-file secret.txt --json`,
@@ -81,7 +82,7 @@ func (c *cli) sign(ctx context.Context, file string) (*signedRelease, error) {
 	if cl != nil {
 		defer cl.Close()
 	}
-	next, err := c.publish(ctx, cl, h, base, rel)
+	next, err := c.publish(ctx, cl, h, base, file, rel)
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +160,7 @@ const renewWithin = 15 * 24 * time.Hour
 
 // publish adds a release with both keys. One that is listed already changes
 // nothing, unless the metadata is about to expire: then the operator's key renews it.
-func (c *cli) publish(ctx context.Context, cl *api.Client, h home, base *trust.Bundle, rel *manifest.Release) (*trust.Bundle, error) {
+func (c *cli) publish(ctx context.Context, cl *api.Client, h home, base *trust.Bundle, file string, rel *manifest.Release) (*trust.Bundle, error) {
 	set, err := trust.Open(manifest.Sum(base.Roots[0]), base, nil, time.Time{})
 	if err != nil {
 		return nil, err
@@ -183,6 +184,13 @@ func (c *cli) publish(ctx context.Context, cl *api.Client, h home, base *trust.B
 			return nil, err
 		}
 		return trust.Renew(base, trust.Signers{Operator: []ed25519.PrivateKey{operator}}, now)
+	}
+	if alone, err := h.signsAlone(set); err != nil {
+		return nil, err
+	} else if l, ok := set.Release(rel.Component, rel.Version); !alone && ok && l.Ref == rel.Ref() {
+		return base, nil
+	} else if !alone {
+		return c.collect(h, set, file, rel, now)
 	}
 	owner, err := c.openKey(h, "owner")
 	if err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -227,7 +228,7 @@ func (c *cli) restoreKeys(ctx context.Context, args []string, o *restoreOptions)
 		return err
 	}
 	if o.replaces == "" {
-		if o.replaces, err = v.lostOperator(envelope.KeyOf(key)); err != nil {
+		if o.replaces, err = v.lostOperator(envelope.KeyOf(key), v.trust.Holder(envelope.KeyOf(operator))); err != nil {
 			return err
 		}
 	}
@@ -351,11 +352,11 @@ func (h home) copyKeys(from home) error {
 	return nil
 }
 
-// lostOperator is the only operator's node of the swarm, which this one replaces.
-func (v *view) lostOperator(own envelope.Key) (string, error) {
+// lostOperator is the only operator's node of a person, which this one replaces.
+func (v *view) lostOperator(own envelope.Key, person string) (string, error) {
 	var names []string
 	for _, m := range v.roster.Members {
-		if m.Role == member.Operator && !m.Revoked && m.Key != own && m.Labels[node.SpareLabel] == "" {
+		if m.Role == member.Operator && !m.Revoked && m.Key != own && m.Labels[node.SpareLabel] == "" && cmp.Or(m.Labels[personLabel], person) == person {
 			names = append(names, string(m.ID))
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -25,6 +26,8 @@ type view struct {
 	trust     *trust.Set
 	roster    *member.Roster
 	rosterRef order.RosterRef
+	// startedBy is who has signed the plans of open rollouts, where several could have.
+	startedBy map[uint64]string
 }
 
 // look asks the agent and verifies what it says.
@@ -61,7 +64,33 @@ func (v *view) load(ctx context.Context) error {
 		return err
 	}
 	v.roster, v.rosterRef = r, order.RosterRef{Epoch: r.Epoch, Digest: e.Digest()}
+	v.readStarters(ctx)
 	return nil
+}
+
+// readStarters fills in startedBy. A plan that is not to be had at once only leaves a name out.
+func (v *view) readStarters(ctx context.Context) {
+	v.startedBy = map[uint64]string{}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, r := range v.status.Open() {
+		if len(v.trust.Operator().Keys) == 1 {
+			return
+		}
+		if data, err := v.client.Document(ctx, join.PlanDocument, r.Plan); err == nil {
+			if _, e, err := rollout.OpenPlan(data, v.status.Swarm, v.trust.Roles().Plan); err == nil {
+				v.startedBy[r.ID] = v.trust.Holder(e.Signatures[0].Key)
+			}
+		}
+	}
+}
+
+// whoWasFirst says who has started a rollout, to stand before a sentence about it.
+func (v *view) whoWasFirst(id uint64) string {
+	if v.startedBy[id] == "" {
+		return ""
+	}
+	return v.startedBy[id] + " was first: "
 }
 
 func (v *view) readTrust(ctx context.Context) (*trust.Set, error) {

@@ -1,0 +1,265 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+const draftHelp = `
+
+It takes the owner's key. Where that is elsewhere, or several owners must sign, it writes a
+draft for starling key cosign, and changes nothing until starling key publish.`
+
+func (c *cli) keyRotate() *cobra.Command {
+	var stolen bool
+	var of string
+	cmd := &cobra.Command{
+		Use:   "rotate ROLE...",
+		Short: "Replace your operator's or owner's key by a new one, also after a theft",
+		Long: `Make a new key for the role operator, owner, or both, and have it take the place of yours.
+Robots that are away follow by themselves when they come back.
+
+With a new operator's key the swarm starts anew, with the same deciding robots; what runs
+goes on, and so does a freeze. With --stolen nothing is waited for: a rollout under way
+ends. If the thief has revoked this laptop, do it through a robot's agent: --addr.` + draftHelp,
+		Example: `  starling key rotate operator
+  starling key rotate operator owner --stolen
+  starling key rotate operator --stolen --addr unix:/tmp/r07.sock`,
+		Args: cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error { return c.rotate(cmd.Context(), args, of, stolen) },
+	}
+	stolenFlag(cmd, &stolen)
+	cmd.Flags().StringVar(&of, "of", "", "whose key it replaces, by `name`, if the old one is not here")
+	return cmd
+}
+
+func (c *cli) rotate(ctx context.Context, roles []string, of string, stolen bool) error {
+	for _, role := range roles {
+		if role != ownerRole && role != operatorRole {
+			return problem(api.Usage, "starling key rotate operator", "%q: want operator or owner; the operator's key is the one for every other role", role)
+		}
+	}
+	a, err := c.amending(ctx, stolen)
+	if err != nil {
+		return err
+	}
+	defer a.v.close()
+	for _, name := range slices.Compact(roles) {
+		if next, err := publicKey(a.h.nextKeyFile(name)); err != nil {
+			return err
+		} else if a.people.counts(next) {
+			return a.settle(ctx, &amended{Changes: []string{}, Text: "the swarm goes by the key of the last rotation, and now this laptop does"})
+		}
+		old, err := a.ownKey(name, of)
+		if err != nil {
+			return err
+		}
+		key, err := c.keyAt(a.h, name, a.h.nextKeyFile(name))
+		if err != nil {
+			return err
+		}
+		a.people.replace(old, key)
+	}
+	return a.propose(ctx)
+}
+
+// ownKey is the key of a role that this laptop's person holds, or has lost.
+func (a *amending) ownKey(role, of string) (envelope.Key, error) {
+	r, err := keyRoleNamed(role)
+	if err != nil {
+		return envelope.Key{}, err
+	}
+	keys := r.keys(&a.people.Keyring).Keys
+	here, err := publicKey(a.h.keyFile(role))
+	lost, named := a.people.find(keys, of)
+	switch {
+	case err != nil:
+		return here, err
+	case a.people.counts(here) && (of == "" || of == a.people.name(here)):
+		return here, nil
+	case a.people.counts(here):
+		return here, problem(api.Refused, fmt.Sprintf("on that person's laptop; or here: starling key rm %s %s", role, of), "the key here is that of %s, not of %s", a.people.name(here), of)
+	case named:
+		return lost, nil
+	}
+	return here, problem(api.Refused, "if yours is lost, say who you are: --of "+strings.Join(a.people.names(keys), ", or --of "),
+		"no %s's key that counts in swarm %s is at %s", role, a.v.status.Swarm, a.h.keyFile(role))
+}
+
+// madeKey is what key new did.
+type madeKey struct {
+	Schema string       `json:"schema"`
+	Role   string       `json:"role"`
+	File   string       `json:"file"`
+	Key    envelope.Key `json:"key"`
+}
+
+func (c *cli) keyNew() *cobra.Command {
+	return &cobra.Command{
+		Use:   "new ROLE",
+		Short: "Make an owner's or operator's key here, and print the line that makes it count",
+		Long: `Make a key for the role owner or operator on this laptop, unless there is one, and print
+the line that an owner types to make it count. The line holds no secret.`,
+		Example: `  starling key new owner
+  starling key new operator
+  starling key new owner --json`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error { return c.newRoleKey(args[0]) },
+	}
+}
+
+func (c *cli) newRoleKey(role string) error {
+	if role != ownerRole && role != operatorRole {
+		return problem(api.Usage, "starling key new operator", "%q: want owner or operator; the operator's key is the one for every other role", role)
+	}
+	h, err := c.home()
+	if err != nil {
+		return err
+	}
+	if missing(h.path(operatorFile)) {
+		return problem(api.Refused, "starling help operator invite", "%s is no operator's directory, and these keys belong on no robot", h)
+	}
+	set, err := h.keptSet()
+	if err != nil {
+		return err
+	}
+	p, path := peopleOf(set, nil), h.keyFile(role)
+	if old, err := publicKey(path); err != nil {
+		return err
+	} else if p.counts(old) {
+		return problem(api.Refused, "for another one: starling key rotate "+role, "%s counts already", path)
+	} else if p.Holders[old] != "" { // it was taken out
+		path = h.nextKeyFile(role)
+	}
+	key, err := c.keyAt(h, role, path)
+	if err != nil {
+		return err
+	}
+	name := "NAME"
+	if mine, err := publicKey(h.keyFile(operatorRole)); err == nil && p.Holders[mine] != "" {
+		name = p.Holders[mine]
+	}
+	return c.answer(madeKey{"starling.key/v1", role, path, key}, func() {
+		c.say("%s does not count yet. Send this line to an owner, by a way that shows it is yours:", path)
+		c.say("  starling key add %s %s %s", role, name, key)
+	})
+}
+
+func (c *cli) keyAdd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "add ROLE NAME [KEY]",
+		Short: "Let somebody's key count for a role",
+		Long: `Let a key count for a role: owner, operator, freeze, unfreeze or report. KEY is what
+starling key new or starling operator join has printed on that person's laptop. For the
+last three it can be left out if NAME has a key for another of them. A role has at most
+8 people. To hand one on, add the new person, and then: starling key rm.` + draftHelp,
+		Example: `  starling key add owner ana 3f9a…
+  starling key add freeze marshal 77c1…
+  starling key add report marshal`,
+		Args: cobra.RangeArgs(2, 3),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.addKey(cmd.Context(), args[0], args[1], args[2:])
+		},
+	}
+}
+
+func (c *cli) addKey(ctx context.Context, role, name string, given []string) error {
+	r, err := keyRoleNamed(role)
+	if err != nil {
+		return err
+	}
+	var key envelope.Key
+	if len(given) > 0 {
+		if key, err = keyArg(given[0]); err != nil {
+			return err
+		}
+	}
+	return c.amend(ctx, false, func(p *people) error {
+		for _, place := range p.Delegated() {
+			if has, ok := p.find(place.Keys, name); ok && key.IsZero() && role != ownerRole {
+				key = has
+			}
+		}
+		if key.IsZero() {
+			return problem(api.Usage, "starling help key add", "the key of %s is not known: add it to the line", name)
+		}
+		return p.add(r, name, key)
+	})
+}
+
+func (c *cli) keyRm() *cobra.Command {
+	var stolen bool
+	cmd := &cobra.Command{
+		Use:   "rm ROLE NAME",
+		Short: "Take somebody's key out of a role",
+		Long:  `Take a person's key out of a role; for operator it is starling operator rm.` + draftHelp,
+		Example: `  starling key rm owner ana
+  starling key rm freeze marshal
+  starling key rm operator ana --stolen`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.removeKey(cmd.Context(), args[0], args[1], stolen)
+		},
+	}
+	stolenFlag(cmd, &stolen)
+	return cmd
+}
+
+func (c *cli) removeKey(ctx context.Context, role, name string, stolen bool) error {
+	r, err := keyRoleNamed(role)
+	if err != nil {
+		return err
+	}
+	return c.amend(ctx, stolen, func(p *people) error { return p.remove(r, name) })
+}
+
+func (c *cli) keyThreshold() *cobra.Command {
+	return &cobra.Command{
+		Use:   "threshold ROLE K-of-N",
+		Short: "Say how many people of a role must sign",
+		Long: `Say how many of the N people of a role must sign: of the owners for each release and each
+change of keys, or of those who may unfreeze. Add their keys first: starling key add.
+
+The other roles sign alone: a freeze must be quick, and an operator's node signs by itself,
+for each robot that joins. Nothing runs that the owners have not signed.` + draftHelp,
+		Example: `  starling key threshold owner 2-of-3
+  starling key threshold unfreeze 2-of-2
+  starling key threshold owner 1-of-3`,
+		Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error { return c.threshold(cmd.Context(), args[0], args[1]) },
+	}
+}
+
+func (c *cli) threshold(ctx context.Context, role, share string) error {
+	r, err := keyRoleNamed(role)
+	if err != nil {
+		return err
+	}
+	if role != ownerRole && role != unfreezeRole {
+		return problem(api.Refused, "to have two people agree on each release: starling key threshold owner 2-of-3", "each key of role %s signs alone; owner and unfreeze can be split", role)
+	}
+	var k, n uint
+	if _, err := fmt.Sscanf(share, "%d-of-%d", &k, &n); err != nil || share != fmt.Sprintf("%d-of-%d", k, n) || k < 1 || k > n {
+		return usageError(fmt.Sprintf("%q: want K-of-N, such as 2-of-3, with K from 1 to N", share))
+	}
+	return c.amend(ctx, false, func(p *people) error {
+		keys := r.keys(&p.Keyring)
+		switch has := uint(len(keys.Keys)); {
+		case has != n:
+			return problem(api.Refused, "for more of them: starling help key add", "role %s has %d, not %d: %s", role, has, n, strings.Join(p.names(keys.Keys), ", "))
+		case keys.Threshold == k:
+			return problem(api.Refused, "starling key ls", "role %s is %s already", role, share)
+		case k == n && n > 1 && role == ownerRole:
+			c.note("warning: when one of these %d keys is lost, nobody can ever sign a release again", n)
+		}
+		keys.Threshold = k
+		return nil
+	})
+}

@@ -1,0 +1,202 @@
+package main
+
+import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// usualVoters is how many robots decide after a new start, if there are so many.
+const usualVoters = 4
+
+type recoverOptions struct {
+	gone, moved, dryRun bool
+	confirm             string
+}
+
+// A recovery is what recover does, or would.
+type recovery struct {
+	Schema   string      `json:"schema"`
+	Here     []member.ID `json:"here"`
+	Away     []member.ID `json:"away"`
+	Revoked  bool        `json:"revoked"` // those that are away
+	Deciding []member.ID `json:"deciding"`
+	Ends     []uint64    `json:"ends"` // rollouts
+	Done     bool        `json:"done"`
+
+	voters []order.Voter
+}
+
+func (c *cli) recoverCommand() *cobra.Command {
+	var o recoverOptions
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Go on with the robots that are here: deciding robots are gone, or the fleet was split",
+		Long: `Start the swarm anew with the robots that this machine hears. It asks what has happened,
+shows what it would do, and wants the swarm's name typed. What runs goes on, and what was
+decided stays as far as this machine knows it; a rollout under way ends.
+
+--gone: too many deciding robots are gone for good. Others take their places. Whoever comes
+back after all follows the new ones.
+
+--moved: a part of the fleet moves away for good. All that are not here are revoked, so that the
+two parts never mix. The other part does the same, with an operator's laptop of its own.`,
+		Example: `  starling recover
+  starling recover --gone --dry-run
+  starling recover --moved --confirm orchard`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return c.recover(cmd.Context(), o) },
+	}
+	f := cmd.Flags()
+	f.BoolVar(&o.gone, "gone", false, "too many deciding robots are gone for good")
+	f.BoolVar(&o.moved, "moved", false, "a part of the fleet moves away for good")
+	f.BoolVar(&o.dryRun, "dry-run", false, "only show what it would do")
+	f.StringVar(&o.confirm, "confirm", "", "the swarm's `name`, in place of the question; --yes is not enough")
+	cmd.MarkFlagsMutuallyExclusive("gone", "moved")
+	return cmd
+}
+
+func (c *cli) recover(ctx context.Context, o recoverOptions) error {
+	a, err := c.amending(ctx, false)
+	if err != nil {
+		return err
+	}
+	v := a.v
+	defer v.close()
+	if err := v.started(); err != nil {
+		return err
+	}
+	if err := c.askWhatHappened(v, &o); err != nil {
+		return err
+	}
+	nodes, err := v.client.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	r, err := planRecovery(v, nodes.Nodes, o.moved)
+	if err != nil {
+		return err
+	}
+	if !c.json {
+		c.sayRecovery(r)
+	}
+	if o.dryRun {
+		return c.answer(r, func() { c.say("nothing was done") })
+	}
+	if err := c.confirmName(shortName(v.status.Swarm), v.status.Swarm, o.confirm); err != nil {
+		return err
+	}
+	key, err := c.openKey(a.h, operatorRole)
+	if err != nil {
+		return err
+	}
+	if err := v.runBy(key); err != nil {
+		return err
+	}
+	own := a.ownNode()
+	next := node.Successors{Trust: v.trust, Voters: r.voters, Reason: "recovered by the operator", Keys: []ed25519.PrivateKey{key}, Members: func(all []member.Member) {
+		for i, m := range all {
+			all[i].Revoked = m.Revoked || r.Revoked && slices.Contains(r.Away, m.ID) && m.Key != own
+		}
+	}}
+	if err := v.succeed(ctx, next, false); err != nil {
+		return a.overtaken(ctx, err)
+	}
+	r.Done = true
+	return c.answer(r, func() { c.say("the swarm starts anew"); c.next("starling status") })
+}
+
+func (c *cli) askWhatHappened(v *view, o *recoverOptions) error {
+	if o.gone || o.moved {
+		return nil
+	}
+	answer, err := c.askLine(v.status.Quorum.Text + ". What has happened?\n  1  too many deciding robots are gone for good\n  2  a part of the fleet moves away for good\n1 or 2? ")
+	if o.gone, o.moved = answer == "1", answer == "2"; err == nil && !o.gone && !o.moved {
+		return problem(api.Usage, "starling recover --gone, if deciding robots are gone for good; --moved, if a part of the fleet moves away", "nothing was done: say what has happened")
+	}
+	return err
+}
+
+// planRecovery gives the seats to robots that are here, those first that have one.
+func planRecovery(v *view, nodes []node.NodeView, moved bool) (*recovery, error) {
+	r := &recovery{Schema: "starling.recovery/v1", Here: []member.ID{}, Away: []member.ID{}, Revoked: moved, Ends: []uint64{}}
+	var seated, others []order.Voter
+	for _, n := range nodes {
+		m := v.roster.At(n.Index)
+		switch here := n.Self || n.State == "alive" || n.State == "suspect"; {
+		case m == nil || m.Labels[node.SpareLabel] != "":
+			continue
+		case !here:
+			r.Away = append(r.Away, n.ID)
+			continue
+		case m.Role == member.Operator || m.NoVote:
+		case n.Voter:
+			seated = append(seated, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
+		default:
+			others = append(others, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
+		}
+		r.Here = append(r.Here, n.ID)
+	}
+	r.voters = append(seated, others...)
+	r.voters = r.voters[:min(len(r.voters), usualVoters)]
+	slices.SortFunc(r.voters, func(a, b order.Voter) int { return int(a.Member) - int(b.Member) })
+	for _, s := range r.voters {
+		r.Deciding = append(r.Deciding, member.ID(s.Server))
+	}
+	slices.Sort(r.Here)
+	slices.Sort(r.Away)
+	slices.Sort(r.Deciding)
+	for _, o := range v.status.Open() {
+		r.Ends = append(r.Ends, o.ID)
+	}
+	switch {
+	case len(r.voters) == 0:
+		return nil, problem(api.Refused, "switch robots on, and wait until starling node ls shows them", "no robot that may decide is heard here")
+	case !moved && v.status.Quorum.OK && v.status.Alarm == "":
+		return nil, problem(api.Refused, "for one that is gone for good: starling node revoke NAME", "nothing needs a new start: %s", v.status.Quorum.Text)
+	case moved && len(r.Away) == 0:
+		return nil, problem(api.Refused, "type it again when the others have left; or take single ones out: starling node revoke NAME", "all members are here")
+	}
+	return r, nil
+}
+
+func (c *cli) sayRecovery(r *recovery) {
+	away := "they follow if they come back"
+	if r.Revoked {
+		away = "they are REVOKED, and come back only with a new invite"
+	}
+	c.say("here      %s", idWords(r.Here))
+	if len(r.Away) > 0 {
+		c.say("not here  %s: %s", idWords(r.Away), away)
+	}
+	c.say("deciding  %s: %d of them must be on", idWords(r.Deciding), order.Quorum(len(r.Deciding)))
+	for _, id := range r.Ends {
+		c.say("rollout %d ends, and its robots go back", id)
+	}
+}
+
+// confirmName has somebody type the name of the swarm.
+func (c *cli) confirmName(name, swarm, given string) (err error) {
+	if given == "" {
+		f, ok := c.terminal()
+		if !ok {
+			return problem(api.Usage, "add --confirm "+name, "nothing was done: there is no terminal to ask on")
+		}
+		if given, err = c.line(f, fmt.Sprintf("To do this, type the swarm's name (%s): ", name)); err != nil {
+			return err
+		}
+	}
+	if given = strings.TrimSpace(given); given != name && given != swarm {
+		return problem(api.Usage, "starling status says which swarm this is", "nothing was done: this swarm is %s, not %q", name, given)
+	}
+	return nil
+}
