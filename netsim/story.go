@@ -165,6 +165,8 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step) error {
 		return nil
 	case s.Invite != nil:
 		return w.inviteLate(context.WithoutCancel(ctx), s.Invite)
+	case s.Rotate != nil:
+		return o.rotate(ctx, *s.Rotate)
 	case s.Genesis != nil:
 		return w.beginAnew(ctx, o, s.Genesis)
 	}

@@ -41,7 +41,7 @@ var wrong = []struct{ name, line, want string }{
 	{"two places", `base: {count: 1, place: ^{at: [0, 0], circle: {center: [0, 0], radius: 1}}}`, `at and circle: a group stands in one way`},
 	{"point", `operators: [{name: o, at: ^[1]}]`, `a point has 2 or 3 numbers, [x, y] or [x, y, z], not 1`},
 
-	{"no action", `story: [^{at: 1m}]`, `nothing happens here: want one of ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis`},
+	{"no action", `story: [^{at: 1m}]`, `nothing happens here: want one of ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, rotate`},
 	{"two actions", `story: [{pause: x, halt: ^y}]`, `pause and halt: one thing at a time`},
 	{"at and after", `story: [{at: 1m, after: ^joined, halt: y}]`, `at and after: a step waits for one of them`},
 	{"backwards", `story: [{at: 2m, halt: y}, {at: ^1m, clear: y}]`, `1m is before the step above it, at 2m: a story goes forward`},

@@ -31,6 +31,7 @@ type Step struct {
 	Label    *Label    `yaml:"label"`
 	Invite   *Invite   `yaml:"invite"`  // late groups join
 	Genesis  *Genesis  `yaml:"genesis"` // a new generation after the quorum is lost
+	Rotate   *string   `yaml:"rotate"`  // the operator's key is replaced; the text is the reason
 }
 
 // Rollback takes a release back, or goes to one of its fallbacks.

@@ -29,7 +29,7 @@ func (c *checker) story() {
 			c.fail(path+".by", "no operator %q", step.By)
 		}
 		if key, _ := step.Action(); key == "" {
-			c.one(path, setKeys(step, "at", "after", "by"), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis")
+			c.one(path, setKeys(step, "at", "after", "by"), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, rotate")
 			continue
 		}
 		c.step(path, step, invited)
@@ -58,7 +58,7 @@ func (c *checker) inTime(path string, t time.Duration) {
 
 // step checks what one action alone makes impossible.
 func (c *checker) step(path string, step *Step, invited map[string]bool) {
-	for key, reason := range map[string]*string{"pause": step.Pause, "resume": step.Resume, "renew": step.Renew, "halt": step.Halt, "clear": step.Clear} {
+	for key, reason := range map[string]*string{"pause": step.Pause, "resume": step.Resume, "renew": step.Renew, "halt": step.Halt, "clear": step.Clear, "rotate": step.Rotate} {
 		if reason != nil {
 			c.text(path+"."+key, *reason, maxReason)
 		}

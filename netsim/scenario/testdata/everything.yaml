@@ -94,6 +94,7 @@ story:
   - {label: {pick: cart-1, set: {role: ""}}}
   - {invite: {groups: [new], over: 30s}}
   - {genesis: {voters: 4}}
+  - {rotate: yearly}
 faults:
   - {at: 60s, for: 60s, partition: {shares: [60%, 40%], one_way: true}}
   - {from: 0s, for: 1m, partition: {groups: [leader, cart-1 cart-2]}}

@@ -1,0 +1,16 @@
+name: keys-rotated
+about: A robot is off while the operator's key is replaced three times and all clocks go on by two months; it comes back, and catches up alone.
+duration: 30m
+fleet: [{name: cart, count: 6}]
+releases: [{version: "1.0", size: 64KiB}, {version: "1.1", size: 256KiB}]
+story:
+  - {at: 3m, rotate: first}
+  - {at: 5m, rotate: second}
+  - {at: 7m, rotate: third}
+  - {at: 9m, ship: {version: "1.1"}}
+faults:
+  - {at: 1m, for: 14m, pick: cart-6, switch_off: {silent: true}}
+  - {at: 2m, pick: all, clock: {jump: 20d}}
+  - {at: 4m, pick: all, clock: {jump: 20d}}
+  - {at: 6m, pick: all, clock: {jump: 20d}}
+expect: {active: "1.1"}
