@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -120,7 +121,7 @@ func (n *Node) convict(a *accusation) error {
 	if !n.accused.add(key, canonical.Encode(a)) {
 		return nil
 	}
-	text := fmt.Sprintf("%s signed two different orders with the number %d: it is in the wrong hands, or its disk forgets, or two machines hold its key", m.ID, s.Statement.Index)
+	text := fmt.Sprintf("%s signed two different orders with the number %d: it is in the wrong hands, or its disk forgets, or two machines hold its key (%s)", m.ID, s.Statement.Index, key.Short())
 	n.log.Error("a voter signed twice", "member", m.ID, "index", s.Statement.Index)
 	n.note(Event{Kind: signedTwice, Member: string(m.ID), Text: text})
 	return nil
@@ -150,9 +151,22 @@ func (n *Node) hostile(v *verified.View) []Event {
 	all := n.events.since(0)
 	for _, e := range slices.Backward(all) {
 		same := func(o Event) bool { return o.Member == e.Member }
-		if e.Kind == signedTwice && v.Roster != nil && v.Roster.ByID(member.ID(e.Member)) != nil && !slices.ContainsFunc(out, same) {
+		if e.Kind == signedTwice && v.Roster != nil && stillAccused(v.Roster, e) && !slices.ContainsFunc(out, same) {
 			out = append(out, e)
 		}
 	}
 	return out
+}
+
+// stillAccused reports whether the member that has the name in an accusation is the one that had it
+// then, and no computer that has replaced it. Older builds have not written the key down.
+func stillAccused(r *member.Roster, e Event) bool {
+	m := r.ByID(member.ID(e.Member))
+	switch {
+	case m == nil:
+		return false
+	case strings.HasSuffix(e.Text, ")"):
+		return strings.Contains(e.Text, m.Key.Short())
+	}
+	return entryOf(r, member.ID(formerName(m.ID))) == nil
 }

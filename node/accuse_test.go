@@ -64,7 +64,7 @@ func TestAVoterThatSignedTwiceIsShown(t *testing.T) {
 	require.NoError(t, accuse(word(a, 1), word(say("orchard", 7, "third"), 1)), "known")
 	require.Len(t, n.hostile(&v), 1)
 	require.Len(t, n.events.since(0), 1)
-	require.Equal(t, "r01 signed two different orders with the number 7: it is in the wrong hands, or its disk forgets, or two machines hold its key", n.hostile(&v)[0].Text)
+	require.Equal(t, "r01 signed two different orders with the number 7: it is in the wrong hands, or its disk forgets, or two machines hold its key ("+v.Roster.ByID("r01").Key.Short()+")", n.hostile(&v)[0].Text)
 	require.Len(t, n.accused.of(&v), 1)
 	require.LessOrEqual(t, len(n.accused.of(&v)[0]), maxAccuseBytes)
 

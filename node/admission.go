@@ -22,6 +22,7 @@ const joinShare = 2
 var refusals = map[join.Refusal]string{
 	join.ExpiredAt: "its invite has expired",
 	join.UsedUp:    "its invite has been used up",
+	join.Withdrawn: "its invite was withdrawn",
 }
 
 // maxRefusals is how many robots that were turned away within an hour are recorded: whoever

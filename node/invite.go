@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"os"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/statedir"
@@ -247,6 +249,29 @@ func (n *Node) Document(ctx context.Context, kind join.DocumentKind, digest stri
 		return nil, err
 	}
 	return n.document(ctx, kind, d)
+}
+
+// BookOf is the book of invites in an operator's state directory, whose node may be on or off.
+func BookOf(path string) (*join.Book, error) {
+	return join.OpenBook(statedir.Dir(path).Path("invites"))
+}
+
+// RosterOf is the roster that the node of a state directory has verified last. It is not verified
+// again: it is for showing names.
+func RosterOf(path string) (*member.Roster, error) {
+	data, err := os.ReadFile(statedir.Dir(path).Path("roster"))
+	if err != nil {
+		return nil, fmt.Errorf("read the list of members: %w", err)
+	}
+	var r member.Roster
+	e, err := envelope.Decode(data, envelope.Roster)
+	if err == nil {
+		err = e.Open(member.RosterFormat, &r)
+	}
+	if err = cmp.Or(err, r.Check()); err != nil {
+		return nil, fmt.Errorf("read the list of members: %w", err)
+	}
+	return &r, nil
 }
 
 // SwarmOf is the swarm that a state directory belongs to, or ErrNotJoined.

@@ -109,6 +109,9 @@ func (n *Node) joined(i *join.Invite, r *join.Reply, addr string) error {
 	if err := halt.Create(n.dir.Path("halt"), i.Swarm); err != nil {
 		return err
 	}
+	if err := keepWish(n.dir, n.cfg.Name, r.ID); err != nil {
+		return err
+	}
 	n.member = statedir.Membership{
 		Format: 1, Swarm: i.Swarm, Root: i.Root, Index: r.Index, ID: r.ID, Operator: i.Operator, Addrs: i.Addrs,
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -59,7 +60,7 @@ type joining struct {
 }
 
 func (n *Node) newOperator() (*operator, error) {
-	b, err := join.OpenBook(n.dir.Path("invites"))
+	b, err := BookOf(string(n.dir))
 	if err != nil {
 		return nil, err
 	}
@@ -143,11 +144,16 @@ func startsUnasked(v *verified.View) bool {
 // letIn checks a request, counts the use of the invite, and signs a roster with
 // the robot in it.
 func (o *operator) letIn(ctx context.Context, v *verified.View, j joining) (join.Reply, error) {
-	invite, why, err := o.book.Use(j.request, j.robot, time.Now())
-	r := join.Reply{Format: join.ProtocolFormat, Refusal: why}
-	if err != nil || why != join.None {
+	now := time.Now()
+	e, why, err := o.book.UseEntry(j.request, j.robot, now)
+	r := join.Reply{Format: join.ProtocolFormat}
+	refuse := func(why join.Refusal) join.Reply {
 		o.n.noteRefusal(j.request.Name, why)
-		return r, err
+		r.Refusal = why.Sent()
+		return r
+	}
+	if err != nil || why != join.None {
+		return refuse(why), err
 	}
 	if m := v.Roster.ByKey(j.robot); m != nil { // asks again
 		r.Index, r.ID, r.Roster = m.Index, m.ID, v.RosterRef.Digest
@@ -157,14 +163,21 @@ func (o *operator) letIn(ctx context.Context, v *verified.View, j joining) (join
 		r.Refusal = join.KeyInUse
 		return r, nil
 	}
-	next := nextRoster(v.Roster)
-	place, ok := takePlace(next)
-	if !ok {
-		r.Refusal = join.Full
-		return r, nil
+	// Its use may have been counted long ago: its roster gave way, or it was revoked and its place given away.
+	if why := e.Refusal(now); why == join.Withdrawn || why == join.ExpiredAt {
+		return refuse(why), nil
 	}
+	if e.Replaces != "" && v.Roster.ByID(e.Replaces) != nil { // by another laptop's invite
+		return refuse(join.UsedUp), nil
+	}
+	invite, next := &e.Invite, nextRoster(v.Roster)
+	place, former, ok := succeed(next, e.Replaces)
+	if !ok {
+		return refuse(join.Full), nil
+	}
+	wish := cmp.Or(string(e.Replaces), j.request.Name)
 	m := member.Member{
-		Index: place, ID: freeName(next, j.request.Name), Key: j.robot, Role: invite.Role,
+		Index: place, ID: freeName(next, wish), Key: j.robot, Role: invite.Role,
 		Labels: map[string]string{member.PlatformLabel: j.request.Platform}, NoVote: invite.NoVote, JoinedAt: v.RosterRef.Epoch + 1,
 	}
 	for k, val := range invite.Labels {
@@ -181,7 +194,10 @@ func (o *operator) letIn(ctx context.Context, v *verified.View, j joining) (join
 	}
 	o.n.log.Info("robot joined", "member", m.ID, "index", m.Index)
 	o.n.note(Event{Kind: "joined", Member: string(m.ID), Text: fmt.Sprintf("%s joined as member %d", m.ID, m.Index)})
-	if wish := j.request.Name; manifest.ValidName(wish) && member.ID(wish) != m.ID {
+	if former != "" {
+		o.n.note(Event{Kind: "replaced", Member: string(m.ID), Text: fmt.Sprintf("%s has a new computer; the one that was %[1]s until now is called %s", m.ID, former)})
+	}
+	if manifest.ValidName(wish) && member.ID(wish) != m.ID {
 		o.n.note(Event{Kind: "name-taken", Member: string(m.ID), Text: fmt.Sprintf("a second robot calls itself %s, and is %s in this swarm", wish, m.ID)})
 	}
 	return r, nil

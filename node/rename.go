@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
@@ -21,6 +22,8 @@ const (
 	renameProtocol = "/starling/rename/1"
 	// maxNameBytes bounds both.
 	maxNameBytes = 32
+	// overruledFile holds the name that this node wished for when it joined, if it got quite another.
+	overruledFile = "overruled"
 )
 
 // id is this node's name in the roster.
@@ -40,8 +43,16 @@ func goesBy(id member.ID, name string) bool {
 }
 
 // keepName has the roster call this node by the name that its configuration gives, also
-// when that has changed since it joined.
+// when that has changed since it joined. One that has replaced another keeps that one's name,
+// until its configuration gives another than it did then.
 func (n *Node) keepName(ctx context.Context) error {
+	switch wish, ok, err := statedir.Load[string](n.dir.Path(overruledFile)); {
+	case err != nil:
+		n.log.Warn("keeps its name: which one it wished for when it joined is not known", "err", err)
+		return nil
+	case ok && wish == n.cfg.Name:
+		return nil
+	}
 	told := false
 	for n.cfg.Named {
 		v := n.keeper.View()
@@ -66,6 +77,14 @@ func (n *Node) keepName(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// keepWish writes down for keepName that a node which wished for one name has got that of a member it replaces.
+func keepWish(d statedir.Dir, wish string, got member.ID) error {
+	if !manifest.ValidName(wish) || goesBy(got, wish) {
+		return statedir.Remove(d.Path(overruledFile))
+	}
+	return statedir.Save(d.Path(overruledFile), wish)
 }
 
 // askName asks the operators' nodes for the configured name, until one gives it.
@@ -108,6 +127,9 @@ func (n *Node) rename(ctx context.Context, key envelope.Key, name string) (id me
 		}
 		if id = m.ID; goesBy(id, name) {
 			return nil
+		}
+		if stays, err := n.operator.book.Overruled(key, name); stays || err != nil { // an older build asks all the same
+			return err
 		}
 		next := nextRoster(v.Roster)
 		id = freeName(v.Roster, name)

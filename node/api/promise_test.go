@@ -40,6 +40,7 @@ func TestKeys(t *testing.T) {
 		"starling.imported/v1": Imported{}, "starling.health/v1": Health{}, DoneSchema: Outcome{}, ProblemSchema: Problem{},
 		node.LogsSchema: node.Logs{}, "POST /v1/logs": node.LogsRequest{}, node.EvidenceSchema: node.EvidencePiece{}, "POST /v1/preserve": node.EvidenceRequest{},
 		AlertsSchema: Alerts{}, AlertTestSchema: AlertTest{}, AlertMessageSchema: AlertMessage{},
+		node.ReplacementSchema: node.Replacement{}, "POST /v1/nodes/{id}/replace": node.ReplaceRequest{},
 		"event": node.Event{}, "gap": Gap{}, "invite": join.Invite{},
 		"POST /v1/conditions": node.ConditionsRequest{}, "POST /v1/gate": node.GateRequest{}, "POST /v1/invites": node.InviteRequest{}, "POST /v1/packs": packRequest{},
 	} {

@@ -13,7 +13,7 @@
 //	POST /v1/decisions /v1/trust /v1/halt /v1/publish          (signed bytes)
 //	POST /v1/import /v1/packs /v1/invites /v1/begin /v1/gate /v1/conditions /v1/rollback /v1/program
 //	POST /v1/alerts/test /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
-//	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/reach /v1/handover /v1/level
+//	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/nodes/{id}/replace /v1/reach /v1/handover /v1/level
 //	POST /v1/logs /v1/preserve                                 (they only look, at what may hold secrets)
 //
 // Whoever may open the socket may look at everything. What changes the swarm
@@ -172,6 +172,7 @@ func (s *Server) routes() {
 	post("/v1/invites", s.postInvite)
 	post("/v1/nodes/{id}/labels", s.postLabels)
 	post("/v1/nodes/{id}/revoke", s.postRevoke)
+	post("/v1/nodes/{id}/replace", s.postReplace)
 	post("/v1/begin", s.postBegin)
 	post("/v1/gate", s.postGate)
 	post("/v1/reach", s.postReach)

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/ordered"
+	"github.com/starling-swarm/starling/gossip/member"
 )
 
 // keptInvites is how many invites a book holds before those go that count no longer, the
@@ -20,7 +21,7 @@ import (
 const keptInvites = 256
 
 // A Book is the operator's invites and who used them: one file each, in a
-// directory. It is not safe for concurrent use.
+// directory. It is not safe for concurrent use, but another process may List and Withdraw.
 type Book struct {
 	dir string
 }
@@ -29,6 +30,24 @@ type Book struct {
 type Entry struct {
 	Invite Invite         `json:"invite"`
 	Used   []envelope.Key `json:"used"`
+	// Withdrawn is when it was taken back; zero is not.
+	Withdrawn time.Time `json:"withdrawn,omitzero"`
+	// Replaces is the name that its one robot gets, whatever that has Wished; empty is none.
+	Replaces member.ID `json:"replaces,omitempty"`
+	Wished   string    `json:"wished,omitempty"`
+}
+
+// Refusal is what a robot that has not used the invite would be told.
+func (e *Entry) Refusal(now time.Time) Refusal {
+	switch {
+	case !e.Withdrawn.IsZero():
+		return Withdrawn
+	case now.After(e.Invite.Expires):
+		return ExpiredAt
+	case len(e.Used) >= e.Invite.Uses:
+		return UsedUp
+	}
+	return None
 }
 
 // OpenBook uses dir, which is made if it is not there.
@@ -105,9 +124,23 @@ func (b *Book) Entries() ([]Entry, error) {
 // it returns the invite. A robot that asks again, because it did not hear the
 // answer, is not counted twice.
 func (b *Book) Use(r *Request, robot envelope.Key, now time.Time) (*Invite, Refusal, error) {
+	e, why, err := b.UseEntry(r, robot, now)
+	if e == nil {
+		return nil, why, err
+	}
+	return &e.Invite, why, err
+}
+
+// UseEntry is Use, and returns all that the book has of the invite.
+func (b *Book) UseEntry(r *Request, robot envelope.Key, now time.Time) (*Entry, Refusal, error) {
 	if strings.ContainsAny(r.Invite, "/\\.") {
 		return nil, Unknown, nil
 	}
+	unlock, err := b.lock()
+	if err != nil {
+		return nil, Unknown, err
+	}
+	defer unlock()
 	e, err := b.load(r.Invite)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, Unknown, nil
@@ -120,20 +153,20 @@ func (b *Book) Use(r *Request, robot envelope.Key, now time.Time) (*Invite, Refu
 	}
 	for _, k := range e.Used {
 		if k == robot {
-			return &e.Invite, None, nil
+			return e, None, nil
 		}
 	}
-	if now.After(e.Invite.Expires) {
-		return nil, ExpiredAt, nil
-	}
-	if len(e.Used) >= e.Invite.Uses {
-		return nil, UsedUp, nil
+	if why := e.Refusal(now); why != None {
+		return nil, why, nil
 	}
 	e.Used = append(e.Used, robot)
+	if e.Replaces != "" {
+		e.Wished = r.Name
+	}
 	if err := b.save(e); err != nil {
 		return nil, Unknown, err
 	}
-	return &e.Invite, None, nil
+	return e, None, nil
 }
 
 func (b *Book) load(id string) (*Entry, error) {

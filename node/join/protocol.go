@@ -42,7 +42,18 @@ const (
 	KeyInUse  Refusal = 4 // a revoked key, or one that a live robot uses: a cloned card?
 	Full      Refusal = 5 // the roster is full
 	Wait      Refusal = 6 // let in, but the swarm does not know it yet: ask again
+	// Withdrawn is known to the book alone: see Sent.
+	Withdrawn Refusal = 7
 )
+
+// Sent is the refusal as a Reply has it. An invite that is withdrawn has expired at that moment,
+// which robots of every age understand.
+func (r Refusal) Sent() Refusal {
+	if r == Withdrawn {
+		return ExpiredAt
+	}
+	return r
+}
 
 // Text says what a refusal means and what to do.
 func (r Refusal) Text() string {
@@ -51,8 +62,8 @@ func (r Refusal) Text() string {
 		return "accepted"
 	case Unknown:
 		return "the operator's node knows no such invite; ask for a new one with: starling invite"
-	case ExpiredAt:
-		return "the invite has expired; ask for a new one with: starling invite"
+	case ExpiredAt, Withdrawn:
+		return "the invite has expired, or was withdrawn; ask for a new one with: starling invite"
 	case UsedUp:
 		return "the invite has been used up; ask for a new one with: starling invite"
 	case KeyInUse:

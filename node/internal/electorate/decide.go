@@ -201,9 +201,15 @@ func (s *Snapshot) revoked(v order.Voter) bool {
 }
 
 // voter is the seat that m would have in the next electorate. The server id is new
-// each time, so that no seat ever answers for an earlier one.
+// each time, so that no seat ever answers for an earlier one. Seats outlast a renewal and
+// versions do not, so a computer that had this name before may sit under that very id.
 func (s *Snapshot) voter(m *member.Member) order.Voter {
-	return order.Voter{Member: m.Index, Key: m.Key, Server: fmt.Sprintf("%s-v%d", m.ID, s.State.Electorate.Version+1)}
+	e := &s.State.Electorate
+	id := fmt.Sprintf("%s-v%d", m.ID, e.Version+1)
+	for slices.ContainsFunc(e.Voters, func(v order.Voter) bool { return v.Server == id }) {
+		id += "b"
+	}
+	return order.Voter{Member: m.Index, Key: m.Key, Server: id}
 }
 
 // takers are the members that may take the seat and are up to it, best first.

@@ -1,0 +1,125 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// ErrBookBusy says that another process writes in the book just now: try again.
+var ErrBookBusy = errors.New("join: the book of invites is being written")
+
+// lock keeps other processes from changing entries: a use that the node writes down must not undo
+// a withdrawal, nor that a use. It does not wait.
+func (b *Book) lock() (unlock func(), err error) {
+	l := flock.New(b.dir, flock.SetFlag(os.O_RDONLY))
+	if alone, err := l.TryLock(); err == nil && !alone {
+		return nil, ErrBookBusy
+	}
+	// Where folders cannot be locked (NFS), robots are let in all the same.
+	return func() { _ = l.Close() }, nil // open for reading only
+}
+
+// List is Entries for people: an entry that cannot be read, and so lets nobody in, hides no other.
+func (b *Book) List() (entries []Entry, damaged []string, err error) {
+	files, err := os.ReadDir(b.dir)
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the book of invites: %w", err)
+	}
+	for _, f := range files {
+		id, ok := strings.CutSuffix(f.Name(), ".json")
+		if !ok {
+			continue
+		}
+		if e, err := b.load(id); err == nil {
+			entries = append(entries, *e)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			damaged = append(damaged, id)
+		}
+	}
+	return entries, damaged, nil
+}
+
+// Withdraw makes an invite let nobody in from now on, and returns its entry. It may be called
+// while a node uses the book, and waits for that. A damaged entry is removed, and nil returned.
+// The error wraps fs.ErrNotExist if there is no such invite.
+func (b *Book) Withdraw(ctx context.Context, id string, now time.Time) (*Entry, error) {
+	if strings.ContainsAny(id, "/\\.") {
+		return nil, fmt.Errorf("invite %q: %w", id, fs.ErrNotExist)
+	}
+	unlock, err := b.lock()
+	for ; err != nil; unlock, err = b.lock() {
+		select {
+		case <-ctx.Done():
+			return nil, errors.Join(err, ctx.Err())
+		case <-time.After(10 * time.Millisecond):
+		}
+	}
+	defer unlock()
+	e, err := b.load(id)
+	if _, unread := errors.AsType[*fs.PathError](err); unread {
+		return nil, err
+	}
+	if err != nil {
+		return nil, os.Remove(b.file(id))
+	}
+	return e, b.withdraw(e, now)
+}
+
+func (b *Book) withdraw(e *Entry, now time.Time) error {
+	if !e.Withdrawn.IsZero() {
+		return nil
+	}
+	if e.Withdrawn = now.UTC().Truncate(time.Second); e.Invite.Expires.After(e.Withdrawn) {
+		e.Invite.Expires = e.Withdrawn // which is all that older builds look at
+	}
+	return b.save(e)
+}
+
+// AddReplacing is Add for an invite whose robot gets this name. Earlier ones for the name that could
+// still be used are withdrawn; it returns their ids.
+func (b *Book) AddReplacing(i *Invite, name member.ID, now time.Time) (withdrawn []string, err error) {
+	unlock, err := b.lock()
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	all, _, err := b.List()
+	if err != nil {
+		return nil, err
+	}
+	withdrawn = []string{}
+	for _, e := range all {
+		if e.Replaces == name && e.Refusal(now) == None {
+			if err := b.withdraw(&e, now); err != nil {
+				return nil, err
+			}
+			withdrawn = append(withdrawn, e.Invite.ID)
+		}
+	}
+	if err := b.save(&Entry{Invite: *i, Replaces: name}); err != nil {
+		return nil, err
+	}
+	return withdrawn, b.trim(now)
+}
+
+// Overruled reports whether the robot with this key wished for this name when it joined, and got
+// that of the member which it replaces.
+func (b *Book) Overruled(robot envelope.Key, name string) (bool, error) {
+	all, _, err := b.List()
+	for _, e := range all {
+		if e.Replaces != "" && string(e.Replaces) != name && e.Wished == name && len(e.Used) > 0 && e.Used[0] == robot {
+			return true, nil
+		}
+	}
+	return false, err
+}
