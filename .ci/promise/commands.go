@@ -25,7 +25,8 @@ func Commands(root *cobra.Command) (lines []string) {
 			}
 		}
 	}
-	if root.Runnable() && !root.HasSubCommands() {
+	// One with others below it only groups them, unless it has flags of its own.
+	if root.Runnable() && (!root.HasSubCommands() || root.HasParent() && root.LocalNonPersistentFlags().HasFlags()) {
 		lines = append(lines, forms(root)...)
 	}
 	root.LocalFlags().VisitAll(func(f *pflag.Flag) {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/phrase"
 )
 
 // keyFile is where a swarm's directory has the operator's key, as starling init puts it.
@@ -37,7 +38,9 @@ func (k *keyring) open() (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, role, err := trust.OpenKey(data, secret)
+	var key ed25519.PrivateKey
+	var role string
+	err = phrase.Try(secret, func(p []byte) (err error) { key, role, err = trust.OpenKey(data, p); return err })
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}

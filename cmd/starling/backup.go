@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/phrase"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -51,7 +52,7 @@ type backedUp struct {
 }
 
 func (c *cli) keyCommand() *cobra.Command {
-	return group("key", "Keep a way back for the day the laptop is lost, and renew what expires", c.keyBackup(), c.keyRenew())
+	return group("key", "Keep a way back for the day the laptop is lost, and renew what expires", c.keyBackup(), c.keyRenew(), c.keyPasswd(), c.keyUnlock(), c.keyLock(), c.keyHold())
 }
 
 func (c *cli) keyBackup() *cobra.Command {
@@ -202,7 +203,7 @@ func (c *cli) sayBackup(file string, b *backup, m *member.Member) {
 func (c *cli) spareKey(h home) (ed25519.PrivateKey, error) {
 	path := h.path("keys", "spare.key")
 	if missing(path) {
-		p, err := c.givenPassphrase() // that of the operator's key, which is open by now
+		p, err := c.passphraseOf(h)
 		if err != nil {
 			return nil, err
 		}
@@ -224,7 +225,8 @@ func (c *cli) openBackup(file, secret string) (*backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	plain, err := trust.OpenBackup(data, p)
+	var plain []byte
+	err = phrase.Try(p, func(p []byte) (err error) { plain, err = trust.OpenBackup(data, p); return err })
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", file, err)
 	}

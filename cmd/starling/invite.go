@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/join"
 )
 
 // inviteOptions are the flags of invite.
@@ -48,13 +49,20 @@ robots will have; releases and plans choose robots by them.`,
 	f.StringVar(&o.role, "role", "", "label role of the robots, such as hil for those of a bench; base is a machine without a program")
 	f.StringArrayVar(&o.labels, "label", nil, "another label, `KEY=VALUE`; may be repeated")
 	f.IntVar(&o.uses, "uses", 1, "how many robots may use it")
-	f.StringVar(&o.expires, "expires", "7d", "how long it counts, up to 30d")
-	f.StringArrayVar(&o.addrs, "at", nil, "`HOST:PORT` at which robots reach this node; may be repeated (default what it knows of itself)")
 	f.BoolVar(&o.noVote, "not-deciding", false, "these robots never decide for the swarm, for machines that are rarely on")
-	f.BoolVar(&o.text, "text", false, "print it as one line of text, and write no file unless -o names one")
-	f.StringVarP(&o.out, "out", "o", "", "the `file` to write (default invite.json, or invite-ID.json if there is one)")
+	o.carryFlags(cmd)
+	cmd.AddCommand(c.inviteLs(), c.inviteRm())
 	formerly(cmd, map[string]string{"no-vote": "not-deciding"})
 	return cmd
+}
+
+// carryFlags say how an invite gets to its robots, and they to this node.
+func (o *inviteOptions) carryFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&o.expires, "expires", "7d", "how long it counts, up to 30d")
+	f.StringArrayVar(&o.addrs, "at", nil, "`HOST:PORT` at which robots reach this node; may be repeated (default what it knows of itself)")
+	f.BoolVar(&o.text, "text", false, "print it as one line of text, and write no file unless -o names one")
+	f.StringVarP(&o.out, "out", "o", "", "the `file` to write (default invite.json, or invite-ID.json if there is one)")
 }
 
 func (o *inviteOptions) request() (node.InviteRequest, error) {
@@ -92,10 +100,8 @@ func (c *cli) invite(ctx context.Context, o inviteOptions) error {
 	if err != nil {
 		return err
 	}
-	if o.out != "" {
-		if _, err := os.Lstat(o.out); err == nil {
-			return problem(api.Refused, "choose another name with -o", "%s is there already", o.out)
-		}
+	if err := o.checkOut(); err != nil {
+		return err
 	}
 	cl, err := c.client()
 	if err != nil {
@@ -106,12 +112,35 @@ func (c *cli) invite(ctx context.Context, o inviteOptions) error {
 	if err != nil {
 		return err
 	}
-	out := invitation{
+	out, err := o.handOut(i)
+	if err != nil {
+		return err
+	}
+	return c.answer(out, func() { c.sayInvite(&out) })
+}
+
+// checkOut refuses a file that cannot be written, before there is an invite that nobody gets.
+func (o *inviteOptions) checkOut() error {
+	if o.out == "" {
+		return nil
+	}
+	if _, err := os.Lstat(o.out); err == nil {
+		return problem(api.Refused, "choose another name with -o", "%s is there already", o.out)
+	}
+	if _, err := os.Stat(filepath.Dir(o.out)); err != nil {
+		return fmt.Errorf("write the invite: %w", err)
+	}
+	return nil
+}
+
+// handOut makes a file of an invite, or a line of text, or both.
+func (o *inviteOptions) handOut(i *join.Invite) (out invitation, err error) {
+	out = invitation{
 		Schema: "starling.invite/v1", File: o.out, ID: i.ID, Swarm: i.Swarm, Addrs: i.Addrs, Labels: i.Labels, Expires: i.Expires, Uses: i.Uses,
 	}
 	if o.text {
 		if out.Text, err = i.Text(); err != nil {
-			return err
+			return out, err
 		}
 	} else if out.File == "" {
 		if out.File = "invite.json"; !missing(out.File) { // an earlier one, which may still let robots in
@@ -120,10 +149,10 @@ func (c *cli) invite(ctx context.Context, o inviteOptions) error {
 	}
 	if out.File != "" {
 		if err := writeNew(out.File, i.Encode()); err != nil {
-			return fmt.Errorf("write the invite: %w", err)
+			return out, fmt.Errorf("write the invite: %w", err)
 		}
 	}
-	return c.answer(out, func() { c.sayInvite(&out) })
+	return out, nil
 }
 
 // An invitation is what invite has written.

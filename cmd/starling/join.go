@@ -312,7 +312,11 @@ func (c *cli) joinOnce(ctx context.Context, cfg *config.Config, i *join.Invite, 
 	select {
 	case out := <-in:
 		if wish, err := daemon.Config(&bare, nil); err == nil && wish.Name != out.Node { // else it has run already
-			c.note("another robot is called %s, so this one is %s; to call it otherwise, write name: in the configuration and start the node again", wish.Name, out.Node)
+			why := "another robot is called " + wish.Name
+			if manifest.ValidName(wish.Name) && !strings.HasPrefix(out.Node, wish.Name[:min(len(wish.Name), 27)]+"-") { // or it had got a number
+				why = "the invite is for the new computer of a robot"
+			}
+			c.note("%s, so this one is %s; to call it otherwise, write name: in the configuration and start the node again", why, out.Node)
 		}
 		return out, nil
 	default:

@@ -9,8 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/phrase"
+	"github.com/starling-swarm/starling/cmd/internal/unlocked"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -40,6 +43,8 @@ func (c *cli) newPassphrase() ([]byte, error) {
 	p, err := c.givenPassphrase()
 	if err == nil && p == nil {
 		p, err = c.askNew("New passphrase for owner.key and operator.key")
+	} else if c.passphrase != "" {
+		p = phrase.Meant(p)
 	}
 	if err != nil {
 		return nil, err
@@ -70,27 +75,83 @@ func longEnough(passphrase []byte) error {
 	return nil
 }
 
-// openKey opens a sealed key of the swarm: "owner" or "operator".
+// openKey opens a sealed key of the swarm: "owner" or "operator". One that is unlocked needs no passphrase.
 func (c *cli) openKey(h home, role string) (ed25519.PrivateKey, error) {
-	path := h.path("keys", role+".key")
-	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) && !missing(h.path(robotFile)) {
-		return nil, problem(api.Refused, "on the operator's laptop: "+c.typed, "this needs the %s's key, which belongs on no robot", role)
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, problem(api.Refused, "run this where the key is, or put it back from its copy", "the %s's key is not here: %s", role, path)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the %s's key: %w", role, err)
-	}
-	key, is, err := c.unseal(path, data)
+	path, data, err := c.readKey(h, role)
 	if err != nil {
 		return nil, err
 	}
-	if is != role {
-		return nil, problem(api.Usage, "put the right file there", "%s holds the key of the %s", path, is)
+	if public, is, err := trust.PublicOf(data); err == nil && is == role { // else unseal says what is wrong
+		if key, ok := unlocked.Key(h.path("keys"), public); ok {
+			return key, nil
+		}
 	}
-	return key, nil
+	k, err := c.unsealAs(role, path, data)
+	return k.key, err
+}
+
+// passphraseOf is the passphrase of operator.key, under which new keys are sealed. It is asked
+// for if it has not opened that file yet, also while the key is unlocked.
+func (c *cli) passphraseOf(h home) ([]byte, error) {
+	k, err := c.openFile(h, trust.RoleOperator)
+	return k.passphrase, err
+}
+
+// An openedKey is a key file that a passphrase has opened in this run.
+type openedKey struct {
+	file, passphrase []byte
+	key              ed25519.PrivateKey
+	role             string
+}
+
+// openFile opens a key by its passphrase, whether it is unlocked or not.
+func (c *cli) openFile(h home, role string) (openedKey, error) {
+	path, data, err := c.readKey(h, role)
+	if err != nil {
+		return openedKey{}, err
+	}
+	return c.unsealAs(role, path, data)
+}
+
+// readKey reads the file of a role's key.
+func (c *cli) readKey(h home, role string) (path string, data []byte, err error) {
+	path = h.path("keys", role+".key")
+	data, err = os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) && !missing(h.path(robotFile)) {
+		return "", nil, problem(api.Refused, "on the operator's laptop: "+c.typed, "this needs the %s's key, which belongs on no robot", role)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil, problem(api.Refused, "run this where the key is, or put it back from its copy", "the %s's key is not here: %s", role, path)
+	}
+	if err != nil {
+		return "", nil, fmt.Errorf("read the %s's key: %w", role, err)
+	}
+	c.keepPrivate(path)
+	return path, data, nil
+}
+
+// keepPrivate takes from others the right to read a key file, or warns that they keep it.
+func (c *cli) keepPrivate(path string) {
+	open := func() bool {
+		info, err := os.Stat(path)
+		return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0
+	}
+	if !open() {
+		return
+	}
+	if err := os.Chmod(path, 0o600); err != nil || open() { // FAT may say yes, and change nothing
+		c.note("warning: other users of this machine may read %s, and its mode cannot be changed there: keep it on a disk of your own, or mount that one with umask=077", path)
+		return
+	}
+	c.note("other users of this machine could read %s: it has mode 0600 now", path)
+}
+
+func (c *cli) unsealAs(role, path string, data []byte) (openedKey, error) {
+	k, err := c.unsealWith(path, data, nil)
+	if err == nil && k.role != role {
+		return openedKey{}, problem(api.Usage, "put the right file there", "%s holds the key of the %s", path, k.role)
+	}
+	return k, err
 }
 
 // maxAsks is how often somebody may type a passphrase.
@@ -98,29 +159,79 @@ const maxAsks = 3
 
 // unseal opens a key by the passphrase that was given, or asks for it, and again if it is wrong.
 func (c *cli) unseal(path string, data []byte) (key ed25519.PrivateKey, role string, err error) {
-	p, err := c.givenPassphrase()
-	if err != nil {
-		return nil, "", err
+	k, err := c.unsealWith(path, data, nil)
+	return k.key, k.role, err
+}
+
+// unsealWith is unseal with one more passphrase to try, or nil. Files may have different ones: those
+// that have opened others are tried before anybody is asked.
+func (c *cli) unsealWith(path string, data, also []byte) (openedKey, error) {
+	if _, _, err := trust.PublicOf(data); err != nil { // nobody types for a file that is none
+		return openedKey{}, fmt.Errorf("open %s: %w", path, err)
 	}
-	asked := 0
-	for {
-		if p == nil {
-			if p, err = c.ask("Passphrase of " + path); err != nil {
-				return nil, "", err
-			}
-			asked++
+	given, err := c.givenPassphrase()
+	if err != nil {
+		return openedKey{}, err
+	}
+	var known [][]byte
+	for _, k := range c.opened {
+		if bytes.Equal(k.file, data) {
+			return k, nil
 		}
-		key, role, err = trust.OpenKey(data, p)
-		if err == nil {
-			c.secret = p
-			return key, role, nil
+		known = append(known, k.passphrase)
+	}
+	if given != nil {
+		known = append(known, phrase.Readings(given)...)
+	}
+	if also != nil {
+		known = append(known, also)
+	}
+	var k openedKey
+	for i, p := range known {
+		if slices.ContainsFunc(known[:i], func(q []byte) bool { return bytes.Equal(p, q) }) {
+			continue
 		}
-		if !errors.Is(err, trust.ErrPassphrase) || asked == 0 || asked == maxAsks {
-			return nil, "", fmt.Errorf("open %s: %w", path, err)
+		if k, err = c.try(path, data, p); !errors.Is(err, trust.ErrPassphrase) {
+			return k, err
+		}
+	}
+	_, canAsk := c.terminal()
+	switch {
+	case len(c.opened) > 0 && !canAsk:
+		return k, problem(api.Usage, "at a terminal each is asked for; to give all keys one passphrase: starling key passwd",
+			"%v; it opens another key here, so the keys may have different ones", err)
+	case len(c.opened) == 0 && given != nil:
+		return k, err
+	}
+	return c.askFor(path, data)
+}
+
+// askFor has somebody type the passphrase of a file, and again if it is wrong.
+func (c *cli) askFor(path string, data []byte) (openedKey, error) {
+	for asked := 1; ; asked++ {
+		p, err := c.ask("Passphrase of " + path)
+		if err != nil {
+			return openedKey{}, err
+		}
+		if k, err := c.try(path, data, p); !errors.Is(err, trust.ErrPassphrase) || asked == maxAsks {
+			return k, err
 		}
 		fmt.Fprintln(c.err, "that is not it; type it again")
-		p = nil
 	}
+}
+
+// try opens a file with one passphrase, and remembers both if that is right.
+func (c *cli) try(path string, data, passphrase []byte) (openedKey, error) {
+	key, role, err := trust.OpenKey(data, passphrase)
+	if err != nil {
+		return openedKey{}, fmt.Errorf("open %s: %w", path, err)
+	}
+	k := openedKey{data, passphrase, key, role}
+	c.opened = append(c.opened, k)
+	if c.secret == nil {
+		c.secret = passphrase
+	}
+	return k, nil
 }
 
 // builderKey reads the key that signs what was built here, or makes it at its

@@ -15,7 +15,7 @@ import (
 )
 
 func (c *cli) nodeCommand() *cobra.Command {
-	return group("node", "List, show, label, find and revoke members", c.nodeLs(), c.nodeShow(), c.nodeLabel(), c.nodeReach(), c.nodeRevoke())
+	return group("node", "List, show, label, find, replace and revoke members", c.nodeLs(), c.nodeShow(), c.nodeLabel(), c.nodeReach(), c.nodeReplace(), c.nodeRevoke())
 }
 
 func (c *cli) nodeLs() *cobra.Command {

@@ -40,6 +40,7 @@ type cli struct {
 	secret []byte           // the passphrase, once somebody gave it
 	signal context.Context  // ends when the process is told to end: a prompt waits for that beside the answer
 	time   *pausableTimeout // of the command; nil is as long as it takes
+	opened []openedKey      // the key files that were opened by a passphrase
 	dated  bool             // it was said that the clock is behind
 	asked  *api.Client      // the last that the command talked to; nil is none
 }
