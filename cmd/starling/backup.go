@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/phrase"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -51,8 +52,9 @@ type backedUp struct {
 }
 
 func (c *cli) keyCommand() *cobra.Command {
-	return group("key", "List, rotate, split, back up and renew keys",
-		c.keyLs(), c.keyBackup(), c.keyRotate(), c.keyRenew(), c.keyNew(), c.keyAdd(), c.keyRm(), c.keyThreshold(), c.keyCosign(), c.keyPublish())
+	return group("key", "List, rotate, split, back up, renew and unlock keys",
+		c.keyLs(), c.keyBackup(), c.keyRotate(), c.keyRenew(), c.keyNew(), c.keyAdd(), c.keyRm(), c.keyThreshold(), c.keyCosign(), c.keyPublish(),
+		c.keyPasswd(), c.keyUnlock(), c.keyLock(), c.keyHold())
 }
 
 func (c *cli) keyBackup() *cobra.Command {
@@ -203,7 +205,7 @@ func (c *cli) sayBackup(file string, b *backup, m *member.Member) {
 func (c *cli) spareKey(h home) (ed25519.PrivateKey, error) {
 	path := h.path("keys", "spare.key")
 	if missing(path) {
-		p, err := c.givenPassphrase() // that of the operator's key, which is open by now
+		p, err := c.passphraseOf(h)
 		if err != nil {
 			return nil, err
 		}
@@ -225,7 +227,8 @@ func (c *cli) openBackup(file, secret string) (*backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	plain, err := trust.OpenBackup(data, p)
+	var plain []byte
+	err = phrase.Try(p, func(p []byte) (err error) { plain, err = trust.OpenBackup(data, p); return err })
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", file, err)
 	}
