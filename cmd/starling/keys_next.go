@@ -80,7 +80,7 @@ func (c *cli) openAmong(h home, role string, wanted []envelope.Key) (keys []ed25
 		if !slices.Contains(wanted, public) {
 			continue
 		}
-		key, err := c.openFile(h, role, path)
+		key, err := c.openAt(h, role, path)
 		if err != nil {
 			return nil, err
 		}
@@ -89,7 +89,7 @@ func (c *cli) openAmong(h home, role string, wanted []envelope.Key) (keys []ed25
 	return keys, nil
 }
 
-func (c *cli) openFile(h home, role, path string) (ed25519.PrivateKey, error) {
+func (c *cli) openAt(h home, role, path string) (ed25519.PrivateKey, error) {
 	if path == h.keyFile(role) {
 		return c.openKey(h, role)
 	}
