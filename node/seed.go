@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -66,7 +67,7 @@ func (n *Node) Import(ctx context.Context, path string) (*Import, error) {
 		if n.operator != nil {
 			offer = n.keeper.OfferOwn
 		}
-		if err := offer(ctx, &join.MetaReply{Trust: md}); err != nil {
+		if err := offer(ctx, &join.MetaReply{Trust: md}); err != nil && !n.outgrown(err, b.ReleaseBytes()) {
 			return nil, errors.Join(fmt.Errorf("trust metadata in %s: %w", path, err), b.Close())
 		}
 	}
@@ -79,6 +80,15 @@ func (n *Node) Import(ctx context.Context, path string) (*Import, error) {
 	}
 	n.note(Event{Kind: "imported", Release: rel.Version, Text: out.Text})
 	return out, b.Close()
+}
+
+// outgrown reports whether err only says that more was signed after a release, which is listed still.
+func (n *Node) outgrown(err error, release []byte) bool {
+	if !errors.Is(err, trust.ErrRollback) {
+		return false
+	}
+	_, err = n.keeper.View().Trust.VerifyRelease(release)
+	return err == nil
 }
 
 // An Import is what a .star file brought.
