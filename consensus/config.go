@@ -63,6 +63,10 @@ type Config struct {
 	SnapshotEvery uint64
 	// Log receives what happens; nil discards it.
 	Log *slog.Logger
+	// Applied is told each entry of the log that holds, in their order, and after a start again
+	// those since the last snapshot. It may keep the bytes, and must neither change them nor
+	// block. Nil tells nobody.
+	Applied func(index uint64, decision []byte)
 }
 
 // Validate reports every fault of c.

@@ -40,6 +40,8 @@ func (m *machine) Apply(l *raft.Log) any {
 	}
 	if err != nil {
 		r.log.Info("decision refused", "index", l.Index, "err", err)
+	} else if r.cfg.Applied != nil {
+		r.cfg.Applied(l.Index, l.Data)
 	}
 	notify(r.wakeCompact)
 	notify(r.changed)

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/audit"
 )
 
 // The bounds of DESIGN.md §5 and §7 that the packages do not name themselves.
@@ -63,7 +64,7 @@ func heard(report, meta int) []size {
 // filesOf measures what lies below a machine's directory, but for images, what programs
 // write, and the space that is reserved. half counts files that were never finished.
 func filesOf(dir string) (list []size, half int, err error) {
-	all := 0
+	all, audited := 0, 0
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if os.IsNotExist(err) {
 			return nil // it went while we looked
@@ -81,7 +82,11 @@ func filesOf(dir string) (list []size, half int, err error) {
 		if err != nil || path == filepath.Join(dir, "reserve") {
 			return nil
 		}
-		all += int(info.Size())
+		if filepath.Dir(path) == filepath.Join(dir, "audit") {
+			audited += int(info.Size())
+		} else {
+			all += int(info.Size())
+		}
 		if strings.HasPrefix(d.Name(), ".") {
 			half++
 		}
@@ -90,5 +95,8 @@ func filesOf(dir string) (list []size, half int, err error) {
 		}
 		return nil
 	})
+	if audited > 0 {
+		list = append(list, size{"its audit", audited, audit.MaxBytes})
+	}
 	return append(list, size{"what its files hold beside images", all, maxFileBytes}), half, err
 }

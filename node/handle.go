@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/internal/measure"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/join"
@@ -43,6 +44,7 @@ func (n *Node) handle() {
 	n.bulk.Handle(join.PackedDocumentProtocol, p2p.Answer(join.MaxMetaRequestBytes, t, n.paced(n.answerPacked)))
 	n.bulk.Handle(logsProtocol, p2p.Answer(maxLogsRequestBytes, t, n.paced(n.answerLogs)))
 	n.bulk.Handle(preserveProtocol, p2p.Answer(maxPreserveRequestBytes, t, n.paced(n.answerPreserve)))
+	n.bulk.Handle(audit.Protocol, p2p.Answer(audit.MaxRequestBytes, t, n.paced(n.answerAudit)))
 	n.bulk.Handle(artifacts.Protocol, n.serveImages)
 	n.control.Handle(raftProtocol, n.acceptRaft)
 	n.control.Handle(signProtocol, p2p.Answer(maxSignedBatch, t, n.answerSign))

@@ -30,6 +30,9 @@ func (n *Node) heard(h *member.Health, sealed []byte, firstHand bool) bool {
 		return false
 	}
 	n.changed()
+	if h.Component != levelComponent {
+		n.audit.Heard(h, sealed)
+	}
 	n.voterLock.heard(h)
 	if h.Phase == member.Committed || h.Phase == member.Reverted {
 		n.catchups.leave(h.Robot)

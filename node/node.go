@@ -37,6 +37,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/images"
 	"github.com/starling-swarm/starling/node/internal/measure"
+	"github.com/starling-swarm/starling/node/internal/recorder"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/series"
 	"github.com/starling-swarm/starling/node/internal/spool"
@@ -156,6 +157,7 @@ type Node struct {
 	keeper *verified.Keeper
 	gossip *gossip.Membership
 	voter  *voter
+	audit  *recorder.Recorder
 	host   atomic.Pointer[string] // the address others reach us at; see address.go
 
 	failures    chan []byte   // failing reports to pass on; of depth 64, a full one drops
@@ -325,7 +327,9 @@ func (n *Node) takePart(ctx context.Context, g *errgroup.Group) error {
 	if n.voter, err = n.newVoter(); err != nil {
 		return err
 	}
+	n.audit = newRecorder(n)
 	close(n.ready)
+	g.Go(func() error { return n.audit.Run(ctx) })
 	g.Go(func() error { return n.gossip.Run(ctx) })
 	g.Go(func() error { return n.remember(ctx) })
 	g.Go(func() error { return n.watchAddresses(ctx) })

@@ -101,6 +101,7 @@ func (w *voter) sit(ctx context.Context, v *verified.View, server string) error 
 		Dir: dir, Key: n.priv, Self: v.Self, Server: server,
 		Genesis: v.Genesis, GenesisDigest: v.GenesisRef, TrustRoot: v.Root, Known: knownOrders(v),
 		Streams: streams, Checker: w.check, Push: w.push, Heartbeat: n.time.heartbeat, Log: n.log,
+		Applied: func(index uint64, decision []byte) { n.audit.Applied(v.Generation(), index, decision) },
 	})
 	if err != nil {
 		return err

@@ -37,6 +37,7 @@ var most = map[string]int64{
 	"docs/roster":   8 * 128, "docs/trust": 8 * 64,
 	"history": 16 << 10, // two files
 	"metrics": 2 << 10,  // a fortnight of 64
+	"audit":   64 << 10, // audit.MaxBytes: the oldest segments go
 	"invites": 256,      // 256 of those that count no longer
 	"raft":    4 << 10,  // the logs and snapshots of two generations
 	"state/":  4,        // the record of an update, and the one before

@@ -115,7 +115,7 @@ The way in:
 		c.statusCommand(), c.swarmCommand(), c.nodeCommand(), c.programCommand(), c.lockCommand(), c.conditionCommand(),
 		c.releaseCommand(), c.storeCommand(), c.reportCommand(), c.shipCommand(), c.rolloutCommand(), newDemoCommand(), newTryCommand(), c.driverCommand(),
 		c.watchCommand(), c.rollbackCommand(), c.pinCommand(), c.freezeCommand(), c.drillCommand(), c.keyCommand(), c.restoreCommand(),
-		c.benchCommand(), c.logsCommand(), c.preserveCommand(), c.alertsCommand(),
+		c.benchCommand(), c.logsCommand(), c.preserveCommand(), c.auditCommand(), c.alertsCommand(),
 		c.versionCommand(), exitCodesCommand(), systemFilesCommand(),
 	)
 	eachCommand(root, c.completeNames)

@@ -182,6 +182,7 @@ func (s *Server) routes() {
 	post("/v1/publish", s.postPublish)
 	post("/v1/handover", s.postHandover)
 	post("/v1/logs", s.postLogs)
+	post("/v1/audit", s.postAudit)
 	post("/v1/preserve", s.postPreserve)
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		s.fail(w, &Problem{Schema: ProblemSchema, Code: Usage, Reason: "no " + r.Method + " " + r.URL.Path, Next: "GET /v1/status", status: http.StatusNotFound})

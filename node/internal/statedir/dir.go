@@ -41,7 +41,8 @@ var (
 //	raft/       a voter's log
 //	slots/, state/<component>/   images, the updater's record, the pack used last
 //	images/     what is served from beside the slots: imported images, and packs
-//	history     audit: one JSON line per event, appended; history.1: what was before
+//	audit/      what was decided and what robots said, where that is recorded: see package audit
+//	history     one JSON line per event, appended; history.1: what was before
 //	reserve     space for some of these when the disk is full
 //	replaces    the lost operator's node whose place this one took, until it is revoked
 //	leaving, former-<time>/   whom this machine was before it left: see Leave

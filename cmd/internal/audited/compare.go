@@ -1,0 +1,130 @@
+package audited
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// witnesses are the recorders of a file: those that listened at the time first, then who was there last.
+func (f *File) witnesses(now *swarm, at time.Time) (all []*witness, err error) {
+	var keys []envelope.Key
+	parts := map[envelope.Key][]*Part{}
+	for i := range f.Parts {
+		key, err := f.Parts[i].signer()
+		if err != nil {
+			return nil, err
+		}
+		if now.roster.ByKey(key) == nil {
+			return nil, fmt.Errorf("%w: the key %s, which has signed a segment, is no member's", ErrDamaged, key.Short())
+		}
+		if parts[key] == nil {
+			keys = append(keys, key)
+		}
+		parts[key] = append(parts[key], &f.Parts[i])
+	}
+	for _, key := range keys {
+		w := now.read(key, parts[key], at)
+		w.name = string(now.roster.ByKey(key).ID)
+		all = append(all, w)
+	}
+	slices.SortStableFunc(all, func(a, b *witness) int {
+		return cmp.Or(first(a.listening(at), b.listening(at)), b.lastWritten().Compare(a.lastWritten()))
+	})
+	return all, nil
+}
+
+// first sorts what is true before what is not.
+func first(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
+// findRobot goes by the list of members of that time: the name may be another's today, and the robot have another.
+func (s *Sheet) findRobot(f *File, now *swarm, all []*witness) error {
+	var then *member.Roster
+	var begins time.Time
+	for _, w := range all {
+		if k := w.then(); k != nil && (then == nil || k.roster.Epoch > then.Epoch && w.listening(s.At)) {
+			then = k.roster
+		}
+		if !w.begins.IsZero() && (begins.IsZero() || w.begins.Before(begins)) {
+			begins = w.begins
+		}
+	}
+	if then == nil && begins.IsZero() {
+		return fmt.Errorf("%w: none could be read", ErrNotCovered)
+	} else if then == nil {
+		return fmt.Errorf("%w: the oldest at hand begins at %s", ErrNotCovered, begins.Format(fullStamp))
+	}
+	var named []string
+	m, today := then.ByID(member.ID(f.Robot)), now.roster.ByID(member.ID(f.Robot))
+	for _, r := range []*member.Roster{then, now.roster} {
+		for _, o := range slices.Backward(r.Members) {
+			if named = append(named, string(o.ID)); m == nil && string(o.ID) == f.Robot {
+				m = memberWith(then, o.Key)
+			}
+		}
+	}
+	switch near := human.Nearest(f.Robot, named); {
+	case m == nil && slices.Contains(named, f.Robot):
+		return fmt.Errorf("%w: %s has joined later", ErrNoRobot, f.Robot)
+	case m == nil && near != "":
+		return fmt.Errorf("%w: %q; there is %s", ErrNoRobot, f.Robot, near)
+	case m == nil:
+		return fmt.Errorf("%w: %q", ErrNoRobot, f.Robot)
+	case m.Role != member.Robot:
+		return fmt.Errorf("%w: %s is no robot, and runs no program", ErrNoRobot, f.Robot)
+	}
+	s.Robot = *m
+	switch since := memberWith(now.roster, m.Key); {
+	case m.Revoked:
+		s.note("%s had been revoked by then, and was not listened to", m.ID)
+	case since == nil || since.Revoked:
+		s.note("%s has been revoked since", m.ID)
+	case since.ID != m.ID:
+		s.note("%s is called %s today", m.ID, since.ID)
+	}
+	if today != nil && today.Key != m.Key {
+		s.note("today's %s is another machine, with key %s", f.Robot, today.Key.Short())
+	}
+	return nil
+}
+
+// rank puts first the account to follow: of those who heard the robot then, one that most agree with, and a
+// deciding robot's before others, for it has the evidence. Without any, the newest word of the robot.
+func rank(all []*heard, at time.Time) {
+	agreed, summary, decided := map[string]int{}, map[*heard]string{}, map[*heard]bool{}
+	for _, h := range all {
+		if summary[h] = h.summary(); h.inTouch {
+			agreed[summary[h]]++
+		}
+		k := h.then()
+		decided[h] = k != nil && k.order.Order != nil && k.order.Order.Electorate.Seat(h.key) >= 0
+	}
+	newest := func(h *heard) (sequence uint64) {
+		for _, r := range h.runs {
+			sequence = max(sequence, r.report.Sequence)
+		}
+		return sequence
+	}
+	slices.SortStableFunc(all, func(a, b *heard) int {
+		by := cmp.Or(first(a.then() != nil, b.then() != nil), first(a.inTouch, b.inTouch))
+		if a.inTouch {
+			by = cmp.Or(by, agreed[summary[b]]-agreed[summary[a]])
+		} else if summary[a] != summary[b] {
+			by = cmp.Or(by, cmp.Compare(newest(b), newest(a)))
+		}
+		return cmp.Or(by, first(a.listening(at), b.listening(at)), first(decided[a], decided[b]), cmp.Compare(a.name, b.name))
+	})
+}

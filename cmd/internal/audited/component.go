@@ -1,0 +1,203 @@
+package audited
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/audit"
+)
+
+// A Component is one part of the robot's software at the time.
+type Component struct {
+	Name    string          `json:"name"`
+	Version string          `json:"version"` // or words for what is no release
+	Release manifest.Digest `json:"release"`
+	// Since is when the robot switched to it if SinceExact, else when it was first heard to run it.
+	Since      time.Time `json:"since"`
+	SinceExact bool      `json:"since_exact"`
+	// Phase and Said are of its last signed report.
+	Phase string `json:"phase"`
+	Said  Line   `json:"said"`
+
+	Variant string          `json:"variant,omitempty"`
+	Image   manifest.Digest `json:"image,omitzero"`
+	Command []string        `json:"command,omitempty"`
+	// Settings are those of the release, as SettingsBy has read them from the image. HasSettings says that it has some.
+	HasSettings bool               `json:"has_settings"`
+	Settings    *manifest.Settings `json:"settings,omitempty"`
+	SettingsBy  string             `json:"settings_by,omitempty"`
+
+	Notes string `json:"notes,omitempty"`
+	// At least OwnersNeeded of Owners have signed it.
+	Owners       []Signer `json:"owners,omitempty"`
+	OwnersNeeded uint     `json:"owners_needed,omitempty"`
+	Built        *Built   `json:"built,omitempty"`
+	Plan         *Planned `json:"plan,omitempty"`
+	// Why has what else made the robot run it, or stood against that.
+	Why       []string `json:"why"`
+	Decisions []Line   `json:"decisions"`
+}
+
+// Built is the builder's signed word.
+type Built struct {
+	By     Signer `json:"by"`
+	Tool   string `json:"tool"`
+	Source string `json:"source,omitempty"`
+}
+
+// Planned is the signed plan by which a release went out.
+type Planned struct {
+	Digest  manifest.Digest `json:"digest"`
+	By      []Signer        `json:"by"`
+	Created time.Time       `json:"created"` // by the signer's clock
+	Reason  string          `json:"reason,omitempty"`
+	Waived  string          `json:"waived,omitempty"`
+}
+
+func (s *Sheet) component(name string, all []*heard) Component {
+	h := all[0]
+	r := h.runs[name]
+	d := r.report.Running
+	c := Component{
+		Name: name, Version: h.version(d), Release: d, Since: r.since, SinceExact: r.seen, Phase: r.report.Phase.String(),
+		Said: Line{Time: r.at, Text: h.says(r.report)}, Why: []string{},
+	}
+	if rel, by := h.release(d); rel != nil {
+		c.Notes, c.OwnersNeeded = rel.Notes, by.Owner().Threshold
+		for _, k := range by.Owner().Keys {
+			c.Owners = append(c.Owners, Signer{k, nameOfKey(by, k)})
+		}
+		c.Built = h.built(rel)
+		s.variant(&c, rel, all)
+	} else if c.Version != unreleased(d) {
+		s.note("no recorder has the document of %s %s", name, c.Version)
+	}
+	from := r.since
+	if c.Plan, from = h.planned(d, from); c.Plan != nil {
+		s.earlier = append(s.earlier, c.Plan.Created)
+	}
+	s.earlier = append(s.earlier, r.since)
+	c.Why = h.why(&c, &s.Robot)
+	c.Decisions = h.story(name, &s.Robot, from)
+	return c
+}
+
+func (s *swarm) built(rel *manifest.Release) *Built {
+	var p bundle.Provenance
+	e, err := envelope.Decode(s.byDigest[rel.Provenance], envelope.Builder)
+	if err != nil {
+		return nil
+	}
+	key, _ := e.Signer() // Verify refuses the zero key
+	if e.Verify(bundle.BuildScope, envelope.Only(key)) != nil || e.Open(bundle.ProvenanceFormat, &p) != nil {
+		return nil
+	}
+	return &Built{Signer{key, nameOfKey(s.trust, key)}, p.Tool, p.Source}
+}
+
+// variant is the one for the labels that the robot had when it switched.
+func (s *Sheet) variant(c *Component, rel *manifest.Release, all []*heard) {
+	labels := s.Robot.Labels
+	for _, e := range all[0].before {
+		if e.Kind == audit.Roster && !e.Time.After(c.Since) {
+			if m := memberWith(e.roster, s.Robot.Key); m != nil {
+				labels = m.Labels
+			}
+		}
+	}
+	v := rel.For(labels)
+	if v == nil {
+		s.note("%s %s has no variant for the labels of %s, which must have been others when it got it", c.Name, c.Version, s.Robot.ID)
+		return
+	}
+	c.Variant, c.Image, c.Command, c.HasSettings = v.Name, v.Manifest, v.Run, slices.Contains(v.Requires, manifest.SettingsRequirement)
+	var read []byte
+	for _, h := range all {
+		for _, e := range slices.Concat(h.before, h.after) {
+			if e.Kind != audit.Settings || e.Name != c.Release.String()+"/"+v.Name {
+				continue
+			}
+			if settings, err := manifest.ParseSettings(e.Data); err == nil && read == nil {
+				read, c.Settings, c.SettingsBy = e.Data, &settings, h.name
+			} else if !bytes.Equal(read, e.Data) {
+				s.note("RECORDERS DISAGREE: %s has other settings of %s %s", h.name, c.Name, c.Version)
+			}
+		}
+	}
+}
+
+// planned is the last plan for a release that was recorded by the time of the switch, or else the first after it,
+// and the earlier of that time and the plan's record.
+func (w *witness) planned(release manifest.Digest, since time.Time) (out *Planned, from time.Time) {
+	from = since
+	for _, e := range slices.Concat(w.before, w.after) {
+		if e.Kind != audit.Plan || e.Name != release.String() || out != nil && e.Time.After(since) {
+			continue
+		}
+		p, digest, by, err := w.plan(e, e.Data)
+		if err != nil {
+			w.fault("a plan is not believed: %v", err)
+			continue
+		}
+		// One that came late counts if an order has named it by then.
+		named := slices.ContainsFunc(w.before, func(o entry) bool {
+			return o.order.Order != nil && o.order.Order.Rollout != nil && o.order.Order.Rollout.Plan == digest
+		})
+		if p.Release.Digest == release && (named || !e.Time.After(since)) {
+			out = &Planned{digest, by, time.Unix(p.Created, 0), p.Reason, p.Waived}
+			if from = since; e.Time.Before(since) {
+				from = e.Time
+			}
+		}
+	}
+	return out, from
+}
+
+func (w *witness) plan(e entry, data []byte) (p *rollout.Plan, digest manifest.Digest, by []Signer, err error) {
+	sealed, by, err := signedBy(e.sets, data, envelope.Plan, envelope.SwarmScope(w.swarm.name), planRole)
+	if err == nil {
+		_, err = signed(e.sets, func(r order.Roles) (err error) {
+			p, _, err = rollout.OpenPlan(data, w.swarm.name, r.Plan)
+			return err
+		})
+		digest = sealed.Digest()
+	}
+	return p, digest, by, err
+}
+
+// why says how what the robot ran stood to what the swarm had decided.
+func (w *witness) why(c *Component, m *member.Member) []string {
+	out, k := []string{}, w.then()
+	if pin, err := member.ParsePin(m.Labels[member.PinLabel(c.Name)]); err == nil {
+		out = append(out, "it was "+pin.String())
+	}
+	o := k.order.Order
+	if o == nil {
+		return append(out, "the swarm had not started")
+	}
+	decided := o.Component(c.Name)
+	switch {
+	case o.Quarantined(c.Release) && !c.Release.IsZero():
+		out = append(out, "the swarm had taken it back, and blocked it")
+	case decided == nil || decided.Active.IsZero():
+	case decided.Active.Digest != c.Release:
+		out = append(out, "the swarm's release was "+decided.Active.Version)
+	default:
+		text := "it was the swarm's release"
+		if g := k.genesis.Order.Component(c.Name); c.Plan == nil && g != nil && g.Active == decided.Active {
+			text += ", with which the operator had started the swarm"
+		}
+		out = append(out, text)
+	}
+	if r := o.Rollout; r != nil && r.Component == c.Name && r.Status != order.Finished {
+		out = append(out, rolloutWords(r, k.roster))
+	}
+	return out
+}

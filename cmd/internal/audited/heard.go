@@ -1,0 +1,159 @@
+package audited
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// afterwards is for how long after the time the robot's reports are shown: people know it to the minute at best.
+const afterwards = 10 * time.Minute
+
+// heard is what one recorder had of the robot at the time.
+type heard struct {
+	*witness
+	runs    map[string]*running // by component
+	inTouch bool                // the recorder listened, and the robot was not silent
+	last    time.Time           // when it was last known to be heard
+	thinned bool
+	missed  time.Time // when the recorder last dropped something
+	next    []Line
+}
+
+type running struct {
+	report *member.Health // the newest
+	at     time.Time      // of that
+	since  time.Time      // of the first that named this release
+	seen   bool           // the robot was heard up to that one, so that since is when it switched
+}
+
+// report verifies one of the robot's; nil is another's, or none.
+func (w *witness) report(e entry, m *member.Member) *member.Health {
+	if e.Kind != audit.Switch && e.Kind != audit.Report || !strings.HasPrefix(e.Name, strconv.Itoa(int(m.Index))+"/") {
+		return nil
+	}
+	h, _, err := member.OpenHealth(e.Data, w.swarm.name, func(member.Index) envelope.Key { return m.Key })
+	if err != nil && e.roster != nil && int(m.Index) < len(e.roster.Members) && e.roster.Members[m.Index].Key == m.Key && !e.carried {
+		w.fault("it has a report that %s has not signed", m.ID)
+	}
+	if err != nil {
+		return nil
+	}
+	return h
+}
+
+func contactOf(e entry, m *member.Member) (c audit.Contact, ok bool) {
+	ok = e.Kind == audit.Presence && e.Name == strconv.Itoa(int(m.Index)) && canonical.Decode(e.Data, 64, &c) == nil
+	return c, ok
+}
+
+func (w *witness) hear(m *member.Member, at time.Time) *heard {
+	h := &heard{witness: w, runs: map[string]*running{}}
+	for _, e := range w.before {
+		if c, ok := contactOf(e, m); ok {
+			if h.inTouch, h.thinned, h.last = !c.Silent, c.Thinned, e.Time; c.Silent {
+				h.last = time.UnixMilli(c.Last)
+			}
+		} else if r := w.report(e, m); r != nil {
+			h.take(e, r)
+		} else if e.Kind == audit.Started {
+			h.inTouch = false
+		} else if e.Kind == audit.Missed {
+			h.missed = e.Time
+		}
+	}
+	h.inTouch = h.inTouch && w.listening(at)
+	settled := false // silence is noted a while after it began
+	for _, e := range w.after {
+		c, ok := contactOf(e, m)
+		if last := time.UnixMilli(c.Last); ok && !settled && c.Silent && last.Before(at) {
+			h.inTouch, h.last = false, last
+		}
+		settled = settled || ok || e.Kind == audit.Started
+		if e.carried || e.Time.Sub(at) > afterwards {
+			continue
+		}
+		if r := w.report(e, m); r != nil {
+			h.next = append(h.next, Line{Time: e.Time, Text: fmt.Sprintf("%s: %s %s", r.Component, m.ID, w.says(r))})
+		} else if last := time.UnixMilli(c.Last); ok && c.Silent && !last.Before(at) {
+			h.next = append(h.next, Line{Time: last, Text: string(m.ID) + " was last heard"})
+		}
+	}
+	return h
+}
+
+func (h *heard) take(e entry, r *member.Health) {
+	was := h.runs[r.Component]
+	if was != nil && r.Sequence <= was.report.Sequence {
+		h.fault("it has an old report after a newer one")
+		return
+	}
+	if was == nil || was.report.Running != r.Running || e.Kind == audit.Switch {
+		was = &running{since: e.Time, seen: was != nil && h.inTouch && !h.thinned && !e.carried}
+		h.runs[r.Component] = was
+	}
+	if was.report, was.at = r, e.Time; e.Time.After(h.last) {
+		h.last = e.Time
+	}
+}
+
+// summary is equal for recorders that agree.
+func (h *heard) summary() string {
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(h.runs)) {
+		all = append(all, name+" "+h.version(h.runs[name].report.Running))
+	}
+	return strings.Join(all, ", ")
+}
+
+// says is a report in words, without the robot's name.
+func (s *swarm) says(r *member.Health) string {
+	text := "runs " + s.version(r.Running)
+	switch {
+	case r.Leaving:
+		return "is being switched off; it " + text
+	case r.Phase == member.Trial:
+		text += " on trial"
+	case r.Phase == member.Committed:
+		text += ", which has passed its trial"
+	case r.Phase == member.Reverting:
+		text += ", and goes back from " + s.version(r.Release)
+	case r.Phase == member.Reverted:
+		text += ", having gone back from " + s.version(r.Release)
+	case r.Phase != member.Idle:
+		text += ", and gets ready for " + s.version(r.Release)
+	}
+	if r.Result == member.Failed || r.Result == member.Deferred {
+		text += "; " + s.version(r.Release) + " " + r.Result.String()
+	}
+	if r.Crashes > 0 {
+		text += fmt.Sprintf("; crashes since its node started: %d", r.Crashes)
+	}
+	if r.Reason != "" {
+		text += ": " + r.Reason
+	}
+	return text
+}
+
+// unreleased names what no owner has listed.
+func unreleased(d manifest.Digest) string {
+	switch d {
+	case manifest.Digest{}:
+		return "nothing"
+	case update.Adopted.Digest:
+		return "the program that it had before Starling"
+	case update.Packaged.Digest:
+		return "what was installed on it"
+	}
+	return "an unknown release (" + d.Short() + ")"
+}

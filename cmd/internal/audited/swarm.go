@@ -1,0 +1,175 @@
+package audited
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// A swarm is who belonged and who might sign when a file was collected, and the documents of all its segments
+// that hold whenever they were recorded.
+type swarm struct {
+	name   string
+	trust  *trust.Set
+	roster *member.Roster
+
+	sets     map[manifest.Digest]*trust.Set // by the digest of the bundle
+	byDigest map[manifest.Digest][]byte     // releases and builders' statements
+}
+
+func (f *File) swarm() (*swarm, error) {
+	s := &swarm{name: f.Swarm, sets: map[manifest.Digest]*trust.Set{}, byDigest: map[manifest.Digest][]byte{}}
+	b, err := trust.DecodeBundle(f.Trust)
+	if err == nil {
+		s.trust, err = trust.Open(manifest.Sum(b.Roots[0]), b, nil, time.Time{})
+	}
+	if err == nil {
+		s.sets[manifest.Sum(f.Trust)] = s.trust
+		_, err = signed([]*trust.Set{s.trust}, func(r order.Roles) (err error) {
+			s.roster, _, err = member.OpenRoster(f.Roster, f.Swarm, r.Roster)
+			return err
+		})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: the list of members: %s", ErrDamaged, plain(err.Error()))
+	}
+	return s, nil
+}
+
+// open verifies trust metadata of any time against the swarm's root.
+func (s *swarm) open(data []byte) (*trust.Set, error) {
+	d := manifest.Sum(data)
+	if set := s.sets[d]; set != nil {
+		return set, nil
+	}
+	b, err := trust.DecodeBundle(data)
+	if err != nil {
+		return nil, err
+	}
+	set, err := trust.Open(s.trust.Root(), b, nil, time.Time{})
+	if err == nil {
+		s.sets[d] = set
+	}
+	return set, err
+}
+
+// release returns one that the owner has signed, with the earliest trust metadata here that lists it.
+func (s *swarm) release(d manifest.Digest) (rel *manifest.Release, by *trust.Set) {
+	for _, set := range s.sets {
+		if r, err := set.VerifyRelease(s.byDigest[d]); err == nil && (by == nil || set.Ref().Targets < by.Ref().Targets) {
+			rel, by = r, set
+		}
+	}
+	return rel, by
+}
+
+// version names a release for people.
+func (s *swarm) version(d manifest.Digest) string {
+	for _, set := range s.sets {
+		for _, l := range set.Releases() {
+			if l.Ref.Digest == d {
+				return l.Ref.Version
+			}
+		}
+	}
+	return unreleased(d)
+}
+
+// signed verifies a document by the keys that counted when it was recorded: those of the last of sets. It may
+// have been signed before these came, so then earlier sets are tried, and the operators of earlier roots; former
+// says that it took one of them.
+func signed(sets []*trust.Set, verify func(order.Roles) error) (former bool, err error) {
+	if len(sets) == 0 {
+		return false, fmt.Errorf("no trust metadata comes before it")
+	}
+	newest := sets[len(sets)-1]
+	if err = verify(newest.Roles()); err == nil {
+		return false, nil
+	}
+	for _, set := range slices.Backward(sets[:len(sets)-1]) {
+		if verify(set.Roles()) == nil {
+			return true, nil
+		}
+	}
+	for _, k := range operatorsOfRoots(newest) {
+		if verify(order.Roles{Plan: k, Roster: k, Genesis: k, Report: k, Estop: k, EstopClear: k}) == nil {
+			return true, nil
+		}
+	}
+	return false, err
+}
+
+// operatorsOfRoots are the operator's keys by each root but the newest. The set has verified their chain.
+func operatorsOfRoots(set *trust.Set) (all []envelope.Keys) {
+	roots := set.Bundle().Roots
+	for _, data := range roots[:len(roots)-1] {
+		var root struct {
+			Signed struct {
+				Keys map[string]struct {
+					Keyval struct{ Public envelope.Key }
+				}
+				Roles struct {
+					Timestamp struct {
+						Keyids    []string
+						Threshold uint
+					}
+				}
+			}
+		}
+		if json.Unmarshal(data, &root) != nil {
+			continue // what it alone vouches for is then refused
+		}
+		k := envelope.Keys{Threshold: root.Signed.Roles.Timestamp.Threshold}
+		for _, id := range root.Signed.Roles.Timestamp.Keyids {
+			k.Keys = append(k.Keys, root.Signed.Keys[id].Keyval.Public)
+		}
+		all = append(all, k)
+	}
+	return all
+}
+
+// signedBy verifies an envelope for a role, and names who of that role has signed.
+func signedBy(sets []*trust.Set, data []byte, kind envelope.Kind, scope string, role func(order.Roles) envelope.Keys) (e *envelope.Envelope, by []Signer, err error) {
+	if e, err = envelope.Decode(data, kind); err != nil {
+		return nil, nil, err
+	}
+	var keys envelope.Keys
+	if _, err = signed(sets, func(r order.Roles) error { keys = role(r); return e.Verify(scope, keys) }); err != nil {
+		return nil, nil, err
+	}
+	for _, s := range e.Signatures {
+		if slices.Contains(keys.Keys, s.Key) {
+			by = append(by, Signer{s.Key, nameOfKey(sets[len(sets)-1], s.Key)})
+		}
+	}
+	return e, by, nil
+}
+
+func planRole(r order.Roles) envelope.Keys { return r.Plan }
+
+// nameOfKey is what people call the holder of a key.
+func nameOfKey(_ *trust.Set, k envelope.Key) string { return "key " + k.Short() }
+
+func names(all []Signer) string {
+	var out []string
+	for _, s := range all {
+		out = append(out, s.Name)
+	}
+	return strings.Join(out, ", ")
+}
+
+// memberWith is the entry of a key, revoked or not.
+func memberWith(r *member.Roster, k envelope.Key) *member.Member {
+	if i := slices.IndexFunc(r.Members, func(m member.Member) bool { return m.Key == k }); i >= 0 {
+		return &r.Members[i]
+	}
+	return nil
+}

@@ -1,0 +1,219 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/audited"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/audit"
+)
+
+const atUsage = "the `time`: \"3 June 14:32\", \"2026-06-03 14:32 UTC\", \"yesterday 14:32\", \"2h ago\""
+
+func (c *cli) auditCommand() *cobra.Command {
+	var at string
+	cmd := &cobra.Command{
+		Use:   "audit NODE",
+		Short: "What a robot ran at a time, who released it and why",
+		Long: `Print on one sheet what a robot ran at a time: each release with its image and settings,
+who signed it and sent it out, and the decisions that led there, with their evidence.
+
+It comes from the audits that deciding robots, base nodes and laptops keep. The robot
+need not be there any more, and the laptop may have been off. Lines with ! say what is
+not known, and where those who recorded it disagree.`,
+		Example: `  starling audit r07 --at "3 June 14:32"
+  starling audit export r07 --at "3 June 14:32" -o r07.audit
+  starling audit verify r07.audit`,
+		Args:        cobra.ExactArgs(1),
+		Annotations: endless,
+		RunE:        func(cmd *cobra.Command, args []string) error { return c.audit(cmd.Context(), args[0], at, "") },
+	}
+	cmd.Flags().StringVar(&at, "at", "now", atUsage)
+	cmd.AddCommand(c.auditExportCommand(), c.auditVerifyCommand())
+	return cmd
+}
+
+func (c *cli) auditExportCommand() *cobra.Command {
+	var at, file string
+	cmd := &cobra.Command{
+		Use:   "export NODE",
+		Short: "Write that sheet's signed records into a file, for somebody else to verify",
+		Long: `Write the records that the sheet of starling audit rests on into one file, signed by
+those who recorded them and by this node. It tells of all robots in those days, and has
+the settings of releases, which may hold secrets. A file is never written over.`,
+		Example:     `  starling audit export r07 --at "3 June 14:32" -o r07.audit`,
+		Args:        cobra.ExactArgs(1),
+		Annotations: endless,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.audit(cmd.Context(), args[0], at, cmp.Or(file, args[0]+".audit"))
+		},
+	}
+	cmd.Flags().StringVar(&at, "at", "now", atUsage)
+	cmd.Flags().StringVarP(&file, "out", "o", "", "the `file` to write, which must be new (default NODE.audit)")
+	return cmd
+}
+
+func (c *cli) auditVerifyCommand() *cobra.Command {
+	var root string
+	cmd := &cobra.Command{
+		Use:   "verify FILE",
+		Short: "Check an exported audit and print its sheet, without a swarm or a network",
+		Long: `Check every signature in a file of starling audit export, and make its sheet anew from
+the records. Anybody can make a swarm with the same names: the file proves something
+only under a trust root that you know to be the swarm's.`,
+		Example: `  starling audit verify r07.audit
+  starling audit verify r07.audit --root 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08`,
+		Args:        cobra.ExactArgs(1),
+		Annotations: endless,
+		RunE:        func(_ *cobra.Command, args []string) error { return c.verifyAudit(args[0], root) },
+	}
+	cmd.Flags().StringVar(&root, "root", "", "the trust root, 64 hexadecimal digits (default that of the swarm here)")
+	return cmd
+}
+
+// audit prints the sheet, and exports it if a file is named.
+func (c *cli) audit(ctx context.Context, robot, when, file string) error {
+	at, err := audited.When(when, time.Now())
+	if err != nil {
+		return problem(api.Usage, `write it as "3 June 14:32", "2026-06-03 14:32", "yesterday 14:32" or "2h ago"`, "--at %q: %v", when, err)
+	}
+	if _, err := os.Lstat(file); err == nil {
+		return problem(api.Refused, "name a new file with -o", "%s is there already, and is never written over", file)
+	}
+	v, err := c.look(ctx)
+	if err != nil {
+		return err
+	}
+	defer v.close()
+	f := &audited.File{Swarm: v.status.Swarm, Robot: robot, At: at.UnixMilli(), Trust: v.trust.Bundle().Encode()}
+	if f.Roster, err = v.client.Roster(ctx); err != nil {
+		return err
+	}
+	if err := v.auditCollector().Collect(ctx, f); err != nil {
+		return err
+	}
+	sheet, err := f.Sheet()
+	switch {
+	case errors.Is(err, audited.ErrNoRobot):
+		return problem(api.Usage, "starling node ls", "%s: %v", at.Format("2006-01-02 15:04:05 MST"), err)
+	case errors.Is(err, audited.ErrNotCovered):
+		return problem(api.Refused, "ask on the operator's laptop, with the robots switched on that decided then; a robot's own history: starling preserve "+robot,
+			"%s: %s", at.Format("2006-01-02 15:04:05 MST"), strings.Join(append([]string{err.Error()}, f.Missing...), "; "))
+	case err != nil:
+		return err
+	case file == "":
+		return c.answer(sheet, func() { fmt.Fprint(c.out, sheet.Text()) })
+	}
+	data, err := f.Encode(func(d manifest.Digest) ([]byte, error) {
+		p, err := v.client.Audit(ctx, &audit.Request{Seal: d.String()})
+		if err != nil {
+			return nil, err
+		}
+		return p.Signature, nil
+	})
+	if err == nil {
+		err = replacing(file, hidden, func() error { return durable.WriteFile(file, data, 0o600) })
+	}
+	if err != nil {
+		return err
+	}
+	return c.answer(sheet, func() {
+		c.say("%s\n%s holds the records for this sheet: %s", sheet.Text(), file, bytesWords(int64(len(data))))
+		c.next("whoever gets it checks it with: starling audit verify %s --root %s", shellQuote(file), sheet.Root)
+	})
+}
+
+// auditCollector asks all who keep an audit today; anywhere but on an operator's node, only this machine.
+func (v *view) auditCollector() audited.Collector {
+	c := audited.Collector{Further: v.status.Self.Role == member.Operator.String()}
+	c.Ask = func(ctx context.Context, q *audit.Request) (*audit.Page, error) {
+		ctx, cancel := context.WithTimeout(ctx, auditPageTime)
+		defer cancel()
+		p, err := v.client.Audit(ctx, q)
+		if err != nil {
+			reason := api.ProblemOf(err).Reason
+			if !strings.Contains(reason, q.Node) {
+				reason = q.Node + ": " + reason
+			}
+			return nil, errors.New(reason)
+		}
+		return p, nil
+	}
+	seats := v.electorate()
+	for _, m := range v.roster.Members {
+		if !m.Revoked && (m.ID == v.status.Self.ID || c.Further && (m.Role != member.Robot || seats.Has(m.Index))) {
+			c.First = append(c.First, m)
+		}
+	}
+	return c
+}
+
+// auditPageTime is more than the node waits for a member on the slowest links.
+const auditPageTime = 2 * time.Minute
+
+func (c *cli) verifyAudit(file, root string) error {
+	pin, err := c.pin(root)
+	if err != nil {
+		return err
+	}
+	f, err := readAudit(file)
+	var claimed manifest.Digest
+	if err == nil {
+		claimed, err = f.Root()
+	}
+	if err == nil && pin != nil && *pin != claimed {
+		return problem(api.BadSignature, "if it is of another swarm that you know, name that one's root with --root", "%s is signed under trust root %s, not under %s", file, claimed, pin)
+	}
+	var sheet *audited.Sheet
+	if err == nil {
+		sheet, err = f.Sheet()
+	}
+	switch {
+	case errors.Is(err, audited.ErrNoAudit):
+		return problem(api.Usage, "look for the right file, or another copy", "%s is %v", file, err)
+	case errors.Is(err, audited.ErrDamaged):
+		return problem(api.BadSignature, "do not rely on it; ask for another copy", "%s is %v", file, err)
+	case errors.Is(err, canonical.ErrFuture):
+		return problem(api.Usage, "update starling", "%s was written by a newer Starling, or is damaged", file)
+	case err != nil:
+		return err
+	}
+	return c.answer(sheet, func() {
+		trusted := ""
+		if pin == nil {
+			trusted = ", which you must know to be the swarm's"
+		}
+		c.say("%s\nnothing was changed since %s exported it; the keys are members' under trust root %s%s", sheet.Text(), sheet.ExportedBy, sheet.Root, trusted)
+	})
+}
+
+func readAudit(file string) (*audited.File, error) {
+	if info, err := os.Stat(file); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() || info.Size() > audited.MaxFileBytes {
+		return nil, audited.ErrNoAudit
+	}
+	in, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	data, err := io.ReadAll(io.LimitReader(in, audited.MaxFileBytes))
+	if err != nil {
+		return nil, err
+	}
+	return audited.Decode(data)
+}

@@ -1,0 +1,178 @@
+package recorder
+
+import (
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+const (
+	// rosterPause is waited for each byte of a roster before the next is noted, two minutes with 1,000 robots:
+	// while they join there is one for every few.
+	rosterPause = time.Millisecond
+	// maxReleases bounds those whose documents are carried on: the swarm's first, then what robots run.
+	maxReleases = 64
+)
+
+// see notes what is new in a view.
+func (r *Recorder) see(at time.Time, v *verified.View) {
+	was := r.seen
+	if was == nil || was.Trust != v.Trust {
+		keys := manifest.Sum(canonical.Encode([]any{v.Trust.Roles(), v.Trust.Owner()}))
+		r.news(audit.Trust, at, keys.Short(), v.Trust.Bundle().Encode())
+	}
+	if have := r.holds[subject{audit.Roster, ""}].Data; at.Sub(r.rosterAt).Abs() >= time.Duration(len(have))*rosterPause || len(have) < 8<<10 {
+		if !sameBytes(have, v.SealedRoster) {
+			r.note(audit.Roster, at, "", v.SealedRoster)
+			r.rosterAt = at
+		}
+	}
+	if r.seen = v; was == v {
+		return
+	}
+	r.looked = false
+	r.news(audit.Genesis, at, "", v.SealedGenesis)
+	r.news(audit.Halt, at, "", v.SealedHalt)
+	for _, p := range v.Chain {
+		if name := p.Order.Pointer().String(); !r.has(audit.Seats, name) {
+			r.note(audit.Seats, at, name, proof(p))
+		}
+	}
+	if v.Proven.Certificate != nil {
+		r.news(audit.Order, at, "", proof(v.Proven))
+	}
+}
+
+// sameBytes need not read a large roster for each report.
+func sameBytes(a, b []byte) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || string(a) == string(b))
+}
+
+func proof(p order.Proven) []byte { return canonical.Encode(verified.EncodeProofs(p)[0]) }
+
+// decision notes one that carries evidence or a signed word, once: a voter applies its log anew at each start.
+func (r *Recorder) decision(e event) {
+	if !r.decided.Before(e.decision) {
+		return
+	}
+	d, err := rollout.DecodeDecision(e.data)
+	if err != nil || d.Kind == rollout.KindAdvance || d.Kind == rollout.KindCheckpoint {
+		return
+	}
+	r.decided = e.decision
+	r.note(audit.Decision, e.at, e.decision.String(), e.data)
+	if d.Start != nil {
+		release := manifest.Sum(d.Start.Release).String()
+		r.news(audit.Release, e.at, release, d.Start.Release)
+		r.news(audit.Plan, e.at, release, d.Start.Plan)
+	}
+}
+
+// releases are those that the swarm names or robots run, if the owner has signed them.
+func (s *state) releases(v *verified.View) (all []manifest.Digest) {
+	listed := map[manifest.Digest]bool{}
+	for _, l := range v.Trust.Releases() {
+		listed[l.Ref.Digest] = true
+	}
+	met := map[manifest.Digest]bool{}
+	add := func(d manifest.Digest) {
+		if !met[d] && len(all) < maxReleases && (listed[d] || s.has(audit.Release, d.String())) {
+			all = append(all, d)
+		}
+		met[d] = true
+	}
+	if o := v.Order; o != nil {
+		for _, c := range o.Components {
+			add(c.Active.Digest)
+		}
+		if o.Rollout != nil {
+			add(o.Rollout.Release.Digest)
+		}
+	}
+	for _, b := range s.robots {
+		for i := range b.said {
+			add(b.said[i].Running)
+		}
+	}
+	return all
+}
+
+// documents notes what there is to know of those releases, as far as it has come here.
+func (r *Recorder) documents(now time.Time, v *verified.View) {
+	if r.looked && len(r.batch) == 0 {
+		return
+	}
+	r.looked = true
+	for _, d := range r.releases(v) {
+		name := d.String()
+		if !r.has(audit.Release, name) {
+			r.news(audit.Release, now, name, r.document(join.ReleaseDocument, d))
+		}
+		rel, err := manifest.DecodeRelease(r.holds[subject{audit.Release, name}].Data)
+		if err != nil {
+			continue // it is not here yet
+		}
+		if !r.has(audit.Builder, name) {
+			if data, err := r.cfg.Docs.Get(join.ProvenanceDocument, rel.Provenance); err == nil { // where it was imported
+				r.note(audit.Builder, now, name, data)
+			}
+		}
+		for _, w := range rel.Variants {
+			if slices.Contains(w.Requires, manifest.SettingsRequirement) && !r.has(audit.Settings, name+"/"+w.Name) {
+				r.news(audit.Settings, now, name+"/"+w.Name, settingsOf(r.cfg.Image(w.Manifest)))
+			}
+		}
+	}
+	if o := v.Order; o != nil && o.Rollout != nil {
+		name := o.Rollout.Release.Digest.String()
+		if e, err := envelope.Decode(r.holds[subject{audit.Plan, name}].Data, envelope.Plan); err != nil || e.Digest() != o.Rollout.Plan {
+			r.news(audit.Plan, now, name, r.document(join.PlanDocument, o.Rollout.Plan))
+		}
+	}
+}
+
+// document is nil if it is not here; other members are asked once.
+func (r *Recorder) document(k join.DocumentKind, d manifest.Digest) []byte {
+	data, err := r.cfg.Docs.Get(k, d)
+	if err != nil && !r.asked[d] {
+		r.asked[d] = r.cfg.Want(k, d)
+	}
+	return data
+}
+
+// settingsOf reads them from chunks, whose digests are checked; nil if those are not here.
+func settingsOf(img *store.Image) (data []byte) {
+	if img == nil {
+		return nil
+	}
+	m := img.Manifest()
+	var from, length int64
+	for _, e := range m.Entries {
+		if e.Path == manifest.SettingsFile {
+			length = int64(min(e.Bytes, manifest.MaxSettingsBytes))
+			break
+		}
+		from += int64(e.Bytes)
+	}
+	for i := 0; i < len(m.Chunks) && int64(len(data)) < length; i++ {
+		size := int64(m.Chunks[i].Bytes)
+		if from < size {
+			chunk, err := img.ReadChunk(i, nil)
+			if err != nil {
+				return nil
+			}
+			data = append(data, chunk[from:min(size, from+length-int64(len(data)))]...)
+		}
+		from = max(0, from-size)
+	}
+	return data
+}

@@ -1,0 +1,138 @@
+package recorder
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// A robot has reportBurst records at once, and then one for each reportEvery: a stolen one, or one whose
+// program crashes all day, does not wash the others out of the audit.
+const reportBurst, reportEvery = 128, 5 * time.Minute
+
+// A robot is what the audit says of one.
+type robot struct {
+	key     envelope.Key
+	said    []member.Health // the newest in the audit, of each component
+	heard   time.Time       // last; zero while it is silent
+	paid    time.Time       // when it has all of its burst again
+	thinned bool
+}
+
+func reportName(h *member.Health) string { return strconv.Itoa(int(h.Robot)) + "/" + h.Component }
+
+func (s *state) robot(i member.Index) *robot {
+	for len(s.robots) <= int(i) {
+		s.robots = append(s.robots, &robot{})
+	}
+	return s.robots[i]
+}
+
+// robotOf is robot, and forgets one that had the place before.
+func (s *state) robotOf(i member.Index, v *verified.View) *robot {
+	b := s.robot(i)
+	if key := v.KeyOf(i); key != b.key {
+		for j := range b.said {
+			delete(s.holds, subject{audit.Switch, reportName(&b.said[j])})
+			delete(s.holds, subject{audit.Report, reportName(&b.said[j])})
+		}
+		delete(s.holds, subject{audit.Presence, strconv.Itoa(int(i))})
+		*b = robot{key: key}
+	}
+	return b
+}
+
+// last is its newest report on a component; of a new one that has only the name, and nil beyond as many as
+// a robot can have.
+func (b *robot) last(component string) *member.Health {
+	for i := range b.said {
+		if b.said[i].Component == component {
+			return &b.said[i]
+		}
+	}
+	if len(b.said) == member.MaxComponents {
+		return nil
+	}
+	b.said = append(b.said, member.Health{Component: component})
+	return &b.said[len(b.said)-1]
+}
+
+// recall takes a report of the audit, which was verified before it got there.
+func (s *state) recall(sealed []byte) {
+	var h member.Health
+	e, err := envelope.Decode(sealed, envelope.Health)
+	if err != nil || e.Open(member.HealthFormat, &h) != nil {
+		return // the robot's next one is news then
+	}
+	b := s.robot(h.Robot)
+	if key, _ := e.Signer(); key != b.key {
+		*b = robot{key: key}
+	}
+	if last := b.last(h.Component); last != nil {
+		*last = h
+	}
+}
+
+// differs reports whether a report says what the one before did not. The steps before a switch are one.
+func differs(a, b *member.Health) bool {
+	prepares := func(p member.Phase) bool { return p >= member.Fetching && p <= member.Armed }
+	return a.Running != b.Running || a.Release != b.Release || a.Result != b.Result || a.Boot != b.Boot || a.Crashes != b.Crashes ||
+		a.Leaving != b.Leaving || a.Phase != b.Phase && !(prepares(a.Phase) && prepares(b.Phase))
+}
+
+func (s *state) contact(at time.Time, i member.Index, c audit.Contact) {
+	s.note(audit.Presence, at, strconv.Itoa(int(i)), canonical.Encode(c))
+}
+
+// pay reports whether the robot may have another record.
+func (b *robot) pay(now time.Time) bool {
+	switch owed := b.paid.Sub(now); {
+	case owed < 0 || owed > 2*reportBurst*reportEvery: // the latter: the clock was set back
+		b.paid = now
+	case owed > (reportBurst-1)*reportEvery:
+		return false
+	}
+	b.paid = b.paid.Add(reportEvery)
+	return true
+}
+
+func (s *state) report(e event) {
+	h := e.health
+	b := s.robotOf(h.Robot, e.view)
+	last := b.last(h.Component)
+	if last == nil || h.Sequence <= last.Sequence {
+		return
+	}
+	thinned := b.thinned && e.at.Before(b.paid)
+	if first := last.Sequence == 0; first || differs(last, h) {
+		if b.pay(e.at) {
+			kind := audit.Report
+			if first || last.Running != h.Running {
+				kind = audit.Switch
+			}
+			s.note(kind, e.at, reportName(h), e.data)
+			*last = *h
+		} else {
+			thinned = true
+		}
+	}
+	if b.heard.IsZero() || thinned != b.thinned {
+		s.contact(e.at, h.Robot, audit.Contact{Thinned: thinned})
+	}
+	b.heard, b.thinned = e.at, thinned
+}
+
+// silences notes who has fallen silent.
+func (r *Recorder) silences(now time.Time) {
+	for i, b := range r.robots {
+		if !b.heard.IsZero() && now.Sub(b.heard) > r.cfg.Silence {
+			r.contact(now, member.Index(i), audit.Contact{Silent: true, Last: b.heard.UnixMilli(), Thinned: b.thinned})
+			b.heard = time.Time{}
+		}
+	}
+}
