@@ -35,8 +35,8 @@ It comes from the audits that deciding robots, base nodes and laptops keep. The 
 need not be there any more, and the laptop may have been off. Lines with ! say what is
 not known, and where those who recorded it disagree.`,
 		Example: `  starling audit r07 --at "3 June 14:32"
-  starling audit export r07 --at "3 June 14:32" -o r07.audit
-  starling audit verify r07.audit`,
+  starling audit r07 --at "2h ago"
+  starling audit r07 --at "2026-06-03 14:32 UTC" --json`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: endless,
 		RunE:        func(cmd *cobra.Command, args []string) error { return c.audit(cmd.Context(), args[0], at, "") },
@@ -54,7 +54,9 @@ func (c *cli) auditExportCommand() *cobra.Command {
 		Long: `Write the records that the sheet of starling audit rests on into one file, signed by
 those who recorded them and by this node. It tells of all robots in those days, and has
 the settings of releases, which may hold secrets. A file is never written over.`,
-		Example:     `  starling audit export r07 --at "3 June 14:32" -o r07.audit`,
+		Example: `  starling audit export r07 --at "3 June 14:32"
+  starling audit export r07 --at "2h ago" -o /media/stick/r07.audit
+  starling audit export r07 --at "2026-06-03 14:32 UTC" --json`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -75,6 +77,7 @@ func (c *cli) auditVerifyCommand() *cobra.Command {
 the records. Anybody can make a swarm with the same names: the file proves something
 only under a trust root that you know to be the swarm's.`,
 		Example: `  starling audit verify r07.audit
+  starling audit verify r07.audit --json
   starling audit verify r07.audit --root 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: endless,

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/.ci/promise"
+	"github.com/starling-swarm/starling/cmd/internal/audited"
 )
 
 // Scripts say these commands and flags.
@@ -38,6 +39,7 @@ func TestKeys(t *testing.T) {
 		"starling.release/v1": releaseView{}, "starling.rollout/v1": rolloutDoc{}, "starling.signed/v1": signedRelease{}, "starling.step/v1": robotStep{},
 		"starling.verified/v1": releaseView{}, "starling.version/v1": versionInfo{}, stickSchema: freezeStick{}, drillSchema: drillRecord{}, "starling.drills/v1": listedDrills{},
 		benchSchema:                    benchResult{},
+		"starling.audit/v1":            audited.Sheet{},
 		"starling.preserved/v1":        preservedView{},
 		"starling.prometheus-rules/v1": rulesFile{},
 	} {

@@ -21,7 +21,7 @@ func leaves(t *testing.T) []*cobra.Command {
 	var out []*cobra.Command
 	var walk func(*cobra.Command)
 	walk = func(c *cobra.Command) {
-		if !c.HasSubCommands() && c.Runnable() && !c.Hidden {
+		if (!c.HasSubCommands() || strings.Contains(c.Use, " ")) && c.Runnable() && !c.Hidden {
 			out = append(out, c)
 		}
 		for _, s := range c.Commands() {

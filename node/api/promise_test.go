@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/.ci/promise"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -39,6 +40,7 @@ func TestKeys(t *testing.T) {
 		"starling.revocation/v1": node.Revocation{}, node.ReachSchema: node.Reached{}, "starling.halt/v1": node.Halting{},
 		"starling.imported/v1": Imported{}, "starling.health/v1": Health{}, DoneSchema: Outcome{}, ProblemSchema: Problem{},
 		node.LogsSchema: node.Logs{}, "POST /v1/logs": node.LogsRequest{}, node.EvidenceSchema: node.EvidencePiece{}, "POST /v1/preserve": node.EvidenceRequest{},
+		audit.Schema: audit.Page{}, "POST /v1/audit": audit.Request{},
 		AlertsSchema: Alerts{}, AlertTestSchema: AlertTest{}, AlertMessageSchema: AlertMessage{},
 		"event": node.Event{}, "gap": Gap{}, "invite": join.Invite{},
 		"POST /v1/conditions": node.ConditionsRequest{}, "POST /v1/gate": node.GateRequest{}, "POST /v1/invites": node.InviteRequest{}, "POST /v1/packs": packRequest{},

@@ -69,6 +69,9 @@ func (s *Sheet) component(name string, all []*heard) Component {
 		Name: name, Version: h.version(d), Release: d, Since: r.since, SinceExact: r.seen, Phase: r.report.Phase.String(),
 		Said: Line{Time: r.at, Text: h.says(r.report)}, Why: []string{},
 	}
+	if switches(r.report) {
+		s.note("NOT CERTAIN: %s was switching %s to another release, and may have done so before it said so", s.Robot.ID, name)
+	}
 	if rel, by := h.release(d); rel != nil {
 		c.Notes, c.OwnersNeeded = rel.Notes, by.Owner().Threshold
 		for _, k := range by.Owner().Keys {

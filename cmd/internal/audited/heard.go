@@ -116,12 +116,19 @@ func (h *heard) summary() string {
 	return strings.Join(all, ", ")
 }
 
+// switches reports whether the robot may have run another release a moment after this report.
+func switches(r *member.Health) bool {
+	return r.Phase == member.Trial && r.Running != r.Release || r.Phase == member.Reverting
+}
+
 // says is a report in words, without the robot's name.
 func (s *swarm) says(r *member.Health) string {
 	text := "runs " + s.version(r.Running)
 	switch {
 	case r.Leaving:
 		return "is being switched off; it " + text
+	case switches(r) && r.Phase == member.Trial:
+		text = "is switching from " + s.version(r.Running) + " to " + s.version(r.Release)
 	case r.Phase == member.Trial:
 		text += " on trial"
 	case r.Phase == member.Committed:

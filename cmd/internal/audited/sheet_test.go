@@ -132,6 +132,14 @@ func TestWhatIsNotKnownIsSaid(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotCovered)
 }
 
+func TestASwitchUnderWayIsNotCertain(t *testing.T) {
+	o := newOrchard(t)
+	h := member.Health{Format: 1, Sequence: 2, Component: "app", Phase: member.Trial, Running: manifest.Sum([]byte("old")), Release: manifest.Sum([]byte("new"))}
+	s, notes := o.sheet(11, o.part("a", audit.Record{Kind: audit.Report, Time: minute(10), Name: "0/app", Data: h.Seal("orchard").Sign(keyOf("r07")).Encode()}, beat(30)))
+	require.Contains(t, s.Components[0].Said.Text, "is switching from")
+	require.Contains(t, notes, "NOT CERTAIN: r07 was switching app")
+}
+
 func TestOneRecorderCannotOutweighTwo(t *testing.T) {
 	o := newOrchard(t)
 	honest := []audit.Record{runs(10, "new", "r07"), beat(30)}

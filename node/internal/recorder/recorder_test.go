@@ -188,7 +188,7 @@ func TestTheOldestSegmentsGo(t *testing.T) {
 			time.Sleep(reportEvery)
 		}
 		synctest.Wait()
-		require.InDelta(t, most-8<<10, b.bytes(), 8<<10)
+		require.InDelta(t, most-16<<10, b.bytes(), 16<<10)
 		o, _, data := b.at(began)
 		require.Greater(t, o.Number, uint64(1))
 		require.Contains(t, string(data), "2/app", "a robot that has long been silent is still known")

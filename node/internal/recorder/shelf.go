@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// A segment is left when it has grown by as much as was carried into it, so that copies take half of the
-// space at most; but by leastGrowth at least and mostGrowth at most, for it is fetched whole.
+// A segment is left when it has grown by three times what was carried into it, so that copies take a quarter of the
+// space; but by leastGrowth at least and mostGrowth at most, for it is fetched whole.
 const leastGrowth, mostGrowth = 256 << 10, 4 << 20
 
 // A shelf is the files of the segments. No byte of them is ever changed: one whose end cannot be read, after
@@ -89,7 +89,7 @@ func (s *shelf) resume(root manifest.Digest) (all []audit.Record, unreadable int
 	return all, unreadable, errors.Join(err, durable.Sweep(s.dir))
 }
 
-func (s *shelf) growth(carried int) int64 { return max(s.least, min(int64(carried), mostGrowth)) }
+func (s *shelf) growth(carried int) int64 { return max(s.least, min(3*int64(carried), mostGrowth)) }
 
 func encode(last manifest.Digest, all []audit.Record) (data []byte, _ manifest.Digest) {
 	for _, r := range all {
