@@ -85,6 +85,8 @@ func (s *Sheet) component(name string, all []*heard) Component {
 	from := r.since
 	if c.Plan, from = h.planned(d, from); c.Plan != nil {
 		s.earlier = append(s.earlier, c.Plan.Created)
+	} else if !r.before.IsZero() { // it has gone back, and why lies in the time of what it left
+		from = r.before
 	}
 	s.earlier = append(s.earlier, r.since)
 	c.Why = h.why(&c, &s.Robot)

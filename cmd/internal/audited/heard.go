@@ -34,6 +34,7 @@ type running struct {
 	report *member.Health // the newest
 	at     time.Time      // of that
 	since  time.Time      // of the first that named this release
+	before time.Time      // the same of the release before; zero if none is known
 	seen   bool           // the robot was heard up to that one, so that since is when it switched
 }
 
@@ -99,8 +100,11 @@ func (h *heard) take(e entry, r *member.Health) {
 		return
 	}
 	if was == nil || was.report.Running != r.Running || e.Kind == audit.Switch {
-		was = &running{since: e.Time, seen: was != nil && h.inTouch && !h.thinned && !e.carried}
-		h.runs[r.Component] = was
+		next := &running{since: e.Time}
+		if was != nil {
+			next.before, next.seen = was.since, h.inTouch && !h.thinned && !e.carried
+		}
+		was, h.runs[r.Component] = next, next
 	}
 	if was.report, was.at = r, e.Time; e.Time.After(h.last) {
 		h.last = e.Time
