@@ -36,6 +36,8 @@ func TestKeys(t *testing.T) {
 	for name, of := range map[string]any{
 		"starling.adopt/v1": adopted{}, "starling.backup/v1": backedUp{}, "starling.checked/v1": checkedView{}, "starling.restored/v1": restored{}, "starling.renewed/v1": renewed{}, "starling.demo/v1": demoSummary{}, "starling.diff/v1": diffView{}, "starling.driver/v1": driverView{}, "starling.exported/v1": exported{}, "starling.init/v1": initialized{},
 		invitesSchema: listedInvites{}, "starling.replaced/v1": replaced{}, "starling.passwd/v1": resealed{}, "starling.unlocked/v1": unlockedKeys{}, "starling.locked/v1": lockedKeys{},
+		"starling.amended/v1": amended{}, "starling.cosigned/v1": cosigned{}, "starling.key/v1": madeKey{}, "starling.keys/v1": listedKeys{},
+		"starling.operator/v1": joinedOperator{}, "starling.operators/v1": listedOperators{}, "starling.recovery/v1": recovery{},
 		"starling.invite/v1": invitation{}, "starling.join/v1": joined{}, "starling.node/v1": nodeDoc{}, "starling.plan/v1": planView{},
 		"starling.release/v1": releaseView{}, "starling.rollout/v1": rolloutDoc{}, "starling.signed/v1": signedRelease{}, "starling.step/v1": robotStep{},
 		"starling.verified/v1": releaseView{}, "starling.version/v1": versionInfo{}, stickSchema: freezeStick{}, drillSchema: drillRecord{}, "starling.drills/v1": listedDrills{},
