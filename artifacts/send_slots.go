@@ -18,10 +18,12 @@ import (
 //
 // The first pieces of an image are all that others have to pass on, and the links of those who
 // receive them are free. So a node that has rested begins with one slot, and has another after each
-// piecesPerSlot pieces; or all of them, once a slot's time has run out.
+// piecesPerSlot pieces; or all of them, once one was kept for firstSlotTime for each that there is: then
+// it is not this node's link that pieces wait for, or that is too slow for it to matter.
 const (
 	maxSendSlots  = 5
 	piecesPerSlot = 3
+	firstSlotTime = 300 * time.Millisecond
 	restTime      = 3 * time.Second
 	maxSlotTime   = 1500 * time.Millisecond
 	minSlotTime   = 125 * time.Millisecond
@@ -86,9 +88,11 @@ func (t *sendSlots) crowded() bool {
 	return len(t.queue) > 0
 }
 
+func (t *sendSlots) slots() int { return 1 + t.sent/piecesPerSlot }
+
 // next lets whoever waits the longest have a slot that is free.
 func (t *sendSlots) next() {
-	for t.inUse < 1+t.sent/piecesPerSlot && len(t.queue) > 0 {
+	for t.inUse < t.slots() && len(t.queue) > 0 {
 		first := t.queue[0]
 		t.queue = slices.Delete(t.queue, 0, 1)
 		t.inUse++
@@ -101,6 +105,9 @@ func (t *sendSlots) next() {
 // wait does so for longer than maxSlotWait.
 func (t *sendSlots) slotTime() time.Duration {
 	d := maxSlotTime
+	if t.slots() < maxSendSlots {
+		d = time.Duration(t.slots()) * firstSlotTime
+	}
 	for i, q := range t.queue {
 		d = min(d, (maxSlotWait-time.Since(q.asked))/time.Duration(i/maxSendSlots+1))
 	}

@@ -95,7 +95,7 @@ func TestSendSlotsBeginWithOne(t *testing.T) {
 		time.Sleep(restTime)
 		ends := queue()
 		require.Equal(t, 1, inUse(), "it has rested")
-		time.Sleep(maxSlotTime)
+		time.Sleep(firstSlotTime)
 		require.Equal(t, maxSendSlots, inUse(), "a slow receiver does not hold up the others")
 		for _, end := range ends {
 			end()
