@@ -53,7 +53,15 @@ type Revocation struct {
 
 // Revoke takes a member out of the roster for good and changes the gossip key. Robots learn
 // both with the roster; the member hears no more when the new key has gone round, see keyTurn.
-func (n *Node) Revoke(ctx context.Context, id member.ID) (*Revocation, error) {
+func (n *Node) Revoke(ctx context.Context, id member.ID) (out *Revocation, err error) {
+	err = n.settled(ctx, func() (err error) {
+		out, err = n.revokeOnce(ctx, id)
+		return err
+	}, func(r *member.Roster) bool { return r.ByID(id) == nil })
+	return out, err
+}
+
+func (n *Node) revokeOnce(ctx context.Context, id member.ID) (*Revocation, error) {
 	out := &Revocation{Schema: "starling.revocation/v1", Node: id, Held: []ReportView{}}
 	err := n.asOperator(ctx, func(ctx context.Context, v *verified.View) error {
 		m := v.Roster.ByID(id)

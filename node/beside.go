@@ -109,6 +109,8 @@ func (e *RolloutView) ended(v *verified.View, later bool) {
 		e.Text = fmt.Sprintf("rollout %d of %s %s ", e.ID, e.Component, e.Release.Version) + fmt.Sprintf(format, args...)
 	}
 	switch c := o.Component(e.Component); {
+	case e.cutShort(v.Genesis):
+		is(order.Superseded, "ended when the swarm started anew")
 	case c != nil && c.Active.Digest == d:
 		is(order.Finished, rollout.FinishedWords)
 	case o.Quarantined(d):
@@ -119,6 +121,15 @@ func (e *RolloutView) ended(v *verified.View, later bool) {
 	case o.Rollout != nil:
 		e.Text += fmt.Sprintf("; it goes on beside rollout %d", o.Rollout.ID)
 	}
+}
+
+// cutShort reports whether a rollout is of a generation before g, and had come to no end in it.
+func (e *RolloutView) cutShort(g *order.Genesis) bool {
+	if g == nil || e.ID >= g.Order.Rollouts || g.Order.Quarantined(e.Release.Digest) {
+		return false
+	}
+	c := g.Order.Component(e.Component)
+	return c == nil || c.Active.Digest != e.Release.Digest
 }
 
 // runOthers are the releases of a component that robots run and that are not active, the most frequent

@@ -56,6 +56,9 @@ func (n *Node) asOperator(ctx context.Context, do func(ctx context.Context, v *v
 	if !n.taking() {
 		return ErrNotReady
 	}
+	if !n.operator.counts(n.keeper.View()) {
+		return fmt.Errorf("%w: this node's operator's key does not count in the swarm; starling key ls says why", ErrRequest)
+	}
 	a := ask{do, make(chan error, 1)}
 	select {
 	case n.operator.asks <- a:
@@ -131,6 +134,18 @@ func (n *Node) newInvite(v *verified.View, r InviteRequest) (*join.Invite, error
 // SetLabels changes labels of a member in the next roster: an empty value takes a
 // label away. The platform is the robot's own word and stays.
 func (n *Node) SetLabels(ctx context.Context, id member.ID, change map[string]string) error {
+	return n.settled(ctx, func() error { return n.labelOnce(ctx, id, change) }, func(r *member.Roster) bool {
+		m := r.ByID(id)
+		for k, val := range change {
+			if m == nil || m.Labels[k] != val {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func (n *Node) labelOnce(ctx context.Context, id member.ID, change map[string]string) error {
 	return n.asOperator(ctx, func(ctx context.Context, v *verified.View) error {
 		m := v.Roster.ByID(id)
 		if m == nil {

@@ -14,7 +14,7 @@ import (
 // or a part of the swarm moves away: with so many voters, the robots that may vote and
 // are here, and this operator's node if one is missing. What the swarm has decided stays,
 // as far as this node knows it; a rollout that was under way is over, and who had taken
-// its release goes back to what is active. Whoever hears of the new generation ignores
+// its release keeps it, or below rollout.ChoiceLevel goes back to what is active. Whoever hears of the new generation ignores
 // the old one. Naming the old one keeps two operators, or one in doubt about an answer,
 // from starting two.
 func (n *Node) BeginAnew(ctx context.Context, after uint32, voters int) error {

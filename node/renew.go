@@ -69,6 +69,9 @@ type renewal struct {
 // errRenewed is why a voter signs nothing for a moment.
 var errRenewed = errors.New("an operator starts the swarm anew just now")
 
+// errCannotConfirm is a voter of a build without renewProtocol.
+var errCannotConfirm = errors.New("cannot say it: update starling there")
+
 // Renew begins the next generation with the voters of this one, which can change seats
 // only consensus.MaxChain times. A quorum of them must confirm that this node knows all
 // that they have decided, and says so to one operator at a time: two beginnings of one
@@ -85,7 +88,7 @@ func (n *Node) Renew(ctx context.Context) error {
 		case v.Order.Rollout != nil && v.Order.Rollout.Status < order.Finished:
 			return fmt.Errorf("%w: rollout %d is under way; when it is over, or taken back with starling rollback, do it again", ErrRequest, v.Order.Rollout.ID)
 		}
-		v, err := n.confirmed(ctx, v)
+		v, err := n.confirmed(ctx, v, false)
 		if err != nil {
 			return err
 		}
@@ -123,8 +126,8 @@ func (n *Node) rosterDecided(ctx context.Context) error {
 }
 
 // confirmed asks the voters, until a quorum has said that nothing is newer than the view
-// it returns.
-func (n *Node) confirmed(ctx context.Context, v *verified.View) (*verified.View, error) {
+// it returns. For a succession it is enough that a build which cannot say so has told what it knows.
+func (n *Node) confirmed(ctx context.Context, v *verified.View, succession bool) (*verified.View, error) {
 	const rounds = 5 // something may be decided meanwhile
 	var why []string
 	for range rounds {
@@ -132,6 +135,10 @@ func (n *Node) confirmed(ctx context.Context, v *verified.View) (*verified.View,
 		why = why[:0]
 		for _, seat := range v.Electorate.Voters {
 			a, err := n.askRenewal(ctx, seat.Key, renewRequest{renewFormat, v.Order.Generation, v.Order.Index})
+			if succession && errors.Is(err, errCannotConfirm) {
+				err = n.pull(ctx, seat.Key, "")
+				a.Newer = n.keeper.View().Pointer() != v.Pointer()
+			}
 			switch {
 			case err != nil:
 				a.Refusal = err.Error()
@@ -155,8 +162,11 @@ func (n *Node) confirmed(ctx context.Context, v *verified.View) (*verified.View,
 		}
 		v = now
 	}
-	return nil, fmt.Errorf("%w: too few deciding robots confirm that this node knows the newest order (%s); if too many are gone for good: starling begin --after %d",
-		ErrRequest, text.Clip(strings.Join(why, "; "), 300), v.Order.Generation)
+	next := fmt.Sprintf("if too many are gone for good: starling begin --after %d", v.Order.Generation)
+	if succession {
+		next = "nothing has changed: type it again in a minute"
+	}
+	return nil, fmt.Errorf("%w: too few deciding robots confirm that this node knows the newest order (%s); %s", ErrRequest, text.Clip(strings.Join(why, "; "), 300), next)
 }
 
 func (n *Node) askRenewal(ctx context.Context, to envelope.Key, q renewRequest) (a renewAnswer, err error) {
@@ -167,7 +177,7 @@ func (n *Node) askRenewal(ctx context.Context, to envelope.Key, q renewRequest) 
 		data, err = n.ask(ctx, to, renewProtocol, canonical.Encode(q), maxRenewBytes)
 	}
 	if errors.Is(err, p2p.ErrRefused) {
-		return a, errors.New("cannot say it: update starling there")
+		return a, errCannotConfirm
 	}
 	if err == nil {
 		err = canonical.DecodeFormat(data, maxRenewBytes, "renewal", renewFormat, &a)

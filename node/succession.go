@@ -154,7 +154,7 @@ func (n *Node) Succeed(ctx context.Context, data []byte) error {
 		return err
 	}
 	if s.Confirm && n.operator != nil && v.Order != nil {
-		if v, err = n.confirmed(ctx, v); err != nil {
+		if v, err = n.confirmed(ctx, v, true); err != nil {
 			return err
 		}
 	}

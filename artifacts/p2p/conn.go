@@ -42,6 +42,9 @@ func (c *conn) isDirect() bool {
 // close ends the connection and its streams. The raw connection goes first, so
 // that nothing of the muxer's own closing can wait for a dead link.
 func (c *conn) close() {
+	if d, ok := c.mux.(*direct); ok { // first, or a handler whose read fails might yet say goodbye
+		d.Close()
+	}
 	c.raw.Close()
 	c.mux.Close()
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -131,10 +132,18 @@ func (a *amending) confirm(r *review) error {
 				return problem(api.Refused, fmt.Sprintf("starling rollout wait %d, and this again; if the key is in wrong hands: --stolen", o.ID),
 					"rollout %d of %s is %s, and would end", o.ID, &o.Release, o.Status)
 			}
-			lines = append(lines, fmt.Sprintf("rollout %d ends: robots on %s go back", o.ID, &o.Release))
+			lines = append(lines, a.v.endsWith(o))
 		}
 	}
 	return a.c.confirmChange(lines, "Do this?")
+}
+
+// endsWith says what a new start of the swarm does to an open rollout.
+func (v *view) endsWith(r *node.RolloutView) string {
+	if v.status.Order.Level < rollout.ChoiceLevel {
+		return fmt.Sprintf("rollout %d ends: robots on %s go back", r.ID, &r.Release)
+	}
+	return fmt.Sprintf("rollout %d ends: robots that have %s keep it until the next rollout", r.ID, &r.Release)
 }
 
 // members changes the operators' nodes so that they are those of the people after a change.
@@ -232,6 +241,21 @@ func (a *amending) publish(ctx context.Context, r *review, b *trust.Bundle, key 
 
 // succeed starts the swarm anew through the agent, whoever's it is.
 func (v *view) succeed(ctx context.Context, next node.Successors, confirm bool) error {
+	was := v.trust.Ref()
+	for try := 1; ; try++ {
+		err := v.succeedOnce(ctx, next, confirm)
+		if err == nil || try == publishTries || !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
+			return err
+		}
+		// Other keys or releases must be signed upon, and a new rollout asked about; all else changes nothing.
+		now, open := &view{client: v.client}, len(v.status.Open())
+		if now.load(ctx) != nil || now.trust.Ref() != was || len(now.status.Open()) > open {
+			return err
+		}
+	}
+}
+
+func (v *view) succeedOnce(ctx context.Context, next node.Successors, confirm bool) error {
 	hand, err := v.client.Handover(ctx)
 	if err != nil {
 		return olderAgent(err, "/v1/handover")

@@ -117,6 +117,9 @@ func (c *cli) join(ctx context.Context, args []string, o joinOptions) error {
 	if err != nil {
 		return err
 	}
+	if forOperator(i) {
+		return problem(api.Usage, "on that person's laptop: starling operator join, with this invite", "this invite is for %s, a colleague, and for no robot", i.Labels[personLabel])
+	}
 	if i.Profile != "" && !o.profileGiven {
 		o.links.profile = i.Profile
 	}

@@ -148,7 +148,7 @@ func (c *cli) newRoleKey(role string) error {
 	}
 	return c.answer(madeKey{"starling.key/v1", role, path, key}, func() {
 		c.say("%s does not count yet. Send this line to an owner, by a way that shows it is yours:", path)
-		c.say("  starling key add %s %s %s", role, name, key)
+		c.say("  starling key add %s %s %s", role, name, keyText(key))
 	})
 }
 

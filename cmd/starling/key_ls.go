@@ -135,7 +135,7 @@ func (c *cli) keyHere(h home, p *people, role, path string) keyHere {
 	case next:
 		k.Text = "waits to be published: starling key publish, or starling key rotate " + role + " again"
 	default:
-		k.Text = fmt.Sprintf("does not count in this swarm; an owner makes it count with: starling key add %s NAME %s", role, key)
+		k.Text = fmt.Sprintf("does not count in this swarm; an owner makes it count with: starling key add %s NAME %s", role, keyText(key))
 	}
 	return k
 }

@@ -142,7 +142,7 @@ func (c *cli) joinOperator(ctx context.Context, args []string, links linkOptions
 		return err
 	}
 	name := i.Labels[personLabel]
-	if name == "" || i.Role != member.Base {
+	if !forOperator(i) {
 		return problem(api.Usage, "ask for one from: starling operator invite NAME", "this invite is for robots")
 	}
 	h, err := c.invitedHome(i, name, links)
@@ -164,9 +164,14 @@ func (c *cli) joinOperator(ctx context.Context, args []string, links linkOptions
 	}
 	return c.answer(joinedOperator{"starling.operator/v1", i.Swarm, string(h), name, key}, func() {
 		c.say("This laptop has joined %s. Send this line back, by a way that shows it is yours; it holds no secret:", i.Swarm)
-		c.say("  starling operator accept %s %s", name, key)
+		c.say("  starling operator accept %s %s", name, keyText(key))
 		c.next("starling agent%s", c.dirFlag(h))
 	})
+}
+
+// forOperator reports whether an invite is one of starling operator invite.
+func forOperator(i *join.Invite) bool {
+	return i.Labels[personLabel] != "" && i.Role == member.Base && i.NoVote && i.Uses == 1
 }
 
 // invitedHome makes the home of a colleague, or finds that of an earlier try.

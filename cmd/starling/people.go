@@ -173,10 +173,15 @@ func personName(name string) error {
 	return nil
 }
 
-// keyArg reads a public key as commands print it.
+// keyText is a public key for people to carry: four more digits find their slips.
+func keyText(k envelope.Key) string { return k.String() + manifest.Sum(k[:]).String()[:4] }
+
+// keyArg reads a keyText, or a key as JSON has it.
 func keyArg(text string) (k envelope.Key, err error) {
-	if k.UnmarshalText([]byte(strings.ToLower(text))) != nil || k.IsZero() {
-		return k, problem(api.Usage, "copy the whole line that was printed on the other laptop", "%q is no key: want 64 of 0-9 a-f, these are %d characters", text, len(text))
+	text = strings.ToLower(text)
+	bare := text[:min(len(text), 2*len(k))]
+	if k.UnmarshalText([]byte(bare)) != nil || k.IsZero() || text != bare && text != keyText(k) {
+		return k, problem(api.Usage, "copy the whole line that was printed on the other laptop", "%q is no key: a digit is wrong or missing", text)
 	}
 	return k, nil
 }

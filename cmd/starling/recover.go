@@ -87,7 +87,7 @@ func (c *cli) recover(ctx context.Context, o recoverOptions) error {
 		return err
 	}
 	if !c.json {
-		c.sayRecovery(r)
+		c.sayRecovery(v, r)
 	}
 	if o.dryRun {
 		return c.answer(r, func() { c.say("nothing was done") })
@@ -169,7 +169,7 @@ func planRecovery(v *view, nodes []node.NodeView, moved bool) (*recovery, error)
 	return r, nil
 }
 
-func (c *cli) sayRecovery(r *recovery) {
+func (c *cli) sayRecovery(v *view, r *recovery) {
 	away := "they follow if they come back"
 	if r.Revoked {
 		away = "they are REVOKED, and come back only with a new invite"
@@ -179,8 +179,8 @@ func (c *cli) sayRecovery(r *recovery) {
 		c.say("not here  %s: %s", idWords(r.Away), away)
 	}
 	c.say("deciding  %s: %d of them must be on", idWords(r.Deciding), order.Quorum(len(r.Deciding)))
-	for _, id := range r.Ends {
-		c.say("rollout %d ends, and its robots go back", id)
+	for _, o := range v.status.Open() {
+		c.say("%s", v.endsWith(o))
 	}
 }
 

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -145,10 +147,23 @@ func (c *cli) start(ctx context.Context, v *view, p *draftPlan, h home) (*node.R
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, c.secondStart(ctx, v, p, err)
 	}
 	digest := p.sealed.Digest().String()
 	return c.until(ctx, v.client, func(r *node.RolloutView) bool { return r.Plan == digest })
+}
+
+// secondStart says who was first, if the swarm has refused a start for that of a colleague.
+func (c *cli) secondStart(ctx context.Context, v *view, p *draftPlan, refusal error) error {
+	if len(v.trust.Operator().Keys) == 1 || len(v.status.Open()) > 0 || problemOf(refusal).Code != api.Refused {
+		return refusal
+	}
+	short, cancel := context.WithTimeout(ctx, 3*time.Second) // voters know it before the agent does
+	defer cancel()
+	if _, err := c.until(short, v.client, func(r *node.RolloutView) bool { return !r.Final }); err != nil || v.load(ctx) != nil {
+		return refusal
+	}
+	return cmp.Or(v.mayStart(p.plan.Component, false), refusal)
 }
 
 // until waits for the agent to see a rollout that is as it should be.

@@ -17,6 +17,7 @@ const reportBurst, reportEvery = 128, 5 * time.Minute
 
 // A robot is what the audit says of one.
 type robot struct {
+	boot    uint64 // of its newest report
 	key     envelope.Key
 	said    []member.Health // the newest in the audit, of each component
 	heard   time.Time       // last; zero while it is silent
@@ -108,6 +109,11 @@ func (s *state) report(e event) {
 	if last == nil || h.Sequence <= last.Sequence {
 		return
 	}
+	if h.Boot != b.boot && !b.heard.IsZero() && b.pay(e.at) { // it was off, however briefly
+		s.contact(e.at, h.Robot, audit.Contact{Silent: true, Last: b.heard.UnixMilli(), Thinned: b.thinned})
+		b.heard = time.Time{}
+	}
+	b.boot = h.Boot
 	thinned := b.thinned && e.at.Before(b.paid)
 	if first := last.Sequence == 0; first || differs(last, h) {
 		if b.pay(e.at) {

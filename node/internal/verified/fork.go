@@ -3,6 +3,7 @@ package verified
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -81,7 +82,9 @@ func (l *lineage) of(ref order.RosterRef) (previous manifest.Digest, ok bool) {
 func lostRoster(ours, swarms *member.Roster) string {
 	var names []string
 	for _, m := range ours.Members {
-		if o := swarms.ByID(m.ID); o == nil || o.Key != m.Key || !maps.Equal(o.Labels, m.Labels) || o.Revoked != m.Revoked {
+		if !slices.ContainsFunc(swarms.Members, func(o member.Member) bool {
+			return o.ID == m.ID && o.Key == m.Key && maps.Equal(o.Labels, m.Labels) && o.Revoked == m.Revoked
+		}) {
 			names = append(names, string(m.ID))
 		}
 	}

@@ -1,0 +1,47 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// settleTries is how often a roster is signed because other operators' came first.
+const settleTries = 6
+
+// settled has sign make a roster, and make it again if another operator's node signs one at the same
+// time and the swarm takes that. holds reports whether a roster has the change. Where the swarm decides nothing
+// for the time of a call it returns nil, and a roster that gives way later is a warning.
+func (n *Node) settled(ctx context.Context, sign func() error, holds func(*member.Roster) bool) error {
+	for range settleTries {
+		if err := sign(); err != nil {
+			return err
+		}
+		if v := n.awaitRoster(ctx); holds(v.Roster) {
+			return nil
+		}
+	}
+	return fmt.Errorf("%w: other operators change the members all the time; do it again", verified.ErrOvertaken)
+}
+
+// awaitRoster returns the view once the swarm has decided on its roster, if another operator's node is there.
+func (n *Node) awaitRoster(ctx context.Context) *verified.View {
+	over := time.NewTimer(n.time.call)
+	defer over.Stop()
+	for {
+		v := n.keeper.View()
+		if len(n.operatorsThere(v)) == 0 || v.Order == nil || v.Order.Roster == v.RosterRef {
+			return v
+		}
+		select {
+		case <-v.Superseded:
+		case <-over.C:
+			return v
+		case <-ctx.Done():
+			return v
+		}
+	}
+}
