@@ -24,6 +24,7 @@ import (
 
 // A bench is member 0 with its recorder, and robots from 1 on.
 type bench struct {
+	boots uint64
 	*Recorder
 	t        *testing.T
 	dir      string
@@ -75,7 +76,7 @@ func (b *bench) run(most, least int64) {
 func (b *bench) says(robot int, release string, phase member.Phase) {
 	b.sequence++
 	d := manifest.Sum([]byte(release))
-	h := &member.Health{Format: 1, Robot: member.Index(robot), Boot: 1 << 60, Sequence: 1<<32 + b.sequence, Component: "app", Release: d, Running: d, Phase: phase}
+	h := &member.Health{Format: 1, Robot: member.Index(robot), Boot: 1<<60 + b.boots, Sequence: 1<<32 + b.sequence, Component: "app", Release: d, Running: d, Phase: phase}
 	b.Heard(h, h.Seal("orchard").Sign(b.keys[robot]).Encode())
 }
 
@@ -125,6 +126,18 @@ func TestOnlyNewsIsRecordedAcrossStarts(t *testing.T) {
 		delete(kinds, audit.Beat)
 		// Heard after each of three starts, and silent at the end.
 		require.Equal(t, map[audit.Kind]int{audit.Opened: 1, audit.Started: 3, audit.Trust: 1, audit.Roster: 1, audit.Switch: 2, audit.Report: 1, audit.Presence: 4, audit.Decision: 1}, kinds)
+	})
+}
+
+func TestARobotIsSilentAcrossARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, member.Base, 1)
+		for b.boots = range 2 {
+			b.says(1, "1.0", member.Committed)
+			time.Sleep(20 * time.Second)
+		}
+		_, kinds, _ := b.at(time.Now())
+		require.Equal(t, 3, kinds[audit.Presence], "heard, silent, heard")
 	})
 }
 
