@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/gossip/member"
@@ -27,13 +28,13 @@ func (n *Node) settled(ctx context.Context, sign func() error, holds func(*membe
 	return fmt.Errorf("%w: other operators change the members all the time; do it again", verified.ErrOvertaken)
 }
 
-// awaitRoster returns the view once the swarm has decided on its roster, if another operator's node is there.
+// awaitRoster returns the view once the swarm has decided on its roster, if it has another operator's node.
 func (n *Node) awaitRoster(ctx context.Context) *verified.View {
 	over := time.NewTimer(n.time.call)
 	defer over.Stop()
 	for {
 		v := n.keeper.View()
-		if len(n.operatorsThere(v)) == 0 || v.Order == nil || v.Order.Roster == v.RosterRef {
+		if !hasColleague(v) || v.Order == nil || v.Order.Roster == v.RosterRef {
 			return v
 		}
 		select {
@@ -44,4 +45,11 @@ func (n *Node) awaitRoster(ctx context.Context) *verified.View {
 			return v
 		}
 	}
+}
+
+// hasColleague reports whether another node may sign rosters. One that gossip does not hear may reach the voters all the same.
+func hasColleague(v *verified.View) bool {
+	return slices.ContainsFunc(v.Roster.Members, func(m member.Member) bool {
+		return m.Role == member.Operator && !m.Revoked && m.Index != v.Self && m.Labels[SpareLabel] == ""
+	})
 }
