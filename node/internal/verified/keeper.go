@@ -223,10 +223,13 @@ func (v *View) same(w *View) bool {
 // trust metadata twice, for a newer order may be what names it.
 // keep writes what is new to disk before it counts.
 func (k *Keeper) Take(r *join.MetaReply, keep bool) error {
-	if b := k.succeeds(r); b != nil && keep {
-		return k.takeSuccession(r, b)
+	if !keep {
+		return k.takeParts(r, false)
 	}
-	return k.takeParts(r, keep)
+	if b := k.succeeds(r); b != nil || k.own && len(r.Genesis) > 0 && len(r.Roster) > 0 {
+		return k.takeWhole(r, b)
+	}
+	return k.takeParts(r, true)
 }
 
 func (k *Keeper) takeParts(r *join.MetaReply, keep bool) error {

@@ -30,6 +30,8 @@ func (k *Keeper) takeGenesis(r *join.MetaReply, keep bool) error {
 	}
 	if k.ledger != nil {
 		switch known := k.ledger.Genesis().Order.Generation; {
+		case g.Order.Generation < known && !k.genesisCounts(): // a running node never goes back: it holds still
+			return fmt.Errorf("%w: start %d was signed by a key that counts no more; start this node again", order.ErrFork, known)
 		case g.Order.Generation < known:
 			return nil
 		case g.Order.Generation == known && e.Digest() == k.ledger.GenesisDigest():

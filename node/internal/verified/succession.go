@@ -19,7 +19,8 @@ import (
 // and whoever has stolen an operator's key must not be able to keep it from being decided.
 //
 // Each of the three documents is of no use without the others. So all are written into one file before any is
-// taken, and a node that loses its power in between takes them again when it starts.
+// taken, and a node that loses its power in between takes them again when it starts. So it is with a genesis and
+// its roster that were made here under the same keys: nobody else has these yet.
 const successionFile = "succession"
 
 // succeeds returns the trust metadata in r if that is a succession.
@@ -49,20 +50,21 @@ func (k *Keeper) succeeds(r *join.MetaReply) *trust.Bundle {
 	return b
 }
 
-// takeSuccession is Take for one, of which b is the trust metadata.
-func (k *Keeper) takeSuccession(r *join.MetaReply, b *trust.Bundle) error {
+// takeWhole is Take for documents that count only together. b is the trust metadata of a succession, or nil.
+func (k *Keeper) takeWhole(r *join.MetaReply, b *trust.Bundle) error {
 	path := k.dir.Path(successionFile)
 	if err := durable.WriteFile(path, canonical.Encode(r), 0o600); err != nil {
 		return err
 	}
 	var err error
-	if k.ledger != nil { // else any newer metadata is taken
+	bundle, ledger := k.bundle, k.ledger
+	if b != nil && k.ledger != nil { // else any newer metadata is taken
 		err = k.takeNamedTrust(b, true)
 	}
 	if err == nil {
 		err = k.takeParts(r, true)
 	}
-	if err != nil && k.bundle.Digest() == b.Digest() {
+	if err != nil && (k.bundle != bundle || k.ledger != ledger) {
 		return err // taken in part: the disk may take the rest after the next start
 	}
 	return errors.Join(err, statedir.Remove(path))
@@ -83,6 +85,12 @@ func (k *Keeper) resumeSuccession() error {
 		err = fmt.Errorf("finish a change of keys: %w", err)
 	}
 	return errors.Join(err, statedir.Remove(path))
+}
+
+// genesisCounts reports whether the genesis here is signed by a key that still may.
+func (k *Keeper) genesisCounts() bool {
+	_, _, err := order.OpenGenesis(k.now.SealedGenesis, k.now.Swarm, k.now.Trust.Roles().Genesis)
+	return err == nil
 }
 
 // rosterCounts reports whether the roster here is signed by a key that still may.

@@ -2,6 +2,7 @@ package verified
 
 import (
 	"crypto/ed25519"
+	"errors"
 	"os"
 	"testing"
 	"time"
@@ -89,4 +90,34 @@ func TestSuccessionSurvivesAPowerCut(t *testing.T) {
 		l.open(l.dir)
 		l.goesBy(r)
 	}
+}
+
+// TestNewStartWithItsRosterIsWrittenWhole: no key changes, and the roster that the genesis names is here alone.
+func TestNewStartWithItsRosterIsWrittenWhole(t *testing.T) {
+	l := newLaptop(t)
+	v := *l.View()
+	_, e := l.relabelled(v.Roster, v.RosterRef.Digest, "moved")
+	v.RosterRef = order.RosterRef{Epoch: v.RosterRef.Epoch + 1, Digest: e.Digest()}
+	r := &join.MetaReply{Format: join.MetaFormat, Trust: l.start.Encode(), Roster: e.Encode(), Genesis: v.NextGenesis(v.Electorate.Voters, "moved").Seal().Sign(l.key).Encode()}
+
+	rosters := l.dir.Path("docs", "roster")
+	require.NoError(t, errors.Join(os.RemoveAll(rosters), os.MkdirAll(l.dir.Path("docs"), 0o700), os.WriteFile(rosters, nil, 0o600)))
+	l.own = true
+	require.Error(t, l.Take(r, true), "the disk takes the genesis, and then nothing")
+	require.NoError(t, os.Remove(rosters))
+	l.open(l.dir)
+	l.goesBy(r)
+}
+
+// TestAThiefsLaterStartEndsWithHisKey: this node has heard of a start that the operator had not.
+func TestAThiefsLaterStartEndsWithHisKey(t *testing.T) {
+	l := newLaptop(t)
+	r := l.succession(1)
+	l.hears(&join.MetaReply{Genesis: begin(l.View(), l.key, 9, "mine").Sealed.Encode()})
+	require.ErrorIs(t, l.Take(r, true), order.ErrFork)
+	l.publish()
+	require.True(t, l.View().Frozen(), "his orders move nothing")
+	l.open(l.dir)
+	l.goesBy(r)
+	require.False(t, l.View().Frozen())
 }
