@@ -1,6 +1,7 @@
 package artifacts_test
 
 import (
+	"bytes"
 	"context"
 	"testing"
 	"testing/synctest"
@@ -135,5 +136,30 @@ func TestPieceThatArrivesSlowlyIsNotAnnounced(t *testing.T) {
 	withRelay(t, func(r relay) {
 		r.brings(4*time.Second, good(0, r.im.chunks[0]))
 		r.says()
+	})
+}
+
+// TestWhoTakesPiecesBackIsNotBlamed: its source is at fault, which could else get honest robots banned.
+func TestWhoTakesPiecesBackIsNotBlamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newSwarm(t, 2, func(_ int, c *artifacts.Config) { c.Seed = false })
+		im := newImage(200)
+		back := 0
+		actHostile(w.nodes[0], im, func(v *adversary, a wire.Ask) bool {
+			if back++; back > 40 {
+				return v.sendChunks(a, good)
+			}
+			var both bytes.Buffer // as one packet brings them
+			piece := []uint32{a.Piece}
+			for _, f := range []wire.Frame{wire.Lost{Pieces: piece}, wire.Refuse{Piece: a.Piece}, wire.Have{Pieces: piece}} {
+				require.NoError(t, wire.Write(&both, f))
+			}
+			_, err := v.s.Write(both.Bytes())
+			return err == nil
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		require.NoError(t, w.nodes[1].x.Fetch(ctx, im.empty(), nil))
+		require.Zero(t, w.nodes[1].faults(w.nodes[0], artifacts.FalseHave))
 	})
 }
