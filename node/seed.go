@@ -82,9 +82,9 @@ func (n *Node) Import(ctx context.Context, path string) (*Import, error) {
 	return out, b.Close()
 }
 
-// outgrown reports whether err only says that more was signed after a release, which is listed still.
+// outgrown reports whether err only says that more was signed after a release, or beside it, which is listed still.
 func (n *Node) outgrown(err error, release []byte) bool {
-	if !errors.Is(err, trust.ErrRollback) {
+	if !errors.Is(err, trust.ErrRollback) && !errors.Is(err, trust.ErrFork) {
 		return false
 	}
 	_, err = n.keeper.View().Trust.VerifyRelease(release)
