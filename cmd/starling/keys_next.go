@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -16,10 +17,11 @@ import (
 )
 
 // A key that is to replace another lies beside it, as ROLE.key.next, from before anybody hears of it until the
-// swarm goes by it. So whenever a command is killed, the key that counts is in one of the two files.
+// swarm goes by it. So whenever a command is killed, the key that counts is in one of the two files. Where ROLE.key is a
+// link, both are where that leads: a key that is kept on a stick stays there.
 
 func (h home) keyFile(role string) string     { return h.path("keys", role+".key") }
-func (h home) nextKeyFile(role string) string { return h.keyFile(role) + ".next" }
+func (h home) nextKeyFile(role string) string { return behindLinks(h.keyFile(role)) + ".next" }
 
 // publicKey is what a key file says of itself; zero if there is no such file.
 func publicKey(path string) (envelope.Key, error) {
@@ -43,10 +45,11 @@ func (h home) settleKey(role string, set *trust.Set) (settled bool, err error) {
 	if err != nil || !(&people{set.Keyring()}).counts(next) {
 		return false, err
 	}
-	if err := os.Rename(h.nextKeyFile(role), h.keyFile(role)); err != nil {
+	path := behindLinks(h.keyFile(role))
+	if err := os.Rename(h.nextKeyFile(role), path); err != nil {
 		return false, err
 	}
-	return true, durable.SyncDir(h.path("keys"))
+	return true, durable.SyncDir(filepath.Dir(path))
 }
 
 // settleKept is settleKey by the metadata that is kept here.
