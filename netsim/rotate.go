@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
@@ -23,15 +22,7 @@ func (o *operator) rotate(ctx context.Context, reason string) error {
 	was := n.View().Trust
 	key := o.w.random("rotated", int(was.Ref().Root)).key()
 	ring := was.Keyring()
-	places := [][]envelope.Key{ring.Operator}
-	for _, role := range ring.Delegated() {
-		places = append(places, role.Keys)
-	}
-	for _, keys := range places {
-		if i := slices.Index(keys, envelope.KeyOf(o.key)); i >= 0 {
-			keys[i] = envelope.KeyOf(key)
-		}
-	}
+	ring.Replace(envelope.KeyOf(o.key), envelope.KeyOf(key))
 	b, err := trust.Draft(was.Bundle(), trust.Change{Keyring: ring}, o.clock())
 	if err == nil {
 		b, err = trust.CoSign(b, trust.Signers{Owner: o.signers().Owner, Operator: []ed25519.PrivateKey{key}}, o.clock())

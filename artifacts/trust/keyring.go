@@ -44,6 +44,38 @@ func (k *Keyring) Delegated() (all []*envelope.Keys) {
 	return all
 }
 
+// Replace puts a new key in every place of an old one, with its holder.
+func (k *Keyring) Replace(old, key envelope.Key) {
+	all := [][]envelope.Key{k.Owner.Keys, k.Operator}
+	for _, role := range k.Delegated() {
+		all = append(all, role.Keys)
+	}
+	for _, keys := range all {
+		if i := slices.Index(keys, old); i >= 0 {
+			keys[i] = key
+		}
+	}
+	if name := k.Holders[old]; name != "" {
+		k.Holders[key] = name
+	}
+}
+
+// FormerOperators are the operator's keys by each root but the newest, oldest first.
+func (s *Set) FormerOperators() (all []envelope.Keys, err error) {
+	p, err := takeApart(s.bundle, false)
+	if err != nil {
+		return nil, err
+	}
+	for _, root := range p.roots[:len(p.roots)-1] {
+		keys, err := rootRole(root, metadata.TIMESTAMP)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, keys)
+	}
+	return all, nil
+}
+
 // holdersOf reads the names in t. What is no name of a key is passed over.
 func holdersOf(t *targetsMeta) map[envelope.Key]string {
 	out := map[envelope.Key]string{}

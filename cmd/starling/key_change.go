@@ -65,7 +65,7 @@ func (c *cli) rotate(ctx context.Context, roles []string, of string, stolen bool
 		if err != nil {
 			return err
 		}
-		a.people.replace(old, key)
+		a.people.Replace(old, key)
 	}
 	return a.propose(ctx)
 }

@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"os"
 	"strings"
 
@@ -55,8 +55,8 @@ func (c *cli) inviteOperator(ctx context.Context, name string, o inviteOptions) 
 	if o.out == "" && !o.text {
 		o.out = name + ".invite"
 	}
-	if o.out != "" && !missing(o.out) {
-		return problem(api.Refused, "choose another name with -o", "%s is there already", o.out)
+	if err := o.checkOut(); err != nil {
+		return err
 	}
 	o.labels = []string{personLabel + "=" + name}
 	q, err := o.request()
@@ -79,21 +79,13 @@ func (c *cli) inviteOperator(ctx context.Context, name string, o inviteOptions) 
 	if err != nil {
 		return err
 	}
-	out := invitation{Schema: "starling.invite/v1", File: o.out, ID: i.ID, Swarm: i.Swarm, Addrs: i.Addrs, Labels: i.Labels, Expires: i.Expires, Uses: i.Uses}
-	what := shellQuote(o.out)
-	if o.text {
-		out.Text, err = i.Text()
-		what = out.Text
-	}
-	if err == nil && o.out != "" {
-		err = writeNew(o.out, i.Encode())
-	}
+	out, err := o.handOut(i)
 	if err != nil {
-		return fmt.Errorf("write the invite: %w", err)
+		return err
 	}
 	return c.answer(out, func() {
 		c.say("It lets one laptop in until %s, while the agent here runs. On that of %s:", i.Expires.Local().Format("2006-01-02 15:04"), name)
-		c.say("  starling operator join %s", what)
+		c.say("  starling operator join %s", cmp.Or(out.Text, shellQuote(out.File)))
 	})
 }
 

@@ -152,20 +152,6 @@ func (p *people) remove(r keyRole, name string) error {
 	return nil
 }
 
-// replace puts a new key in every place of an old one.
-func (p *people) replace(old, key envelope.Key) {
-	all := [][]envelope.Key{p.Owner.Keys, p.Operator}
-	for _, place := range p.Delegated() {
-		all = append(all, place.Keys)
-	}
-	for _, keys := range all {
-		if i := slices.Index(keys, old); i >= 0 {
-			keys[i] = key
-		}
-	}
-	p.Holders[key] = p.name(old)
-}
-
 func personName(name string) error {
 	if !manifest.ValidName(name) {
 		return usageError(fmt.Sprintf("name %q: want 1 to 32 of a-z 0-9 . - _", name))

@@ -1,7 +1,7 @@
 package audited
 
 import (
-	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -99,41 +99,13 @@ func signed(sets []*trust.Set, verify func(order.Roles) error) (former bool, err
 			return true, nil
 		}
 	}
-	for _, k := range operatorsOfRoots(newest) {
+	operators, unread := newest.FormerOperators()
+	for _, k := range operators {
 		if verify(order.Roles{Plan: k, Roster: k, Genesis: k, Report: k, Estop: k, EstopClear: k}) == nil {
 			return true, nil
 		}
 	}
-	return false, err
-}
-
-// operatorsOfRoots are the operator's keys by each root but the newest. The set has verified their chain.
-func operatorsOfRoots(set *trust.Set) (all []envelope.Keys) {
-	roots := set.Bundle().Roots
-	for _, data := range roots[:len(roots)-1] {
-		var root struct {
-			Signed struct {
-				Keys map[string]struct {
-					Keyval struct{ Public envelope.Key }
-				}
-				Roles struct {
-					Timestamp struct {
-						Keyids    []string
-						Threshold uint
-					}
-				}
-			}
-		}
-		if json.Unmarshal(data, &root) != nil {
-			continue // what it alone vouches for is then refused
-		}
-		k := envelope.Keys{Threshold: root.Signed.Roles.Timestamp.Threshold}
-		for _, id := range root.Signed.Roles.Timestamp.Keyids {
-			k.Keys = append(k.Keys, root.Signed.Keys[id].Keyval.Public)
-		}
-		all = append(all, k)
-	}
-	return all
+	return false, errors.Join(err, unread)
 }
 
 // signedBy verifies an envelope for a role, and names who of that role has signed.
