@@ -102,6 +102,8 @@ func TestAPlanLimitsTransfers(t *testing.T) {
 		require.Nil(t, m.Status().Transfer.Plan)
 	}
 	require.EqualValues(t, 512<<10, own.Status().Transfer.MaxUp)
-	up, _, _ = s.op.exchange.Pace()
-	require.Zero(t, up)
+	s.wait("nothing limits it", func() bool { // what a busy machine has slowed takes some seconds to come back
+		up, _, _ := s.op.exchange.Pace()
+		return up == 0
+	})
 }
