@@ -66,6 +66,14 @@ func (b *announcements) announce(p Pointer) bool {
 	return true
 }
 
+// Retract forgets what this node has announced, so that an earlier pointer can follow it.
+func (m *Membership) Retract() {
+	b := m.announcements
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.own = Pointer{}
+}
+
 func (b *announcements) announced() Pointer {
 	b.mu.Lock()
 	defer b.mu.Unlock()

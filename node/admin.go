@@ -85,9 +85,24 @@ func (n *Node) revokeOnce(ctx context.Context, id member.ID) (*Revocation, error
 		}
 		n.note(Event{Kind: "revoked", Member: string(id), Text: out.Text})
 		n.exchange.Gone(m.Key)
+		out.Text += n.operator.wayBack(m.Key)
 		return nil
 	})
 	return out, err
+}
+
+// wayBack warns of an invite that a revoked machine has used, and with which it could come again under a new key.
+func (o *operator) wayBack(key envelope.Key) string {
+	entries, _, err := o.book.List() // a damaged one lets nobody in
+	if err != nil {
+		return fmt.Sprintf("; whether its invite still counts is not known: %v", err)
+	}
+	for _, e := range entries {
+		if slices.Contains(e.Used, key) && e.Refusal(time.Now()) == join.None {
+			return fmt.Sprintf("; the invite that it came with still lets machines in, so if it is in wrong hands: starling invite rm %s", e.Invite.ID)
+		}
+	}
+	return ""
 }
 
 // revoke signs a roster without the member and with a new gossip key. The key
@@ -100,7 +115,9 @@ func (o *operator) revoke(ctx context.Context, v *verified.View, i member.Index)
 	next := nextRoster(v.Roster)
 	next.Members[i].Revoked = true
 	next.GossipKey, next.GossipProof = max(v.GossipKey, v.Roster.GossipKey)+1, manifest.Sum(key) // the roster's may be lost with who made it
-	next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest
+	if next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest; next.Epoch == 0 || next.GossipKey == 0 {
+		return errLastNumber
+	}
 	if err := next.Check(); err != nil {
 		return err
 	}

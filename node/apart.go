@@ -60,7 +60,7 @@ func (n *Node) haltHooks(ctx context.Context, c Component) error {
 	var last uint64
 	for {
 		v := n.keeper.View()
-		if v.Halted && v.HaltCounter > last && !freeze.Served(n.dir) {
+		if v.Halted && v.HaltCounter != last && !freeze.Served(n.dir) {
 			if err := c.Hooks.Run(ctx, install.HookInput{Point: install.Halted, Component: c.Name, Reason: v.HaltReason}); err != nil {
 				n.log.Error("a hook of the freeze has failed", "component", c.Name, "err", err)
 			}

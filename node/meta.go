@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
@@ -136,13 +137,17 @@ func (n *Node) follow(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var announced order.Pointer
+	var genesis manifest.Digest // of announced
 	var ring [][]byte
 	newcomer := n.newcomer // nil while the timer is set for one
 	for {
 		v := n.keeper.View()
-		if at := v.Pointer(); v.Order != nil && announced.Before(at) {
+		if at := v.Pointer(); v.Order != nil && (announced.Before(at) || genesis != v.GenesisRef) {
+			if !announced.Before(at) { // a start by a key that was taken out is given up
+				n.gossip.Retract()
+			}
 			n.gossip.Announce(gossip.Pointer{Pointer: at, Digest: v.Order.Digest()})
-			announced = at
+			announced, genesis = at, v.GenesisRef
 		}
 		n.wantNamed(v)
 		if !slices.EqualFunc(ring, v.KeysInUse, bytes.Equal) {

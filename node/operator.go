@@ -147,7 +147,7 @@ func startsUnasked(v *verified.View) bool {
 // the robot in it.
 func (o *operator) letIn(ctx context.Context, v *verified.View, j joining) (join.Reply, error) {
 	now := time.Now()
-	e, why, err := o.book.UseEntry(j.request, j.robot, now)
+	e, why, err := o.book.UseIn(v.Generation(), j.request, j.robot, now)
 	r := join.Reply{Format: join.ProtocolFormat}
 	refuse := func(why join.Refusal) join.Reply {
 		o.n.noteRefusal(j.request.Name, why)
@@ -165,9 +165,13 @@ func (o *operator) letIn(ctx context.Context, v *verified.View, j joining) (join
 		r.Refusal = join.KeyInUse
 		return r, nil
 	}
-	// Its use may have been counted long ago: its roster gave way, or it was revoked and its place given away.
+	// Its use may have been counted long ago, for a roster that gave way.
 	if why := e.Refusal(now); why == join.Withdrawn || why == join.ExpiredAt {
 		return refuse(why), nil
+	}
+	if e.UsedEarlier(j.robot) { // only a new start gives places away, and the roster forgets who was revoked there
+		r.Refusal = join.KeyInUse
+		return r, nil
 	}
 	if e.Replaces != "" && v.Roster.ByID(e.Replaces) != nil { // by another laptop's invite
 		return refuse(join.UsedUp), nil
@@ -226,7 +230,9 @@ func freeName(r *member.Roster, wish string) member.ID {
 
 // signRoster makes next the roster after the one in v, and keeps it.
 func (o *operator) signRoster(ctx context.Context, v *verified.View, next *member.Roster) error {
-	next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest
+	if next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest; next.Epoch == 0 {
+		return errLastNumber
+	}
 	if err := errors.Join(next.Check(), envelope.Fits(envelope.Roster, next)); err != nil {
 		return err
 	}
@@ -285,6 +291,9 @@ func (o *operator) genesis(ctx context.Context, v *verified.View, voters []order
 
 // writeGenesis signs and keeps the start of a generation.
 func (o *operator) writeGenesis(ctx context.Context, g *order.Genesis) error {
+	if g.Order.Generation == 0 {
+		return errLastNumber
+	}
 	if err := errors.Join(g.Order.Check(), g.Roles.Check(), o.n.keeper.View().CheckClock()); err != nil {
 		return err
 	}

@@ -132,7 +132,7 @@ func (n *Node) passHalts(ctx context.Context) error {
 		case <-v.Superseded:
 		}
 		v = n.keeper.View()
-		if v.HaltCounter <= known || len(v.SealedHalt) == 0 {
+		if v.HaltCounter == known || len(v.SealedHalt) == 0 {
 			continue
 		}
 		known = v.HaltCounter

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/internal/electorate"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -43,6 +45,9 @@ type Successors struct {
 	// Keys all sign. One must count in Trust; with one that has counted so far, builds that know
 	// no succession follow as well.
 	Keys []ed25519.PrivateKey
+	// Stolen says that a key which is taken out was in wrong hands: what it may have put in the swarm's way is not
+	// handed on, and if it has left no robot a seat, the first that may vote get them.
+	Stolen bool
 }
 
 // NewSuccession signs a succession to what a member of a swarm has handed over, which it verifies
@@ -62,17 +67,18 @@ func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, err
 		return e.Encode()
 	}
 	docs := &join.MetaReply{Format: join.MetaFormat, Trust: next.Trust.Bundle().Encode()}
+	was := v.Trust.Roles()
+	v.Trust = next.Trust
 	roster, err := succeedingRoster(v, next.Members, docs)
 	if err != nil {
 		return nil, err
 	}
 	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(swarm), roster)
 	docs.Roster = sign(e)
-	was := v.Trust.Roles()
-	v.Trust, v.RosterRef = next.Trust, order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}
+	v.RosterRef = order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}
 	if t, err := halt.Open(v.SealedHalt, swarm, was); err == nil { // else there is none
-		if _, err := halt.Open(v.SealedHalt, swarm, v.Roles()); err != nil && t.Counter+1 > t.Counter {
-			t.Counter++
+		if _, err := halt.Open(v.SealedHalt, swarm, v.Roles()); err != nil {
+			t.Counter = followingHalt(v, t.Counter, next.Stolen)
 			if sealed := sign(t.Seal()); opensHalt(sealed, v) { // an end that several must sign is not said again
 				docs.Halt = sealed
 			}
@@ -106,16 +112,26 @@ func handedOver(swarm string, root manifest.Digest, h *Handover) (*verified.View
 // succeedingRoster is the roster after that of v. If anybody is revoked in it, docs get a new gossip key.
 func succeedingRoster(v *verified.View, change func([]member.Member), docs *join.MetaReply) (*member.Roster, error) {
 	next := nextRoster(v.Roster)
-	next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest
+	_, _, void := member.OpenRoster(v.SealedRoster, v.Swarm, v.Roles().Roster)
+	epoch, err := following(v.RosterRef.Epoch, math.MaxUint64, void != nil, v.Trust.Ref().Root)
+	if err != nil {
+		return nil, err
+	}
+	next.Epoch, next.Previous = epoch, v.RosterRef.Digest
 	if change != nil {
 		change(next.Members)
 	}
-	if !slices.EqualFunc(next.Members, v.Roster.Members, func(a, b member.Member) bool { return a.Revoked == b.Revoked }) {
+	last := uint64(max(v.GossipKey, v.Roster.GossipKey))
+	number, err := following(last, math.MaxUint32, true, v.Trust.Ref().Root) // a key that counts hands it on unseen
+	if err != nil {
+		return nil, err
+	}
+	if number < last || !slices.EqualFunc(next.Members, v.Roster.Members, func(a, b member.Member) bool { return a.Revoked == b.Revoked }) {
 		key := make([]byte, gossip.KeyBytes)
 		if _, err := rand.Read(key); err != nil {
 			return nil, fmt.Errorf("make the gossip key: %w", err)
 		}
-		next.GossipKey, next.GossipProof = max(v.GossipKey, v.Roster.GossipKey)+1, manifest.Sum(key)
+		next.GossipKey, next.GossipProof = uint32(number), manifest.Sum(key)
 		docs.GossipKeys, docs.GossipKey = append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...), next.GossipKey
 	}
 	return next, errors.Join(next.Check(), envelope.Fits(envelope.Roster, next))
@@ -127,10 +143,29 @@ func succeedingGenesis(v *verified.View, roster *member.Roster, next Successors)
 		voters = v.Electorate.Voters
 	}
 	voters = slices.DeleteFunc(slices.Clone(voters), func(s order.Voter) bool { return roster.ByKey(s.Key) == nil })
+	if len(voters) == 0 && next.Stolen {
+		for _, m := range roster.Members {
+			if mayVote(&m) && len(voters) < electorate.FoundingVoters {
+				voters = append(voters, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
+			}
+		}
+	}
 	if len(voters) == 0 {
 		return nil, fmt.Errorf("%w: none of the deciding robots would be left; give others their place first: starling recover", ErrRequest)
 	}
 	g := v.NextGenesis(voters, next.Reason)
+	_, _, void := order.OpenGenesis(v.SealedGenesis, v.Swarm, v.Roles().Genesis)
+	generation, err := following(uint64(v.Order.Generation), math.MaxUint32, void != nil, v.Trust.Ref().Root)
+	if err != nil {
+		return nil, err
+	}
+	g.Order.Generation = uint32(generation)
+	if g.Order.Rollouts, err = following(v.Order.Rollouts, math.MaxUint64, true, v.Trust.Ref().Root); err != nil {
+		return nil, err
+	}
+	if next.Stolen {
+		disarm(&g.Order, v)
+	}
 	return g, errors.Join(g.Order.Check(), g.Roles.Check())
 }
 

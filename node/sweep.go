@@ -45,12 +45,14 @@ func (n *Node) sweep() {
 
 // unseat removes this node's seats of generations before the one that is known, but for the
 // newest of them: nobody asks for a vote there any more. It does so once for each generation.
+// Where one has taken the place of a later one, the seats from its number on are of a key that was taken out.
 func (w *voter) unseat(v *verified.View) {
 	now := uint64(v.Generation())
-	if w.swept == now {
+	if w.swept == now && w.sweptFor == v.GenesisRef {
 		return
 	}
-	w.swept = now
+	overruled := now <= w.swept
+	w.swept, w.sweptFor = now, v.GenesisRef
 	folder := w.n.dir.Path("raft")
 	entries, err := os.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -59,7 +61,7 @@ func (w *voter) unseat(v *verified.View) {
 	for _, e := range entries {
 		name, _ := strings.CutSuffix(e.Name(), damagedSeat)
 		name, ok := strings.CutPrefix(name, "g")
-		if g, bad := strconv.ParseUint(name, 10, 32); ok && bad == nil && g+keptSeats <= now {
+		if g, bad := strconv.ParseUint(name, 10, 32); ok && bad == nil && (g+keptSeats <= now || overruled && g >= now) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(folder, e.Name())))
 		}
 	}

@@ -61,4 +61,9 @@ func TestSeatsOfPastGenerationsAreRemoved(t *testing.T) {
 	require.NoError(t, os.Mkdir(n.dir.Path("raft", "gone"), 0o700))
 	w.unseat(in(11))
 	require.Equal(t, []string{"g10", "g10/snapshots", "g10.damaged", "g11", "g11/snapshots", "g11.damaged", "g12", "g12/snapshots", "g12.damaged", "gone"}, below(t, n.dir.Path("raft")))
+
+	back := in(11) // of another key than the one before
+	back.GenesisRef[0] = 1
+	w.unseat(back)
+	require.Equal(t, []string{"g10", "g10/snapshots", "g10.damaged", "gone"}, below(t, n.dir.Path("raft")))
 }

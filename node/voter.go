@@ -39,9 +39,10 @@ type voter struct {
 	seating   seating
 	renewal   renewal
 	liveness  *electorate.Liveness
-	endorsing chan struct{} // of depth 1: full while this voter considers a change
-	swept     uint64        // generation before which seats were removed; of vote
-	damaged   int           // how often in a row the replica failed on its directory; of vote
+	endorsing chan struct{}   // of depth 1: full while this voter considers a change
+	swept     uint64          // generation before which seats were removed; of vote
+	sweptFor  manifest.Digest // the genesis of swept
+	damaged   int             // how often in a row the replica failed on its directory; of vote
 }
 
 func (n *Node) newVoter() (*voter, error) {

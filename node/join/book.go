@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,6 +36,15 @@ type Entry struct {
 	// Replaces is the name that its one robot gets, whatever that has Wished; empty is none.
 	Replaces member.ID `json:"replaces,omitempty"`
 	Wished   string    `json:"wished,omitempty"`
+	// Start is the generation of the swarm at the last use, and Earlier how many of Used came in those before.
+	Start   uint32 `json:"start,omitempty"`
+	Earlier int    `json:"earlier,omitempty"`
+}
+
+// UsedEarlier reports whether a robot's use was counted before the swarm was last started anew.
+func (e *Entry) UsedEarlier(robot envelope.Key) bool {
+	i := slices.Index(e.Used, robot)
+	return i >= 0 && i < e.Earlier
 }
 
 // Refusal is what a robot that has not used the invite would be told.
@@ -133,6 +143,11 @@ func (b *Book) Use(r *Request, robot envelope.Key, now time.Time) (*Invite, Refu
 
 // UseEntry is Use, and returns all that the book has of the invite.
 func (b *Book) UseEntry(r *Request, robot envelope.Key, now time.Time) (*Entry, Refusal, error) {
+	return b.UseIn(0, r, robot, now)
+}
+
+// UseIn is UseEntry in a generation of the swarm, for UsedEarlier. The time before the first counts as the first.
+func (b *Book) UseIn(generation uint32, r *Request, robot envelope.Key, now time.Time) (*Entry, Refusal, error) {
 	if strings.ContainsAny(r.Invite, "/\\.") {
 		return nil, Unknown, nil
 	}
@@ -150,6 +165,9 @@ func (b *Book) UseEntry(r *Request, robot envelope.Key, now time.Time) (*Entry, 
 	}
 	if !e.Invite.Proves(r, robot) {
 		return nil, Unknown, nil
+	}
+	if generation > 0 && generation != max(e.Start, 1) {
+		e.Start, e.Earlier = generation, len(e.Used)
 	}
 	for _, k := range e.Used {
 		if k == robot {

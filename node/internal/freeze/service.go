@@ -144,13 +144,17 @@ func (s *Service) look() error {
 			return ErrMoved
 		default:
 			s.swarm = now
+			if t, sealed := now.lowered(s.token, s.sealed); t != s.token {
+				s.token, s.sealed, s.unsaved = t, sealed, true
+			}
+			delete(s.stamps, "halt") // by these keys the node's may be the newer
 		}
 	}
 	if s.changed("halt") {
 		f := halt.Load(s.cfg.Dir.Path("halt")) // one that cannot be read has no counter
 		t := halt.Token{Counter: f.Counter()}
 		t.Halted, t.Reason = f.Halted()
-		s.take(t, f.Sealed())
+		s.take(s.swarm.lowered(t, f.Sealed()))
 	}
 	if s.unsaved {
 		s.unsaved = s.file.write(s.sealed) != nil // take has said why

@@ -13,7 +13,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/internal/statedir"
@@ -28,7 +27,7 @@ type Swarm struct {
 	name  string
 	key   ed25519.PrivateKey // this member's
 	port  uint16
-	roles order.Roles
+	trust *trust.Set
 	aead  cipher.AEAD
 	names map[envelope.Key]string // of members that are not revoked, but for spare nodes, which were never heard
 	peers []peer                  // the others among them whose address is known
@@ -53,7 +52,7 @@ func Read(d statedir.Dir) (*Swarm, error) {
 	if s.aead, err = cipherOf(m); err != nil {
 		return nil, err
 	}
-	if s.roles, err = rolesIn(d, m); err != nil {
+	if s.trust, err = trustIn(d, m); err != nil {
 		return nil, fmt.Errorf("read who may freeze updates: %w", err)
 	}
 	ports, _, err := statedir.Load[statedir.Ports](d.Path("ports"))
@@ -64,20 +63,16 @@ func Read(d statedir.Dir) (*Swarm, error) {
 	return s, nil
 }
 
-func rolesIn(d statedir.Dir, m statedir.Membership) (order.Roles, error) {
+func trustIn(d statedir.Dir, m statedir.Membership) (*trust.Set, error) {
 	data, err := os.ReadFile(d.Path("trust"))
 	if err != nil {
-		return order.Roles{}, err
+		return nil, err
 	}
 	b, err := trust.DecodeBundle(data)
 	if err != nil {
-		return order.Roles{}, err
+		return nil, err
 	}
-	set, err := trust.Open(m.Root, b, nil, time.Time{})
-	if err != nil {
-		return order.Roles{}, err
-	}
-	return set.Roles(), nil
+	return trust.Open(m.Root, b, nil, time.Time{})
 }
 
 func (s *Swarm) readMembers(d statedir.Dir) error {
@@ -85,7 +80,7 @@ func (s *Swarm) readMembers(d statedir.Dir) error {
 	if err != nil {
 		return err
 	}
-	roster, _, err := member.OpenRoster(data, s.name, s.roles.Roster)
+	roster, _, err := member.OpenRoster(data, s.name, s.trust.Roles().Roster)
 	if err != nil {
 		return err
 	}
@@ -106,7 +101,17 @@ func (s *Swarm) readMembers(d statedir.Dir) error {
 }
 
 // Open verifies a token of this swarm.
-func (s *Swarm) Open(sealed []byte) (*halt.Token, error) { return halt.Open(sealed, s.name, s.roles) }
+func (s *Swarm) Open(sealed []byte) (*halt.Token, error) {
+	return halt.Open(sealed, s.name, s.trust.Roles())
+}
+
+// lowered is a token that was verified once, as it counts today: see halt.Ceiling.
+func (s *Swarm) lowered(t halt.Token, sealed []byte) (halt.Token, []byte) {
+	if ceiling := halt.Ceiling(sealed, s.name, s.trust); t.Counter > ceiling {
+		t.Counter, sealed = ceiling, nil
+	}
+	return t, sealed
+}
 
 // Members are the names of all, sorted.
 func (s *Swarm) Members() []string { return slices.Sorted(maps.Values(s.names)) }

@@ -61,7 +61,7 @@ func proof(p order.Proven) []byte { return canonical.Encode(verified.EncodeProof
 
 // decision notes one that carries evidence or a signed word, once: a voter applies its log anew at each start.
 func (r *Recorder) decision(e event) {
-	if !r.decided.Before(e.decision) {
+	if r.decided.Generation == e.decision.Generation && !r.decided.Before(e.decision) { // a thief's may have been a later one
 		return
 	}
 	d, err := rollout.DecodeDecision(e.data)

@@ -240,3 +240,15 @@ func TestSizes(t *testing.T) {
 		require.Less(t, len(data), 512<<10)
 	})
 }
+
+func TestDecisionsAreRecordedAfterAThiefsLastStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, member.Base, 1)
+		observe := (&rollout.Decision{Format: 1, Kind: rollout.KindObserve}).Encode()
+		b.Applied(1<<32-1, 7, observe)
+		b.Applied(2, 3, observe)
+		time.Sleep(time.Minute)
+		_, kinds, _ := b.at(time.Now())
+		require.Equal(t, 2, kinds[audit.Decision])
+	})
+}

@@ -45,6 +45,8 @@ type Keeper struct {
 	ledger *order.Ledger
 	halt   *halt.File
 	own    bool // what is taken was made here
+	// haltKeys are those that halt was last held against.
+	haltKeys *trust.Set
 	// undecided says that no order has named bundle yet; base is then the newest
 	// that one has named, or nil.
 	undecided bool
@@ -235,7 +237,7 @@ func (k *Keeper) Take(r *join.MetaReply, keep bool) error {
 func (k *Keeper) takeParts(r *join.MetaReply, keep bool) error {
 	var errs []error
 	for _, part := range []func(*join.MetaReply, bool) error{
-		k.takeTrust, k.takeGenesis, k.takeOrders, k.settleTrust, k.takeTrust, k.takeRoster, k.takeNamedKeys, k.takeHalt,
+		k.takeTrust, k.takeGenesis, k.takeOrders, k.settleTrust, k.takeTrust, k.takeRoster, k.takeNamedKeys, k.lowerHalt, k.takeHalt,
 	} {
 		errs = append(errs, part(r, keep))
 	}

@@ -166,5 +166,10 @@ func (k *Keeper) unproven() {
 	if k.now.GossipKey--; len(k.now.GossipKeys) > 1 { // else there is no better one until the right one comes
 		k.now.GossipKeys = k.now.GossipKeys[1:]
 	}
+	if k.now.GossipKey >= r.GossipKey { // however far the roster that gave way had counted
+		if k.now.GossipKey = r.GossipKey; r.GossipKey > 0 && manifest.Sum(k.now.GossipKeys[0]) != r.GossipProof {
+			k.now.GossipKey--
+		}
+	}
 	k.turn.begin(time.Now(), k.now.GossipKeys)
 }

@@ -30,8 +30,12 @@ func (k *Keeper) takeGenesis(r *join.MetaReply, keep bool) error {
 	}
 	if k.ledger != nil {
 		switch known := k.ledger.Genesis().Order.Generation; {
-		case g.Order.Generation < known && !k.genesisCounts(): // a running node never goes back: it holds still
-			return fmt.Errorf("%w: start %d was signed by a key that counts no more; start this node again", order.ErrFork, known)
+		case g.Order.Generation <= known && k.overrules(g):
+			k.log.Warn("a start of the swarm by a key that counts no more is given up", "generation", known)
+			if err := statedir.Remove(k.dir.Path("orders")); err != nil { // they may pass for those of g
+				return err
+			}
+			k.saved = order.Pointer{}
 		case g.Order.Generation < known:
 			return nil
 		case g.Order.Generation == known && e.Digest() == k.ledger.GenesisDigest():
@@ -57,7 +61,7 @@ func (k *Keeper) takeGenesis(r *join.MetaReply, keep bool) error {
 // takeOrders takes the chain of electorates and the newest order. What is proven before
 // one that is refused counts, and is written down.
 func (k *Keeper) takeOrders(r *join.MetaReply, keep bool) error {
-	if k.ledger == nil {
+	if k.ledger == nil || k.overruled(r) {
 		return nil
 	}
 	refused := k.accept(append(append([]join.Proof(nil), r.Chain...), r.Order...))

@@ -33,6 +33,7 @@ func Read(swarm string, root manifest.Digest, r *join.MetaReply) (*View, error) 
 	if v.Genesis, e, err = order.OpenGenesis(r.Genesis, swarm, v.Roles().Genesis); err != nil {
 		return nil, fmt.Errorf("genesis refused: %w", err)
 	}
+	v.SealedGenesis = r.Genesis
 	k := Keeper{ledger: order.NewLedger(v.Genesis, e)}
 	if err := k.accept(append(append([]join.Proof(nil), r.Chain...), r.Order...)); err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ func (k *Keeper) takeRoster(r *join.MetaReply, keep bool) error {
 	was, own := k.now, k.ownRoster
 	forked := was.Roster != nil && (ref.Epoch < was.RosterRef.Epoch || k.docs.Forked(roster, ref, was.RosterRef))
 	k.now.Roster, k.now.RosterRef, k.now.SealedRoster, k.ownRoster = roster, ref, r.Roster, k.own
-	if forked && roster.GossipKey <= k.now.GossipKey {
+	if forked && roster.GossipKey == k.now.GossipKey || roster.GossipKey < k.now.GossipKey {
 		k.unproven() // a key that only the roster that gave way vouched for
 	}
 	if forked && own && k.Lost != nil {

@@ -108,16 +108,3 @@ func TestNewStartWithItsRosterIsWrittenWhole(t *testing.T) {
 	l.open(l.dir)
 	l.goesBy(r)
 }
-
-// TestAThiefsLaterStartEndsWithHisKey: this node has heard of a start that the operator had not.
-func TestAThiefsLaterStartEndsWithHisKey(t *testing.T) {
-	l := newLaptop(t)
-	r := l.succession(1)
-	l.hears(&join.MetaReply{Genesis: begin(l.View(), l.key, 9, "mine").Sealed.Encode()})
-	require.ErrorIs(t, l.Take(r, true), order.ErrFork)
-	l.publish()
-	require.True(t, l.View().Frozen(), "his orders move nothing")
-	l.open(l.dir)
-	l.goesBy(r)
-	require.False(t, l.View().Frozen())
-}

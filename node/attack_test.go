@@ -1,0 +1,190 @@
+package node
+
+import (
+	"crypto/ed25519"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// everybody waits until something holds of each node that runs.
+func (s *swarm) everybody(what string, cond func(*member0) bool) {
+	s.t.Helper()
+	s.wait(what, func() bool {
+		return !slices.ContainsFunc(append([]*member0{s.op}, s.robots...), func(m *member0) bool { return !m.taking() || !cond(m) })
+	})
+}
+
+func (s *swarm) freeze(counter uint64, halted bool) error {
+	t := halt.Token{Format: halt.Format, Swarm: "orchard-3", Counter: counter, Halted: halted}
+	_, err := s.op.Halt(s.ctx, t.Seal().Sign(s.operator).Encode())
+	return err
+}
+
+// rotateStolen does what starling key rotate operator --stolen does.
+func (s *swarm) rotateStolen() {
+	s.operator = newKey(s.t)
+	v := s.op.keeper.View()
+	b, err := trust.RotateRoot(v.Trust.Bundle(), trust.RootChange{Operator: []envelope.Key{envelope.KeyOf(s.operator)}}, s.signers(), time.Now())
+	require.NoError(s.t, err)
+	set, err := trust.Open(v.Root, b, nil, time.Time{})
+	require.NoError(s.t, err)
+	hand, err := s.op.Handover(s.ctx)
+	require.NoError(s.t, err)
+	next, err := NewSuccession(v.Swarm, hand, Successors{Trust: set, Keys: []ed25519.PrivateKey{s.operator}, Stolen: true})
+	require.NoError(s.t, err)
+	require.NoError(s.t, s.op.Succeed(s.ctx, canonical.Encode(next)))
+	require.NoError(s.t, s.op.SetOperatorKey(s.operator))
+}
+
+// The thief signs the highest number into everything that an operator signs, and gives the seats to nobody. No node
+// is started again, and a release goes out afterwards.
+func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, 4, "1.0.0")
+	s.wait("all on 1.0.0", s.all("1.0.0"))
+
+	v, key := s.op.keeper.View(), make([]byte, gossip.KeyBytes)
+	roster := nextRoster(v.Roster)
+	roster.Epoch, roster.GossipKey, roster.GossipProof = math.MaxUint64, math.MaxUint32, manifest.Sum(key)
+	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), roster).Sign(s.operator)
+	g := v.NextGenesis([]order.Voter{{Member: 77, Key: envelope.KeyOf(newKey(t)), Server: "nobody"}}, "mine")
+	o := &g.Order
+	o.Generation, o.Rollouts, o.Level, o.Time = math.MaxUint32, math.MaxUint64, 99, time.Now().AddDate(100, 0, 0).Unix()
+	o.Roster, o.Components = order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}, slices.Clone(o.Components)
+	o.Components[0].Floor = math.MaxUint64
+	require.NoError(t, s.freeze(math.MaxUint64, true))
+	require.NoError(t, s.robots[0].keeper.Offer(s.ctx, &join.MetaReply{
+		Genesis: g.Seal().Sign(s.operator).Encode(), Roster: e.Encode(), GossipKeys: [][]byte{key}, GossipKey: roster.GossipKey,
+	}))
+	s.everybody("all go by the thief", func(m *member0) bool {
+		v := m.keeper.View()
+		return v.Halted && v.Generation() == math.MaxUint32 && v.GossipKey == math.MaxUint32
+	})
+	require.ErrorIs(t, s.freeze(halt.CounterAt(time.Now()), false), halt.ErrOld)
+	_, err := s.op.Revoke(s.ctx, "r01")
+	require.ErrorContains(t, err, "key rotate operator --stolen")
+
+	s.rotateStolen()
+	now := s.op.keeper.View()
+	require.EqualValues(t, 2*rootStride, now.Generation())
+	s.everybody("all follow, still frozen", func(m *member0) bool {
+		v := m.keeper.View()
+		return v.GenesisRef == now.GenesisRef && v.RosterRef == now.RosterRef && v.GossipKey == now.Roster.GossipKey && v.HaltCounter == now.HaltCounter && v.Halted
+	})
+	require.NoError(t, s.freeze(halt.CounterAt(time.Now().Add(time.Minute)), false))
+	star := filepath.Join(s.dir, "1.1.0.star")
+	rel := s.build("1.1.0", star)
+	s.publish(rel, star)
+	s.rollOut(rel)
+	s.wait("the canary runs it", func() bool {
+		return slices.ContainsFunc(s.robots, func(m *member0) bool { return m.Node.components[0].Status().Running.Version == "1.1.0" })
+	})
+	for _, m := range s.robots {
+		require.Empty(t, m.view().Alarm)
+	}
+}
+
+// A start or a list of members that a key which stays has signed cannot begin again: robots would not take it.
+func TestTheLastNumberOfAKeyThatCountsIsSaid(t *testing.T) {
+	_, err := following(math.MaxUint32, math.MaxUint32, false, 2)
+	require.ErrorIs(t, err, errLastNumber)
+	for n, want := range map[uint64]uint64{7: 8, math.MaxUint32 / 2: math.MaxUint32/2 + 1, math.MaxUint32 - 1: 2 * rootStride} {
+		got, err := following(n, math.MaxUint32, true, 2)
+		require.NoError(t, err)
+		require.Equal(t, want, got, n)
+	}
+}
+
+// The thief's robot is all that another one reaches, and shows it the swarm as it was.
+func TestAttackAsAFrozenMirror(t *testing.T) {
+	if os.Getenv("STARLING_LONG") == "" {
+		t.Skip("waits for robots that are away: set STARLING_LONG=1")
+	}
+	t.Parallel()
+	s := newSwarm(t, 6, "1.0.0")
+	s.noCanary = true
+	s.wait("all on 1.0.0", s.all("1.0.0"))
+	var pair []*member0
+	for range 2 {
+		pair = append(pair, s.spare())
+		s.kill(pair[len(pair)-1])
+	}
+	s.ship("1.1.0")
+	s.op.stop() // the invite has its address
+	<-s.op.gone
+	for i, m := range pair { // they wake up elsewhere, and know nobody's address
+		for _, name := range []string{"peers", "ports"} {
+			require.NoError(t, os.RemoveAll(m.dir.Path(name)))
+		}
+		pair[i] = s.restart(m)
+		s.wait("it runs", pair[i].taking)
+	}
+	robot, mirror := pair[0], pair[1]
+	reach := func(m *member0) {
+		_, err := robot.Reach(s.ctx, m.packets.LocalAddr().String())
+		require.NoError(t, err)
+	}
+	runs := func(version string) func() bool {
+		return func() bool { return robot.Node.components[0].Status().Running.Version == version }
+	}
+	reach(mirror)
+	s.wait("it has asked the mirror", func() bool { return robot.pull(s.ctx, mirror.key(), "") == nil })
+	s.wait("it keeps its release", runs("1.0.0"))
+	require.Equal(t, "1.0.0", robot.view().Order.Component("app").Active.Version, "his gain: it knows of no other")
+
+	reach(s.robots[0])
+	s.wait("it has the new one", runs("1.1.0"))
+}
+
+// The roster forgets a revoked robot when its place is given away, and its invite still has it as a guest.
+func TestAttackWithTheInviteOfARevokedRobot(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, 1, "1.0.0")
+	s.wait("joined", s.robots[0].taking)
+	require.NoError(t, s.op.Begin(s.ctx, 1))
+	i, err := s.op.Invite(s.ctx, InviteRequest{Role: "base", NoVote: true, Uses: 2})
+	require.NoError(t, err)
+	cfg := loopback(filepath.Join(s.dir, "stolen"))
+	cfg.Name, cfg.Invite = "stolen", i
+	stolen := s.start(cfg)
+	s.wait("it has joined", stolen.taking)
+	place := stolen.view().Self
+	s.kill(stolen)
+
+	r, err := s.op.Replace(s.ctx, "stolen", ReplaceRequest{})
+	require.NoError(t, err)
+	require.Contains(t, r.Revoked.Text, "starling invite rm "+i.ID, "one use is left, for any key")
+	require.NoError(t, s.op.Renew(s.ctx))
+	other := s.addRobot("r02")
+	s.wait("another has joined", other.taking)
+	require.Equal(t, place, other.view().Self)
+
+	q, err := i.Request(stolen.key(), "stolen", platform(), 1)
+	require.NoError(t, err)
+	answer, err := s.op.answerJoin(s.ctx, stolen.key(), q.Encode())
+	require.NoError(t, err)
+	reply, err := join.DecodeReply(answer)
+	require.NoError(t, err)
+	require.Equal(t, join.KeyInUse, reply.Refusal)
+	require.Nil(t, s.op.keeper.View().Member(stolen.key()))
+
+	cfg = loopback(filepath.Join(s.dir, "honest"))
+	cfg.Name, cfg.Invite = "honest", i
+	s.wait("the other use counts", s.start(cfg).taking)
+}
