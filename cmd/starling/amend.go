@@ -57,7 +57,11 @@ func (c *cli) amending(ctx context.Context, stolen bool) (a *amending, err error
 		a.v.close()
 		return nil, problem(api.Refused, "ask an agent of the keys' own swarm: --addr", "the agent is of swarm %s, and %s holds the keys of another", a.v.status.Swarm, a.h)
 	}
-	if a.now, err = a.v.today(c); err != nil {
+	dated := *a.v.status
+	if stolen && dated.Order != nil && dated.Order.Time.After(time.Now()) { // the thief may have started the swarm in any year
+		dated.Order = nil
+	}
+	if a.now, err = c.today(time.Now(), a.v.trust, &dated); err != nil {
 		a.v.close()
 		return nil, err
 	}
@@ -99,10 +103,7 @@ func (a *amending) propose(ctx context.Context) error {
 	if r.lacks() == "" {
 		return a.enact(ctx, d, r)
 	}
-	file, then := "keys.draft", ""
-	for n := 2; !missing(file); n++ { // it may hold signatures that were hard to get
-		file = fmt.Sprintf("keys-%d.draft", n)
-	}
+	file, then := freeDraft("keys"), ""
 	if a.stolen {
 		then = " --stolen"
 	}
@@ -218,7 +219,7 @@ func (a *amending) enact(ctx context.Context, d *draft, r *review) error {
 	if a.takesOut(r) || among(was) < 0 {
 		out.Text = "members hear of it now, and those that are away when they come back"
 		err = a.v.succeed(ctx, node.Successors{
-			Trust: set, Members: func(all []member.Member) { a.members(r, all) }, Reason: "keys have changed", Keys: keys,
+			Trust: set, Members: func(all []member.Member) { a.members(r, all) }, Reason: "keys have changed", Keys: keys, Stolen: a.stolen,
 		}, !a.stolen)
 	} else {
 		err = a.publish(ctx, r, b, keys[among(was)])
@@ -297,6 +298,11 @@ func (a *amending) settle(ctx context.Context, out *amended) error {
 	}
 	if err != nil {
 		return err
+	}
+	if a.stolen { // it may have followed the thief's
+		if err := os.RemoveAll(a.h.path("keys", "halt.counter")); err != nil {
+			return err
+		}
 	}
 	out.Schema = "starling.amended/v1"
 	return a.c.answer(out, func() {

@@ -62,8 +62,8 @@ func (b *benchRun) prepare(ctx context.Context, name string) error {
 	if b.key, err = b.c.openKey(b.home, trust.RoleOperator); err != nil {
 		return err
 	}
-	if may := b.v.trust.Roles().Report; may.Threshold != 1 || !slices.Contains(may.Keys, envelope.KeyOf(b.key)) {
-		return problem(api.Refused, "have those sign it who may, then: starling report submit FILE", "in this swarm the operator's key alone cannot sign the result of a bench test")
+	if may := b.v.trust.Roles().Report; !slices.Contains(may.Keys, envelope.KeyOf(b.key)) {
+		return problem(api.Refused, "have those sign it who may, then: starling report submit FILE", "in this swarm the key here cannot sign the result of a bench test")
 	}
 	return b.c.awaitQuorum(ctx, b.v)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"regexp"
 	"strconv"
@@ -24,12 +25,20 @@ func (h home) nextCounter(kind string, known uint64) (uint64, error) {
 	path := h.path("keys", kind+".counter")
 	var last uint64
 	if data, err := os.ReadFile(path); err == nil {
-		if n, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 64); err == nil {
+		if n, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 64); err == nil && n <= math.MaxInt64 { // no clock gives more: it followed a thief's
 			last = n
 		}
 	}
 	n := above(last, known)
 	return n, writeFile(path, fmt.Appendf(nil, "%d\n", n), 0o600)
+}
+
+// raced reports whether a counter is more than ten years ahead of the clock.
+func raced(counter uint64) bool { return counter > halt.CounterAt(time.Now().Add(10*longestRest)) }
+
+func errLastCounter() error {
+	return problem(api.Refused, "if that key is yours: starling key rotate operator --stolen; else: starling operator rm NAME --stolen",
+		"nothing has changed: somebody has signed the highest number that there is, as only a thief would")
 }
 
 // above is the time in nanoseconds, or one more than the highest of used.
@@ -62,7 +71,13 @@ func (c *cli) signWithCounter(h home, kind string, say func(counter uint64) erro
 		if !old || try == counterTries {
 			return err
 		}
-		known = higher
+		if higher == math.MaxUint64 {
+			return errLastCounter()
+		}
+		if known = higher; raced(known) {
+			c.note("warning: somebody has signed with a date that is years ahead: a clock is wrong, or a key is stolen")
+			c.note("→ after a theft, replace the key here as well: starling key rotate operator --stolen")
+		}
 	}
 }
 

@@ -20,16 +20,22 @@ const (
 	draftFormat = 1
 )
 
-// A draft goes from hand to hand until enough people have signed it. It holds no secret, and either a change
-// of the trust metadata or the end of a halt.
+// A draft goes from hand to hand until enough people have signed it. It holds no secret, and one of a change
+// of the trust metadata, the end of a halt, and a result.
 type draft struct {
 	Kind   string `json:"kind"`
 	Format uint   `json:"format"`
 	Swarm  string `json:"swarm"`
 	// Base is the trust metadata that it was made of: who signs may have been offline for a year.
-	Base  []byte `json:"base"`
-	Trust []byte `json:"trust,omitempty"`
-	Halt  []byte `json:"halt,omitempty"`
+	Base   []byte `json:"base"`
+	Trust  []byte `json:"trust,omitempty"`
+	Halt   []byte `json:"halt,omitempty"`
+	Report []byte `json:"report,omitempty"`
+}
+
+// whole reports whether it holds exactly one of them.
+func (d *draft) whole() bool {
+	return min(len(d.Trust), 1)+min(len(d.Halt), 1)+min(len(d.Report), 1) == 1
 }
 
 // A review is what a draft says, and whom it waits for.
@@ -51,7 +57,7 @@ func readDraft(file string) (*draft, error) {
 	}
 	var d draft
 	switch err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf")), &d); {
-	case err != nil || d.Kind != draftKind || d.Format == draftFormat && (len(d.Trust) == 0) == (len(d.Halt) == 0):
+	case err != nil || d.Kind != draftKind || d.Format == draftFormat && !d.whole():
 		return nil, problem(api.Usage, "copy it again, whole", "%s is no draft, or only a part of one", file)
 	case d.Format != draftFormat:
 		return nil, problem(api.Refused, "update starling on this machine", "%s has format %d, and this build reads %d", file, d.Format, draftFormat)
@@ -91,14 +97,12 @@ func (d *draft) review(base *trust.Set) (*review, error) {
 		if err != nil {
 			return nil, err
 		}
-		need := trust.Need{Keys: base.Roles().EstopClear}
-		for _, k := range need.Keys.Keys {
-			if e.Verify(envelope.SwarmScope(d.Swarm), envelope.Only(k)) == nil {
-				need.Signed = append(need.Signed, k)
-			}
-		}
+		need := needOf(e, envelope.SwarmScope(d.Swarm), base.Roles().EstopClear)
 		line := fmt.Sprintf("updates go on, if they were frozen before %s", time.Unix(0, int64(min(t.Counter, 1<<63-1))).Format("2006-01-02 15:04"))
 		return &review{people: before, lines: []string{line}, needs: []trust.Need{need}}, nil
+	}
+	if len(d.Report) > 0 {
+		return d.reviewResult(base)
 	}
 	b, err := trust.DecodeBundle(d.Trust)
 	if err != nil {
@@ -116,6 +120,17 @@ func (d *draft) review(base *trust.Set) (*review, error) {
 		}
 	}
 	return &review{after, change, changeLines(before, change), needs}, nil
+}
+
+// needOf says which keys of a role have signed e.
+func needOf(e *envelope.Envelope, scope string, role envelope.Keys) trust.Need {
+	need := trust.Need{Keys: role}
+	for _, k := range role.Keys {
+		if e.Verify(scope, envelope.Only(k)) == nil {
+			need.Signed = append(need.Signed, k)
+		}
+	}
+	return need
 }
 
 func (d *draft) token() (*envelope.Envelope, *halt.Token, error) {
@@ -161,7 +176,7 @@ func (r *review) lacks() string {
 // signDraft adds the signatures that the keys here can give, and reports whether there were any.
 func (c *cli) signDraft(h home, d *draft, r *review) (signed bool, err error) {
 	role := ownerRole
-	if len(d.Halt) > 0 {
+	if len(d.Trust) == 0 {
 		role = operatorRole
 	}
 	keys, err := c.openAmong(h, role, r.wanted())
@@ -172,6 +187,13 @@ func (c *cli) signDraft(h home, d *draft, r *review) (signed bool, err error) {
 		e, _, err := d.token()
 		if err == nil {
 			d.Halt = e.Sign(keys[0]).Encode()
+		}
+		return true, err
+	}
+	if len(d.Report) > 0 {
+		e, err := envelope.Decode(d.Report, envelope.Report)
+		if err == nil {
+			d.Report = e.Sign(keys[0]).Encode()
 		}
 		return true, err
 	}
@@ -196,6 +218,15 @@ func (c *cli) signedHere(h home, d *draft, base *trust.Set) (*review, error) {
 		return nil, err
 	}
 	return d.review(base)
+}
+
+// freeDraft is a name for a new draft: one that is there may hold signatures that were hard to get.
+func freeDraft(stem string) string {
+	file := stem + ".draft"
+	for n := 2; !missing(file); n++ {
+		file = fmt.Sprintf("%s-%d.draft", stem, n)
+	}
+	return file
 }
 
 // waitsForOthers writes a draft down, and says whom it is for. then is what to type when it is back.

@@ -6,16 +6,19 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/join"
 )
 
 // cosigned is what key cosign did.
@@ -149,6 +152,9 @@ func (c *cli) publishDraft(ctx context.Context, file string, stolen bool) error 
 	if err := a.confirm(r); err != nil {
 		return err
 	}
+	if len(d.Report) > 0 {
+		return c.submitSealed(ctx, a.v, d.Report, file)
+	}
 	if len(d.Halt) == 0 {
 		return a.enact(ctx, d, r)
 	}
@@ -162,8 +168,12 @@ func (c *cli) publishDraft(ctx context.Context, file string, stolen bool) error 
 }
 
 // draftUnfreeze begins the end of a halt that several must sign.
-func (c *cli) draftUnfreeze(v *view, h home, t halt.Token) (err error) {
-	if t.Counter, err = h.nextCounter("halt", 0); err != nil {
+func (c *cli) draftUnfreeze(ctx context.Context, v *view, h home, t halt.Token) error {
+	known, err := v.haltCounter(ctx)
+	if err != nil {
+		return err
+	}
+	if t.Counter, err = h.nextCounter("halt", known); err != nil {
 		return err
 	}
 	d := newDraft(v.status.Swarm, v.trust)
@@ -174,6 +184,27 @@ func (c *cli) draftUnfreeze(v *view, h home, t halt.Token) (err error) {
 	}
 	const file = "unfreeze.draft"
 	return waitsForOthers(d, r, file, "starling key publish "+file)
+}
+
+// haltCounter is that of the newest token which the agent hands on: a stick's is ahead of the clock, and a
+// draft cannot be signed again for that. An agent that hands nothing on has 0.
+func (v *view) haltCounter(ctx context.Context) (uint64, error) {
+	hand, err := v.client.Handover(ctx)
+	if err != nil {
+		return 0, olderAgent(err, "/v1/handover")
+	}
+	docs, err := join.DecodeMetaReply(hand.Documents)
+	if err != nil {
+		return 0, err
+	}
+	var t halt.Token
+	if e, err := envelope.Decode(docs.Halt, envelope.Halt); err != nil || e.Open(halt.Format, &t) != nil {
+		return 0, nil
+	}
+	if t.Counter == math.MaxUint64 {
+		return 0, errLastCounter()
+	}
+	return t.Counter, nil
 }
 
 // signsAlone reports whether releases are signed here without a draft: by the only owner, or

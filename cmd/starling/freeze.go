@@ -115,7 +115,7 @@ func (c *cli) freeze(ctx context.Context, halted bool, reason string) error {
 	}
 	t := halt.Token{Format: halt.Format, Swarm: swarm, Halted: halted, Reason: reason}
 	if !halted && v.trust.Roles().EstopClear.Threshold > 1 {
-		return c.draftUnfreeze(v, h, t)
+		return c.draftUnfreeze(ctx, v, h, t)
 	}
 	key, err := c.openKey(h, "operator")
 	if err != nil {

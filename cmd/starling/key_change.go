@@ -225,13 +225,15 @@ func (c *cli) keyThreshold() *cobra.Command {
 		Use:   "threshold ROLE K-of-N",
 		Short: "Say how many people of a role must sign",
 		Long: `Say how many of the N people of a role must sign: of the owners for each release and each
-change of keys, or of those who may unfreeze. Add their keys first: starling key add.
+change of keys, of unfreeze to let updates go on, of report for the result of a simulation
+or a bench test. Add their keys first: starling key add.
 
-The other roles sign alone: a freeze must be quick, and an operator's node signs by itself,
-for each robot that joins. Nothing runs that the owners have not signed.` + draftHelp,
+Two roles sign alone. One person must be able to freeze updates. An operator's signature
+that starts a rollout also takes one back, and lets each robot in with nobody at the laptop.
+Nothing runs that the owners have not signed.` + draftHelp,
 		Example: `  starling key threshold owner 2-of-3
   starling key threshold unfreeze 2-of-2
-  starling key threshold owner 1-of-3`,
+  starling key threshold report 2-of-3`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.threshold(cmd.Context(), args[0], args[1]) },
 	}
@@ -242,8 +244,13 @@ func (c *cli) threshold(ctx context.Context, role, share string) error {
 	if err != nil {
 		return err
 	}
-	if role != ownerRole && role != unfreezeRole {
-		return problem(api.Refused, "to have two people agree on each release: starling key threshold owner 2-of-3", "each key of role %s signs alone; owner and unfreeze can be split", role)
+	switch role {
+	case operatorRole:
+		return problem(api.Refused, "to have two people agree on each release: starling key threshold owner 2-of-3; on each result that a rollout waits for: starling key threshold report 2-of-3",
+			"role operator cannot be split: robots go by one rule for starting a rollout, taking it back and letting a robot in, and the last two cannot wait for a second person")
+	case "freeze":
+		return problem(api.Refused, "to have two people agree that updates go on: starling key threshold unfreeze 2-of-3; to have fewer who may freeze: starling key rm freeze NAME",
+			"role freeze cannot be split: whoever sees danger must be able to freeze updates alone, and at once")
 	}
 	var k, n uint
 	if _, err := fmt.Sscanf(share, "%d-of-%d", &k, &n); err != nil || share != fmt.Sprintf("%d-of-%d", k, n) || k < 1 || k > n {
@@ -258,6 +265,8 @@ func (c *cli) threshold(ctx context.Context, role, share string) error {
 			return problem(api.Refused, "starling key ls", "role %s is %s already", role, share)
 		case k == n && n > 1 && role == ownerRole:
 			c.note("warning: when one of these %d keys is lost, nobody can ever sign a release again", n)
+		case k > 1 && role == "report":
+			c.note("a failed result needs %d signatures, too; one operator stops a rollout with starling rollout pause", k)
 		}
 		keys.Threshold = k
 		return nil

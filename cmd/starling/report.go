@@ -22,7 +22,8 @@ func (c *cli) reportSubmit() *cobra.Command {
 		Short: "Bring a result that is signed already to the swarm",
 		Long: `Bring the signed result of a simulation or of a bench test to the swarm: that of netsim
 rehearse, or of a bench that has a key of its own for it. The rollout that waits for it goes
-on if it is good, and is held otherwise. No key is needed here.`,
+on if it is good, and is held otherwise. No key is needed here. Where several must sign a
+result, it writes a draft for starling key cosign.`,
 		Example: `  starling report submit sim.report
   starling report submit bench.report --json
   starling report submit /media/usb/bench-2.report`,
@@ -41,6 +42,14 @@ func (c *cli) submitReport(ctx context.Context, path string) error {
 		return err
 	}
 	defer v.close()
+	if err := v.awaitsCosigners(data, freeDraft(path)); err != nil {
+		return err
+	}
+	return c.submitSealed(ctx, v, data, path)
+}
+
+// submitSealed brings the result that was read from path to the swarm.
+func (c *cli) submitSealed(ctx context.Context, v *view, data []byte, path string) error {
 	r, _, err := rollout.OpenReport(data, envelope.TrustScope(v.trust.Root()), v.trust.Roles().Report)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -94,7 +103,8 @@ func (c *cli) reportSign() *cobra.Command {
 		Use:   "sign RELEASE",
 		Short: "Sign the result of a simulation or a bench test",
 		Long: `Sign the result of a simulation or a bench test of RELEASE, and bring it to the swarm.
-The rollout that waits for it goes on if no run failed, and is held otherwise.`,
+The rollout that waits for it goes on if no run failed, and is held otherwise. Where several
+must sign a result, it writes a draft for starling key cosign.`,
 		Example: `  starling report sign 1.5.0 --stage sim --by gazebo --runs 200
   starling report sign 1.5.0 --stage bench --by bench-2 --runs 12
   starling report sign 1.5.0 --stage sim --by gazebo --runs 200 --failed 3 --summary "drifts"`,
@@ -115,6 +125,9 @@ func (c *cli) report(ctx context.Context, name string, o *reportOptions) error {
 	stage, ok := map[string]order.Stage{"sim": order.Sim, "bench": order.HIL, "hil": order.HIL}[o.stage]
 	if !ok || o.by == "" || len(o.by) > 64 || o.runs == 0 || o.failed > o.runs || o.runs == math.MaxUint32 {
 		return usageError("want --stage sim or bench, --by NAME of at most 64 bytes, and no more --failed than --runs")
+	}
+	if len(o.summary) > 1000 {
+		return usageError(fmt.Sprintf("--summary has %d bytes, the limit is 1000", len(o.summary)))
 	}
 	v, err := c.look(ctx)
 	if err != nil {
@@ -140,9 +153,12 @@ func (c *cli) report(ctx context.Context, name string, o *reportOptions) error {
 	return c.answer(out, func() { c.say("%s", out.Text); c.next("starling rollout explain") })
 }
 
-// bringReport signs a result, and brings it to the swarm.
+// bringReport signs a result, and brings it to the swarm; where several must sign, it leaves a draft.
 func (c *cli) bringReport(ctx context.Context, v *view, key ed25519.PrivateKey, r rollout.Report) (*api.Outcome, error) {
 	r.Format = rollout.ReportFormat
 	e := r.Seal(envelope.TrustScope(v.trust.Root())).Sign(key)
+	if err := v.awaitsCosigners(e.Encode(), freeDraft("result")); err != nil {
+		return nil, err
+	}
 	return c.propose(ctx, v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: e.Encode()})
 }

@@ -42,12 +42,23 @@ var needs = map[string][]string{
 }
 
 func TestScripts(t *testing.T) {
+	params := scriptParams(t, "testdata/script")
+	if testing.Short() {
+		t.Log("short: the scripts with a live swarm skip themselves")
+	} else {
+		withNetsim(t, &params)
+	}
+	testscript.Run(t, params)
+}
+
+// scriptParams are those of the scripts in a folder.
+func scriptParams(t *testing.T, dir string) testscript.Params {
 	examples, err := filepath.Abs("examples")
 	if err != nil {
 		t.Fatal(err)
 	}
-	params := testscript.Params{
-		Dir: "testdata/script",
+	return testscript.Params{
+		Dir: dir,
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("HOME", e.WorkDir)
 			e.Setenv("XDG_CONFIG_HOME", e.WorkDir+"/config")
@@ -78,12 +89,6 @@ func TestScripts(t *testing.T) {
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "until": until, "problem": problemCmd, "json": jsonCmd, "damage": damage, "program": program, "pasted": pasted, "keep": keep},
 	}
-	if testing.Short() {
-		t.Log("short: the scripts with a live swarm skip themselves")
-	} else {
-		withNetsim(t, &params)
-	}
-	testscript.Run(t, params)
 }
 
 // withNetsim lets scripts call the simulator too: built here, but run where its sources
