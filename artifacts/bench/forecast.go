@@ -53,20 +53,20 @@ func (b *bench) forecasts(ctx context.Context) error {
 	return nil
 }
 
-// forecast has netsim compare. All that it is told of this machine is how long a plan takes to sign.
+// forecast has netsim compare. All that it is told of this machine is how long it took to decide on the release before.
 func (b *bench) forecast(ctx context.Context, c forecast) error {
 	var runs [][]phase
-	var signing []float64
+	var starts []float64
 	for range b.rounds {
 		run, took, err := b.phases(ctx, c)
 		if err != nil {
 			return err
 		}
-		runs, signing = append(runs, run), append(signing, float64(took.Milliseconds()))
+		runs, starts = append(runs, run), append(starts, float64(took.Milliseconds()))
 	}
 	data, err := json.Marshal(map[string]any{"schema": "starling.measured/v1", "runs": runs})
 	measured, scenario := filepath.Join(b.dir, "real.json"), filepath.Join(b.dir, "forecast.yaml")
-	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(median(signing)))
+	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(median(starts)))
 	if err := errors.Join(err, os.WriteFile(measured, data, 0o644), os.WriteFile(scenario, text, 0o644)); err != nil {
 		return err
 	}
@@ -76,8 +76,8 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 	return beside.Run()
 }
 
-// phases has a new fleet roll a release out. signing is how long it took, before, to sign a plan that is not used.
-func (b *bench) phases(ctx context.Context, c forecast) (run []phase, signing time.Duration, err error) {
+// phases has a new fleet roll a release out. start is what timeStart says of an empty release before it.
+func (b *bench) phases(ctx context.Context, c forecast) (run []phase, start time.Duration, err error) {
 	self, unbuilt := b.starling(ctx)
 	im, err := b.image(c.sizeMiB)
 	if err := errors.Join(unbuilt, err); err != nil {
@@ -90,18 +90,20 @@ func (b *bench) phases(ctx context.Context, c forecast) (run []phase, signing ti
 		return nil, 0, err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
+	if err := errors.Join(f.netns.onePacketEach(), f.netns.lose(c.lossPercent)); err != nil {
+		return nil, 0, err
+	}
+	if start, err = f.timeStart(ctx, "1.0.1"); err != nil {
+		return nil, 0, err
+	}
 	const version = "1.1"
-	if err := errors.Join(f.netns.onePacketEach(), f.netns.lose(c.lossPercent), f.publish(ctx, version, im)); err != nil {
+	if err := f.publish(ctx, version, im); err != nil {
 		return nil, 0, err
 	}
 	if err := b.settle(); err != nil {
 		return nil, 0, err
 	}
 	began := time.Now()
-	if _, err := f.run(ctx, "rollout", "plan", version, "-o", filepath.Join(f.dir, "unused.plan")); err != nil {
-		return nil, 0, err
-	}
-	signing, began = time.Since(began), time.Now()
 	each := make([][]phase, c.robots)
 	g, ctx := errgroup.WithContext(ctx)
 	for i := range each {
@@ -115,7 +117,33 @@ func (b *bench) phases(ctx context.Context, c forecast) (run []phase, signing ti
 		return err
 	})
 	err = g.Wait()
-	return slices.Concat(each...), signing, err
+	return slices.Concat(each...), start, err
+}
+
+// timeStart rolls an empty release out, and returns the time from the command until the operator's node had the
+// swarm's decision.
+func (f *fleet) timeStart(ctx context.Context, version string) (time.Duration, error) {
+	if err := errors.Join(f.publish(ctx, version, nil), f.b.settle()); err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	if _, err := f.run(ctx, rolloutStart(version)...); err != nil {
+		return 0, err
+	}
+	if _, err := f.run(ctx, "rollout", "wait"); err != nil {
+		return 0, err
+	}
+	c := api.Dial(f.socket(0))
+	defer c.Close()
+	for h, err := range c.Events(ctx, 0) {
+		if err != nil {
+			return 0, err
+		}
+		if e := h.Event; e != nil && e.Rollout > 0 && e.Time.After(began) {
+			return e.Time.Sub(began), nil
+		}
+	}
+	return 0, fmt.Errorf("no event tells of the start of %s: %w", version, context.Cause(ctx))
 }
 
 // follow collects the phases of robot i until it has committed a release.

@@ -122,6 +122,7 @@ type Operator struct {
 	Up   Rate  `yaml:"up"`
 	Down Rate  `yaml:"down"`
 	At   Point `yaml:"at"`
-	// Start is from the command to the signed plan: the program starts, asks its node, and opens the key.
+	// Start is from the command until the swarm has decided, but for the links: the program starts and opens
+	// the key, and voters write to their disks.
 	Start time.Duration `yaml:"start" default:"300ms" max:"20s"`
 }
