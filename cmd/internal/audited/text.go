@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-	"unicode"
+
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 )
 
 const (
@@ -25,26 +25,13 @@ func stamp(t, at time.Time) string {
 	return t.Format(fullStamp)
 }
 
-// plain is one line that no terminal obeys.
-func plain(s string) string {
-	var out strings.Builder
-	for _, r := range s {
-		if unicode.IsGraphic(r) {
-			out.WriteRune(r)
-		} else {
-			out.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
-		}
-	}
-	return out.String()
-}
-
 type page struct {
 	strings.Builder
 	*Sheet
 }
 
 func (p *page) say(format string, args ...any) {
-	p.WriteString(plain(strings.TrimRight(fmt.Sprintf(format, args...), " ")) + "\n")
+	p.WriteString(plain.Line(strings.TrimRight(fmt.Sprintf(format, args...), " ")) + "\n")
 }
 
 func (p *page) row(name, format string, args ...any) {

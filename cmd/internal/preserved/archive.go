@@ -16,6 +16,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node/evidence"
 )
 
@@ -103,7 +104,7 @@ func Write(to io.Writer, c Collection) error {
 			err = a.givenBy(robot, c.Key, c.Request)
 		}
 		if signed = err == nil; !signed && len(c.Missing) == 0 {
-			about.Missing = append(about.Missing, plain(fmt.Sprintf("the signature of %s: what it has sent is kept, and is %v", c.Of, err)))
+			about.Missing = append(about.Missing, plain.Short(fmt.Sprintf("the signature of %s: what it has sent is kept, and is %v", c.Of, err)))
 		}
 	}
 	if c.Operator != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/evidence"
 )
@@ -60,7 +61,7 @@ func (c contents) swarm(name string) (*swarm, error) {
 		s.roster, _, err = member.OpenRoster(c.data(s.folder+"documents/roster"), name, s.trust.Roles().Roster)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: the list of members: %s", evidence.ErrDamaged, plain(err.Error()))
+		return nil, fmt.Errorf("%w: the list of members: %s", evidence.ErrDamaged, plain.Short(err.Error()))
 	}
 	return s, nil
 }
@@ -102,16 +103,16 @@ func Check(path string) (*Checked, error) {
 	}
 	by, of := s.roster.ByKey(key), s.roster.ByID(member.ID(about.Of))
 	if by == nil || by != of && by.Role != member.Operator {
-		return nil, fmt.Errorf("%w: the key %s is neither an operator's nor that of %s", evidence.ErrDamaged, key.Short(), plain(about.Of))
+		return nil, fmt.Errorf("%w: the key %s is neither an operator's nor that of %s", evidence.ErrDamaged, key.Short(), plain.Short(about.Of))
 	}
 	if err := c.givenBy(s.folder, key, ""); err != nil {
 		return nil, err
 	}
-	out.Swarm, out.Node, out.Time, out.Root, out.CollectedBy = plain(about.Swarm), plain(about.Of), about.Time, s.trust.Root(), string(by.ID)
+	out.Swarm, out.Node, out.Time, out.Root, out.CollectedBy = plain.Short(about.Swarm), plain.Short(about.Of), about.Time, s.trust.Root(), string(by.ID)
 	out.Files, out.Missing = len(c.files), []string{}
 	out.SignedByNode = of != nil && c.givenBy(robot, of.Key, about.Request) == nil
 	for _, m := range about.Missing {
-		out.Missing = append(out.Missing, plain(m))
+		out.Missing = append(out.Missing, plain.Short(m))
 	}
 	return out, nil
 }
@@ -141,7 +142,7 @@ func (out *Checked) read(path string) (contents, error) {
 			continue
 		}
 		if c.files[file.Name] != nil || !file.Mode().IsRegular() {
-			return c, fmt.Errorf("%w: %s is there twice, or is no file", evidence.ErrDamaged, plain(file.Name))
+			return c, fmt.Errorf("%w: %s is there twice, or is no file", evidence.ErrDamaged, plain.Short(file.Name))
 		}
 		r, err := file.Open()
 		if err == nil {
@@ -150,7 +151,7 @@ func (out *Checked) read(path string) (contents, error) {
 			left, err = left-n, errors.Join(err, r.Close())
 		}
 		if err != nil || left == 0 {
-			return c, fmt.Errorf("%w: %s cannot be read", evidence.ErrDamaged, plain(file.Name))
+			return c, fmt.Errorf("%w: %s cannot be read", evidence.ErrDamaged, plain.Short(file.Name))
 		}
 	}
 	if c.files[collectedFile] == nil && c.files[evidence.SignatureFile] == nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node/evidence"
 )
 
@@ -87,7 +88,7 @@ func (c contents) signer(folder string, d evidence.Domain) (envelope.Key, error)
 	signed, there := slices.Collect(strings.Lines(string(list))), c.list(folder)
 	name := func(line string) string {
 		_, name, _ := strings.Cut(strings.TrimSpace(line), "  ")
-		return plain(folder + name)
+		return plain.Short(folder + name)
 	}
 	for _, line := range there {
 		if !slices.Contains(signed, line) {
@@ -115,7 +116,7 @@ func (c contents) gaps() (out []string) {
 			if n++; n == maxGaps {
 				out = append(out, "more, which "+folder+evidence.GapsFile+" lists")
 			} else if n < maxGaps {
-				out = append(out, plain(folder+strings.TrimSpace(line)))
+				out = append(out, plain.Short(folder+strings.TrimSpace(line)))
 			}
 		}
 	}

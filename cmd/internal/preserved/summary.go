@@ -6,37 +6,20 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/evidence"
 )
 
 const (
-	// lastEvents is how many events the summary shows, and lineRunes how long its lines get.
-	lastEvents, lineRunes = 20, 600
-	stamp                 = "2006-01-02 15:04:05 UTC"
+	// lastEvents is how many events the summary shows.
+	lastEvents = 20
+	stamp      = "2006-01-02 15:04:05 UTC"
 )
-
-// plain is one line that no terminal obeys.
-func plain(s string) string {
-	var out strings.Builder
-	for i, r := range []rune(s) {
-		if i == lineRunes {
-			return out.String() + " [cut]"
-		}
-		if unicode.IsGraphic(r) {
-			out.WriteRune(r)
-		} else {
-			out.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
-		}
-	}
-	return out.String()
-}
 
 // A summary is summaryFile while it is written. Nothing that the robot has sent is trusted to be well formed.
 type summary struct {
@@ -47,7 +30,7 @@ type summary struct {
 }
 
 func (s *summary) say(format string, args ...any) {
-	s.text.WriteString(plain(strings.TrimRight(fmt.Sprintf(format, args...), " ")) + "\n")
+	s.text.WriteString(plain.Short(strings.TrimRight(fmt.Sprintf(format, args...), " ")) + "\n")
 }
 
 func (s *summary) head(title string) {
