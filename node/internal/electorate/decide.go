@@ -142,10 +142,21 @@ func (s *Snapshot) Decide() (Change, bool) {
 		}
 		if len(takers) > 0 {
 			m := takers[0]
+			if m.Role == member.Operator && !s.State.Electorate.Has(m.Index) && s.robotComes(w.remove, w.why) {
+				continue // the laptop goes home in the evening, and the robot stays
+			}
 			return Change{w.remove, s.voter(m), w.why}, true
 		}
 	}
 	return Change{}, false
+}
+
+// robotComes reports whether a robot that is on will be among the takers once it has been on for long enough.
+func (s *Snapshot) robotComes(remove *member.Index, why Cause) bool {
+	t := *s
+	t.Patience.Up = 0
+	soon := t.takers(remove, why)
+	return len(soon) > 0 && soon[0].Role != member.Operator
 }
 
 // cause is why the seat of remove may be given away now; of nil, why there should be
@@ -169,7 +180,7 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 	}
 	at := s.Members[*remove]
 	patience := s.Patience.Dead
-	if at.Left {
+	if m := s.Roster.At(*remove); at.Left && (m == nil || m.Role != member.Operator) { // a laptop has gone home
 		patience *= goodbyeFactor
 	}
 	switch {

@@ -125,6 +125,17 @@ func TestDecide(t *testing.T) {
 		{name: "one alone stays alone otherwise", n: 2, seats: 1, change: func(s *Snapshot) {}},
 		{name: "the operator's node fills a dead robot's seat", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.asOperator(4) }, want: "2>4", why: becauseDead},
 		{name: "but not while there is a robot", n: 6, seats: 4, change: func(s *Snapshot) { s.dead(2); s.asOperator(4) }, want: "2>5", why: becauseDead},
+		{name: "nor while a robot has just come", n: 6, seats: 4, change: func(s *Snapshot) {
+			s.revoke(2)
+			s.asOperator(4)
+			s.set(5, func(b *Status) { b.Up = testUp - 1 })
+		}},
+		{name: "a robot that is off is not waited for", n: 6, seats: 4, change: func(s *Snapshot) { s.revoke(2); s.asOperator(4); s.dead(5) }, want: "2>4", why: becauseRevoked},
+		{name: "a laptop that said goodbye in a rollout is not waited for", n: 5, seats: 4, change: func(s *Snapshot) {
+			s.asOperator(0)
+			s.rolling()
+			s.set(0, func(b *Status) { b.Left, b.Up, b.Unheard = true, 0, testDead })
+		}, want: "0>4", why: becauseDead},
 		{name: "nor beside four others", n: 6, seats: 5, change: func(s *Snapshot) { s.dead(2); s.asOperator(5) }},
 		{name: "it becomes the third", n: 3, seats: 2, change: func(s *Snapshot) { s.asOperator(2) }, want: "+2", why: becauseTooFew},
 		{name: "it does not become the fourth: it goes home", n: 4, seats: 3, change: func(s *Snapshot) { s.asOperator(3) }},
