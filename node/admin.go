@@ -81,7 +81,10 @@ func (n *Node) revokeOnce(ctx context.Context, id member.ID) (*Revocation, error
 		out.Epoch = n.keeper.View().RosterRef.Epoch
 		out.Text = fmt.Sprintf("%s is revoked; the others send with a new gossip key in %s", id, verified.SpreadPulls*n.time.meta)
 		if out.WasVoter {
-			out.Text += "; it decides nothing any more, and another robot takes its place as soon as one that may is on"
+			out.Text += "; it decides nothing any more, and another robot takes its place as soon as one that may is on; while none is, a laptop may stand in"
+		}
+		if len(v.GossipKeys) == gossip.MaxKeys {
+			out.Text += fmt.Sprintf("; each further revocation puts that key off, and after pauses between so many, robots that are on may look dead until %s after the last: revoke the rest in one go", 2*verified.SpreadPulls*n.time.meta)
 		}
 		n.note(Event{Kind: "revoked", Member: string(id), Text: out.Text})
 		n.exchange.Gone(m.Key)
@@ -122,7 +125,7 @@ func (n *Node) Begin(ctx context.Context, voters int) error {
 	return n.asOperator(ctx, func(ctx context.Context, v *verified.View) error {
 		switch {
 		case v.Order != nil:
-			return fmt.Errorf("%w: the swarm has started already, so there is nothing to begin; only when too many deciding robots are gone for good it starts anew: starling begin --after %d", ErrRequest, v.Order.Generation)
+			return fmt.Errorf("%w: the swarm has started already, so there is nothing to begin; only when too many deciding robots are gone for good it starts anew: starling recover", ErrRequest)
 		case voters < 1 || voters > order.MaxVoters:
 			return fmt.Errorf("%w: %d deciding robots: want 1 to %d", ErrRequest, voters, order.MaxVoters)
 		}

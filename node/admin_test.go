@@ -2,12 +2,14 @@ package node
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 )
@@ -72,4 +74,17 @@ func TestOneRobotTakesItsFirstReleaseAndSaysSo(t *testing.T) {
 	close(done)
 	require.ErrorContains(t, err, "store: ")
 	require.ErrorIs(t, err, context.DeadlineExceeded)
+}
+
+func TestManyRevocationsWarnOfRobotsThatLookDead(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, gossip.MaxKeys)
+	for _, m := range s.robots {
+		s.wait("it has joined", m.taking)
+	}
+	for i, m := range s.robots {
+		r, err := s.op.Revoke(s.ctx, member.ID(m.cfg.Name))
+		require.NoError(t, err)
+		require.Equal(t, i == gossip.MaxKeys-1, strings.Contains(r.Text, "may look dead until 6s after the last"), r.Text)
+	}
 }

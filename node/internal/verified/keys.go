@@ -14,11 +14,14 @@ import (
 // who does, and takes them for dead. A node hears with a key as soon as it has it, sends with
 // it when all have had the time to ask for what they missed, and after twice as long again it
 // forgets the one before, with which whoever was revoked can still speak.
+//
+// Each further key puts the turn off, for a member gets only the newest one and may have missed any
+// before it: a turn after a fixed time would be to a key that others never get. Members do not put it off
+// alike when keys come about as far apart as one goes round. Then they may send with more keys than
+// gossip.MaxKeys, and hear each other again when the last one has gone round; Node.Revoke says so.
 const (
 	// SpreadPulls is how many times a member asks others in the time that a key goes round.
 	SpreadPulls = 3
-	// spreadMost bounds that time, in times of one key, when more keys follow each other.
-	spreadMost = 4
 	// hearFor is how long the key before is heard after the turn, in times of one key going
 	// round: members turn as late as they got it.
 	hearFor = 2
@@ -68,9 +71,19 @@ func (t *keyTurn) learn(now time.Time, keys [][]byte, used bool) {
 		t.since = now
 	}
 	t.due = now.Add(t.spread)
-	if last := t.since.Add(spreadMost * t.spread); last.Before(t.due) {
-		t.due = last
+}
+
+// dropOne makes room among keys. The last to come goes if it has not been here for long: nobody sends with
+// it yet. Else the oldest goes, unless this node sends with that.
+func (t *keyTurn) dropOne(now time.Time, keys [][]byte) [][]byte {
+	if !t.since.IsZero() && t.due.Sub(now) > t.spread*2/3 {
+		return keys[1:]
 	}
+	last := len(keys) - 1
+	if bytes.Equal(keys[last], t.sends) {
+		return append(keys[:last-1:last-1], keys[last])
+	}
+	return keys[:last]
 }
 
 // step makes the change that is due, and returns the keys that are still needed.
@@ -82,7 +95,6 @@ func (t *keyTurn) step(now time.Time, keys [][]byte) [][]byte {
 		t.due = time.Time{}
 		return keys[:1]
 	}
-	keys = [][]byte{keys[0], t.sends}
 	t.begin(now, keys)
 	return keys
 }
@@ -114,7 +126,7 @@ func (k *Keeper) takeKeys(r *join.MetaReply, roster *member.Roster, keep bool) e
 		before = r.GossipKeys[1:]
 	}
 	if len(before) == gossip.MaxKeys {
-		before = before[1:] // it came last, and nobody sends with it yet
+		before = k.turn.dropOne(time.Now(), before)
 	}
 	keys := [][]byte{r.GossipKeys[0]}
 	for _, old := range before {

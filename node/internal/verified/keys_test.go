@@ -65,20 +65,21 @@ func TestKeyTurn(t *testing.T) {
 	is(x, 0, 3, 2)
 	is(x, 2*time.Minute, 3, 1)
 
-	// One revocation after the other puts it off, and not for ever.
+	// One revocation after the other puts it off, until the last key has gone round.
 	x.hear(4, false)
 	is(x, 50*time.Second, 3, 2)
 	x.hear(5, false)
 	is(x, 50*time.Second, 3, 3)
 	x.hear(6, false)
-	is(x, time.Minute, 6, 2)
+	is(x, time.Minute, 6, 4) // others may have turned to one in between
 	x = newTurning(1)
 	for k := byte(2); k < 12; k++ {
 		x.hear(k, false)
 		x.after(30 * time.Second)
 	}
-	sends, _ := x.after(0)
-	require.Greater(t, sends, byte(1))
+	is(x, 29*time.Second, 1, 11)
+	is(x, time.Second, 11, 11)
+	is(x, 2*time.Minute, 11, 1)
 
 	x = newTurning(2, 1) // a node that starts does not know since when
 	is(x, 0, 2, 2)
