@@ -2,11 +2,26 @@
 
 package machines
 
-import "testing"
+import (
+	"errors"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
 
-// TestRotation: a robot is off while keys are replaced three times, and all others lose their power
-// right after the last. Nobody touches any of them, and the next release reaches all.
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node"
+)
+
+// TestRotation: a robot is off for two months, in which all that it knows expires and keys are replaced three
+// times. All others lose their power right after the first rotation and after the last. Nobody touches any of
+// them, and the next release reaches all.
 func TestRotation(t *testing.T) {
+	if runtime.GOARCH != "amd64" {
+		t.Skip("only on amd64 can the clocks of machines be moved")
+	}
+	const twoMonths = 61 * 24 * time.Hour
 	s := newSwarm(New(t), 5)
 	t.Parallel()
 	for _, r := range s.robots {
@@ -16,15 +31,48 @@ func TestRotation(t *testing.T) {
 	s.found()
 	s.wholeAgain("at first")
 	s.knowAddresses()
-	s.robots[4].Cut()
-	for _, roles := range []string{"operator", "operator owner", "operator --stolen"} {
+	away, others := s.robots[4], s.all()[:5]
+	away.Cut()
+	s.laptop.Run(unlocked + "starling key rotate --yes operator")
+
+	for _, m := range others {
+		m.Cut()
+	}
+	s.Later(twoMonths, s.all()...)
+	s.Boot(others...)
+	s.agent()
+	s.Until(5*time.Minute, "the others decide again", func() error {
+		st, err := status(s.laptop)
+		if err == nil && (!st.Quorum.OK || st.Quorum.Leader == "") {
+			err = errors.New(st.Quorum.Text)
+		}
+		return err
+	})
+	require.True(t, expired(s.statusOf(s.robots[0])), "what was signed before is two months old")
+	for _, roles := range []string{"operator owner", "operator --stolen"} {
 		s.laptop.Run(unlocked + "starling key rotate --yes " + roles)
 	}
+
 	for _, r := range s.robots[:4] {
 		r.Cut()
 	}
 	s.Boot(s.robots...)
-	s.wholeAgain("after three rotations")
+	s.wholeAgain("after two months and three rotations")
 	s.ship("1.0", quickly)
 	s.arrives("1.0")
+	back := s.statusOf(away)
+	require.WithinDuration(t, time.Now().Add(twoMonths), back.Time, time.Minute)
+	require.EqualValues(t, 4, back.Order.Generation)
+	require.False(t, expired(back))
+}
+
+func (s *swarm) statusOf(m *Machine) *node.Status {
+	s.t.Helper()
+	st, err := status(m)
+	require.NoError(s.t, err)
+	return st
+}
+
+func expired(s *node.Status) bool {
+	return slices.ContainsFunc(s.Warnings, func(w node.Warning) bool { return w.Code == "trust_expired" })
 }
