@@ -76,7 +76,7 @@ func (n *Node) explainRollout(v *verified.View, x *Explanation) {
 	r := v.Order.Rollout
 	switch {
 	case v.Alarm != "":
-		x.say("alarm", newGeneration(v), "updates are suspended here: %s", v.Alarm)
+		x.say("alarm", startAnew, "updates are suspended here: %s", v.Alarm)
 	case v.Halted:
 		x.say("halted", thaw, "updates are frozen (%s); %s", v.HaltReason, text)
 	case r == nil:
@@ -150,7 +150,7 @@ func (n *Node) explainNode(v *verified.View, w *NodeView, x *Explanation) {
 	case !reach:
 		n.explainAway(w, x)
 	case v.Alarm != "":
-		x.say("alarm", newGeneration(v), "updates are suspended on %s: %s", w.ID, v.Alarm)
+		x.say("alarm", startAnew, "updates are suspended on %s: %s", w.ID, v.Alarm)
 	case v.Halted || w.Halted:
 		x.say("halted", thaw, "updates are frozen on %s: %s", w.ID, v.HaltReason)
 	case v.Order == nil:

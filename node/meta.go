@@ -104,6 +104,9 @@ func (n *Node) pullSince(ctx context.Context, from envelope.Key, addr string, si
 	ctx, cancel := context.WithTimeout(ctx, n.time.call)
 	defer cancel()
 	data, err := n.call(ctx, from, addr, join.MetaProtocol, canonical.Encode(q), join.MaxMetaReplyBytes)
+	if m := v.Member(from); m != nil {
+		n.refusers.note(time.Now(), m.Index, err)
+	}
 	if err != nil {
 		return err
 	}

@@ -141,6 +141,7 @@ type Node struct {
 	packer        join.Packer // of documents on the way
 	addressBook   *addressBook
 	absences      absences
+	refusers      refusers
 	components    []*component.Runner
 	agent         *component.Runner // nil unless this process updates itself
 	programs      programs

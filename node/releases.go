@@ -79,7 +79,7 @@ type Rollouts struct {
 	Schema   string        `json:"schema"`
 	Time     time.Time     `json:"time"`
 	SeenBy   member.ID     `json:"seen_by"`
-	Started  uint64        `json:"started"` // how many there ever were, by the order
+	Started  uint64        `json:"started"` // how many there ever were, by the order, and one for each new start of the swarm
 	Rollouts []RolloutView `json:"rollouts"`
 }
 

@@ -162,7 +162,7 @@ func (n *Node) confirmed(ctx context.Context, v *verified.View, succession bool)
 		}
 		v = now
 	}
-	next := fmt.Sprintf("if too many are gone for good: starling begin --after %d", v.Order.Generation)
+	next := "if too many are gone for good: starling recover"
 	if succession {
 		next = "nothing has changed: type it again in a minute"
 	}

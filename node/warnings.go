@@ -35,6 +35,8 @@ const (
 	// thaw is what ends a halt, and switchOn is what a swarm without a quorum needs.
 	thaw     = "when it is safe: starling freeze --clear"
 	switchOn = "switch on a deciding robot that is off, or bring it within reach"
+	// startAnew is how a swarm goes on whose voters cannot.
+	startAnew = "on the operator's laptop: starling recover"
 )
 
 // warnings are what a person should look at, worst first.
@@ -45,8 +47,9 @@ func (n *Node) warnings(v *verified.View, s *Status) []Warning {
 			out = append(out, Warning{code, fmt.Sprintf(format, args...), next})
 		}
 	}
+	n.warnTurnedAway(v, warn)
 	warn(v.Halted, "halted", thaw, component.Frozen+"%s; what runs goes on, and starling rollback still takes a release back", v.HaltReason)
-	warn(v.Alarm != "", "alarm", newGeneration(v), "updates are suspended here, for this machine has seen conflicting certified orders: %s", v.Alarm)
+	warn(v.Alarm != "", "alarm", startAnew, "updates are suspended here, for this machine has seen conflicting certified orders: %s", v.Alarm)
 	warn(v.Me() == nil, "revoked", comeBack, "this machine is no member of the swarm any more: it was revoked")
 	warn(len(n.displaced) > 0, "port_taken", "end what has it (sudo ss -tulpn shows it), and then: sudo systemctl restart starlingd",
 		"another program has port %s: this node listens at others, which a firewall may not let through", strings.Join(n.displaced, " and "))
@@ -119,6 +122,9 @@ func noQuorumNext(s *Status, worse []Warning) string {
 	if slices.ContainsFunc(worse, func(w Warning) bool { return w.Code == "no_network" }) {
 		return "connect this machine first: the others may be on"
 	}
+	if slices.ContainsFunc(worse, func(w Warning) bool { return w.Code == "turned_away" }) {
+		return "they may well be on: this machine is turned away"
+	}
 	if s.Members.Alive <= 1 && !s.Self.Operator {
 		return "bring this machine within reach of the others; if others see each other and not it, it was revoked: " + comeBack
 	}
@@ -127,14 +133,9 @@ func noQuorumNext(s *Status, worse []Warning) string {
 		next = "bring this laptop within reach of the robots; if a restored one has its place, this one was revoked: go on with that"
 	}
 	if s.Order != nil {
-		next += fmt.Sprintf("; if too many are gone for good, on the operator's laptop: starling begin --after %d", s.Order.Generation)
+		next += "; if too many are gone for good, " + startAnew
 	}
 	return next
-}
-
-// newGeneration is how a swarm goes on whose voters cannot.
-func newGeneration(v *verified.View) string {
-	return fmt.Sprintf("on the operator's laptop: starling begin --after %d", v.Generation())
 }
 
 func levelOf(v *verified.View) uint {
