@@ -93,12 +93,8 @@ func (c *cli) sealedFiles(h home) ([]*sealedFile, error) {
 		return nil, fmt.Errorf("read the keys: %w", err)
 	}
 	var files, last []*sealedFile
-	for _, e := range entries {
-		f := &sealedFile{name: e.Name()}
-		if strings.HasPrefix(f.name, ".") || filepath.Ext(strings.TrimSuffix(f.name, ".next")) != ".key" {
-			continue
-		}
-		if f.path, err = filepath.EvalSymlinks(h.path("keys", f.name)); errors.Is(err, fs.ErrNotExist) {
+	for _, f := range keyFiles(h, entries) {
+		if f.path, err = filepath.EvalSymlinks(f.path); errors.Is(err, fs.ErrNotExist) {
 			c.note("warning: %s leads to a file that is not there, which keeps its passphrase; when it is back: starling key passwd", f.name)
 			continue
 		}
@@ -123,6 +119,23 @@ func (c *cli) sealedFiles(h home) ([]*sealedFile, error) {
 		return nil, problem(api.Refused, "on the operator's laptop: "+c.typed, "%s holds no key with a passphrase", h.path("keys"))
 	}
 	return files, nil
+}
+
+// keyFiles are the keys among the entries of keys/, and the next ones of those that are kept behind links.
+func keyFiles(h home, entries []fs.DirEntry) (all []*sealedFile) {
+	for _, e := range entries {
+		name := e.Name()
+		if strings.HasPrefix(name, ".") || filepath.Ext(strings.TrimSuffix(name, ".next")) != ".key" {
+			continue
+		}
+		all = append(all, &sealedFile{name: name, path: h.path("keys", name)})
+		if role, is := strings.CutSuffix(name, ".key"); is && e.Type()&fs.ModeSymlink != 0 {
+			if next := h.nextKeyFile(role); !missing(next) && filepath.Dir(next) != behindLinks(h.path("keys")) {
+				all = append(all, &sealedFile{name: next, path: next})
+			}
+		}
+	}
+	return all
 }
 
 // nextPassphrase is the new one. Who types it has opened first before, and so not typed in vain.
