@@ -125,6 +125,12 @@ func (c *cli) freeze(ctx context.Context, halted bool, reason string) error {
 	if err != nil {
 		return err
 	}
+	if len(out.Told) <= 1 && len(out.Unheard) > 0 { // only the node here
+		if w := c.outsider(ctx); w != nil {
+			c.asked = nil // it is explained
+			return problem(api.Refused, w.Next, "NO ROBOT HAS HEARD IT: %s", w.Text)
+		}
+	}
 	return c.answer(out, func() { c.sayFreeze(out) })
 }
 

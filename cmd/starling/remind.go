@@ -13,7 +13,7 @@ const remindWithin = 2 * time.Second
 // would not see them in status.
 var expiryWarnings = []string{"renew", "trust_expires", "trust_expired"}
 
-// remind says what ages, behind a command that changed something at an operator's node.
+// remind says what ages, and that nobody hears this node any more, behind a command that changed something at an operator's node.
 func (c *cli) remind(ctx context.Context) {
 	if c.asked == nil || !c.asked.Changed() || c.quiet || c.json {
 		return
@@ -26,7 +26,7 @@ func (c *cli) remind(ctx context.Context) {
 		return
 	}
 	for _, w := range s.Warnings {
-		if slices.Contains(expiryWarnings, w.Code) {
+		if slices.Contains(expiryWarnings, w.Code) || w.Code == turnedAwayCode {
 			c.note("%s %s", c.paint(yellow, "!"), w.Text)
 			c.note("→ %s", w.Next)
 		}

@@ -46,14 +46,28 @@ func (c *cli) rolloutLs() *cobra.Command {
   starling rollout ls --dir ./orchard`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return ask(cmd.Context(), c, (*api.Client).Rollouts, func(all *node.Rollouts) {
+			var skipped uint64
+			list := func(cl *api.Client, ctx context.Context) (*node.Rollouts, error) {
+				s, err := cl.Status(ctx)
+				if err != nil {
+					return nil, err
+				}
+				if s.Order != nil {
+					skipped = uint64(s.Order.Generation) - 1
+				}
+				return cl.Rollouts(ctx)
+			}
+			return ask(cmd.Context(), c, list, func(all *node.Rollouts) {
 				rows := [][]string{{"ID", "RELEASE", "STATUS", "STAGE", "WHY"}}
 				for i := range all.Rollouts {
 					r := &all.Rollouts[i]
 					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), r.Status, stageWords(r), whyWords(r)})
 				}
 				c.table(rows)
-				c.say("%d were ever started, as %s knows", all.Started, all.SeenBy)
+				c.say("%d were ever started, as %s knows", all.Started-min(skipped, all.Started), all.SeenBy)
+				if skipped > 0 {
+					c.say("this is start %d of the swarm: %s", skipped+1, skipsNumbers)
+				}
 			})
 		},
 	}

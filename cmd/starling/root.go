@@ -66,7 +66,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 	if err == nil {
 		c.remind(ctx)
 	}
-	return c.end(err)
+	return c.end(c.explainOutsider(ctx, err))
 }
 
 // typed is the command line as it can be typed again.

@@ -76,7 +76,7 @@ func TestScripts(t *testing.T) {
 			_, noIP := exec.LookPath("ip")
 			return os.Geteuid() == 0 && noTun == nil && noIP == nil, nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "until": until, "problem": problemCmd, "json": jsonCmd, "damage": damage, "program": program, "pasted": pasted, "keep": keep},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "until": until, "problem": problemCmd, "json": jsonCmd, "damage": damage, "program": program, "pasted": pasted, "keep": keep, "sample": sampleCmd},
 	}
 	if testing.Short() {
 		t.Log("short: the scripts with a live swarm skip themselves")

@@ -149,18 +149,25 @@ func (c *cli) start(ctx context.Context, v *view, p *draftPlan, h home) (*node.R
 	if err != nil {
 		return nil, c.secondStart(ctx, v, p, err)
 	}
+	if o := v.status.Order; v.status.Rollout == nil && o.Generation > 1 && !c.json {
+		c.note("the swarm has started anew since the last rollout: %s", skipsNumbers)
+	}
 	digest := p.sealed.Digest().String()
 	return c.until(ctx, v.client, func(r *node.RolloutView) bool { return r.Plan == digest })
 }
 
+// skipsNumbers explains the gaps between the numbers of rollouts.
+const skipsNumbers = "each new start skips a number, so that no command from before it counts after it"
+
 // secondStart says who was first, if the swarm has refused a start for that of a colleague.
 func (c *cli) secondStart(ctx context.Context, v *view, p *draftPlan, refusal error) error {
-	if len(v.trust.Operator().Keys) == 1 || len(v.status.Open()) > 0 || problemOf(refusal).Code != api.Refused {
+	if len(v.trust.Operator().Keys) == 1 || problemOf(refusal).Code != api.Refused {
 		return refusal
 	}
 	short, cancel := context.WithTimeout(ctx, 3*time.Second) // voters know it before the agent does
 	defer cancel()
-	if _, err := c.until(short, v.client, func(r *node.RolloutView) bool { return !r.Final }); err != nil || v.load(ctx) != nil {
+	theirs := func(r *node.RolloutView) bool { return !r.Final && latest(v.status, r.ID) == nil }
+	if _, err := c.until(short, v.client, theirs); err != nil || v.load(ctx) != nil {
 		return refusal
 	}
 	return cmp.Or(v.mayStart(p.plan.Component, false), refusal)

@@ -36,6 +36,7 @@ then who is there, who decides, what runs, and what is being rolled out.`,
 			if err != nil {
 				return err
 			}
+			s.Warnings = append(s.Warnings, c.keyWarnings(cmd.Context(), &view{client: cl, status: s})...)
 			return c.answer(s, func() { c.sayStatus(s) })
 		},
 	}

@@ -1,0 +1,66 @@
+package main
+
+import (
+	"context"
+	"slices"
+
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// turnedAwayCode is that of the warning of a node that members take for a stranger.
+const turnedAwayCode = "turned_away"
+
+// explainOutsider adds to the failure of a command why everything fails for somebody who has been taken out.
+func (c *cli) explainOutsider(ctx context.Context, err error) error {
+	if err == nil || c.asked == nil {
+		return err
+	}
+	p := problemOf(err)
+	if !slices.Contains([]api.Code{api.NoQuorum, api.TimedOut, api.Refused, api.BadSignature}, p.Code) {
+		return err
+	}
+	if w := c.outsider(ctx); w != nil {
+		return problem(p.Code, w.Next, "%s. It has failed with: %s", w.Text, p.Reason)
+	}
+	return err
+}
+
+// outsider says that the operator's key here or the agent counts no more, if the agent knows that or
+// has reason to think so. It is nil on a robot, and if the agent does not answer at once.
+func (c *cli) outsider(ctx context.Context) *node.Warning {
+	h, err := c.home()
+	if err != nil || missing(h.keyFile(operatorRole)) {
+		return nil
+	}
+	cl, err := c.client()
+	if err != nil {
+		return nil
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(ctx, remindWithin)
+	defer cancel()
+	v := &view{client: cl}
+	if v.status, err = cl.Status(ctx); err != nil {
+		return nil
+	}
+	for _, w := range v.status.Warnings {
+		if w.Code == turnedAwayCode {
+			return &w
+		}
+	}
+	set, err := v.readTrust(ctx)
+	if err != nil {
+		return nil
+	}
+	p := peopleOf(set, nil)
+	key, err := publicKey(h.keyFile(operatorRole))
+	if err != nil || p.Holders[key] == "" || p.counts(key) || !missing(h.nextKeyFile(operatorRole)) {
+		return nil
+	}
+	name := p.name(key)
+	if _, is := p.find(p.Operator, name); is {
+		return &node.Warning{Text: "the operator's key here is an old one of " + name + ", and has been replaced", Next: "use the laptop that has the new one, or a backup that was made since"}
+	}
+	return &node.Warning{Text: "the operator's key of " + name + " has been taken out of the swarm", Next: "to come back, ask an operator for: starling operator invite " + name}
+}

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/node"
+)
+
+// keyWarnings are about changes of keys that were begun in this home and not finished: the agent does not
+// look at key files.
+func (c *cli) keyWarnings(ctx context.Context, v *view) (out []node.Warning) {
+	h, err := c.home()
+	if err != nil || !v.status.Joined { // an agent may be asked from anywhere
+		return nil
+	}
+	for _, role := range []string{ownerRole, operatorRole} {
+		path := h.nextKeyFile(role)
+		if missing(path) {
+			continue
+		}
+		w := node.Warning{Code: "rotation_unfinished", Text: "a rotation of the " + role + "'s key is not finished: " + path, Next: "starling key rotate " + role}
+		set, unknown := v.readTrust(ctx)
+		switch key, err := publicKey(path); {
+		case err != nil:
+			w.Text += " is damaged"
+			w.Next = "put it back from a copy, or move it away; then: " + w.Next
+		case unknown != nil:
+			w.Next = "starling key ls"
+		case peopleOf(set, nil).counts(key):
+			w.Text += " counts in the swarm, and is not in use here yet"
+		default:
+			w.Text += " does not count yet"
+			w.Next += "; if it has left a draft: starling key publish FILE; if you have thought better of it, move that key away"
+		}
+		out = append(out, w)
+	}
+	return out
+}
