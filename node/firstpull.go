@@ -22,7 +22,7 @@ func (n *Node) firstPull(ctx context.Context) error {
 			return nil
 		}
 		if v.Trust != nil && v.Roster != nil && len(v.GossipKeys) > 0 {
-			return fmt.Errorf("%w: %s is no member of the swarm any more (revoked?); %s", ErrRefused, v.ID, comeBack)
+			return fmt.Errorf("%w: %s is no member of the swarm any more (revoked?); %s", ErrRefused, v.ID, n.wayBack())
 		}
 		err := n.askAnybody(ctx)
 		if v = n.keeper.View(); v.Me() != nil && len(v.GossipKeys) > 0 {

@@ -57,18 +57,30 @@ func (t *refusers) lasting(d time.Duration) (out []member.Index) {
 	return out
 }
 
-// warnTurnedAway says to a machine that was revoked why it finds nobody.
-func (n *Node) warnTurnedAway(v *verified.View, warn func(on bool, code, next, format string, args ...any)) {
+// warnRevoked says to a machine that was revoked why it finds nobody. It may have got the roster that
+// says so from a member that had not taken it yet, or have made it itself.
+func (n *Node) warnRevoked(v *verified.View, warn func(on bool, code, next, format string, args ...any)) {
+	const lost = "; the others hear nothing that is done here, and what it shows of the swarm is old"
+	what := "this machine was revoked"
+	if n.operator != nil {
+		what = "this laptop was revoked, or its operator taken out"
+	}
+	if v.Me() == nil {
+		warn(true, "revoked", n.wayBack(), "%s, as it has heard: it is no member of the swarm any more"+lost, what)
+		return
+	}
 	var names []string
 	for _, i := range n.refusers.lasting(n.time.meta / 2) {
 		names = append(names, v.NameOf(i))
 	}
 	slices.Sort(names)
-	what, next := "this machine was revoked", comeBack
-	if n.operator != nil {
-		what = "this laptop was revoked, or its operator taken out"
-		next = "ask who runs the swarm: starling operator ls there shows whose keys count, and starling operator invite lets you in again; if a restored laptop has its place, go on with that"
+	warn(len(names) > 0, "turned_away", n.wayBack(), "%s, as it seems: the members within reach (%s) take it for a stranger"+lost, what, text.Clip(strings.Join(names, " "), 100))
+}
+
+// wayBack is what to do on a machine that was revoked.
+func (n *Node) wayBack() string {
+	if n.operator == nil {
+		return comeBack
 	}
-	warn(len(names) > 0 && v.Me() != nil, "turned_away", next, "%s, as it seems: the members within reach (%s) take it for a stranger; they hear nothing that is done here, and what it shows of the swarm is old",
-		what, text.Clip(strings.Join(names, " "), 100))
+	return "ask who runs the swarm for a new starling operator invite; if a restored laptop has this one's place, go on with that; if a thief has done it: starling help key rotate"
 }

@@ -47,10 +47,9 @@ func (n *Node) warnings(v *verified.View, s *Status) []Warning {
 			out = append(out, Warning{code, fmt.Sprintf(format, args...), next})
 		}
 	}
-	n.warnTurnedAway(v, warn)
+	n.warnRevoked(v, warn)
 	warn(v.Halted, "halted", thaw, component.Frozen+"%s; what runs goes on, and starling rollback still takes a release back", v.HaltReason)
 	warn(v.Alarm != "", "alarm", startAnew, "updates are suspended here, for this machine has seen conflicting certified orders: %s", v.Alarm)
-	warn(v.Me() == nil, "revoked", comeBack, "this machine is no member of the swarm any more: it was revoked")
 	warn(len(n.displaced) > 0, "port_taken", "end what has it (sudo ss -tulpn shows it), and then: sudo systemctl restart starlingd",
 		"another program has port %s: this node listens at others, which a firewall may not let through", strings.Join(n.displaced, " and "))
 	warn(n.operator != nil && v.Me() != nil && !n.operator.counts(v), "operator_key", "starling key ls says why, and what to type",
@@ -122,7 +121,7 @@ func noQuorumNext(s *Status, worse []Warning) string {
 	if slices.ContainsFunc(worse, func(w Warning) bool { return w.Code == "no_network" }) {
 		return "connect this machine first: the others may be on"
 	}
-	if slices.ContainsFunc(worse, func(w Warning) bool { return w.Code == "turned_away" }) {
+	if slices.ContainsFunc(worse, func(w Warning) bool { return w.Code == "turned_away" || w.Code == "revoked" }) {
 		return "they may well be on: this machine is turned away"
 	}
 	if s.Members.Alive <= 1 && !s.Self.Operator {

@@ -122,14 +122,15 @@ func (c *cli) freeze(ctx context.Context, halted bool, reason string) error {
 		return err
 	}
 	out, err := c.sendFreeze(ctx, v, h, key, t)
-	if err != nil {
-		return err
-	}
-	if len(out.Told) <= 1 && len(out.Unheard) > 0 { // only the node here
-		if w := c.outsider(ctx); w != nil {
-			c.asked = nil // it is explained
+	alone := err == nil && len(out.Told) <= 1 && len(out.Unheard) > 0 // only the node here has it
+	if alone || err != nil && c.asked == nil {
+		w := c.outsider(ctx)
+		if c.asked = nil; w != nil { // nothing is left to explain
 			return problem(api.Refused, w.Next, "NO ROBOT HAS HEARD IT: %s", w.Text)
 		}
+	}
+	if err != nil {
+		return err
 	}
 	return c.answer(out, func() { c.sayFreeze(out) })
 }

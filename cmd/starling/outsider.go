@@ -3,13 +3,14 @@ package main
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// turnedAwayCode is that of the warning of a node that members take for a stranger.
-const turnedAwayCode = "turned_away"
+// isRevoked reports whether a warning is that of a node that knows that it was revoked, or is taken for a stranger.
+func isRevoked(w node.Warning) bool { return w.Code == "revoked" || w.Code == "turned_away" }
 
 // explainOutsider adds to the failure of a command why everything fails for somebody who has been taken out.
 func (c *cli) explainOutsider(ctx context.Context, err error) error {
@@ -17,7 +18,7 @@ func (c *cli) explainOutsider(ctx context.Context, err error) error {
 		return err
 	}
 	p := problemOf(err)
-	if !slices.Contains([]api.Code{api.NoQuorum, api.TimedOut, api.Refused, api.BadSignature}, p.Code) {
+	if !slices.Contains([]api.Code{api.NoQuorum, api.TimedOut, api.Refused, api.BadSignature}, p.Code) && !strings.Contains(p.Reason, "key does not count") {
 		return err
 	}
 	if w := c.outsider(ctx); w != nil {
@@ -45,7 +46,7 @@ func (c *cli) outsider(ctx context.Context) *node.Warning {
 		return nil
 	}
 	for _, w := range v.status.Warnings {
-		if w.Code == turnedAwayCode {
+		if isRevoked(w) {
 			return &w
 		}
 	}

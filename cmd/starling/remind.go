@@ -26,7 +26,7 @@ func (c *cli) remind(ctx context.Context) {
 		return
 	}
 	for _, w := range s.Warnings {
-		if slices.Contains(expiryWarnings, w.Code) || w.Code == turnedAwayCode {
+		if slices.Contains(expiryWarnings, w.Code) || isRevoked(w) {
 			c.note("%s %s", c.paint(yellow, "!"), w.Text)
 			c.note("→ %s", w.Next)
 		}
