@@ -122,6 +122,13 @@ func (c *cli) freeze(ctx context.Context, halted bool, reason string) error {
 		return err
 	}
 	out, err := c.sendFreeze(ctx, v, h, key, t)
+	alone := err == nil && len(out.Told) <= 1 && len(out.Unheard) > 0 // only the node here has it
+	if alone || err != nil && c.asked == nil {
+		w := c.outsider(ctx)
+		if c.asked = nil; w != nil { // nothing is left to explain
+			return problem(api.Refused, w.Next, "NO ROBOT HAS HEARD IT: %s", w.Text)
+		}
+	}
 	if err != nil {
 		return err
 	}
