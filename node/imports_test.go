@@ -39,8 +39,9 @@ var layers = map[string]int{
 	"node": composition, "node/api": composition, "node/daemon": composition,
 	"node/audit": adapter, "node/internal/recorder": room, "cmd/internal/audited": composition,
 	"node/internal/alert": machine, "node/internal/alerting": composition, "node/internal/exposition": composition,
-	"netsim":       simulator,
-	"cmd/starling": command, "cmd/starlingd": command, "cmd/netsim": command,
+	"cmd/internal/sight": composition,
+	"netsim":             simulator,
+	"cmd/starling":       command, "cmd/starlingd": command, "cmd/netsim": command,
 }
 
 // within says which packages of one layer may still import each other.
@@ -58,6 +59,7 @@ var within = map[string][]string{
 	"node/audit":                {"node/evidence"},
 	"node/internal/recorder":    {"node/internal/verified"},
 	"cmd/internal/preserved":    {"node"},
+	"cmd/internal/sight":        {"node", "node/api"},
 	"node/api":                  {"node"},
 	"node/daemon":               {"node", "node/api", "node/internal/alerting", "node/internal/exposition"},
 	"node/internal/alerting":    {"node", "node/api"},

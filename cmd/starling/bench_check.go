@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -168,7 +169,7 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 		instead := "; or take it off the bench: starling node label " + id + " role="
 		switch runs := ref(reportOf(all, id, b.component).Running); {
 		case n.State != "alive":
-			return problem(api.Refused, "switch it on"+instead, "%s of the bench is %s", id, stateWords(n))
+			return problem(api.Refused, "switch it on"+instead, "%s of the bench is %s", id, sight.StateWords(n))
 		case n.Labels[member.PinLabel(b.component)] != "":
 			return problem(api.Refused, "starling pin "+id+" --clear"+instead, "%s of the bench is pinned", id)
 		case n.Held:

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -45,7 +46,7 @@ func (c *cli) sayNodes(all *node.Nodes) {
 			}
 			break
 		}
-		rows = append(rows, []string{string(w.ID), stateWords(w), roleWords(w), runs, phase, said, labelWords(w.Labels)})
+		rows = append(rows, []string{string(w.ID), sight.StateWords(w), sight.RoleWords(w), runs, phase, said, labelWords(w.Labels)})
 		agents = append(agents, agentWords(w))
 	}
 	if slices.ContainsFunc(agents[1:], func(a string) bool { return a != "-" }) {
@@ -65,34 +66,6 @@ func agentWords(w *node.NodeView) string {
 		}
 	}
 	return "-"
-}
-
-func stateWords(w *node.NodeView) string {
-	switch {
-	case w.Revoked:
-		return "revoked"
-	case w.Self:
-		return "here"
-	case w.State == "left" || w.Leaving:
-		return "switched off"
-	case w.State == "unheard":
-		return "not heard yet"
-	}
-	return w.State
-}
-
-func roleWords(w *node.NodeView) string {
-	text := w.Role
-	switch {
-	case w.Leader:
-		text += ", leads"
-	case w.Voter:
-		text += ", decides"
-	}
-	if w.Held {
-		text += ", update lock closed"
-	}
-	return text
 }
 
 // A nodeDoc is one member as a document, with why it stands as it does.
@@ -131,8 +104,8 @@ func (c *cli) nodeShow() *cobra.Command {
 
 func (c *cli) sayNode(w *node.NodeView, x *node.Explanation) {
 	rows := [][]string{
-		{"node", fmt.Sprintf("%s, member %d, %s", w.ID, w.Index, roleWords(w))},
-		{"state", fmt.Sprintf("%s since %s, as seen by %s", stateWords(w), age(w.SinceSeconds), x.SeenBy)},
+		{"node", fmt.Sprintf("%s, member %d, %s", w.ID, w.Index, sight.RoleWords(w))},
+		{"state", fmt.Sprintf("%s since %s, as seen by %s", sight.StateWords(w), age(w.SinceSeconds), x.SeenBy)},
 		{"labels", orDash(labelWords(w.Labels))},
 	}
 	for _, r := range w.Reports {

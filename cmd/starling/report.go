@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/api"
@@ -45,7 +46,7 @@ func (c *cli) submitReport(ctx context.Context, path string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	c.note("%s result by %s on %s: %d of %d runs failed; %s", stageNames[r.Stage.String()], r.By, r.Release.Short(), r.Failed, r.Runs, r.Summary)
+	c.note("%s result by %s on %s: %d of %d runs failed; %s", sight.StageWords(r.Stage.String(), 0), r.By, r.Release.Short(), r.Failed, r.Runs, r.Summary)
 	if err := v.waitsFor(r, path); err != nil {
 		return err
 	}

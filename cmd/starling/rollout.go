@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -59,15 +59,7 @@ func (c *cli) rolloutLs() *cobra.Command {
 	}
 }
 
-func stageWords(r *node.RolloutView) string {
-	if r.Stage == "wave" && r.Wave > 0 { // the history does not tell which
-		return fmt.Sprintf("wave %d", r.Wave)
-	}
-	return cmp.Or(stageNames[r.Stage], r.Stage)
-}
-
-// stageNames are what people call the stages whose names in documents say little.
-var stageNames = map[string]string{"sim": "simulation", "hil": "bench test", "soak": "final watch"}
+func stageWords(r *node.RolloutView) string { return sight.StageWords(r.Stage, r.Wave) }
 
 // whyWords is why a rollout has its status.
 func whyWords(r *node.RolloutView) string {

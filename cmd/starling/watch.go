@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -196,28 +197,13 @@ func (w *watcher) showRobots(ctx context.Context, at string, r *node.RolloutView
 // nothing to do with it.
 func robotText(n *node.NodeView, r *node.RolloutView) string {
 	if n.State != "alive" && n.State != "suspect" && slices.Contains(r.Open, string(n.ID)) {
-		return "is " + stateWords(n) + "; its batch waits for it: starling rollout explain " + string(n.ID)
+		return "is " + sight.StateWords(n) + "; its batch waits for it: starling rollout explain " + string(n.ID)
 	}
 	for _, rep := range n.Reports {
 		if rep.Component != r.Component || rep.Release == nil || rep.Release.Digest != r.Release.Digest {
 			continue
 		}
-		why := ""
-		if rep.Reason != "" {
-			why = ": " + rep.Reason
-		}
-		switch {
-		case rep.Result == "failed" && rep.Running != nil && rep.Running.Digest == rep.Release.Digest:
-			return fmt.Sprintf("runs %s and is not well%s", rep.Running, why)
-		case rep.Result == "failed":
-			return fmt.Sprintf("failed with %s, runs %s%s", rep.Release, rep.Running, why)
-		case rep.Phase == "committed":
-			return fmt.Sprintf("runs %s", rep.Running)
-		case rep.Phase == "idle":
-			return fmt.Sprintf("keeps %s%s", rep.Running, why)
-		default:
-			return fmt.Sprintf("%s %s%s", rep.Phase, rep.Release, why)
-		}
+		return sight.ReportWords(&rep)
 	}
 	return ""
 }

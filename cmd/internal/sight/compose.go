@@ -1,0 +1,251 @@
+package sight
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/node"
+)
+
+// A Look is what nodes have answered, at about one time. Only Status and Nodes must be there.
+type Look struct {
+	Status   *node.Status
+	Nodes    *node.Nodes
+	Releases *node.Releases
+	Explain  *node.Explanation       // of the last rollout
+	Courses  map[uint64]*node.Course // by rollout
+	Started  map[uint64]time.Time
+	// Own is what members have said of themselves, and Unsaid why one did not when it was last asked.
+	Own       map[string]*node.OwnView
+	Unsaid    map[string]string
+	Simulated bool
+}
+
+// jitter is by how much a time may move and count as the same: it is reckoned from whole seconds.
+const jitter = 2 * time.Second
+
+// Compose makes the frame of a look. It shares with before, which may be nil, what has not changed.
+func Compose(l *Look, before *Frame) *Frame {
+	if before == nil {
+		before = &Frame{Head: &Head{}}
+	}
+	s := l.Status
+	f := &Frame{Time: s.Time.UTC().Truncate(time.Millisecond)}
+	var rollouts []*node.RolloutView
+	if s.Rollout != nil {
+		rollouts = append(rollouts, s.Rollout)
+	}
+	for i := range s.Beside {
+		rollouts = append(rollouts, &s.Beside[i])
+	}
+	were := byName(before.Members)
+	for i := range l.Nodes.Nodes {
+		if w := &l.Nodes.Nodes[i]; !w.Revoked {
+			was := were[string(w.ID)]
+			f.Members = append(f.Members, shared(l.member(w, rollouts, was), was))
+		}
+	}
+	head := &Head{
+		Swarm: s.Swarm, SeenBy: string(s.Self.ID), Simulated: l.Simulated, Frozen: s.Halted, FreezeReason: s.Halt,
+		Warnings: orNone(s.Warnings), QuorumOK: s.Quorum.OK, Quorum: cmp.Or(s.Quorum.Text, s.Text), Releases: releases(l.Releases), Rollouts: []Rollout{},
+	}
+	members := byName(f.Members)
+	for _, r := range rollouts {
+		head.Rollouts = append(head.Rollouts, l.rollout(r, members, before))
+	}
+	f.Head = shared(head, before.Head)
+	return f
+}
+
+// Lose is the frame that follows f at a time at which no node answers, and says why. f may be nil.
+func Lose(f *Frame, now time.Time, why string) *Frame {
+	now = now.UTC().Truncate(time.Millisecond)
+	if f == nil {
+		f = &Frame{Time: now, Head: &Head{Warnings: []node.Warning{}, Releases: []Release{}, Rollouts: []Rollout{}}}
+	}
+	head := *f.Head
+	if head.Lost == "" {
+		head.LostAt = f.Time
+	}
+	head.Lost = why
+	return &Frame{Time: now, Head: shared(&head, f.Head), Members: f.Members}
+}
+
+func releases(all *node.Releases) []Release {
+	out := []Release{}
+	if all == nil {
+		return out
+	}
+	active := map[string]uint64{}
+	for _, r := range all.Releases {
+		if r.Active {
+			active[r.Component] = r.Counter
+		}
+	}
+	for _, r := range all.Releases {
+		standing := "new"
+		switch {
+		case r.Rolling:
+			standing = "rolling out"
+		case r.Active:
+			standing = "active"
+		case r.Quarantined:
+			standing = "blocked"
+		case r.Counter < active[r.Component]:
+			standing = "older"
+		}
+		out = append(out, Release{Component: r.Component, Version: r.Version, Standing: standing, Notes: r.Notes})
+	}
+	return out
+}
+
+func (l *Look) member(w *node.NodeView, rollouts []*node.RolloutView, was *Member) *Member {
+	name := string(w.ID)
+	m := &Member{
+		Name: name, Index: int(w.Index), Robot: w.Role == "robot", Voter: w.Voter, Leader: w.Leader, Role: RoleWords(w), Labels: w.Labels,
+		Presence: StateWords(w), Programs: []Program{}, Own: l.Own[name], Unsaid: l.Unsaid[name],
+	}
+	if !w.Self && w.State != "unheard" {
+		m.Since = ago(l.Nodes.Time, w.SinceSeconds)
+		if was != nil {
+			m.Since = steady(m.Since, was.Since)
+		}
+	}
+	for i := range w.Reports {
+		rep := &w.Reports[i]
+		at := slices.IndexFunc(rollouts, func(r *node.RolloutView) bool { return r.Component == rep.Component })
+		var r *node.RolloutView
+		if at >= 0 {
+			r = rollouts[at]
+		}
+		m.Programs = append(m.Programs, l.program(name, rep, r, was.Program(rep.Component)))
+	}
+	if len(m.Programs) == 0 && m.Own != nil { // a robot that does not decide hears no reports of others
+		m.Programs = ownPrograms(m.Own, rollouts)
+	}
+	m.Mark, m.Text = Idle, "runs no program"
+	if m.Robot {
+		m.Text = string(l.Status.Self.ID) + " hears no reports of it"
+	}
+	for i, p := range m.Programs {
+		if i == 0 || slices.Index(marks, p.Mark) > slices.Index(marks, m.Mark) {
+			if m.Mark, m.Text = p.Mark, p.Text; len(m.Programs) > 1 {
+				m.Text = p.Component + ": " + p.Text
+			}
+		}
+	}
+	if !w.Self && (w.Leaving || w.State != "alive" && w.State != "suspect") {
+		m.Mark, m.Text = Away, "is "+m.Presence
+		if w.State == "dead" && !w.Leaving {
+			m.Text = "is out of reach"
+		}
+	}
+	return m
+}
+
+// program is a robot's report in the light of r, the component's rollout, which may be nil.
+func (l *Look) program(robot string, rep *node.ReportView, r *node.RolloutView, was *Program) Program {
+	p := Program{
+		Component: rep.Component, Runs: version(rep.Running), Release: version(rep.Release), Phase: rep.Phase, Text: ReportWords(rep),
+		Heard: ago(l.Nodes.Time, rep.AgeSeconds), WellSeconds: rep.HealthySeconds, Crashes: rep.Crashes, Failures: rep.Failures,
+	}
+	if rep.Phase == "fetching" {
+		p.Progress = rep.Progress
+	}
+	if was != nil {
+		p.Heard = steady(p.Heard, was.Heard)
+	}
+	turn := r != nil && !r.Final && slices.Contains(r.Open, robot)
+	switch {
+	case r == nil || !slices.Contains(r.Opened, robot):
+	case was != nil && was.Batch > 0 && was.Batch <= r.Batch && (!turn || was.Batch == r.Batch):
+		p.Batch = was.Batch
+	case turn:
+		p.Batch = r.Batch
+	}
+	switch p.Mark = markOf(p.Phase, p.Runs, r); {
+	case rep.Result == "failed":
+		p.Mark = Failed
+	case rep.Result == "deferred":
+		p.Mark = Waiting
+	case rep.Held && turn && p.Mark != Done && p.Phase != "trial":
+		p.Mark, p.Text = Waiting, p.Text+"; its update lock is closed"
+	}
+	return p
+}
+
+func ownPrograms(own *node.OwnView, rollouts []*node.RolloutView) []Program {
+	out := []Program{}
+	for _, o := range own.Programs {
+		p := Program{Component: o.Component, Runs: o.Running, Phase: o.Phase, Text: "runs " + cmp.Or(o.Running, "nothing"), Heard: own.Time}
+		p.Mark = markOf(o.Phase, o.Running, nil)
+		for _, r := range rollouts {
+			if r.Component == o.Component {
+				p.Mark = markOf(o.Phase, o.Running, r)
+			}
+		}
+		if p.Mark == Busy || p.Mark == Waiting {
+			p.Text += ", at phase " + o.Phase
+		}
+		for _, probe := range o.Probes {
+			if probe.Result == "fails" {
+				p.Mark, p.Text = Failed, "runs "+o.Running+", and its probe "+probe.Name+" fails"
+			}
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// markOf is the mark of a program that is well.
+func markOf(phase, runs string, r *node.RolloutView) Mark {
+	switch phase {
+	case "fetching", "staging", "armed", "trial", "reverting":
+		return Busy
+	case "fetched", "staged":
+		if r != nil && !r.Final {
+			return Waiting
+		}
+	}
+	if runs == "" || r != nil && runs != r.Release.String() {
+		return Idle
+	}
+	return Done
+}
+
+// shared is was if that equals is, so that equal parts are kept once, and are told apart by address.
+func shared[T any](is, was *T) *T {
+	if reflect.DeepEqual(is, was) {
+		return was
+	}
+	return is
+}
+
+func ago(now time.Time, seconds int64) time.Time {
+	return now.UTC().Add(-time.Duration(seconds) * time.Second).Truncate(time.Second)
+}
+
+func steady(is, was time.Time) time.Time {
+	if is.Sub(was).Abs() < jitter {
+		return was
+	}
+	return is
+}
+
+func byName(members []*Member) map[string]*Member {
+	out := make(map[string]*Member, len(members))
+	for _, m := range members {
+		out[m.Name] = m
+	}
+	return out
+}
+
+// orNone is a list that is never null in JSON.
+func orNone[T any](all []T) []T {
+	if all == nil {
+		return []T{}
+	}
+	return all
+}
