@@ -45,6 +45,7 @@ func (in *incoming) data(ctx context.Context, d wire.Data) error {
 	if !ok {
 		return fmt.Errorf("%w: sends chunk %d, which nobody asked for", errProtocol, n)
 	}
+	s.f.x.rates.moved(s.peer, 0, len(d.Bytes))
 	if s.f.store.HasChunk(n) {
 		return nil // came from somebody else meanwhile
 	}

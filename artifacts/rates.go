@@ -35,6 +35,7 @@ type rates struct {
 type gauge struct {
 	bytes, seconds float64 // sent
 	down           float64
+	out, in        flow
 }
 
 func (r *rates) gauge(k envelope.Key) *gauge {

@@ -181,6 +181,7 @@ func (v *server) piece(ctx context.Context, a ask) error {
 			return err
 		}
 		bytes += len(d.Bytes)
+		v.x.rates.moved(v.peer, len(d.Bytes), 0)
 		select {
 		case <-v.wake:
 			if err := v.announce(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/internal/measure"
+	"github.com/starling-swarm/starling/node/internal/own"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -59,6 +60,8 @@ func (n *Node) handle() {
 	n.control.Handle(saidProtocol, p2p.Answer(reports.MaxBytes, t, n.answerSaid))
 	n.control.Handle(renameProtocol, p2p.Answer(maxNameBytes, t, n.answerRename))
 	n.control.Handle(roomProtocol, p2p.Answer(maxRoomBytes, t, n.answerRoom))
+	n.control.Handle(own.Protocol, p2p.Answer(own.MaxQuestionBytes, t, n.answerOwn))
+	n.control.Handle(courseProtocol, p2p.Answer(maxQuestionBytes, t, n.answerCourse))
 	n.control.Handle(sampleProtocol, p2p.Answer(maxQuestionBytes, t, n.answerSample))
 	n.control.Handle(comparisonProtocol, p2p.Answer(maxQuestionBytes, t, n.answerComparison))
 	n.control.Handle(haltProtocol, p2p.Answer(envelope.MaxBytes(envelope.Halt), t, n.answerHalt))

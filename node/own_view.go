@@ -4,13 +4,14 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/own"
 )
 
 const (
 	// OwnSchema is that of an OwnView.
 	OwnSchema = "starling.own/v1"
 	// MaxOwnLinks bounds OwnView.Links, and MaxPieceParts PiecesView.Parts.
-	MaxOwnLinks, MaxPieceParts = 12, 64
+	MaxOwnLinks, MaxPieceParts = own.MaxLinks, own.MaxParts
 )
 
 // An OwnView is what only a member itself knows: whom it hears, which pieces it has, how its probes go.
@@ -47,7 +48,8 @@ type PiecesView struct {
 	Component string `json:"component"`
 	Version   string `json:"version"`
 	Pieces    int    `json:"pieces"` // of the whole image
-	// Parts has one digit for each of equal stretches of the pieces: 0 is none of them, 9 is all.
+	// Parts has one digit for each of equal stretches of the pieces: 0 is none of them, 9 is all. While a pack
+	// is fetched, its verified pieces count for those that it will make, up to 8.
 	Parts string `json:"parts"`
 }
 
@@ -65,6 +67,6 @@ type OwnProgram struct {
 type OwnProbe struct {
 	Name       string `json:"name"`
 	Result     string `json:"result"`         // "passes", "fails" or "not run"
-	Text       string `json:"text,omitempty"` // why it fails
+	Text       string `json:"text,omitempty"` // why it fails; only for who may have its logs
 	AgeSeconds int64  `json:"age_seconds"`
 }

@@ -2,19 +2,57 @@ package api
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
 
+// getOwn keeps from the socket's group why probes fail, as logs are kept from it.
+func (s *Server) getOwn(r *http.Request) (any, error) {
+	v, err := s.n.Own(r.Context(), member.ID(r.PathValue("id")))
+	if err != nil || !s.opts.Shared {
+		return v, err
+	}
+	if _, owner := callerOf(r); !owner {
+		for _, p := range v.Programs {
+			for i := range p.Probes {
+				p.Probes[i].Text = ""
+			}
+		}
+	}
+	return v, nil
+}
+
+func (s *Server) getCourse(r *http.Request) (any, error) {
+	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("%w: rollout %q: want a number", node.ErrRequest, r.PathValue("id"))
+	}
+	return s.n.Course(r.Context(), id)
+}
+
+// olderAgent says so if err is that of an agent which does not know a route.
+func olderAgent(err error) error {
+	if p := (*Problem)(nil); errors.As(err, &p) && strings.HasPrefix(p.Reason, "no GET /v1/") {
+		return ProblemOf(fmt.Errorf("the agent %w", node.ErrNotSpoken))
+	}
+	return err
+}
+
 // Own asks a member for what only it knows.
 func (c *Client) Own(ctx context.Context, id member.ID) (*node.OwnView, error) {
-	return get[node.OwnView](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/own")
+	v, err := get[node.OwnView](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/own")
+	return v, olderAgent(err)
 }
 
 // Course asks a deciding robot for the stages of a rollout.
 func (c *Client) Course(ctx context.Context, id uint64) (*node.Course, error) {
-	return get[node.Course](ctx, c, "/v1/rollouts/"+strconv.FormatUint(id, 10)+"/course")
+	v, err := get[node.Course](ctx, c, "/v1/rollouts/"+strconv.FormatUint(id, 10)+"/course")
+	return v, olderAgent(err)
 }

@@ -3,6 +3,7 @@
 //
 //	GET  /v1/status /v1/nodes /v1/nodes/{id} /v1/releases /v1/health
 //	GET  /v1/rollouts /v1/rollouts/{id} /v1/explain?node=ID
+//	GET  /v1/nodes/{id}/own /v1/rollouts/{id}/course           (asked of that member, of a voter)
 //	GET  /v1/store /v1/releases/{component}/{version}/bundle?packs=BOOL (the latter bytes)
 //	GET  /v1/trust /v1/roster /v1/documents/{kind}/{digest}    (bytes)
 //	GET  /v1/events?since=N    (SSE; id = number, Last-Event-ID, event "gap")
@@ -138,6 +139,7 @@ func (s *Server) routes() {
 	get("/v1/status", func(*http.Request) (any, error) { return s.n.Status(), nil })
 	get("/v1/nodes", func(*http.Request) (any, error) { return s.n.Nodes(), nil })
 	get("/v1/nodes/{id}", s.getNode)
+	get("/v1/nodes/{id}/own", s.getOwn)
 	get("/v1/releases", func(*http.Request) (any, error) { return s.n.Releases(), nil })
 	s.mux.HandleFunc("GET /v1/releases/{component}/{version}/bundle", s.getBundle)
 	get("/v1/work", func(*http.Request) (any, error) { return s.n.Works(), nil })
@@ -147,6 +149,7 @@ func (s *Server) routes() {
 	get("/v1/store", func(*http.Request) (any, error) { return s.n.Stored() })
 	get("/v1/rollouts", func(*http.Request) (any, error) { return s.n.Rollouts(), nil })
 	get("/v1/rollouts/{id}", s.getRollout)
+	get("/v1/rollouts/{id}/course", s.getCourse)
 	get("/v1/explain", s.getExplain)
 	get("/v1/trust", func(*http.Request) (any, error) { return orNotReady(s.n.TrustBytes()) })
 	get("/v1/roster", func(*http.Request) (any, error) { return orNotReady(s.n.RosterBytes()) })

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,6 +21,7 @@ type Probes struct {
 	more    Watching // may be nil
 	// results is sent by Run, unbuffered, and never closed.
 	results chan update.Probe
+	last    atomic.Pointer[lastAnswers] // of the run under way; nil while there is none
 }
 
 // NewProbes checks the watches. Without any the payload is well as long as it runs.
@@ -75,12 +77,15 @@ func (p *Probes) RunWith(ctx context.Context, further []Watch) error {
 	if len(watches) == 0 {
 		return p.always(ctx)
 	}
+	last := newLastAnswers(watches)
+	p.last.Store(last)
+	defer p.last.CompareAndSwap(last, nil)
 	answers := make(chan answer) // sent by each follow, read by fold
 	g, ctx := errgroup.WithContext(ctx)
 	for i := range watches {
 		g.Go(func() error { return follow(ctx, i, &watches[i], answers) })
 	}
-	g.Go(func() error { return p.fold(ctx, len(watches), answers) })
+	g.Go(func() error { return p.fold(ctx, last, answers) })
 	return g.Wait()
 }
 
@@ -134,8 +139,8 @@ func follow(ctx context.Context, i int, w *Watch, out chan<- answer) error {
 }
 
 // fold makes one verdict of the probes' last answers.
-func (p *Probes) fold(ctx context.Context, n int, in <-chan answer) error {
-	well := make([]bool, n) // by watch; what it said last
+func (p *Probes) fold(ctx context.Context, last *lastAnswers, in <-chan answer) error {
+	well := make([]bool, len(last.of)) // by watch; what it said last
 	for {
 		var a answer
 		select {
@@ -143,6 +148,7 @@ func (p *Probes) fold(ctx context.Context, n int, in <-chan answer) error {
 			return nil
 		case a = <-in:
 		}
+		last.note(a)
 		well[a.watch] = a.well
 		r := update.Probe{OK: true, Reason: a.failed}
 		for _, w := range well {

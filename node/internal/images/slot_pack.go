@@ -104,3 +104,13 @@ func (s *Slots) usedPack(d manifest.Digest) *store.Image {
 	}
 	return s.pack.img
 }
+
+// PackFor is the pack that makes an image, whole or not; nil if none is here.
+func (s *Slots) PackFor(image manifest.Digest) *store.Image {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.into != image {
+		return nil
+	}
+	return s.pack.img
+}

@@ -1,0 +1,160 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/own"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+func withoutNull(t *testing.T, v any) {
+	t.Helper()
+	data, err := json.Marshal(v)
+	require.NoError(t, err)
+	require.NotContains(t, string(data), ":null")
+}
+
+func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, 5, "1.0.0")
+	s.wait("all on 1.0.0", s.all("1.0.0"))
+	_, err := s.op.Course(s.ctx, 7)
+	require.ErrorIs(t, err, ErrNoRollout)
+	_, err = s.op.Own(s.ctx, "nobody")
+	require.ErrorIs(t, err, ErrNoMember)
+
+	star := filepath.Join(s.dir, "1.1.0.star")
+	rel := s.build("1.1.0", star)
+	s.publish(rel, star)
+	s.rollOut(rel)
+	var o *OwnView
+	ask := func(from *member0, id member.ID, cond func() bool) func() bool {
+		return func() bool {
+			o, err = from.Own(s.ctx, id)
+			return err == nil && cond()
+		}
+	}
+	var sends, takes bool // each is true for a few seconds, in either order
+	s.wait("pieces flow", func() bool {
+		sends = sends || ask(s.op, "", func() bool { return len(o.Links) > 0 && o.Links[0].Up > 0 })()
+		takes = takes || ask(s.op, "r01", func() bool { return slices.ContainsFunc(o.Links, func(l OwnLink) bool { return l.Down > 0 }) })()
+		return sends && takes
+	})
+	s.wait("1.1.0 done", func() bool { return s.status() == order.Finished && s.all("1.1.0")() })
+
+	r01, r02 := s.robots[0], s.robots[1]
+	require.NoError(t, r01.Record(map[string]float64{"path_error_m": 0.12}))
+	s.wait("r01 is well and hears all", ask(s.op, "r01", func() bool {
+		return o.Hears == 5 && o.Programs[0].Probes[0].Result == "passes" && slices.ContainsFunc(o.Links, func(l OwnLink) bool { return l.RoundTripMicros > 0 })
+	}))
+	require.Equal(t, []PiecesView{{"app", "1.1.0", o.Pieces[0].Pieces, strings.Repeat("9", o.Pieces[0].Pieces)}}, o.Pieces)
+	require.Equal(t, []string{"app", "1.1.0", "committed", ""}, []string{o.Programs[0].Component, o.Programs[0].Running, o.Programs[0].Phase, o.Programs[0].Lock})
+	require.True(t, slices.ContainsFunc(o.Metrics, func(m MetricView) bool { return m.Name == "path_error_m" && m.Value == 0.12 }))
+	require.Less(t, len(r01.own(r01.view(), true).Encode()), 512)
+	withoutNull(t, o)
+
+	id, voters := s.op.view().Order.Rollout.ID, 0
+	for _, m := range append(s.robots, s.op) {
+		c, err := m.Course(s.ctx, id)
+		require.NoError(t, err, m.id())
+		withoutNull(t, c)
+		var stages, robots []string
+		for _, x := range c.Stages {
+			if stages = append(stages, x.Stage); x.Stage != "soak" {
+				robots = append(robots, x.Robots...)
+			}
+		}
+		require.Equal(t, []string{"canary", "wave", "wave", "soak"}, stages)
+		require.ElementsMatch(t, []string{"r01", "r02", "r03", "r04", "r05"}, robots)
+		require.EqualValues(t, 1, c.Stages[0].SoakSeconds)
+		require.NotNil(t, m.view().Roster.ByID(c.ToldBy))
+		if c.ToldBy == m.id() {
+			voters++
+		}
+	}
+	require.True(t, voters > 0 && voters < 6, "some have it themselves, others ask: %d", voters)
+
+	require.NoError(t, os.WriteFile(filepath.Join(r01.cfg.Dir, "slots", "app", "data", "health"), []byte("secret \x1b[2J1234"), 0o644))
+	fails := func() bool { return o.Programs[0].Probes[0].Result == "fails" }
+	s.wait("the operator hears why", ask(s.op, "r01", func() bool { return fails() && strings.Contains(o.Programs[0].Probes[0].Text, "1234") }))
+	s.wait("a robot hears that it fails", ask(r02, "r01", fails))
+	require.Empty(t, o.Programs[0].Probes[0].Text, "it may not have logs")
+
+	_, err = s.op.ask(s.ctx, r01.key(), "/starling/own/9", own.Question(), own.MaxBytes)
+	require.ErrorContains(t, s.op.unanswered(s.ctx, "r01", err), "r01 runs an older Starling")
+	r02.stop()
+	<-r02.gone
+	_, err = s.op.Own(s.ctx, "r02")
+	require.ErrorIs(t, err, ErrNoAnswer)
+}
+
+func TestOwnViewBeforeTheNodeRuns(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, 0)
+	s.op.stop()
+	<-s.op.gone
+	cfg := s.op.cfg
+	cfg.Measure.Root = t.TempDir()
+	n, err := New(cfg)
+	require.NoError(t, err)
+	defer n.Close()
+	o, err := n.Own(context.Background(), "")
+	require.NoError(t, err)
+	require.Positive(t, o.DiskBytes)
+	withoutNull(t, o)
+	_, err = n.Own(context.Background(), "r01")
+	require.ErrorIs(t, err, ErrNotReady)
+}
+
+func TestLinksToStrangersAreLeftOut(t *testing.T) {
+	v := &verified.View{Roster: &member.Roster{Members: []member.Member{{ID: "op"}, {Index: 1, ID: "r01"}}}}
+	o := viewOwn(v, "r01", &own.View{Links: []own.Link{{Member: 0, Up: 3}, {Member: 1}, {Member: math.MaxUint16}}})
+	require.Equal(t, []OwnLink{{Member: "op", Up: 3}}, o.Links)
+}
+
+func TestCoursesOfOthersAreNotBelieved(t *testing.T) {
+	parse := func(id uint64, c *rollout.Course) (*rollout.Course, error) {
+		return parseCourse(canonical.Encode(courseMessage{courseFormat, id, c}), 3)
+	}
+	stages := func(s ...rollout.CourseStage) *rollout.Course { return &rollout.Course{Stages: s} }
+	metric := rollout.CourseMetric{Watch: rollout.Watch{Name: "x"}, Finding: "robot 0 \x1b[2J\n" + strings.Repeat("é", 500)}
+	for name, c := range map[string]*rollout.Course{
+		"none":             nil,
+		"no such stage":    stages(rollout.CourseStage{Stage: 99}),
+		"twice":            stages(rollout.CourseStage{Stage: order.Canary}, rollout.CourseStage{Stage: order.Canary}),
+		"backwards":        stages(rollout.CourseStage{Stage: order.Soak}, rollout.CourseStage{Stage: order.Canary}),
+		"wave 0":           stages(rollout.CourseStage{Stage: order.Wave}),
+		"wave 200":         stages(rollout.CourseStage{Stage: order.Wave, Wave: 200}),
+		"too many robots":  stages(rollout.CourseStage{Stage: order.Soak, Robots: slices.Repeat(member.Set{255}, 200)}),
+		"too many metrics": {Metrics: slices.Repeat([]rollout.CourseMetric{metric}, 9)},
+		"no name":          {Metrics: []rollout.CourseMetric{{Watch: rollout.Watch{Name: "\x1b"}}}},
+	} {
+		_, err := parse(3, c)
+		require.Error(t, err, name)
+	}
+	_, err := parse(4, &rollout.Course{})
+	require.Error(t, err, "of another rollout")
+
+	largest := &rollout.Course{Metrics: slices.Repeat([]rollout.CourseMetric{metric}, rollout.MaxWatched)}
+	for wave := range uint8(rollout.MaxWaves) {
+		largest.Stages = append(largest.Stages, rollout.CourseStage{Stage: order.Wave, Wave: wave + 1, Robots: slices.Repeat(member.Set{255}, member.MaxMembers/8)})
+	}
+	c, err := parse(3, largest)
+	require.NoError(t, err)
+	got := viewCourse(&verified.View{Roster: &member.Roster{Members: []member.Member{{ID: "r00"}}}}, "r00", 3, c)
+	require.Regexp(t, `^r00 \[2J é+$`, got.Metrics[0].Finding)
+	require.LessOrEqual(t, len(got.Metrics[0].Finding), maxFindingBytes)
+}
