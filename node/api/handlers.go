@@ -171,9 +171,7 @@ func (s *Server) postDecision(r *http.Request) (any, error) {
 
 // postLevel is apart from postDecision, for no signature guards it.
 func (s *Server) postLevel(r *http.Request) (any, error) {
-	var q struct {
-		Level uint `json:"level"`
-	}
+	var q levelRequest
 	if err := input(r, &q); err != nil {
 		return nil, err
 	}
@@ -208,9 +206,7 @@ func (s *Server) postTrust(r *http.Request) (any, error) {
 }
 
 func (s *Server) postImport(r *http.Request) (any, error) {
-	var q struct {
-		Path string `json:"path"`
-	}
+	var q importRequest
 	if err := input(r, &q); err != nil {
 		return nil, err
 	}
@@ -253,9 +249,7 @@ func (s *Server) postInvite(r *http.Request) (any, error) {
 }
 
 func (s *Server) postLabels(r *http.Request) (any, error) {
-	var q struct {
-		Labels map[string]string `json:"labels"`
-	}
+	var q labelsRequest
 	if err := input(r, &q); err != nil {
 		return nil, err
 	}
@@ -271,11 +265,7 @@ func (s *Server) postRevoke(r *http.Request) (any, error) {
 }
 
 func (s *Server) postBegin(r *http.Request) (any, error) {
-	var q struct {
-		Voters int    `json:"voters"`
-		After  uint32 `json:"after"` // the generation to end; 0 starts the first
-		Renew  bool   `json:"renew"` // begin the next one with the voters of this one
-	}
+	var q beginRequest
 	if err := input(r, &q); err != nil {
 		return nil, err
 	}
@@ -299,9 +289,7 @@ func (s *Server) postBegin(r *http.Request) (any, error) {
 }
 
 func (s *Server) postReach(r *http.Request) (any, error) {
-	var q struct {
-		Address string `json:"address"`
-	}
+	var q reachRequest
 	if err := input(r, &q); err != nil {
 		return nil, err
 	}
@@ -326,10 +314,7 @@ func (s *Server) postConditions(r *http.Request) (any, error) {
 }
 
 func (s *Server) postRollback(r *http.Request) (any, error) {
-	var q struct {
-		Component string `json:"component"`
-		Reason    string `json:"reason"`
-	}
+	var q rollbackRequest
 	if err := input(r, &q); err != nil {
 		return nil, err
 	}

@@ -20,6 +20,7 @@ func (s *Server) postCollect(r *http.Request) (any, error) {
 	return s.n.Collect(r.Context(), q.DryRun)
 }
 
+// A collectRequest asks to remove the images that nobody needs.
 type collectRequest struct {
 	DryRun bool `json:"dry_run"`
 }
