@@ -52,11 +52,14 @@ func (c *cli) prompt(f *os.File, question string, read func() ([]byte, error)) (
 // notDone is the end of a command whose question nobody has said yes to.
 func notDone() error { return problem(api.Interrupted, "", "nothing was done") }
 
+// errNobodyToAsk says that a passphrase is needed, and none was given.
+var errNobodyToAsk = problem(api.Usage, "set STARLING_PASSPHRASE, or name a file with --passphrase-file", "the keys are sealed under a passphrase, and there is no terminal to ask on")
+
 // ask reads a passphrase from the terminal.
 func (c *cli) ask(prompt string) ([]byte, error) {
 	f, ok := c.terminal()
 	if !ok {
-		return nil, problem(api.Usage, "set STARLING_PASSPHRASE, or name a file with --passphrase-file", "the keys are sealed under a passphrase, and there is no terminal to ask on")
+		return nil, errNobodyToAsk
 	}
 	p, err := c.prompt(f, prompt+": ", func() ([]byte, error) {
 		p, err := term.ReadPassword(int(f.Fd()))

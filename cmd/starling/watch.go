@@ -39,11 +39,15 @@ func outcomeOf(r *node.RolloutView) error {
 }
 
 func (c *cli) watchCommand() *cobra.Command {
-	return &cobra.Command{
+	var lines bool
+	cmd := &cobra.Command{
 		Use:   "watch [ID]",
-		Short: "Print one line for each step of a rollout, until it is over",
-		Long: `Print one line whenever the rollout or a robot in it moves, until the rollout is
-over. Leaving the watch changes nothing. The exit code is that of rollout wait.`,
+		Short: "Show a rollout as it goes, until it is over",
+		Long: `Show a rollout until it is over. On a terminal of 60 columns or more it is a live
+tree of stages and robots: arrows or j and k select, Enter unfolds a stage, e explains,
+p pauses and resumes, h freezes all updates, q leaves. Elsewhere, and with --lines or
+--json, one line is printed whenever the rollout or a robot in it moves.
+Leaving the watch changes nothing. The exit code is that of rollout wait.`,
 		Example: `  starling rollout watch
   starling rollout watch 3
   starling rollout watch --json --timeout 1h`,
@@ -59,7 +63,12 @@ over. Leaving the watch changes nothing. The exit code is that of rollout wait.`
 				return err
 			}
 			defer cl.Close()
-			r, err := c.follow(cmd.Context(), cl, id, nil)
+			var r *node.RolloutView
+			if view := c.treeView(); view != nil && !lines {
+				r, err = c.followInTree(cmd.Context(), cl, id, view)
+			} else {
+				r, err = c.follow(cmd.Context(), cl, id, nil)
+			}
 			if err != nil {
 				return err
 			}
@@ -67,12 +76,25 @@ over. Leaving the watch changes nothing. The exit code is that of rollout wait.`
 			return outcomeOf(r)
 		},
 	}
+	cmd.Flags().BoolVar(&lines, "lines", false, "print one line for each change, also on a terminal")
+	return cmd
 }
 
 // follow prints the steps of a rollout until it is over, or has one of the statuses
 // in stop, and returns it. An id of 0 is the last rollout.
 func (c *cli) follow(ctx context.Context, cl *api.Client, id uint64, stop []string) (*node.RolloutView, error) {
-	w, wasOpen := &watcher{c: c, cl: cl}, false
+	var w *watcher
+	return followWith(ctx, cl, id, stop, func(s *node.Status, r *node.RolloutView) error {
+		if w == nil || r.ID != id {
+			w, id = &watcher{c: c, cl: cl}, r.ID
+		}
+		return w.show(ctx, s, r)
+	})
+}
+
+// followWith is follow that prints nothing, and calls show with each status instead.
+func followWith(ctx context.Context, cl *api.Client, id uint64, stop []string, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
+	wasOpen := false
 	for s, err := range cl.Watch(ctx) {
 		if err != nil {
 			return nil, err
@@ -92,16 +114,16 @@ func (c *cli) follow(ctx context.Context, cl *api.Client, id uint64, stop []stri
 			r = &d.RolloutView
 			r.Final = true
 		}
-		if err := w.show(ctx, s, r); err != nil {
+		if err := show(s, r); err != nil {
 			return nil, err
 		}
 		if wasOpen = wasOpen || !r.Final && !benchTookBack(r); wasOpen {
 			if next := afterBench(ctx, cl, r); next != 0 {
-				return c.follow(ctx, cl, next, stop)
+				return followWith(ctx, cl, next, stop, show)
 			}
 		}
 		if r.Final || slices.Contains(stop, r.Status) {
-			return settle(ctx, cl, r, func(s *node.Status, r *node.RolloutView) error { return w.show(ctx, s, r) })
+			return settle(ctx, cl, r, show)
 		}
 	}
 	return nil, ended(ctx, "stopped watching; rollout %d goes on", id)

@@ -1,0 +1,147 @@
+package tree
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+)
+
+// A branch is a stage with its robots, or the robots that no known stage has. A robot is in one branch.
+type branch struct {
+	name   string
+	stage  *sight.Stage // nil for the other robots
+	robots []*robot     // the most urgent first
+}
+
+// others names the branch of the robots that no known stage has.
+const others = "other robots"
+
+func (b *branch) open() bool { return b.stage != nil && b.stage.Open }
+
+// A robot is a member in the light of one rollout.
+type robot struct {
+	name     string
+	mark     sight.Mark
+	text     string
+	since    time.Time // when it went away; zero if it is there
+	fetching bool
+	progress int  // per mille
+	turn     bool // it may switch now
+	missing  bool
+	shown    bool // it has a row, and is not only counted
+}
+
+// branchesOf sorts the robots of a scene into the stages of r. The open stage chooses first.
+func branchesOf(s Scene, r *sight.Rollout) []*branch {
+	members := make(map[string]*sight.Member, len(s.Frame.Members))
+	for _, m := range s.Frame.Members {
+		members[m.Name] = m
+	}
+	take := func(b *branch, names, batch []string) {
+		for _, name := range names {
+			if m := members[name]; m != nil {
+				delete(members, name)
+				one := robotOf(m, r.Component)
+				one.turn, one.missing = slices.Contains(batch, name), slices.Contains(s.Missing, name)
+				b.robots = append(b.robots, one)
+			}
+		}
+		slices.SortStableFunc(b.robots, moreUrgent)
+	}
+	all := make([]*branch, len(r.Stages))
+	for i := range r.Stages {
+		if all[i] = (&branch{name: r.Stages[i].Name, stage: &r.Stages[i]}); all[i].open() {
+			take(all[i], r.Stages[i].Robots, r.Stages[i].Batch)
+		}
+	}
+	for _, b := range all {
+		if !b.open() && !b.stage.All {
+			take(b, b.stage.Robots, nil)
+		}
+	}
+	var names []string
+	for _, m := range s.Frame.Members {
+		if m.Program(r.Component) != nil || m.Robot && len(m.Programs) == 0 {
+			names = append(names, m.Name)
+		}
+	}
+	rest := &branch{name: others}
+	if take(rest, names, nil); len(rest.robots) > 0 {
+		all = append(all, rest)
+	}
+	return all
+}
+
+func robotOf(m *sight.Member, component string) *robot {
+	out := &robot{name: m.Name, mark: m.Mark, text: m.Text}
+	switch p := m.Program(component); {
+	case m.Mark == sight.Away:
+		out.since = m.Since
+	case p != nil:
+		out.mark, out.text, out.fetching, out.progress = p.Mark, p.Text, p.Phase == "fetching", int(p.Progress)
+	default: // its mark is that of another component
+		out.mark = sight.Idle
+	}
+	return out
+}
+
+// urgency is lower for a robot that needs a look more. Below calm it needs one.
+func (r *robot) urgency() int {
+	at := slices.Index(byUrgency, r.mark)
+	switch {
+	case r.mark == sight.Failed:
+		return 0
+	case r.missing || r.turn && r.mark != sight.Done: // the rollout waits for these
+		return at
+	case r.mark == sight.Away || r.mark == sight.Busy:
+		return len(byUrgency) + at
+	}
+	return calm + at
+}
+
+const calm = 12 // twice as many as there are marks
+
+func moreUrgent(a, b *robot) int { return cmp.Compare(a.urgency(), b.urgency()) }
+
+// choose gives rows to robots, at most so many beside those of the unfolded branches. First come the
+// selected one, those that have failed or are missing, and those of the open stage that need a look.
+// The rest of the open stage has rows if all of it fits, and so have those that need a look in
+// other stages, and then all: a few of many that are alike would say less than their count.
+func choose(all []*branch, rows int, selected string, unfolded map[string]bool) {
+	var first, quiet, elsewhere, everybody []*robot
+	anyOpen := slices.ContainsFunc(all, func(b *branch) bool { return b.open() && len(b.robots) > 0 })
+	for _, b := range all {
+		for _, r := range b.robots {
+			switch urgent := r.urgency() < calm; {
+			case unfolded[b.name]:
+				r.shown = true
+			case r.mark == sight.Failed || r.missing || urgent && (b.open() || !anyOpen):
+				first = append(first, r)
+			case b.open():
+				quiet = append(quiet, r)
+			case urgent:
+				elsewhere = append(elsewhere, r)
+			}
+			everybody = append(everybody, r)
+			if r.name == selected && !r.shown {
+				r.shown = true
+				rows--
+			}
+		}
+	}
+	slices.SortStableFunc(first, moreUrgent)
+	for i, some := range [][]*robot{first, quiet, elsewhere, everybody} {
+		some = slices.DeleteFunc(some, func(r *robot) bool { return r.shown })
+		if i == 0 {
+			some = some[:min(len(some), max(rows, 0))]
+		}
+		if len(some) <= rows {
+			rows -= len(some)
+			for _, r := range some {
+				r.shown = true
+			}
+		}
+	}
+}

@@ -1,0 +1,204 @@
+package tree
+
+import (
+	"context"
+	"math"
+	"strings"
+	"time"
+
+	tea "charm.land/bubbletea/v2"
+)
+
+// A model is the state of a view. Bubble Tea's loop owns it; commands read only view and ctx.
+type model struct {
+	screen
+	view *View
+	ctx  context.Context // of Run: Update has no argument for it
+
+	panel *panel // nil while the tree is shown
+	// halt and steer, which pauses and resumes, are the last action of each kind, or nil.
+	// Neither waits for the other.
+	halt, steer *action
+	typed       []byte // of a passphrase
+
+	over, left, interrupted bool
+}
+
+// isOver says that View.Over is closed.
+type isOver struct{}
+
+func (m *model) Init() tea.Cmd { return nil }
+
+func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	var cmd tea.Cmd
+	switch msg := msg.(type) {
+	case tea.WindowSizeMsg:
+		m.width, m.height = msg.Width, msg.Height
+	case Scene:
+		m.show(msg)
+		cmd = m.refresh()
+	case isOver:
+		m.over = true
+	case acted:
+		m.finish(msg)
+	case explained:
+		msg.panel.asking, msg.panel.answer, msg.panel.err = false, msg.answer, msg.err
+	case tea.PasteMsg:
+		m.write(strings.TrimRight(msg.Content, "\r\n"))
+	case tea.KeyPressMsg:
+		cmd = m.press(msg)
+	}
+	if m.interrupted || (m.over || m.left) && !m.halt.pending() && !m.steer.pending() {
+		cmd = tea.Quit
+	}
+	return m, cmd
+}
+
+func (m *model) press(key tea.KeyPressMsg) tea.Cmd {
+	switch name, a := key.String(), m.asking(); {
+	case name == "ctrl+c":
+		m.interrupted = true
+	case name == "ctrl+z":
+		return tea.Suspend
+	case name == "ctrl+l":
+		return tea.ClearScreen
+	case a != nil:
+		return m.answer(a, key)
+	case name == "h":
+		m.askHalt()
+	case name == "q":
+		m.left = true
+	case m.rollout == nil: // the other keys are about it
+	case name == "p":
+		return m.pauseOrResume()
+	case name == "e" && m.panel == nil:
+		m.panel = &panel{robot: m.selected.robot}
+		return m.refresh()
+	case name == "e" || name == "esc":
+		m.back()
+	default:
+		m.navigate(name)
+	}
+	return nil
+}
+
+// back closes the panel, or else puts away what has been said, and the selection.
+func (m *model) back() {
+	if m.panel != nil {
+		m.panel = nil
+		return
+	}
+	if !m.halt.pending() {
+		m.halt = nil
+	}
+	if !m.steer.pending() {
+		m.steer = nil
+	}
+	m.selected = spot{}
+}
+
+func (m *model) navigate(key string) {
+	page, all := max(1, m.height/2), math.MaxInt32/2
+	by := map[string]int{"down": 1, "j": 1, "up": -1, "k": -1, "pgdown": page, "pgup": -page, "end": all, "G": all, "home": -all, "g": -all}[key]
+	switch {
+	case m.panel != nil:
+		m.panel.top += by
+	case by != 0:
+		m.move(by, m.foot())
+	case key == "enter" || key == "space":
+		m.unfold(!m.unfolded[m.selected.branch])
+	case key == "right" || key == "left":
+		m.unfold(key == "right")
+	}
+}
+
+// now is the time by the frames' clock; zero before the first.
+func (m *model) now() time.Time {
+	if m.scene.Frame == nil {
+		return time.Time{}
+	}
+	return m.scene.Frame.Time
+}
+
+func (m *model) View() tea.View {
+	v := tea.NewView(strings.Join(m.lines(), "\n"))
+	v.AltScreen = true
+	return v
+}
+
+// lines are the whole screen.
+func (m *model) lines() []string {
+	switch foot := m.foot(); {
+	case m.rollout == nil && m.scene.Frame != nil && m.scene.Frame.Head.Lost != "":
+		return m.fill(m.standing(), foot)
+	case m.rollout == nil:
+		return m.fill([]string{m.style.draw("asking the node…")}, foot)
+	case m.panel != nil:
+		return m.explanation(m.panel, foot)
+	default:
+		return m.tree(foot)
+	}
+}
+
+// foot is what keys have done, and what they can do now.
+func (m *model) foot() []string {
+	most := max(2, m.height/8)
+	lines := append(m.note(m.steer, most), m.note(m.halt, most)...)
+	if a := m.asking(); a != nil {
+		return append(lines, m.prompt(a)...)
+	}
+	switch {
+	case m.left || m.over:
+		return append(lines, m.keys("h halt", "ctrl-c leave before that is done"))
+	case m.rollout == nil:
+		return append(lines, m.keys("h halt", "q leave"))
+	}
+	keys := []string{"h halt"}
+	switch m.rollout.Status {
+	case "running":
+		keys = append(keys, "p pause")
+	case "held":
+		keys = append(keys, "p resume")
+	}
+	switch {
+	case m.panel != nil:
+		keys = append(keys, "esc back", "q leave", "j/k scroll")
+	case m.selected == spot{}:
+		keys = append(keys, "e explain", "q leave (it goes on)", "j/k select")
+	case m.unfolded[m.selected.branch]:
+		keys = append(keys, "e explain", "q leave", "enter fold", "j/k select")
+	default:
+		keys = append(keys, "e explain", "q leave", "enter unfold", "j/k select")
+	}
+	return append(lines, m.keys(keys...))
+}
+
+// keys is a line with as many as fit of keys, each with what it does after a space.
+func (m *model) keys(keys ...string) (line string) {
+	for i, k := range keys {
+		key, does, _ := strings.Cut(k, " ")
+		if k = m.style.paint(bold, "["+key+"]") + " " + does; i > 0 {
+			k = "  " + k
+		}
+		if i > 0 && widthOf(line+k) > m.width {
+			break
+		}
+		line += k
+	}
+	return line
+}
+
+func (m *model) ending() Ending {
+	clear(m.typed)
+	end := Ending{Left: m.left && !m.interrupted, Interrupted: m.interrupted, Scene: m.scene}
+	for _, a := range []*action{m.steer, m.halt} {
+		if a.pending() {
+			if a.err = errNotDone; a.step == running {
+				a.err = errCutOff
+			}
+			a.step = finished
+		}
+		end.Notes = append(end.Notes, m.note(a, whole)...)
+	}
+	return end
+}

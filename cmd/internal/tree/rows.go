@@ -1,0 +1,201 @@
+package tree
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/charmbracelet/x/ansi"
+
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+)
+
+// A row is a line of the tree.
+type row struct {
+	spot spot // zero if it cannot be selected
+	text string
+}
+
+// A spot is what is selected. It stays on a robot while rows come and go.
+type spot struct {
+	branch, robot string
+	count         bool // the line that counts a branch's folded robots
+}
+
+// is reports whether two spots are the same; a robot may have moved to another branch.
+func (a spot) is(b spot) bool { return a != spot{} && (a == b || a.robot != "" && a.robot == b.robot) }
+
+const (
+	// minRobots have rows however low the screen is; then the tree scrolls.
+	minRobots = 3
+	// maxName bounds the columns of a robot's name.
+	maxName = 20
+	// gutter is left of the tree, for the sign of what is selected.
+	gutter = 2
+)
+
+// rows are the tree with as many robots as fit into so many lines.
+func (s *screen) rows(lines int) []row {
+	for robots := max(lines, minRobots); ; {
+		all := branchesOf(s.scene, s.rollout)
+		choose(all, robots, s.selected.robot, s.unfolded)
+		rows, chosen := s.rowsOf(all), 0
+		for _, r := range rows {
+			if r.spot.robot != "" && !s.unfolded[r.spot.branch] {
+				chosen++
+			}
+		}
+		if len(rows) <= lines || robots == minRobots {
+			return rows
+		}
+		over := len(rows) - lines - len(all) // each branch may lose the line of its count
+		robots = max(minRobots, min(robots, chosen)-max(1, over))
+	}
+}
+
+// columns are the widths that line up the rows of a tree.
+type columns struct{ stage, count, robot int }
+
+func (s *screen) rowsOf(all []*branch) (rows []row) {
+	var col columns
+	for _, b := range all {
+		col.stage, col.count = max(col.stage, widthOf(s.style.tame(b.name))), max(col.count, len(b.count()))
+		for _, r := range b.robots {
+			if r.shown {
+				col.robot = min(maxName, max(col.robot, widthOf(s.style.tame(r.name))))
+			}
+		}
+	}
+	for i, b := range all {
+		fork, trunk := "├─ ", "│  "
+		if i == len(all)-1 {
+			fork, trunk = "└─ ", "   "
+		}
+		rows = append(rows, s.branchRows(b, col, fork, trunk)...)
+	}
+	return rows
+}
+
+// count is how many of a stage's robots run the release.
+func (b *branch) count() string {
+	switch {
+	case b.stage == nil:
+		return fmt.Sprint(len(b.robots))
+	case len(b.stage.Robots) == 0:
+		return ""
+	}
+	return fmt.Sprintf("%d/%d", b.stage.Run, len(b.stage.Robots))
+}
+
+func (s *screen) branchRows(b *branch, col columns, fork, trunk string) []row {
+	st, width := s.style, s.width-gutter
+	lines := func(text string) string { return st.paint(faint, st.draw(text)) }
+	var shown, folded []*robot
+	for _, r := range b.robots {
+		if r.shown {
+			shown = append(shown, r)
+		} else {
+			folded = append(folded, r)
+		}
+	}
+	mark, ink, rule := " ", plain, ""
+	if b.stage != nil {
+		mark, rule = st.mark(b.stage.Mark), b.stage.Rule
+	}
+	if b.open() {
+		ink = bold
+	}
+	at := spot{branch: b.name}
+	head := lines(fork) + mark + " " + s.name(at, ink, b.name, col.stage) + fmt.Sprintf("  %*s", col.count, b.count())
+	if left := s.watchLeft(b); left > 0 {
+		head += "  " + st.paint(bold, "watch "+countdown(left)+" left")
+	}
+	counted := len(folded) > 0 && (len(shown) > 0 || b.open()) // in a line of their own
+	if !counted {
+		if b.stage != nil { // the count says the rest
+			folded = slices.DeleteFunc(folded, func(r *robot) bool { return r.urgency() >= calm })
+		}
+		if len(folded) > 0 {
+			head += "  " + s.tally(folded, width-widthOf(head)-2)
+		}
+	}
+	var below []string
+	switch text := st.tame(rule); {
+	case widthOf(head)+2+widthOf(text) <= width:
+		head += "  " + st.paint(faint, text)
+	case b.open() || s.unfolded[b.name]:
+		below = st.wrap(faint, "  ", rule, width-2*widthOf(trunk), whole)
+	case width-widthOf(head) > maxName:
+		head += "  " + st.paint(faint, st.cut(text, width-widthOf(head)-2))
+	}
+	rows := []row{{at, strings.TrimRight(head, " ")}}
+	twig := "   "
+	if len(shown) > 0 || counted {
+		twig = "│  "
+	}
+	for _, line := range below {
+		rows = append(rows, row{text: lines(trunk+twig) + line})
+	}
+	for i, r := range shown {
+		if twig = "├─ "; i == len(shown)-1 && !counted {
+			twig = "└─ "
+		}
+		at := spot{branch: b.name, robot: r.name}
+		rows = append(rows, row{at, lines(trunk+twig) + st.mark(r.mark) + " " + s.name(at, plain, r.name, col.robot) + "  " + s.robotText(r)})
+	}
+	if counted {
+		at, more := spot{branch: b.name, count: true}, fmt.Sprintf("%d more", len(folded))
+		if len(shown) == 0 {
+			more = fmt.Sprintf("all %d", len(folded))
+		}
+		text := lines(trunk+"└─ ") + s.name(at, plain, more, len(more)) + ": "
+		rows = append(rows, row{at, text + s.tally(folded, width-widthOf(text))})
+	}
+	return rows
+}
+
+// name is that of a row, in so many columns.
+func (s *screen) name(at spot, ink ansi.Style, name string, width int) string {
+	if s.selected.is(at) {
+		ink = inverse
+	}
+	return s.style.paint(ink, s.style.fit(s.style.tame(name), width))
+}
+
+func (s *screen) watchLeft(b *branch) time.Duration {
+	if b.stage == nil || b.stage.WatchEnds.IsZero() {
+		return 0
+	}
+	return b.stage.WatchEnds.Sub(s.seenAt())
+}
+
+func (s *screen) robotText(r *robot) string {
+	text := s.style.tame(r.text)
+	switch {
+	case r.fetching:
+		return s.style.bar(r.progress, min(20, s.width/6)) + "  " + text
+	case !r.since.IsZero():
+		return text + " for " + age(s.seenAt().Sub(r.since))
+	}
+	return text
+}
+
+// tally counts robots by mark, with words if these fit into so many columns.
+func (s *screen) tally(robots []*robot, width int) string {
+	n := map[sight.Mark]int{}
+	for _, r := range robots {
+		n[r.mark]++
+	}
+	var long, short []string
+	for _, m := range byUrgency {
+		if n[m] > 0 {
+			long = append(long, fmt.Sprintf("%s %s %d", s.style.mark(m), marks[m].words, n[m]))
+			short = append(short, fmt.Sprintf("%s %d", s.style.mark(m), n[m]))
+		}
+	}
+	if text := strings.Join(long, "  "); widthOf(text) <= width {
+		return text
+	}
+	return strings.Join(short, "  ")
+}

@@ -1,0 +1,148 @@
+package terminaltest
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/charmbracelet/x/vt"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+)
+
+// patience bounds a wait for what the screen is to show.
+const patience = time.Minute
+
+// A Terminal lasts as long as its test.
+type Terminal struct {
+	// TTY is what a program has as its input and output.
+	TTY *os.File
+
+	t      *testing.T
+	person *os.File
+	was    unix.Termios
+
+	mu       sync.Mutex
+	emulator *vt.Emulator
+	written  []byte
+}
+
+// New makes a terminal, or skips the test where there are none.
+func New(t *testing.T, width, height int) *Terminal {
+	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	if err != nil {
+		t.Skipf("no pseudo terminals here: %v", err)
+	}
+	term := &Terminal{t: t, person: os.NewFile(uintptr(fd), "ptmx"), emulator: vt.NewEmulator(width, height)}
+	require.NoError(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
+	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
+	require.NoError(t, err)
+	term.TTY, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|syscall.O_NOCTTY, 0)
+	require.NoError(t, err)
+	term.was = term.modes()
+	term.Resize(width, height)
+
+	// Both copies end with an error when the terminal is closed.
+	var drawing, answering sync.WaitGroup
+	drawing.Go(func() { _, _ = io.Copy(screen{term}, term.person) })
+	answering.Go(func() {
+		_, _ = io.Copy(term.person, term.emulator)
+		_, _ = io.Copy(io.Discard, term.emulator)
+	})
+	t.Cleanup(func() {
+		term.TTY.Close()
+		term.person.Close()
+		drawing.Wait()
+		term.emulator.InputPipe().(io.Closer).Close()
+		answering.Wait()
+	})
+	return term
+}
+
+// A screen takes what the program writes.
+type screen struct{ *Terminal }
+
+func (s screen) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.written = append(s.written, p...)
+	return s.emulator.Write(p)
+}
+
+func (term *Terminal) modes() unix.Termios {
+	state, err := unix.IoctlGetTermios(int(term.TTY.Fd()), unix.TCGETS)
+	require.NoError(term.t, err)
+	return *state
+}
+
+// Resize changes the window. The kernel tells the processes whose controlling terminal this is.
+func (term *Terminal) Resize(width, height int) {
+	term.mu.Lock()
+	term.emulator.Resize(width, height)
+	term.mu.Unlock()
+	require.NoError(term.t, unix.IoctlSetWinsize(int(term.TTY.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: uint16(width), Row: uint16(height)}))
+}
+
+// Type presses keys, given as the bytes that they send.
+func (term *Terminal) Type(keys string) {
+	_, err := term.person.WriteString(keys)
+	require.NoError(term.t, err)
+}
+
+// Screen is the text that is shown, without spaces at the ends of lines.
+func (term *Terminal) Screen() string {
+	term.mu.Lock()
+	defer term.mu.Unlock()
+	lines := strings.Split(term.emulator.String(), "\n")
+	for i := range lines {
+		lines[i] = strings.TrimRight(lines[i], " ")
+	}
+	return strings.TrimRight(strings.Join(lines, "\n"), "\n") + "\n"
+}
+
+// Written is all that the program has sent to the terminal.
+func (term *Terminal) Written() string {
+	term.mu.Lock()
+	defer term.mu.Unlock()
+	return string(term.written)
+}
+
+// Until waits for a screen of which so is true, and returns it.
+func (term *Terminal) Until(what string, so func(screen string) bool) string {
+	term.t.Helper()
+	look := time.NewTicker(2 * time.Millisecond)
+	defer look.Stop()
+	for late := time.Now().Add(patience); ; <-look.C {
+		s := term.Screen()
+		if so(s) {
+			return s
+		}
+		if time.Now().After(late) {
+			term.t.Fatalf("the screen never showed\n%s\nbut at last\n%s", what, s)
+		}
+	}
+}
+
+// Shows waits for a screen that matches a pattern, in which ^ and $ are the ends of lines.
+func (term *Terminal) Shows(pattern string) string {
+	term.t.Helper()
+	return term.Until(pattern, regexp.MustCompile("(?m)"+pattern).MatchString)
+}
+
+// Restored fails the test unless the terminal is as a shell wants it: its modes as they were,
+// the main screen, and a cursor.
+func (term *Terminal) Restored() {
+	term.t.Helper()
+	require.Equal(term.t, term.was, term.modes())
+	term.Until("the main screen and a cursor", func(string) bool {
+		term.mu.Lock()
+		defer term.mu.Unlock()
+		return !term.emulator.IsAltScreen() && !term.emulator.CursorHidden()
+	})
+}

@@ -1,0 +1,205 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/cmd/internal/tree"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+const (
+	// lostFor is how long the tree waits for an agent that has stopped answering: it may be starting anew.
+	lostFor = time.Minute
+	// lostLook is how often that is tried.
+	lostLook = 500 * time.Millisecond
+	// lastLookTime is how long the agent has for the tree that stays on the screen.
+	lastLookTime = 2 * time.Second
+)
+
+// treeView is a view on the command's terminal; nil if there is none that the tree can have.
+func (c *cli) treeView() *tree.View {
+	in, typed := c.terminal()
+	out, ok := c.out.(*os.File)
+	if kind := os.Getenv("TERM"); !typed || !ok || c.json || kind == "dumb" || kind == "" {
+		return nil
+	}
+	if width, _, err := term.GetSize(int(out.Fd())); err != nil || width < tree.MinWidth {
+		return nil
+	}
+	if front, err := unix.IoctlGetInt(int(in.Fd()), unix.TIOCGPGRP); err == nil && front != unix.Getpgrp() {
+		return nil // in the background, where to take the keys would stop the process
+	}
+	style := tree.Style{ASCII: tree.NeedsASCII(os.Getenv), Colour: !c.noColor && os.Getenv("NO_COLOR") == ""}
+	return &tree.View{In: in, Out: out, Env: os.Environ(), Style: style, Act: c.actInTree}
+}
+
+// actInTree is act, with the errors by which the tree knows to ask for a passphrase.
+func (c *cli) actInTree(ctx context.Context, passphrase []byte, args ...string) (string, error) {
+	said, err := c.act(ctx, passphrase, args...)
+	switch {
+	case errors.Is(err, errWrongPassphrase):
+		return "", tree.ErrPassphrase
+	case errors.Is(err, errNobodyToAsk):
+		return "", tree.ErrLocked
+	}
+	return said, err
+}
+
+// A treeWatch follows one rollout in a view. When and how that ends is decided as for the lines.
+type treeWatch struct {
+	c    *cli
+	cl   *api.Client
+	view *tree.View
+	id   atomic.Uint64 // of the rollout; after a bench run that of the next
+}
+
+// followInTree is follow with the live tree in the place of lines. The last tree stays on the screen.
+func (c *cli) followInTree(ctx context.Context, cl *api.Client, id uint64, view *tree.View) (*node.RolloutView, error) {
+	s, err := cl.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := latest(s, id)
+	if r == nil { // there is none, or only its history
+		return c.follow(ctx, cl, id, nil)
+	}
+	w := &treeWatch{c: c, cl: cl, view: view}
+	w.id.Store(r.ID)
+	var end tree.Ending
+	if !r.Final || len(r.Missing) > 0 {
+		r, end, err = w.live(ctx)
+	}
+	if err == nil {
+		w.printEnd(ctx, r)
+	} else if end.Scene.Frame != nil {
+		w.print(end.Scene)
+	}
+	for _, line := range end.Notes {
+		c.say("%s", line)
+	}
+	if err != nil && end.Left {
+		c.say("%s", problemOf(err).Reason) // that is no error
+		return nil, outcome{api.Interrupted}
+	}
+	return r, err
+}
+
+// live shows the view for as long as the rollout is followed.
+func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Ending, err error) {
+	socket, err := w.c.socket()
+	if err != nil {
+		return nil, end, err
+	}
+	eyes := &sight.Watcher{Sockets: func() []string { return []string{socket} }}
+	scenes, over := make(chan tree.Scene), make(chan struct{})
+	w.view.Scenes, w.view.Over = scenes, over
+	w.view.Explain = func(ctx context.Context, robot string) (*node.Explanation, error) {
+		if cl := eyes.Client(); cl != nil {
+			return cl.Explain(ctx, member.ID(robot))
+		}
+		return w.cl.Explain(ctx, member.ID(robot)) // which says why no node answers
+	}
+	// --timeout ends the following, and that the view, which lets a question be answered first.
+	following, stopFollowing := context.WithCancel(ctx)
+	looking, stopLooking := context.WithCancel(w.c.signal)
+	var beside sync.WaitGroup
+	beside.Go(func() {
+		defer close(over)
+		r, err = w.follow(following)
+	})
+	beside.Go(func() {
+		var f *sight.Frame
+		_ = eyes.Run(looking, func(change *sight.Change) error { // it fails only if this does
+			f = change.Apply(f)
+			select {
+			case scenes <- tree.Scene{Frame: f, Rollout: w.id.Load()}:
+			case <-looking.Done():
+			}
+			return nil
+		})
+	})
+	end, failed := w.view.Run(w.c.signal)
+	stopFollowing()
+	stopLooking()
+	beside.Wait()
+	switch gone := end.Left || end.Interrupted; {
+	case failed != nil:
+		err = problem(api.Failed, "starling watch --lines", "%v", failed)
+	case err == nil:
+	case gone && problemOf(err).Code != api.Interrupted: // while the agent was away
+		err = ended(following, "stopped watching rollout %d: %s", w.id.Load(), problemOf(err).Reason)
+	case !gone && ctx.Err() != nil && problemOf(err).Code == api.Interrupted: // following does not tell that the time is over
+		err = ended(ctx, "%s", problemOf(err).Reason)
+	}
+	return r, end, err
+}
+
+// follow returns the rollout when it is over. It outlasts an agent that is away for less than lostFor.
+func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
+	again := time.NewTicker(lostLook)
+	defer again.Stop()
+	var lost time.Time
+	for {
+		r, err := followWith(ctx, w.cl, w.id.Load(), nil, func(_ *node.Status, r *node.RolloutView) error {
+			w.id.Store(r.ID)
+			lost = time.Time{}
+			return nil
+		})
+		if lost.IsZero() {
+			if lost = time.Now(); !unreachable(err) {
+				return r, err
+			}
+		}
+		// An agent that starts answers before it knows the rollout: any error is tried again.
+		if err == nil || time.Since(lost) > lostFor {
+			return r, err
+		}
+		select {
+		case <-again.C:
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}
+
+// printEnd prints the tree of a rollout that is over, or only its sentence if the agent says no more.
+func (w *treeWatch) printEnd(ctx context.Context, r *node.RolloutView) {
+	ctx, cancel := context.WithTimeout(ctx, lastLookTime)
+	defer cancel()
+	var look sight.Look
+	var err error
+	if look.Status, err = w.cl.Status(ctx); err == nil {
+		look.Nodes, err = w.cl.Nodes(ctx)
+	}
+	if err != nil {
+		w.c.say("%s", r.Text)
+		return
+	}
+	look.Status.Rollout, look.Status.Beside = r, nil // the agent may show another one by now
+	// The tree is whole without these. For robots that are missing, sayMissing names the next step.
+	if x, err := w.cl.Explain(ctx, ""); err == nil && len(r.Missing) == 0 && !w.c.quiet {
+		look.Explain = x
+	}
+	if course, err := w.cl.Course(ctx, r.ID); err == nil {
+		look.Courses = map[uint64]*node.Course{r.ID: course}
+	}
+	w.print(tree.Scene{Frame: sight.Compose(&look, nil), Rollout: r.ID, Missing: r.Missing})
+}
+
+func (w *treeWatch) print(scene tree.Scene) {
+	if width, height, err := term.GetSize(int(w.view.Out.Fd())); err == nil { // else the terminal has gone
+		fmt.Fprint(w.c.out, tree.Picture(scene, w.view.Style, width, height))
+	}
+}
