@@ -26,6 +26,7 @@ const (
 )
 
 var layers = map[string]int{
+	"cmd/internal/tree": composition, "cmd/internal/tree/terminaltest": leaf,
 	"artifacts/canonical": leaf, "artifacts/canonical/vector": leaf, "artifacts/durable": leaf, "artifacts/durable/durabletest": leaf, "artifacts/planted": leaf, "artifacts/executable": leaf, "artifacts/ordered": leaf, "artifacts/internal/processors": leaf, "artifacts/sums": leaf, "artifacts/human": leaf, "artifacts/manifest": leaf, "artifacts/envelope": leaf,
 	"artifacts/wire": leaf, "node/internal/measure": room, "node/internal/pick": machine, "gossip/member": leaf, "consensus/order": leaf, "consensus/internal/stats": leaf, "consensus/order/ordertest": leaf,
 	"netsim/disk": leaf, "netsim/exact": leaf, "netsim/fabric": leaf, "netsim/scenario": leaf, "netsim/scenario/strict": leaf,
@@ -37,8 +38,8 @@ var layers = map[string]int{
 	"cmd/internal/locks": room, "cmd/internal/phrase": room, "cmd/internal/unlocked": adapter,
 	"node/evidence": adapter, "node/internal/logs": room, "node/internal/spool": room, "cmd/internal/preserved": composition,
 	"node": composition, "node/api": composition, "node/daemon": composition,
-	"cmd/internal/tree": composition, "cmd/internal/tree/terminaltest": leaf,
-	"node/audit": adapter, "node/internal/recorder": room, "cmd/internal/audited": composition,
+	"node/internal/own": machine,
+	"node/audit":        adapter, "node/internal/recorder": room, "cmd/internal/audited": composition,
 	"node/internal/alert": machine, "node/internal/alerting": composition, "node/internal/exposition": composition,
 	"cmd/internal/sight": composition,
 	"netsim":             simulator,

@@ -113,29 +113,21 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	s.run("ship 1.1 --version 1.1 --canary r02 --watch 1h --min-healthy 1s --detach --yes")
 	term, _, exit = s.at(80, 24, "watch")
 	term.Shows(`^#1 app 1\.0 → 1\.1  ◐ running`)
-	t.Log("\n" + term.Shows(`◐ canary +1/1(.|\n)*✔ r02  runs 1\.1`))
+	term.Shows(`◐ canary +1/1  watch \d+:\d\d(.|\n)*✔ r02  runs 1\.1(.|\n)*○ final watch`)
 
 	term.Type("p")
 	term.Shows(`^Passphrase for starling rollout pause 1`)
 	term.Type("quite wrong\r")
 	term.Shows(`that is not the passphrase`)
 	term.Type(watchedPassphrase + "\r")
-	t.Log("\n" + term.Shows(`‖ held(.|\n)*^✔ starling rollout pause 1(.|\n)*\[p\] resume`))
+	term.Shows(`‖ held(.|\n)*^✔ starling rollout pause 1(.|\n)*\[p\] resume`)
 	require.Contains(t, s.run("rollout show"), "paused by the operator")
 
-	for !strings.Contains(term.Screen(), "›") { // the stages before it are rows too
-		term.Type("j")
-		term.Shows(`^›`)
-	}
-	for !regexp.MustCompile(`(?m)^›.* r02 `).MatchString(term.Screen()) {
-		selected := regexp.MustCompile(`(?m)^›.{16}`)
-		was := selected.FindString(term.Screen())
-		term.Type("\x1b[B")
-		term.Until("the next row", func(screen string) bool { now := selected.FindString(screen); return now != was && now != "" })
-	}
+	term.Type("j\x1b[B")
+	term.Shows(`^›.* r02 `)
 	term.Type("e")
 	said, _, _ := strings.Cut(s.run("rollout explain r02"), "\n")
-	t.Log("\n" + term.Shows(`^`+regexp.QuoteMeta(said[:min(len(said), 12)])+`(.|\n)*^r02 as seen by `))
+	term.Shows(`^`+regexp.QuoteMeta(said[:min(len(said), 12)])+`(.|\n)*^r02 as seen by `)
 
 	term.Type("h")
 	term.Shows(`^Freeze all updates`)
@@ -153,7 +145,7 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	// It outlasts its agent.
 	require.NoError(t, agent.Process.Signal(syscall.SIGTERM))
 	agentExit()
-	t.Log("\n" + term.Shows(`s ago(.|\n)*^\? nothing new is seen: `))
+	term.Shows(`s ago(.|\n)*^\? nothing new is seen: `)
 	s.start(s.command("agent", givenPassphrase))
 	term.Until("the agent again", func(screen string) bool {
 		return strings.Contains(screen, "held") && !strings.Contains(screen, "nothing new is seen")
@@ -162,7 +154,7 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	term.Type("q")
 	require.Equal(t, 130, exit(), "0 would say that it is done")
 	term.Restored()
-	t.Log("\n" + term.Shows(`^#1 app(.|\n)*^stopped watching`))
+	term.Shows(`^#1 app(.|\n)*^stopped watching`)
 	require.NotContains(t, term.Written(), "horse")
 
 	s.leavesInEveryWay()
@@ -177,7 +169,7 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	s.start(s.command("rollback --yes", givenPassphrase))
 	require.Equal(t, 3, exit())
 	term.Restored()
-	t.Log("\n" + term.Shows(`^#1 app 1\.0 → 1\.1  ✘ reverted(.|\n)*rolled back by the operator`))
+	term.Shows(`^#1 app 1\.0 → 1\.1  ✘ reverted(.|\n)*rolled back by the operator`)
 }
 
 func (s watched) leavesInEveryWay() {
@@ -196,7 +188,14 @@ func (s watched) leavesInEveryWay() {
 		term.Shows(`^error: stopped watching; rollout 1 goes on`)
 		require.NotRegexp(s.t, `\x1b\[[0-9;]*[1-9][0-9;]*m`, term.Written())
 	}
-	term, _, exit := s.at(80, 24, "watch --timeout 300ms")
+	term, _, exit := s.at(80, 24, "watch", "STARLING_PASSPHRASE=an old one")
+	term.Shows(`\[h\] halt`)
+	term.Type("hy")
+	term.Shows(`not the passphrase.*\nPassphrase for starling freeze`)
+	term.Type("\x03")
+	require.Equal(s.t, 130, exit())
+
+	term, _, exit = s.at(80, 24, "watch --timeout 300ms")
 	require.Equal(s.t, 5, exit())
 	term.Restored()
 	term.Shows(`^error: stopped watching; rollout 1 goes on`)

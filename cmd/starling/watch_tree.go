@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/cmd/internal/tree"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -49,7 +50,8 @@ func (c *cli) treeView() *tree.View {
 func (c *cli) actInTree(ctx context.Context, passphrase []byte, args ...string) (string, error) {
 	said, err := c.act(ctx, passphrase, args...)
 	switch {
-	case errors.Is(err, errWrongPassphrase):
+	case err == nil:
+	case errors.Is(err, errWrongPassphrase), problemOf(err).Next == problemOf(trust.ErrPassphrase).Next: // typed, or given
 		return "", tree.ErrPassphrase
 	case errors.Is(err, errNobodyToAsk):
 		return "", tree.ErrLocked

@@ -103,19 +103,26 @@ func (m *model) finish(msg acted) {
 	a.step, a.said, a.err, a.endedAt = finished, msg.said, msg.err, m.now()
 }
 
+// shorten drops what a pause or resume has printed once the verdict says the same: that goes on, and this would grow old.
+func (m *model) shorten() {
+	if a := m.steer; a != nil && m.rollout != nil && strings.HasPrefix(a.said, m.rollout.Text+"\n") {
+		a.said = ""
+	}
+}
+
 // answer takes a key for the question of a.
 func (m *model) answer(a *action, key tea.KeyPressMsg) tea.Cmd {
 	switch name := key.String(); {
 	case a.step == confirming && (name == "y" || name == "Y"):
 		return m.start(a, nil)
-	case a.step == confirming && name == "h":
+	case a.step == confirming && name == "h" || name == "alt+h": // that is Esc and h, pressed fast
 		if a != m.halt {
+			m.erase(len(m.typed))
 			m.steer = nil
 			m.askHalt()
 		}
 	case a.step == confirming || name == "esc":
-		clear(m.typed)
-		m.typed = nil
+		m.erase(len(m.typed))
 		a.step, a.err, a.endedAt = finished, errNotDone, m.now()
 	case name == "enter" && len(m.typed) > 0:
 		passphrase := m.typed
@@ -171,9 +178,7 @@ func (m *model) note(a *action, most int) (lines []string) {
 	default:
 		lines = st.wrap(green, st.shape(sight.Done)+" ", a.command(), m.width, 1)
 		for line := range strings.Lines(a.said) {
-			if m.rollout == nil || line != m.rollout.Text+"\n" { // the verdict says that
-				lines = append(lines, st.wrap(plain, "  ", line, m.width, max(1, most-1))...)
-			}
+			lines = append(lines, st.wrap(plain, "  ", line, m.width, max(1, most-1))...)
 		}
 	}
 	return lines
@@ -190,5 +195,8 @@ func (m *model) prompt(a *action) []string {
 		lines = st.wrap(red, st.shape(sight.Failed)+" ", "that is not the passphrase; type it again", m.width, 1)
 	}
 	lines = append(lines, st.wrap(bold, "", "Passphrase for "+a.command()+" (not shown):", m.width, 2)...)
-	return append(lines, m.keys("enter sign", "esc do nothing"))
+	if a == m.halt {
+		return append(lines, m.keys("enter sign", "esc do nothing"))
+	}
+	return append(lines, m.keys("enter sign", "esc do nothing", "esc,h halt"))
 }

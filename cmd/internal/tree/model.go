@@ -48,6 +48,7 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case tea.KeyPressMsg:
 		cmd = m.press(msg)
 	}
+	m.shorten()
 	if m.interrupted || (m.over || m.left) && !m.halt.pending() && !m.steer.pending() {
 		cmd = tea.Quit
 	}
@@ -64,7 +65,7 @@ func (m *model) press(key tea.KeyPressMsg) tea.Cmd {
 		return tea.ClearScreen
 	case a != nil:
 		return m.answer(a, key)
-	case name == "h":
+	case name == "h" || name == "alt+h":
 		m.askHalt()
 	case name == "q":
 		m.left = true
@@ -198,7 +199,9 @@ func (m *model) ending() Ending {
 			}
 			a.step = finished
 		}
-		end.Notes = append(end.Notes, m.note(a, whole)...)
+		if a != nil && (a == m.halt || a.err != nil || m.left) { // else the last tree says what has come of it
+			end.Notes = append(end.Notes, m.note(a, whole)...)
+		}
 	}
 	return end
 }

@@ -176,7 +176,7 @@ func (s *screen) robotText(r *robot) string {
 	case r.fetching:
 		return s.style.bar(r.progress, min(20, s.width/6)) + "  " + text
 	case !r.since.IsZero():
-		return text + " for " + age(s.seenAt().Sub(r.since))
+		return text + " (" + age(s.seenAt().Sub(r.since)) + " so far)"
 	}
 	return text
 }

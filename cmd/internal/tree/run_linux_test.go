@@ -191,6 +191,8 @@ func TestAHaltWaitsForNothing(t *testing.T) {
 	r.Type("secret\r")
 	r.runs("freeze", "secret") <- nil
 	r.Shows(`^✔ starling freeze\n(.|\n)*^Passphrase for starling rollout pause`)
+	r.Type("sec\x1bhy") // nor for a passphrase that is half typed
+	r.runs("freeze", "") <- nil
 }
 
 func TestNothingIsDoneWithoutAYes(t *testing.T) {
