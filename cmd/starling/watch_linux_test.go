@@ -127,7 +127,7 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	term.Shows(`^›.* r02 `)
 	term.Type("e")
 	said, _, _ := strings.Cut(s.run("rollout explain r02"), "\n")
-	term.Shows(`^`+regexp.QuoteMeta(said[:min(len(said), 12)])+`(.|\n)*^r02 as seen by `)
+	term.Shows(`^` + regexp.QuoteMeta(said[:min(len(said), 12)]) + `(.|\n)*^r02 as seen by `)
 
 	term.Type("h")
 	term.Shows(`^Freeze all updates`)
