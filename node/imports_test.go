@@ -26,6 +26,7 @@ const (
 )
 
 var layers = map[string]int{
+	"cmd/internal/tree": composition, "cmd/internal/tree/terminaltest": leaf,
 	"artifacts/canonical": leaf, "artifacts/canonical/vector": leaf, "artifacts/durable": leaf, "artifacts/durable/durabletest": leaf, "artifacts/planted": leaf, "artifacts/executable": leaf, "artifacts/ordered": leaf, "artifacts/internal/processors": leaf, "artifacts/sums": leaf, "artifacts/human": leaf, "artifacts/manifest": leaf, "artifacts/envelope": leaf,
 	"artifacts/wire": leaf, "node/internal/measure": room, "node/internal/pick": machine, "gossip/member": leaf, "consensus/order": leaf, "consensus/internal/stats": leaf, "consensus/order/ordertest": leaf,
 	"netsim/disk": leaf, "netsim/exact": leaf, "netsim/fabric": leaf, "netsim/scenario": leaf, "netsim/scenario/strict": leaf,
@@ -62,6 +63,7 @@ var within = map[string][]string{
 	"cmd/internal/preserved":    {"node"},
 	"cmd/internal/sight":        {"node", "node/api"},
 	"node/api":                  {"node"},
+	"cmd/internal/tree":         {"node", "node/api", "cmd/internal/sight"},
 	"node/daemon":               {"node", "node/api", "node/internal/alerting", "node/internal/exposition"},
 	"node/internal/alerting":    {"node", "node/api"},
 	"node/internal/exposition":  {"node", "node/api"},
@@ -75,6 +77,8 @@ var owners = map[string]string{
 	"github.com/theupdateframework/":  "artifacts/trust",
 	"github.com/PlakarKorp/":          "artifacts/bundle",
 	"github.com/spf13/cobra":          "cmd/starling cmd/netsim",
+	"charm.land/":                     "cmd/internal/tree",
+	"github.com/charmbracelet/":       "cmd/internal/tree cmd/internal/tree/terminaltest",
 	"github.com/goccy/go-yaml":        "node/config netsim/scenario/strict",
 	"github.com/pelletier/":           "cmd/internal/locks",
 	"golang.org/x/mod/":               "cmd/internal/locks",
