@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/onlooker"
 	"github.com/starling-swarm/starling/artifacts/pace"
 )
 
@@ -68,7 +69,7 @@ func (p *shaper) step(n int) int {
 
 // refreshHealth looks at the members if that was long ago.
 func (p *shaper) refreshHealth() {
-	if p.look == nil {
+	if p.look == nil || onlooker.Looks() {
 		return
 	}
 	now := time.Now()

@@ -26,11 +26,14 @@ type collector struct {
 	made uint64
 }
 
-// sleep collects garbage meanwhile.
+// sleep collects garbage meanwhile, and lets the machines be watched.
 func (c *collector) sleep(w *World, d time.Duration) {
 	robots := uint64(len(w.allRobots()))
 	enough := collectAfter + collectAfterEach*robots + afterEachOfTheFirst*min(robots, firstRobots)
-	for range d / garbageLook {
+	for i := range d / garbageLook {
+		if i*garbageLook%watchEvery == 0 {
+			w.showMachines()
+		}
 		made := perEvent*w.net.Happened() + perGossipByte*w.net.Carried(7946) + perByte*(w.net.Carried(7947)+w.net.Carried(7948))
 		if made-c.made >= enough || time.Since(c.last) >= collectEvery {
 			c.last, c.made = time.Now(), made

@@ -32,6 +32,9 @@ type Options struct {
 	Said func(Note)
 	// Beat hears how far the run is, every few virtual seconds; nil is nobody.
 	Beat func(Beat)
+	// Watch is shown the machines that are there, operators first, every half second of virtual
+	// time and at the end; nil is nobody. It runs in exact.Aside, and must keep to its rules.
+	Watch func([]Watched)
 	// Plan is shipped instead of the scenario's own plan flags, where the story ships its
 	// release; nil is none. See Rehearsal.
 	Plan *rollout.Plan
@@ -81,7 +84,7 @@ func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 		return nil, err
 	}
 	w := &World{
-		scenario: s, expect: &s.Expect, clocks: clocks, seed: o.Seed, swarm: "netsim", dir: o.Dir, log: o.Log, trace: exact.NewWriter(nil), events: o.Trace,
+		scenario: s, expect: &s.Expect, clocks: clocks, seed: o.Seed, swarm: "netsim", dir: o.Dir, log: o.Log, trace: exact.NewWriter(nil), events: o.Trace, watch: o.Watch,
 		byName: map[string]*machine{}, discoverable: discoverable{by: map[int]node.Neighbour{}}, counters: map[string]uint64{}, observer: newObserver(), rehearsed: o.Plan, populated: make(chan struct{}), faultCounts: map[int]faultCount{},
 	}
 	w.truth, w.checks = newGroundTruth(w), newChecks(w)
@@ -115,6 +118,7 @@ func (w *World) run(ctx context.Context, o Options) (*Report, error) {
 	playing, over := context.WithCancel(ctx)
 	err := w.play(playing, o)
 	// These ask the nodes, which end with the play.
+	w.showMachines()
 	w.sample()
 	behind, without := w.behind(), w.without()
 	over()

@@ -32,8 +32,9 @@ type World struct {
 	swarm        string
 	dir          string // of all state directories; on a RAM disk if there is one
 	log          *slog.Logger
-	trace        *exact.Writer // digests the notes
-	events       *exact.Writer // takes notes and packets; nil if nobody asked
+	trace        *exact.Writer   // digests the notes
+	events       *exact.Writer   // takes notes and packets; nil if nobody asked
+	watch        func([]Watched) // nil if nobody does
 	net          *fabric.Net
 	owner        ed25519.PrivateKey
 	truth        *groundTruth

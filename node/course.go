@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/onlooker"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/text"
@@ -52,6 +53,9 @@ func (n *Node) Course(ctx context.Context, id uint64) (*Course, error) {
 	}
 	if v.Order == nil || id == 0 || id > v.Order.Rollouts {
 		return nil, fmt.Errorf("%w: %d", ErrNoRollout, id)
+	}
+	if onlooker.Looks() {
+		return nil, ErrNoAnswer
 	}
 	c, from, err := n.askCourse(ctx, v, id)
 	switch {

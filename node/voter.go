@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/onlooker"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -267,6 +268,9 @@ func (w *voter) reign(ctx context.Context, r *consensus.Replica) error {
 // passes the next time. Several wants for one document are one. It is false if too many
 // are on the list.
 func (n *Node) want(k join.DocumentKind, d manifest.Digest) bool {
+	if onlooker.Looks() {
+		return false
+	}
 	select {
 	case n.wants <- wanted{k, d}:
 		return true

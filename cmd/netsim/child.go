@@ -45,6 +45,7 @@ type childMessage struct {
 func childCommand() *cobra.Command {
 	var seed uint64
 	var trace, log, profile string
+	var record bool
 	cmd := &cobra.Command{
 		Use: childName, Hidden: true, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -71,7 +72,12 @@ func childCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			inBubble(s, o, json.NewEncoder(cmd.OutOrStdout()), done)
+			out := json.NewEncoder(cmd.OutOrStdout())
+			o.Said = func(n netsim.Note) { _ = out.Encode(childMessage{Note: &n}) }
+			if record {
+				done = newOnlooker(s, os.NewFile(glimpseFile, "glimpses")).attach(&o, done)
+			}
+			inBubble(s, o, out, done)
 			return nil
 		},
 	}
@@ -79,13 +85,13 @@ func childCommand() *cobra.Command {
 	cmd.Flags().StringVar(&trace, "trace", "", "")
 	cmd.Flags().StringVar(&log, "log", "", "")
 	cmd.Flags().StringVar(&profile, "profile", "", "")
+	cmd.Flags().BoolVar(&record, "record", false, "")
 	return cmd
 }
 
 // inBubble runs s and ends the process. Whether anybody listens shows when the report
 // is printed; lines before it may be lost.
 func inBubble(s *scenario.Scenario, o netsim.Options, out *json.Encoder, done func() error) {
-	o.Said = func(n netsim.Note) { _ = out.Encode(childMessage{Note: &n}) }
 	o.Beat = func(b netsim.Beat) { _ = out.Encode(childMessage{Beat: &b}) }
 	exact.InBubble(exact.Bubble{Seed: o.Seed, Start: netsim.Start}, func(ctx context.Context) int {
 		r, err := netsim.Run(ctx, s, o)

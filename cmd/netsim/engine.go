@@ -139,8 +139,9 @@ func slots(parallel int) chan struct{} {
 // runOptions are how one run is done.
 type runOptions struct {
 	seed                uint64
-	trace, log, profile string // files, empty for none
-	plan                []byte // a signed plan to rehearse, or nil
+	trace, log, profile string     // files, empty for none
+	plan                []byte     // a signed plan to rehearse, or nil
+	record              *recording // nil for none
 	said                func(netsim.Note)
 	beat                func(netsim.Beat)
 	budget              time.Duration // of real time; 0 is no limit
@@ -216,6 +217,13 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 	if err != nil {
 		return nil, err
 	}
+	if o.record != nil {
+		wait, err := o.record.follow(cmd)
+		if err != nil {
+			return nil, err
+		}
+		defer wait()
+	}
 	began := time.Now()
 	if err := cmd.Start(); err != nil {
 		return nil, err
@@ -255,6 +263,9 @@ func childArgs(o runOptions) ([]string, error) {
 			return nil, err
 		}
 		args = append(args, f.flag, path)
+	}
+	if o.record != nil {
+		args = append(args, "--record")
 	}
 	return args, nil
 }

@@ -45,6 +45,20 @@ func writable(paths ...string) error {
 	return nil
 }
 
+// spares makes sure that writing to path, which may be empty, destroys none of the files that are read.
+func spares(path string, read ...string) error {
+	out, err := os.Stat(path)
+	if err != nil {
+		return nil // nothing is there to be lost
+	}
+	for _, name := range read {
+		if in, err := os.Stat(name); err == nil && os.SameFile(in, out) {
+			return usagef("%s is read by this command: name another file to write to", path)
+		}
+	}
+	return nil
+}
+
 // makeDir makes a directory for files of a sweep.
 func makeDir(path string) error { return os.MkdirAll(path, 0o755) }
 

@@ -17,19 +17,23 @@ func runCommand() *cobra.Command {
 	var o runOptions
 	var runs, parallel int
 	var asJSON, verbose, advise bool
-	var html string
+	var html, record string
 	cmd := &cobra.Command{
 		Use:   "run SCENARIO",
 		Short: "Run a scenario, and judge it",
 		Long: `Run a scenario, a file or one of the library (netsim ls), and judge it. With --runs it
 is run with so many seeds, and what is shown is how many went wrong, and the share of
-all seeds that do at most, with 95 % confidence.`,
+all seeds that do at most, with 95 % confidence.
+
+--record keeps one run for starling ui, which plays it with a slider: the swarm as the
+operator's laptop sees it, or a deciding robot while that is off, with faults and story.`,
 		Example: `  netsim run demo
   netsim run field.yaml --seed 7 -v
   netsim run field.yaml --advise
+  netsim run field.yaml --record field.rec
   netsim run field.yaml --runs 100 --html report.html`,
 		Args: exactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			s, err := open(args[0])
 			if err != nil {
 				return err
@@ -43,7 +47,10 @@ all seeds that do at most, with 95 % confidence.`,
 			if runs > 1 && advise {
 				return usagef("--advise is for one run: choose its --seed")
 			}
-			if err := writable(html); err != nil {
+			if runs > 1 && record != "" {
+				return usagef("--record is for one run: choose its --seed")
+			}
+			if err := errors.Join(writable(html, record), spares(record, args[0])); err != nil {
 				return err
 			}
 			if o.seed, err = startSeed(cmd, o.seed, s.Seed); err != nil {
@@ -52,6 +59,12 @@ all seeds that do at most, with 95 % confidence.`,
 			e, err := makeEngine(cmd.Context(), parallel)
 			if err != nil {
 				return err
+			}
+			if record != "" {
+				if o.record, err = newRecording(record, s.Scenario); err != nil {
+					return err
+				}
+				defer func() { err = o.record.end(cmd.ErrOrStderr(), err) }()
 			}
 			p := newProgress(cmd.ErrOrStderr(), runs, verbose, asJSON)
 			reports, err := e.series(cmd.Context(), s, o, runs, p, "netsim run "+quote(s.name))
@@ -79,6 +92,7 @@ all seeds that do at most, with 95 % confidence.`,
 	f.BoolVarP(&verbose, "verbose", "v", false, "show everything that happens")
 	f.BoolVar(&advise, "advise", false, "run it again with changes that could make its last rollout sooner or safer, and say which do")
 	f.StringVar(&html, "html", "", "write a report for a browser to this `file`")
+	f.StringVar(&record, "record", "", "write a recording for starling ui to this `file`")
 	f.StringVar(&o.trace, "trace", "", "record every event to this `file`")
 	f.StringVar(&o.log, "log", "", "write what the nodes log to this `file`")
 	f.StringVar(&o.profile, "profile", "", "write where the simulation's own time goes to this `file`, and its memory to FILE.heap, for go tool pprof")

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/onlooker"
 )
 
 // maxDecoded bounds the documents of a kind that are kept decoded.
@@ -27,6 +28,9 @@ func (c *Decoded[T]) Get(g manifest.Digest) *T {
 
 // Keep keeps a document that was read.
 func (c *Decoded[T]) Keep(g manifest.Digest, x *T) {
+	if onlooker.Looks() {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.all == nil || len(c.all) >= maxDecoded {

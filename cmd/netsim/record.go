@@ -1,0 +1,191 @@
+package main
+
+import (
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"reflect"
+	"time"
+
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/node"
+)
+
+// flushEvery is how much real time a recording loses at most when this process is killed.
+const flushEvery = time.Second
+
+// A recording is a file that is made of the glimpses of one run.
+type recording struct {
+	file     *os.File
+	recorder *sight.Recorder
+	flushed  time.Time
+	err      error // the first; nothing is written after it
+
+	teller  teller
+	frame   *sight.Frame // the last; nil before the first
+	own     map[string]*node.OwnView
+	unsaid  map[string]string
+	courses map[uint64]*node.Course
+	started map[uint64]time.Time
+}
+
+func newRecording(path string, s *scenario.Scenario) (*recording, error) {
+	f, err := os.Create(path)
+	if err != nil {
+		return nil, usagef("%s cannot be written: %w", path, err)
+	}
+	r := &recording{
+		file: f, teller: teller{story: s.Story},
+		own: map[string]*node.OwnView{}, unsaid: map[string]string{}, courses: map[uint64]*node.Course{}, started: map[uint64]time.Time{},
+	}
+	if r.recorder, err = sight.NewRecorder(f); err == nil {
+		err = r.recorder.Flush()
+	}
+	if err != nil {
+		return nil, usagef("%s cannot be written: %w", path, errors.Join(err, f.Close()))
+	}
+	return r, nil
+}
+
+// follow takes the glimpses of a child that is about to start. Call wait when it has ended.
+func (r *recording) follow(child *exec.Cmd) (wait func(), err error) {
+	in, out, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	child.ExtraFiles = []*os.File{out} // glimpseFile
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		r.err = r.read(in)
+		_, _ = io.Copy(io.Discard, in) // so that the run can go on to its verdict
+	}()
+	return func() {
+		err := out.Close()
+		<-done
+		r.err = errors.Join(r.err, err, in.Close())
+	}, nil
+}
+
+// read records glimpses until they end, if need be in the middle of one: a run may be stopped.
+func (r *recording) read(in io.Reader) error {
+	for d := gob.NewDecoder(in); ; {
+		var g glimpse
+		if err := d.Decode(&g); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := r.add(&g); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *recording) add(g *glimpse) error {
+	var f *sight.Frame
+	switch {
+	case g.Look != nil:
+		f = sight.Compose(r.complete(g), r.frame)
+	case r.frame == nil: // the swarm is yet to be founded
+		return nil
+	case g.Over:
+		f = &sight.Frame{Time: g.Time.UTC().Truncate(time.Millisecond), Head: r.frame.Head, Members: r.frame.Members}
+	default:
+		f = sight.Lose(r.frame, g.Time, "no operator's laptop and no deciding robot is on")
+	}
+	c := sight.Diff(r.frame, f)
+	c.Events = r.teller.events(g.Notes)
+	for i := range g.Events {
+		if e, ok := sight.EventOf(&g.Events[i], r.frame == nil); ok {
+			if r.frame != nil && e.Time.Before(r.frame.Time) || e.Time.After(f.Time) { // by a clock that is wrong
+				e.Time = f.Time
+			}
+			c.Events = append(c.Events, e)
+		}
+	}
+	c.Events = append(c.Events, sight.Happened(r.frame, f)...)
+	if g.Over {
+		c.Events = append(c.Events, sight.Event{Time: f.Time, Kind: kindStory, Text: "the run is over"})
+	}
+	r.frame = f
+	if err := r.recorder.Add(c); err != nil || time.Since(r.flushed) < flushEvery {
+		return err
+	}
+	r.flushed = time.Now()
+	return r.recorder.Flush()
+}
+
+// complete adds to the look of g what earlier ones have brought.
+func (r *recording) complete(g *glimpse) *sight.Look {
+	l := g.Look
+	unnil(reflect.ValueOf(l))
+	for name := range l.Own {
+		delete(r.unsaid, name)
+	}
+	maps.Copy(r.own, l.Own)
+	maps.Copy(r.unsaid, l.Unsaid)
+	maps.Copy(r.courses, l.Courses)
+	for _, e := range g.Events {
+		if _, known := r.started[e.Rollout]; !known && e.Rollout > 0 && r.frame != nil && r.frame.Rollout(e.Rollout) == nil {
+			if r.started[e.Rollout] = e.Time; e.Time.Before(r.frame.Time) || e.Time.After(g.Time) {
+				r.started[e.Rollout] = g.Time
+			}
+		}
+	}
+	l.Own, l.Unsaid, l.Courses, l.Started = r.own, r.unsaid, r.courses, r.started
+	return l
+}
+
+// unnil gives back the empty lists and maps that gob has dropped: in JSON they are never null.
+func unnil(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		unnil(v.Elem())
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if f := v.Field(i); f.CanSet() {
+				unnil(f)
+			}
+		}
+	case reflect.Slice:
+		if v.IsNil() {
+			v.Set(reflect.MakeSlice(v.Type(), 0, 0))
+		}
+		for i := range v.Len() {
+			unnil(v.Index(i))
+		}
+	case reflect.Map:
+		if v.IsNil() {
+			v.Set(reflect.MakeMap(v.Type()))
+		}
+		for _, x := range v.Seq2() {
+			if x.Kind() == reflect.Pointer {
+				unnil(x)
+			}
+		}
+	}
+}
+
+// end closes the file and says how to look at it. It returns what the command ends with, which is
+// verdict unless the file is not whole.
+func (r *recording) end(news io.Writer, verdict error) error {
+	path := r.file.Name()
+	if err := errors.Join(r.err, r.recorder.Close(), r.file.Close()); err != nil {
+		if errors.Is(verdict, errBroken) { // that has been printed, and would silence this
+			verdict = nil
+		}
+		return errors.Join(verdict, fmt.Errorf("the recording %s is not whole: %w", path, err))
+	}
+	if r.frame == nil {
+		fmt.Fprintf(news, "%s is empty: the run ended before the swarm was founded\n", path)
+		return verdict
+	}
+	fmt.Fprintf(news, "to look at this run: starling ui %s\n", quote(path))
+	return verdict
+}

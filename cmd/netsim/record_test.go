@@ -1,0 +1,185 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/netsim"
+	"github.com/starling-swarm/starling/node"
+)
+
+// morning has all that a recording tells of.
+const morning = `
+name: morning
+about: Four carts get a release; then the laptop leaves, and all lose their power.
+duration: 8m
+to_the_end: true
+world: {profile: mesh}
+fleet: [{name: cart, count: 4, radio: wifi-mesh, place: {line: {from: [0, 0], to: [90, 30]}}}]
+operators: [{name: laptop, radio: wifi-mesh}]
+metrics: [{name: speed_mps}]
+releases: [{version: "1.0", size: 16KiB}, {version: "1.1", size: 512KiB}]
+story:
+  - {after: joined, ship: {version: "1.1", waves: [100%], brief: true}}
+  - {after: done 1.1, halt: lunch}
+  - {at: 5m, leave: laptop}
+faults: [{at: 6m, pick: robots, power_cut: {restart: 20s}}]
+`
+
+func morningFiles(t *testing.T) (scenario, rec string) {
+	dir := t.TempDir()
+	scenario = filepath.Join(dir, "morning.yaml")
+	require.NoError(t, os.WriteFile(scenario, []byte(morning), 0o644))
+	return scenario, filepath.Join(dir, "morning.rec")
+}
+
+// readBack fails unless the recording is whole.
+func readBack(t *testing.T, path string) *sight.History {
+	f, err := os.Open(path)
+	require.NoError(t, err)
+	defer f.Close()
+	h := sight.NewHistory(64 << 20)
+	require.NoError(t, sight.Read(f, h.Add))
+	return h
+}
+
+func frameAt(t *testing.T, h *sight.History, at time.Duration) *sight.Frame {
+	for f, err := range h.From(netsim.Start.Add(at)) {
+		require.NoError(t, err)
+		return f
+	}
+	require.FailNow(t, "no frame")
+	return nil
+}
+
+func TestARecordingIsOpenedAndSearched(t *testing.T) {
+	path, rec := morningFiles(t)
+	code, _, errs := play(t, "run", path, "--record", rec)
+	require.Zero(t, code, errs)
+	require.True(t, strings.HasSuffix(errs, "starling ui "+rec+"\n"), errs)
+
+	h := readBack(t, rec)
+	_, end := h.Span()
+	require.Equal(t, netsim.Start.Add(8*time.Minute), end)
+	for query, want := range map[string]int{
+		"story laptop: ship 1.1": 1, "story halt (lunch)": 1, "freeze frozen lunch": 1, "fault power cut cart-3": 1, "fault starts again": 4,
+		"gap in place of laptop": 1, "gap nothing is seen": 1, "gap seen again": 1,
+	} {
+		found, total := h.Search(query, end, 10)
+		require.Equal(t, want, total, "%s: %v", query, found)
+	}
+
+	f := frameAt(t, h, 4*time.Minute+59*time.Second)
+	require.True(t, f.Head.Simulated)
+	require.Equal(t, "laptop", f.Head.SeenBy)
+	require.Len(t, f.Head.Releases, 2)
+	r := f.Rollout(1)
+	require.Equal(t, []any{"done", 4, 4}, []any{r.Status, r.Robots, r.Run})
+	require.NotEmpty(t, r.StagesBy, "a voter has told the course")
+	require.NotEmpty(t, r.Next)
+	shipped, _ := h.Search("story ship", end, 1)
+	require.WithinDuration(t, shipped[0].Time, r.Started, 5*time.Second)
+	require.Subset(t, f.Member("cart-4").Own.Metrics, []node.MetricView{{Name: "position_x_m", Value: 90}, {Name: "position_y_m", Value: 30}})
+	require.Contains(t, f.Member("cart-1").Own.Metrics, node.MetricView{Name: "position_x_m"}, "the corner is a place too")
+	require.Empty(t, f.Member("laptop").Own.Metrics, "it was given none")
+	require.True(t, slices.ContainsFunc(h.Curves(1).Points, func(p sight.Point) bool { return p.Run == 1 && p.Metrics["speed_mps"].New != nil }), "the canary alone")
+	text, err := json.Marshal(f)
+	require.NoError(t, err)
+	require.NotContains(t, string(text), "null")
+
+	require.Equal(t, "laptop is off", frameAt(t, h, 5*time.Minute+50*time.Second).Member("laptop").Unsaid)
+	require.NotEmpty(t, frameAt(t, h, 6*time.Minute+10*time.Second).Head.Lost)
+
+	var moving, resting int
+	for f, err := range h.From(r.Started) {
+		require.NoError(t, err)
+		if f.Time.Before(r.Started.Add(10 * time.Second)) {
+			moving++
+		} else if at := f.Time.Sub(netsim.Start); at > 4*time.Minute && at < 5*time.Minute {
+			resting++
+		}
+	}
+	require.Greater(t, moving, 3, "frames in the first ten seconds of the rollout")
+	require.Less(t, resting, 3, "frames in a minute in which nothing happens")
+}
+
+// NETSIM_RECORDED=1 asks it of the whole library too.
+func TestARecordedRunIsTheSameRun(t *testing.T) {
+	e := exactEngine(t)
+	path, _ := morningFiles(t)
+	all, err := chosen([]string{path})
+	require.NoError(t, err)
+	if os.Getenv("NETSIM_RECORDED") != "" {
+		library, err := chosen(nil)
+		require.NoError(t, err)
+		all = append(all, library...)
+	}
+	for _, s := range all {
+		t.Run(s.Name, func(t *testing.T) {
+			plain, err := e.run(t.Context(), s, runOptions{seed: s.Seed})
+			require.NoError(t, err)
+			path := filepath.Join(t.TempDir(), "run.rec")
+			rec, err := newRecording(path, s.Scenario)
+			require.NoError(t, err)
+			recorded, err := e.run(t.Context(), s, runOptions{seed: s.Seed, record: rec})
+			require.NoError(t, rec.end(&printer{}, err))
+			require.True(t, recorded.Exact, recorded.Loose)
+			require.Equal(t, plain.Digest, recorded.Digest)
+			last, _ := readBack(t, path).Now()
+			require.NotEmpty(t, last.Members)
+		})
+	}
+}
+
+func TestAStoppedRunLeavesItsRecording(t *testing.T) {
+	path, rec := morningFiles(t)
+	require.NoError(t, os.WriteFile(path, []byte(strings.Replace(morning, "8m", "7d", 1)), 0o644))
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	code, _, errs := command(t, ctx, func(text string) {
+		if strings.Contains(text, "done in done") {
+			stop()
+		}
+	}, "run", path, "-v", "--record", rec)
+	require.Equal(t, exitInterrupted, code, errs)
+	require.Contains(t, errs, "starling ui "+rec)
+	last, _ := readBack(t, rec).Now()
+	require.NotNil(t, last.Rollout(1))
+}
+
+func TestWhatCannotBeRecordedIsSaidBefore(t *testing.T) {
+	path, rec := morningFiles(t)
+	for want, args := range map[string][]string{
+		"cannot be written":       {"--record", filepath.Join(rec, "below.rec")},
+		"is no plain file":        {"--record", filepath.Dir(rec)},
+		"is read by this command": {"--record", path},
+		"is for one run":          {"--record", rec, "--runs", "2"},
+	} {
+		code, out, errs := play(t, append([]string{"run", path}, args...)...)
+		require.Equal(t, exitUsage, code, args)
+		require.Contains(t, errs, want)
+		require.Empty(t, out)
+		require.NoFileExists(t, rec)
+	}
+}
+
+func TestARecordingThatIsNotWholeIsAnError(t *testing.T) {
+	path, rec := morningFiles(t)
+	s, err := open(path)
+	require.NoError(t, err)
+	r, err := newRecording(rec, s.Scenario)
+	require.NoError(t, err)
+	require.NoError(t, r.file.Close()) // it takes no more
+	err = r.end(&printer{}, errBroken)
+	require.ErrorContains(t, err, "is not whole")
+	require.NotErrorIs(t, err, errBroken, "or nothing would be printed")
+}

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/netsim"
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+// Kinds of events that only a simulated run has.
+const (
+	kindFault   = "fault"
+	kindStory   = "story"
+	kindPromise = "promise" // that is broken
+)
+
+// A teller makes lines of the time line of what the simulator notes.
+type teller struct {
+	story  []scenario.Step // that are yet to be done
+	failed string          // why the last try of a step failed: it is told once
+}
+
+func (t *teller) events(notes []netsim.Note) (out []sight.Event) {
+	for _, n := range notes {
+		e := sight.Event{Time: netsim.Start.Add(n.At).Truncate(time.Millisecond), Kind: kindFault, Mark: sight.Failed}
+		switch n.Kind {
+		case "fault":
+			e.Text, e.Member = faultWords(n.Text)
+		case "fault-over":
+			e.Text, e.Member = faultWords(n.Text)
+			e.Text, e.Mark = e.Text+" is over", sight.Done
+		case "groups":
+			e.Text = "the network is cut into " + strings.NewReplacer("] [", " | ", " ", ", ", "[", "", "]", "").Replace(n.Text)
+		case "boot":
+			e.Text, e.Member, e.Mark = n.Machine+" "+n.Text, n.Machine, sight.Done
+		case "violation":
+			e.Kind, e.Text = kindPromise, "a promise is broken: "+n.Text
+		case "step":
+			e.Kind, e.Member, e.Mark, e.Text = kindStory, n.Machine, "", n.Machine+": "+t.step(n.Text)
+		case "step-failed":
+			if n.Text == t.failed {
+				continue
+			}
+			t.failed, e.Kind, e.Member, e.Text = n.Text, kindStory, n.Machine, n.Machine+" cannot "+n.Text
+		default: // nodes tell of it
+			continue
+		}
+		out = append(out, e)
+	}
+	return out
+}
+
+// faultWords turns "power_cut [a b]" into "power cut of a, b", and names the machine if it is one.
+func faultWords(note string) (text, only string) {
+	key, list, _ := strings.Cut(note, " ")
+	text, names := strings.ReplaceAll(key, "_", " "), strings.Fields(strings.Trim(list, "[]"))
+	if len(names) == 0 {
+		return text, ""
+	}
+	if len(names) == 1 {
+		only = names[0]
+	}
+	return text + " of " + strings.Join(names, ", "), only
+}
+
+// step adds to the key of the story's next step what it is about. Other steps, those of a race, say that themselves.
+func (t *teller) step(note string) string {
+	if t.failed = ""; len(t.story) == 0 {
+		return note
+	}
+	s := &t.story[0]
+	if key, _ := s.Action(); key != note {
+		return note
+	}
+	t.story = t.story[1:]
+	switch reason := cmp.Or(s.Pause, s.Resume, s.Renew, s.Halt, s.Clear, s.Rotate); {
+	case s.Ship != nil:
+		return note + " " + string(s.Ship.Version)
+	case s.Publish != nil:
+		return note + " " + string(*s.Publish)
+	case s.Rollback != nil && s.Rollback.Reason != "":
+		return note + " (" + s.Rollback.Reason + ")"
+	case reason != nil && *reason != "":
+		return note + " (" + *reason + ")"
+	}
+	return note
+}

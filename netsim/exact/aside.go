@@ -1,0 +1,21 @@
+package exact
+
+import "github.com/starling-swarm/starling/artifacts/onlooker"
+
+// drawingPins are the pins that hand out the bubble's chance: math/rand and maps, select, timers.
+const drawingPins = 0x7
+
+// Aside runs f without the bubble's generator: what f draws, for a map as for math/rand, is left to
+// chance, and the simulation draws afterwards what it would have drawn without f. It is for
+// looking at a run, as an onlooker. f must not block, start a goroutine or a timer, or change what
+// others read.
+func Aside(f func()) {
+	was := rtPins
+	if was == 0 { // other goroutines may run meanwhile, and nothing replays
+		f()
+		return
+	}
+	rtPins = was &^ drawingPins
+	defer func() { rtPins = was }()
+	onlooker.Look(f)
+}
