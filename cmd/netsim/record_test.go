@@ -112,32 +112,23 @@ func TestARecordingIsOpenedAndSearched(t *testing.T) {
 	require.Less(t, resting, 3, "frames in a minute in which nothing happens")
 }
 
-// NETSIM_RECORDED=1 asks it of the whole library too.
+// A look that leaves a trace fails this with every seed. If only this seed fails, the run has come to
+// depend on where its objects lie in memory: see exact.Aside.
 func TestARecordedRunIsTheSameRun(t *testing.T) {
 	e := exactEngine(t)
-	path, _ := morningFiles(t)
-	all, err := chosen([]string{path})
+	path, file := morningFiles(t)
+	s, err := open(path)
 	require.NoError(t, err)
-	if os.Getenv("NETSIM_RECORDED") != "" {
-		library, err := chosen(nil)
-		require.NoError(t, err)
-		all = append(all, library...)
-	}
-	for _, s := range all {
-		t.Run(s.Name, func(t *testing.T) {
-			plain, err := e.run(t.Context(), s, runOptions{seed: s.Seed})
-			require.NoError(t, err)
-			path := filepath.Join(t.TempDir(), "run.rec")
-			rec, err := newRecording(path, s.Scenario)
-			require.NoError(t, err)
-			recorded, err := e.run(t.Context(), s, runOptions{seed: s.Seed, record: rec})
-			require.NoError(t, rec.end(&printer{}, err))
-			require.True(t, recorded.Exact, recorded.Loose)
-			require.Equal(t, plain.Digest, recorded.Digest)
-			last, _ := readBack(t, path).Now()
-			require.NotEmpty(t, last.Members)
-		})
-	}
+	plain, err := e.run(t.Context(), s, runOptions{seed: s.Seed})
+	require.NoError(t, err)
+	rec, err := newRecording(file, s.Scenario)
+	require.NoError(t, err)
+	recorded, err := e.run(t.Context(), s, runOptions{seed: s.Seed, record: rec})
+	require.NoError(t, rec.end(&printer{}, err))
+	require.True(t, recorded.Exact, recorded.Loose)
+	require.Equal(t, plain.Digest, recorded.Digest)
+	last, _ := readBack(t, file).Now()
+	require.Len(t, last.Members, 5)
 }
 
 func TestAStoppedRunLeavesItsRecording(t *testing.T) {

@@ -9,6 +9,9 @@ const drawingPins = 0x7
 // chance, and the simulation draws afterwards what it would have drawn without f. It is for
 // looking at a run, as an onlooker. f must not block, start a goroutine or a timer, or change what
 // others read.
+//
+// What f allocates still moves later objects, and with them the order of large maps whose keys are
+// pointers. Most runs come out the same in any such order, but not all.
 func Aside(f func()) {
 	was := rtPins
 	if was == 0 { // other goroutines may run meanwhile, and nothing replays
