@@ -14,11 +14,11 @@ import (
 
 // rehearseOptions are the flags of rehearse.
 type rehearseOptions struct {
-	plan, release, swarm, out, html string
-	seed                            uint64
-	runs, parallel                  int
-	asJSON, verbose                 bool
-	keys                            keyring
+	plan, release, swarm, out, html, forecast string
+	seed                                      uint64
+	runs, parallel                            int
+	asJSON, verbose                           bool
+	keys                                      keyring
 }
 
 func rehearseCommand() *cobra.Command {
@@ -34,7 +34,10 @@ image sizes come from the release.
 If all runs go well, -o writes the result, signed with the operator's key. A rollout of
 this release whose plan asks for a simulation waits for it: starling report submit FILE.
 A rehearsal judges the plan and the network, not the release's own code: for that, run
-your own simulator, and starling report sign.`,
+your own simulator, and starling report sign.
+
+--forecast writes how fast robots got the release in these runs. starling ui --forecast
+draws that as a band under the real rollout of the same plan.`,
 		Example: `  starling rollout plan 1.5.0 --sim -o nav.plan
   netsim rehearse --plan nav.plan --release nav-1.5.0.star --swarm orchard.yaml -o sim.report
   starling rollout start --plan nav.plan
@@ -48,6 +51,7 @@ your own simulator, and starling report sign.`,
 	f.StringVar(&o.swarm, "swarm", "", "a model of the swarm: a scenario's `file`, or one of the library")
 	f.StringVarP(&o.out, "out", "o", "", "if all goes well, sign the result and write it to this `file`, and all runs to FILE.json")
 	f.StringVar(&o.html, "html", "", "write a report for a browser to this `file`")
+	f.StringVar(&o.forecast, "forecast", "", "write a forecast for starling ui to this `file`")
 	f.Uint64Var(&o.seed, "seed", 0, "seed of the first run (default the scenario's)")
 	f.IntVar(&o.runs, "runs", 20, "so many runs, with this seed and those after it")
 	f.IntVar(&o.parallel, "parallel", 0, "so many at once (default one for each core)")
@@ -81,7 +85,7 @@ func (o *rehearseOptions) run(cmd *cobra.Command) error {
 	if err != nil {
 		return refused(err)
 	}
-	if err := writable(o.out, o.html); err != nil {
+	if err := errors.Join(writable(o.out, o.html, o.forecast), spares(o.forecast, o.plan, o.release, o.swarm)); err != nil {
 		return err
 	}
 	if o.seed, err = startSeed(cmd, o.seed, c.Seed); err != nil {
@@ -102,6 +106,11 @@ func (o *rehearseOptions) run(cmd *cobra.Command) error {
 		}
 	}
 	broken := o.show(cmd.OutOrStdout(), sub, reports)
+	if o.forecast != "" {
+		if err := writeForecast(cmd.ErrOrStderr(), o.forecast, sub, reports); err != nil {
+			return err
+		}
+	}
 	if broken != nil || o.out == "" {
 		return broken
 	}

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/netsim"
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+// writeForecast writes how the runs of a rehearsal went, those that went wrong too.
+func writeForecast(news io.Writer, path string, sub *netsim.Subject, reports []*netsim.Report) error {
+	sealed, err := envelope.Decode(sub.Sealed, envelope.Plan)
+	if err != nil {
+		return err
+	}
+	release := scenario.Release{Component: sub.Plan.Component, Version: sub.Release.Version}
+	var runs []ascent
+	for _, r := range reports {
+		if a, ok := ascentOf(r, string(release.Ref()), sub.Plan.Sim || sub.Plan.HIL); ok {
+			runs = append(runs, a)
+		}
+	}
+	if len(runs) == 0 {
+		_, err := fmt.Fprintf(news, "%s is not written: the rollout got under way in no run\n", path)
+		return err
+	}
+	// Rollouts name a plan by what is signed, whoever has signed it.
+	data, err := json.Marshal(sight.Forecast{Schema: sight.ForecastSchema, Plan: sealed.Digest().String(), Runs: len(runs), Points: bands(runs)})
+	if err != nil {
+		return err
+	}
+	if err := writeFile(path, append(data, '\n')); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(news, "to hold the rollout against these runs: starling ui --forecast %s\n", quote(path))
+	return err
+}
+
+// An ascent is the share of robots that run a release in one run, from each of its times on.
+type ascent []foothold
+
+type foothold struct{ seconds, share float64 }
+
+// ascentOf counts from the start of the release's rollout or, if that waits for reports, from when it has them:
+// how long people take to bring these is not rehearsed. It is not ok if it never came that far.
+func ascentOf(r *netsim.Report, release string, waits bool) (a ascent, ok bool) {
+	i := slices.IndexFunc(r.Rollouts, func(x netsim.RolloutResult) bool { return x.Release == release })
+	if i < 0 {
+		return nil, false
+	}
+	steps := r.Rollouts[i].Steps
+	first := slices.IndexFunc(steps, func(s netsim.Step) bool {
+		return !waits || !slices.Contains([]string{order.Verify.String(), order.Sim.String(), order.HIL.String()}, s.Stage)
+	})
+	if first < 0 {
+		return nil, false
+	}
+	robots := 1
+	for _, c := range r.Completion { // all of them, as a rollout counts: also those that it has no variant for
+		robots = max(robots, c.For)
+	}
+	for _, p := range r.Curve {
+		if p.Release == release {
+			a = append(a, foothold{max(0, p.At-steps[first].At), float64(p.Robots) / float64(robots)})
+		}
+	}
+	return a, true
+}
+
+func (a ascent) at(seconds float64) (share float64) {
+	for _, f := range a {
+		if f.seconds <= seconds {
+			share = f.share
+		}
+	}
+	return share
+}
+
+// bands are at even steps of whole tenths of a second, up to the last change in any run.
+func bands(runs []ascent) (out []sight.Band) {
+	last := 1.0
+	for _, a := range runs {
+		if len(a) > 0 {
+			last = max(last, a[len(a)-1].seconds)
+		}
+	}
+	tenths := math.Floor(10*last/(sight.MaxForecastPoints-1)) + 1
+	for len(out) == 0 || out[len(out)-1].Seconds < last {
+		seconds := float64(len(out)) * tenths / 10
+		var shares []float64
+		for _, a := range runs {
+			shares = append(shares, a.at(seconds))
+		}
+		slices.Sort(shares)
+		rank := func(tenth int) float64 { return shares[(tenth*len(shares)+9)/10-1] }
+		out = append(out, sight.Band{Seconds: seconds, Low: rank(1), Median: rank(5), High: rank(9)})
+	}
+	return out
+}
