@@ -41,9 +41,9 @@ var layers = map[string]int{
 	"node/internal/own": machine,
 	"node/audit":        adapter, "node/internal/recorder": room, "cmd/internal/audited": composition,
 	"node/internal/alert": machine, "node/internal/alerting": composition, "node/internal/exposition": composition,
-	"cmd/internal/sight": composition,
-	"netsim":             simulator,
-	"cmd/starling":       command, "cmd/starlingd": command, "cmd/netsim": command,
+	"cmd/internal/sight": composition, "cmd/internal/ui": composition,
+	"netsim":       simulator,
+	"cmd/starling": command, "cmd/starlingd": command, "cmd/netsim": command,
 }
 
 // within says which packages of one layer may still import each other.
@@ -62,6 +62,7 @@ var within = map[string][]string{
 	"node/internal/recorder":    {"node/internal/verified"},
 	"cmd/internal/preserved":    {"node"},
 	"cmd/internal/sight":        {"node", "node/api"},
+	"cmd/internal/ui":           {"node", "node/api", "cmd/internal/sight"},
 	"node/api":                  {"node"},
 	"cmd/internal/tree":         {"node", "node/api", "cmd/internal/sight"},
 	"node/daemon":               {"node", "node/api", "node/internal/alerting", "node/internal/exposition"},
@@ -86,6 +87,7 @@ var owners = map[string]string{
 	"github.com/secure-systems-lab/":  "artifacts/trust",
 	"github.com/hashicorp/mdns":       "node/internal/nearby",
 	"github.com/godbus/":              "node/internal/systemd",
+	"rsc.io/qr":                       "cmd/internal/ui",
 	"github.com/miekg/dns":            "node/internal/nearby",
 }
 

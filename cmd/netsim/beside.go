@@ -36,7 +36,7 @@ story:
       healthy_deadline: 20s, silence_deadline: 40s, install_deadline: 60s, batch: 50%%, prefetch: next}
 faults:
   - {when: wave 1.1, pick: operator, switch_off: {silent: true}}
-  - {when: wave 1.1, pick: random 1 of phase=fetching, crash: {restart: 500ms}}
+  - {when: wave 1.1, pick: random 1 of phase=fetching, crash: {restart: 3500ms}}
   - {when: wave 1.1 + 4s, pick: leader, crash: {restart: 2s}}
 expect: {active: "1.1"}
 `

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/cmd/internal/ui"
 )
 
 // act runs one more command for a view that goes on, such as the page: in this swarm, with a passphrase
@@ -48,4 +48,4 @@ func (c *cli) act(ctx context.Context, passphrase []byte, args ...string) (strin
 	return said, nil
 }
 
-var errWrongPassphrase = newProblem(api.BadSignature, "type it again", "that is not the passphrase of the operator's key")
+var errWrongPassphrase = ui.ErrPassphrase

@@ -26,6 +26,8 @@ type demoOptions struct {
 	stop   string
 
 	prometheus bool
+	headless   bool
+	record     string
 }
 
 func newDemoCommand() *cobra.Command {
@@ -39,7 +41,8 @@ and ports. Release 1.1 is shipped while the operator's node, a downloading robot
 and the leader are killed; release 1.2 fails its health probe and is taken back;
 release 1.2.1 is healthy, and is held because a metric of it is worse.
 The demo ends with a summary from the robots' own records, and exits 0 only if
-every fact in it held.`,
+every fact in it held. Meanwhile a page shows the swarm, at the address that it
+prints first.`,
 		Example: `  starling demo
   starling demo --robots 20 --json
   starling demo --keep`,
@@ -53,6 +56,8 @@ every fact in it held.`,
 	c.Flags().IntVar(&o.robots, "robots", 12, "how many robots, 6 to 40")
 	c.Flags().BoolVar(&o.keep, "keep", false, "leave the swarm up, and print how to ship a directory of yours to it")
 	c.Flags().BoolVar(&o.prometheus, "prometheus", false, "as --keep, and leave a configuration with which Prometheus scrapes the swarm")
+	c.Flags().BoolVar(&o.headless, "headless", false, "serve no page")
+	c.Flags().StringVar(&o.record, "record", "", "also write what the page shows to this `file`, for starling ui FILE")
 	c.Flags().StringVar(&o.stop, "stop", "", "end a swarm that --keep left in this `directory`")
 	return c
 }
@@ -89,7 +94,7 @@ func runDemo(ctx context.Context, o demoOptions, out, errOut io.Writer) (err err
 		}
 		err = errors.Join(err, d.end())
 	}()
-	if err := d.play(ctx); err != nil {
+	if err := d.showWhile(ctx, d.play); err != nil {
 		if !errors.Is(ctx.Err(), context.Canceled) { // an interrupt explains itself
 			d.showLogs(errOut)
 		}
@@ -126,9 +131,10 @@ executable file "run" that keeps running:
   export STARLING_PASSPHRASE=%s STARLING_HOME=%s
   %s ship ./my-robot --version 1.3 --bench --yes
   %s status
+  %s ui
 
 End it with:
 
   %s demo --stop %s
-`, d.dir, demoPassphrase, d.home(), self, self, self, d.dir)
+`, d.dir, demoPassphrase, d.home(), self, self, self, self, d.dir)
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"syscall"
+	"time"
 
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -15,7 +17,10 @@ type demoFaults struct {
 	d                       *demo
 	operator, robot, leader bool
 	robotName, leaderName   string
-	leaderless              bool // the killed leader is not started again yet
+	leaderless              bool      // the killed leader is not started again yet
+	missed                  time.Time // when the killed robot was first seen to be gone
+	witness                 string    // who has led when it was killed
+	robotBack               bool
 	err                     error
 }
 
@@ -37,6 +42,10 @@ func (m *demoFaults) inject(ctx context.Context) {
 	s := m.d.newest()
 	if m.leaderless {
 		m.err = m.nextLeader()
+		return
+	}
+	if m.robot && !m.robotBack {
+		m.err = m.robotReturns(ctx)
 		return
 	}
 	if s == nil || s.Rollout == nil || s.Rollout.Release.Version != "1.1" || s.Rollout.Stage != "wave" {
@@ -78,6 +87,9 @@ func (m *demoFaults) killOperator(ctx context.Context) error {
 // killDownload kills a robot that is in the middle of its download. The leader is
 // left for its own fault: killed here it might lead again.
 func (m *demoFaults) killDownload(s *node.Status) error {
+	if m.d.robots[string(s.Quorum.Leader)] == nil {
+		return nil
+	}
 	for _, name := range m.d.order {
 		if name == string(s.Quorum.Leader) {
 			continue
@@ -87,12 +99,36 @@ func (m *demoFaults) killDownload(s *node.Status) error {
 		if a.Phase != "fetching" || a.Release == nil || a.Release.Version != "1.1" || a.Progress < 100 || a.Progress > 800 {
 			continue
 		}
-		m.robot, m.robotName = true, name
+		m.robot, m.robotName, m.witness = true, name, string(s.Quorum.Leader)
 		if err := r.signal(syscall.SIGKILL); err != nil {
 			return err
 		}
-		m.d.say("%s was %d %% through its download: killed with SIGKILL, started again", name, a.Progress/10)
-		return r.start(m.d.self)
+		m.d.say("%s was %d %% through its download: killed with SIGKILL", name, a.Progress/10)
+		return nil
+	}
+	return nil
+}
+
+// demoAbsence is how long the killed robot stays off once it is missed: long enough to be seen on the page.
+const demoAbsence = 2 * time.Second
+
+// robotReturns starts the killed robot again, a little after the leader has missed it.
+func (m *demoFaults) robotReturns(ctx context.Context) error {
+	if m.missed.IsZero() {
+		leader := m.d.robots[m.witness]
+		c := api.Dial(leader.socket)
+		defer c.Close()
+		w, err := c.Node(ctx, member.ID(m.robotName))
+		if err != nil {
+			return fmt.Errorf("ask %s about %s: %w", leader.name, m.robotName, err)
+		}
+		if w.State == "dead" {
+			m.missed = time.Now()
+		}
+	} else if time.Since(m.missed) >= demoAbsence {
+		m.robotBack = true
+		m.d.say("the swarm has missed %s; it is started again, and goes on where it was", m.robotName)
+		return m.d.robots[m.robotName].start(m.d.self)
 	}
 	return nil
 }

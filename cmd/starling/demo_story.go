@@ -68,7 +68,7 @@ func (d *demo) found(ctx context.Context) error {
 	}
 	news := make(chan struct{}, 1)
 	for i := range d.o.robots {
-		if err := d.startRobot(ctx, fmt.Sprintf("r%02d", i+1), demoModels[i%2], news); err != nil {
+		if err := d.startRobot(ctx, demoRobotName(i), demoModels[i%2], news); err != nil {
 			return err
 		}
 	}

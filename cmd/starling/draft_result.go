@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -31,7 +32,7 @@ func (d *draft) reviewResult(base *trust.Set) (*review, error) {
 		verdict = "has passed"
 	}
 	lines := []string{fmt.Sprintf("release %s %s (%s) %s its %s by %q: %d of %d runs failed",
-		all[i].Component, all[i].Ref.Version, r.Release, verdict, stageNames[r.Stage.String()], r.By, r.Failed, r.Runs)}
+		all[i].Component, all[i].Ref.Version, r.Release, verdict, sight.StageWords(r.Stage.String(), 0), r.By, r.Failed, r.Runs)}
 	if r.Summary != "" {
 		lines = append(lines, fmt.Sprintf("it says: %q", r.Summary))
 	}

@@ -117,6 +117,7 @@ The way in:
 		c.releaseCommand(), c.storeCommand(), c.reportCommand(), c.shipCommand(), c.rolloutCommand(), newDemoCommand(), newTryCommand(), c.driverCommand(),
 		c.watchCommand(), c.rollbackCommand(), c.pinCommand(), c.freezeCommand(), c.drillCommand(), c.keyCommand(), c.restoreCommand(),
 		c.operatorCommand(), c.recoverCommand(),
+		c.uiCommand(), c.recordCommand(),
 		c.benchCommand(), c.logsCommand(), c.preserveCommand(), c.auditCommand(), c.alertsCommand(),
 		c.versionCommand(), exitCodesCommand(), systemFilesCommand(),
 	)

@@ -74,6 +74,7 @@ func Happened(before, f *Frame) (out []Event) {
 	}
 	was, is := before.Head, f.Head
 	switch {
+	case was.SeenBy == "":
 	case is.Lost != "" && was.Lost == "":
 		say(KindGap, "", Away, "nothing is seen from here on: %s", is.Lost)
 	case is.Lost == "" && was.Lost != "":
@@ -85,11 +86,6 @@ func Happened(before, f *Frame) (out []Event) {
 		say(KindFreeze, "", Failed, "updates are frozen: %s", cmp.Or(is.FreezeReason, "no reason was given"))
 	} else if was.Frozen && !is.Frozen {
 		say(KindFreeze, "", Done, "updates go on")
-	}
-	for _, r := range is.Rollouts {
-		if old := before.Rollout(r.ID); old == nil || old.Text != r.Text {
-			say(KindRollout, "", r.Mark, "%s", r.Text)
-		}
 	}
 	were := byName(before.Members)
 	for _, m := range f.Members {

@@ -18,9 +18,11 @@ const (
 type Curves struct {
 	Rollout uint64 `json:"rollout"`
 	// Began is its start, or else when it was first seen.
-	Began    time.Time `json:"began"`
-	Points   []Point   `json:"points"`
-	Forecast *Forecast `json:"forecast,omitempty"`
+	Began time.Time `json:"began"`
+	// Rehearsed is the last moment at which it was seen to wait for the result of a simulation: a forecast counts from there.
+	Rehearsed time.Time `json:"rehearsed,omitzero"`
+	Points    []Point   `json:"points"`
+	Forecast  *Forecast `json:"forecast,omitempty"`
 
 	plan  string
 	step  time.Duration
@@ -56,6 +58,9 @@ type Spread struct {
 func (c *Curves) add(f *Frame, r *Rollout) {
 	if !r.Started.IsZero() {
 		c.Began = r.Started
+	}
+	if slices.ContainsFunc(r.Stages, func(s Stage) bool { return s.Open && s.Name == StageWords("sim", 0) }) {
+		c.Rehearsed = f.Time
 	}
 	ends := r.Final && (r.Status == "done" && r.Run >= r.Robots || r.Status != "done")
 	if n := len(c.Points); c.ended && ends || f.Head.Lost != "" || n > 0 && !ends && f.Time.Sub(c.Points[n-1].Time) < c.step {

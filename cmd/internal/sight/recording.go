@@ -36,14 +36,15 @@ type recordingHead struct {
 
 // A Recorder writes a recording. It is not safe for concurrent use.
 type Recorder struct {
-	packer *gzip.Writer
-	lines  *json.Encoder
-	last   time.Time
+	packer    *gzip.Writer
+	lines     *json.Encoder
+	last      time.Time
+	unflushed bool
 }
 
 // NewRecorder begins a recording.
 func NewRecorder(w io.Writer) (*Recorder, error) {
-	r := &Recorder{packer: gzip.NewWriter(w)}
+	r := &Recorder{packer: gzip.NewWriter(w), unflushed: true}
 	r.lines = json.NewEncoder(r.packer)
 	return r, r.lines.Encode(recordingHead{RecordingSchema})
 }
@@ -53,12 +54,18 @@ func (r *Recorder) Add(c *Change) error {
 	if c.empty() && c.Time.Sub(r.last).Abs() < stillHere {
 		return nil
 	}
-	r.last = c.Time
+	r.last, r.unflushed = c.Time, true
 	return r.lines.Encode(c)
 }
 
 // Flush hands all that was added to the writer.
-func (r *Recorder) Flush() error { return r.packer.Flush() }
+func (r *Recorder) Flush() error {
+	if !r.unflushed {
+		return nil
+	}
+	r.unflushed = false
+	return r.packer.Flush()
+}
 
 // Close ends the recording, and not the writer.
 func (r *Recorder) Close() error { return r.packer.Close() }

@@ -31,6 +31,8 @@ type Watcher struct {
 	AskMembers bool
 	// Forecast, which may be nil, goes with the first change.
 	Forecast *Forecast
+	// After leaves out what a node remembers from until then.
+	After time.Time
 
 	mu      sync.Mutex
 	client  *api.Client // nil while no node answers
@@ -193,14 +195,13 @@ func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
 func (w *Watcher) listen(ctx context.Context) error {
 	var by string
 	var number uint64
-	var newest time.Time
-	began := time.Now()
+	var since time.Time
+	newest, began := w.After, time.Now()
 	for pause(ctx, frameEvery/5) {
 		cl, f := w.now()
 		if cl == nil {
 			continue
 		}
-		since := time.Time{}
 		if f.Head.SeenBy != by {
 			by, number, since = f.Head.SeenBy, 0, newest
 		}
@@ -230,8 +231,11 @@ func (w *Watcher) tell(e Event) {
 }
 
 // EventOf is a node's event for the time line. It is left out if frames show the same, unless it
-// is early: from before the first of them.
+// is early: from before the first of them. Those of rollouts always count: a step may be shorter than a frame.
 func EventOf(e *node.Event, early bool) (Event, bool) {
-	shown := e.Kind == "phase" || e.Kind == "order" && e.Rollout > 0
-	return Event{Time: e.Time.UTC().Truncate(time.Millisecond), Kind: e.Kind, Member: e.Member, Text: e.Text}, early || !shown
+	out := Event{Time: e.Time.UTC().Truncate(time.Millisecond), Kind: e.Kind, Member: e.Member, Text: e.Text}
+	if e.Kind == "order" && e.Status != "" {
+		out.Kind, out.Mark = KindRollout, statusMark(e.Status)
+	}
+	return out, early || e.Kind != "phase" && e.Kind != "joined"
 }

@@ -1,0 +1,86 @@
+package ui
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"rsc.io/qr"
+)
+
+// Phone opens a door at an address of this machine on a network, for some time. One that acts is
+// encrypted, for a passphrase goes through it, with a certificate that is made for it alone.
+func Phone(at netip.Addr, acts bool, life time.Duration) (*Door, error) {
+	d, err := open(netip.AddrPortFrom(at, 0))
+	if err != nil {
+		return nil, err
+	}
+	d.remote, d.overheard, d.until = true, !acts, time.Now().Add(life).Round(0)
+	if !acts {
+		return d, nil
+	}
+	cert, err := certificate(at, d.until)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("make a certificate: %w", err), d.Close())
+	}
+	d.scheme, d.listener = "https", tls.NewListener(d.listener, &tls.Config{Certificates: []tls.Certificate{cert}})
+	d.Fingerprint = fmt.Sprintf("% X", sha256.Sum256(cert.Certificate[0]))
+	return d, nil
+}
+
+func certificate(at netip.Addr, until time.Time) (tls.Certificate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	const clocksDiffer = 24 * time.Hour
+	self := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "starling ui"}, IPAddresses: []net.IP{at.AsSlice()}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		NotBefore: time.Now().Add(-clocksDiffer), NotAfter: until.Add(clocksDiffer),
+	}
+	der, err := x509.CreateCertificate(rand.Reader, self, self, key.Public(), key)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
+}
+
+// Code draws text as a QR code for a terminal, two rows in a line. With colours it is black on white in any
+// terminal; without, it is right where the ground is dark.
+func Code(text string, colours bool) (string, error) {
+	code, err := qr.Encode(text, qr.L)
+	if err != nil {
+		return "", err
+	}
+	const margin = 4 // the quiet zone of ISO/IEC 18004
+	var out strings.Builder
+	for y := -margin; y < code.Size+margin; y += 2 {
+		if colours {
+			out.WriteString("\x1b[97;40m")
+		}
+		for x := -margin; x < code.Size+margin; x++ {
+			switch upper, lower := code.Black(x, y), code.Black(x, y+1); {
+			case upper && lower:
+				out.WriteString(" ")
+			case upper:
+				out.WriteString("▄")
+			case lower:
+				out.WriteString("▀")
+			default:
+				out.WriteString("█")
+			}
+		}
+		if colours {
+			out.WriteString("\x1b[0m")
+		}
+		out.WriteString("\n")
+	}
+	return out.String(), nil
+}

@@ -1,0 +1,74 @@
+package ui
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+var update = flag.Bool("update", false, "write web/src/types.ts")
+
+// The page is type-checked against what its server sends.
+func TestTypesOfThePage(t *testing.T) {
+	var out strings.Builder
+	out.WriteString("// Written by `go test ./cmd/internal/ui -run TestTypes -update` from the Go types of the same names.\n\n")
+	fmt.Fprintf(&out, "export type Mark = %q | %q | %q | %q | %q | %q;\n", sight.Done, sight.Idle, sight.Waiting, sight.Busy, sight.Failed, sight.Away)
+	var todo []reflect.Type
+	seen := map[reflect.Type]bool{}
+	var name func(reflect.Type) string
+	name = func(of reflect.Type) string {
+		switch {
+		case of == reflect.TypeFor[sight.Mark]():
+			return "Mark"
+		case of == reflect.TypeFor[time.Time]() || of.Kind() == reflect.String:
+			return "string"
+		case of.Kind() == reflect.Bool:
+			return "boolean"
+		case of.Kind() == reflect.Pointer:
+			return name(of.Elem())
+		case of.Kind() == reflect.Slice && of.Elem() == reflect.TypeFor[*float32]():
+			return "(number | null)[]"
+		case of.Kind() == reflect.Slice:
+			return name(of.Elem()) + "[]"
+		case of.Kind() == reflect.Map:
+			return "Record<string, " + name(of.Elem()) + "> | null"
+		case of.Kind() != reflect.Struct:
+			return "number"
+		case !seen[of]:
+			seen[of], todo = true, append(todo, of)
+		}
+		return of.Name()
+	}
+	for _, v := range []any{Hello{}, sight.Change{}, sight.Curves{}, Found{}, Wish{}, Done{}, api.Problem{}, node.Explanation{}, node.MetricsView{}, node.Logs{}} {
+		name(reflect.TypeOf(v))
+	}
+	for i := 0; i < len(todo); i++ {
+		fmt.Fprintf(&out, "\nexport interface %s {\n", todo[i].Name())
+		for f := range todo[i].Fields() {
+			if key, omit, _ := strings.Cut(f.Tag.Get("json"), ","); key != "" && key != "-" {
+				fmt.Fprintf(&out, "  %s%s: %s;\n", key, "?"[:min(1, len(omit))], name(f.Type))
+			}
+		}
+		out.WriteString("}\n")
+	}
+	const path = "web/src/types.ts"
+	if *update {
+		require.NoError(t, os.WriteFile(path, []byte(out.String()), 0o644))
+	}
+	is, err := os.ReadFile(path)
+	if os.IsNotExist(err) {
+		t.Skip("a module that was downloaded has the built page, and not its sources")
+	}
+	require.NoError(t, err)
+	require.Equal(t, out.String(), string(is), "run with -update")
+}

@@ -1,0 +1,122 @@
+// How a rollout goes over time: beside its rehearsal, and metric by metric.
+import { useMemo, useState } from "preact/hooks";
+import type { Frame } from "./frames";
+import { Panel, Sign } from "./parts";
+import { type Line, Plot } from "./plot";
+import { useAnswer } from "./server";
+import type { Band, Curves, Point, Rollout, Spread } from "./types";
+import { count, number } from "./words";
+
+export function CurvePanels(p: { frame: Frame; rollout: Rollout; living: boolean }) {
+  const r = p.rollout;
+  const { value } = useAnswer<Curves>(`rollouts/${r.id}/curves`, p.living ? 1500 : 0);
+  const curves = value?.rollout === r.id ? value : undefined;
+  const times = useMemo(() => curves?.points.map((point) => Date.parse(point.time)) ?? [], [curves]);
+  const past = times.filter((t) => t <= p.frame.now).length;
+  return useMemo(() => {
+    const points = curves?.points.slice(0, past) ?? [];
+    const seconds = times.slice(0, past).map((t) => (t - Date.parse(curves!.began)) / 1000);
+    return (
+      <>
+        <Progress rollout={r} points={points} seconds={seconds} curves={curves} seenBy={p.frame.head.seen_by} />
+        <Metrics rollout={r} points={points} seconds={seconds} />
+      </>
+    );
+  }, [curves, past, r.robots, JSON.stringify(r.metrics), p.frame.head.seen_by]);
+}
+
+function Progress(p: { rollout: Rollout; points: Point[]; seconds: number[]; curves?: Curves; seenBy: string }) {
+  const { rollout: r, points } = p;
+  const forecast = p.curves?.forecast;
+  // A rehearsal counts from when the rollout has its result; the last of it holds from then on.
+  const shift = p.curves?.rehearsed ? (Date.parse(p.curves.rehearsed) - Date.parse(p.curves.began)) / 1000 : 0;
+  const bands = forecast?.points.map((b) => ({ ...b, seconds: b.seconds + shift })) ?? [];
+  const seconds = [...new Set([...p.seconds, ...bands.map((b) => b.seconds)])].sort((a, b) => a - b);
+  const real = (of: (point: Point) => number) => along(seconds, p.seconds, points.map(of), false);
+  const expected = (of: (b: Band) => number) => along(seconds, bands.map((b) => b.seconds), bands.map((b) => of(b) * r.robots), true);
+  const lines: Line[] = [
+    { kind: "fetched", label: "have the image", values: real((x) => x.fetched) },
+    { kind: "new", label: `run ${r.to}`, values: real((x) => x.run) },
+  ];
+  if (forecast) lines.unshift({ kind: "forecast", label: "rehearsal", values: expected((b) => b.median), low: expected((b) => b.low), high: expected((b) => b.high) });
+  const source = forecast
+    ? `Robots as ${p.seenBy} heard them. The band holds eight in ten of ${count(forecast.runs, "rehearsed run")}.`
+    : `Robots as ${p.seenBy} heard them. No rehearsal of this plan is here: netsim rehearse --forecast FILE, then starling ui --forecast FILE.`;
+  const last = points.at(-1);
+  return (
+    <Panel name="progress" title="Progress" source={source}>
+      {points.length > 1 || forecast ? (
+        <Plot about={`Robots over time: ${last?.fetched ?? 0} have the image, ${last?.run ?? 0} of ${r.robots} run it`} seconds={seconds} lines={lines} top={Math.max(1, r.robots)} height={190} />
+      ) : (
+        <p class="empty">{r.final ? "This rollout was over before anybody looked." : "Nothing is seen yet."}</p>
+      )}
+    </Panel>
+  );
+}
+
+/** Values at other times: the last known, or with between those on a line. After the last there is none, unless between. */
+function along(wanted: number[], times: number[], values: number[], between: boolean): (number | null)[] {
+  let i = -1;
+  return wanted.map((t) => {
+    while (times[i + 1]! <= t) i++;
+    if (i < 0) return null;
+    if (i === times.length - 1) return between || t === times[i] ? values[i]! : null;
+    return values[i]! + (between ? ((values[i + 1]! - values[i]!) * (t - times[i]!)) / (times[i + 1]! - times[i]!) : 0);
+  });
+}
+
+function Metrics(p: { rollout: Rollout; points: Point[]; seconds: number[] }) {
+  const r = p.rollout;
+  const [chosen, choose] = useState("");
+  const watched = r.metrics.map((m) => m.name);
+  const others = [...new Set(p.points.flatMap((x) => Object.keys(x.metrics ?? {})))].filter((name) => !watched.includes(name)).sort();
+  const extra = others.includes(chosen) ? chosen : watched.length ? "" : (others[0] ?? "");
+  return (
+    <Panel name="metrics" title={`${r.to} against the others`} source="Medians, and from lowest to highest, of what robots last told. The gate judges by its own samples.">
+      {watched.length + others.length === 0 && <p class="empty">No robot has told a metric. starling metrics shows what one measures.</p>}
+      {[...watched, ...(extra ? [extra] : [])].map((name) => (
+        <Metric key={name} name={name} {...p} />
+      ))}
+      {others.length > 0 && (
+        <label class="inline">
+          {watched.length ? "One more metric" : "Metric"}
+          <select value={extra} onChange={(e) => choose(e.currentTarget.value)}>
+            {watched.length > 0 && <option value="">none</option>}
+            {others.map((name) => (
+              <option key={name}>{name}</option>
+            ))}
+          </select>
+        </label>
+      )}
+    </Panel>
+  );
+}
+
+function Metric(p: { name: string; rollout: Rollout; points: Point[]; seconds: number[] }) {
+  const rule = p.rollout.metrics.find((m) => m.name === p.name);
+  const line = (kind: "new" | "others", who: string): Line => {
+    const all = p.points.map((x) => x.metrics?.[p.name]?.[kind]);
+    const of = (part: keyof Spread) => all.map((s) => s?.[part] ?? null);
+    const now = all.at(-1);
+    return { kind, label: now ? `${now.robots} ${who}: ${number(now.median)}` : `none ${who}`, values: of("median"), low: of("low"), high: of("high") };
+  };
+  const lines = [line("new", `on ${p.rollout.to}`), line("others", "on other releases")];
+  return (
+    <div class="metric">
+      <h3>
+        {p.name}{" "}
+        <span class="faint">{rule ? `may ${rule.limit_permille < 0 ? "fall" : "rise"} by ${Math.abs(rule.limit_permille) / 10} %` : "the plan does not watch it"}</span>
+      </h3>
+      {rule?.finding && (
+        <p>
+          <Sign mark={rule.holds ? "failed" : "done"} label={rule.holds ? "holds the rollout" : "holds nothing"} /> {rule.finding}
+        </p>
+      )}
+      {lines.some((l) => l.values.filter((v) => v !== null).length > 1) ? (
+        <Plot about={`${p.name}: ${lines.map((l) => l.label).join("; ")}`} seconds={p.seconds} lines={lines} height={130} />
+      ) : (
+        <p class="empty">Not enough values yet.</p>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,167 @@
+// All about one member.
+import type { ComponentChildren } from "preact";
+import type { Frame } from "./frames";
+import { Next, Sign, Trouble } from "./parts";
+import { useAnswer } from "./server";
+import { Sheet } from "./sheet";
+import type { Answer as Logs, Explanation, Member, MetricsView, MetricView, OwnView } from "./types";
+import { ago, bytes, clock, count, millis, number, span } from "./words";
+
+/** The drawer of a member. While the page shows the present, the member is asked for more than frames have. */
+export function Drawer(p: { frame: Frame; member: Member; present: boolean; close: () => void }) {
+  const { member: m, frame } = p;
+  const path = (more: string, there = true) => (p.present && there ? `members/${encodeURIComponent(m.name)}${more}` : undefined);
+  const why = useAnswer<Explanation>(path(""), 2000);
+  const measured = useAnswer<MetricsView>(path("/metrics", m.mark !== "away"), 10_000);
+  const logs = useAnswer<Logs>(path("/logs", m.mark !== "away"), 10_000);
+  const explained = p.present ? why.value : undefined;
+  const metrics = p.present ? measured.value : undefined;
+  return (
+    <Sheet name="drawer" title={m.name} close={p.close}>
+      <p class="verdict">
+        <Sign mark={m.mark} /> {explained?.text ?? `${m.name} ${m.text}`}
+      </p>
+      {explained?.details.map((line) => <p>{line}</p>)}
+      <Next text={explained?.next} />
+      <dl>
+        <Fact name="Role">{m.role}</Fact>
+        <Fact name="State">
+          {m.presence}
+          {m.since && ` for ${span((frame.now - Date.parse(m.since)) / 1000)}`}, as seen by {frame.head.seen_by}
+        </Fact>
+        {Object.entries(m.labels ?? {}).map(([key, value]) => (
+          <Fact name={key}>{value}</Fact>
+        ))}
+        {m.programs.map((x) => (
+          <Fact name={x.component}>
+            {x.text}
+            {x.well_seconds > 0 && `; well for ${span(x.well_seconds)}`}
+            {x.crashes > 0 && `; crashes: ${x.crashes}`}
+            {x.probe_failures > 0 && `; failed probes: ${x.probe_failures}`}
+            {x.batch && `; in batch ${x.batch}`} <span class="faint">(heard {ago(frame.now, x.heard)})</span>
+          </Fact>
+        ))}
+      </dl>
+      {m.unsaid && <p class="empty">It has not told more: {m.unsaid}</p>}
+      {m.own && <Own own={m.own} now={frame.now} />}
+      <Metrics all={metrics?.metrics ?? m.own?.metrics ?? []} told={metrics?.time ?? m.own?.time} now={frame.now} />
+      {metrics && [...metrics.breached, ...metrics.failing].map((t) => <p><Sign mark="failed" /> {t.name}: {t.words}</p>)}
+      {metrics && <dl>{Object.entries(metrics.facts ?? {}).map(([key, value]) => <Fact name={key}>{value}</Fact>)}</dl>}
+      <h3>Logs</h3>
+      {!p.present && <p class="empty">Logs are not recorded. A robot keeps them: starling logs {m.name}</p>}
+      {p.present && m.mark === "away" && !logs.value && <p class="empty">It cannot be asked while it is away.</p>}
+      {p.present && logs.problem && <Trouble problem={logs.problem} />}
+      {p.present &&
+        logs.value?.logs.map((log) => (
+          <div key={log.name}>
+            <h4>{log.name}</h4>
+            {log.lines?.length ? (
+              <div class="log" tabIndex={0} role="group" aria-label={`Log of ${log.name}`}>
+                <pre>{log.lines.map((l) => (l.unix_ms ? clock(l.unix_ms) + " " : "") + l.text).join("\n")}</pre>
+              </div>
+            ) : (
+              <p class="empty">{log.unread ?? "It has printed nothing."}</p>
+            )}
+          </div>
+        ))}
+    </Sheet>
+  );
+}
+
+const Fact = (p: { name: string; children: ComponentChildren }) => (
+  <>
+    <dt>{p.name}</dt>
+    <dd>{p.children}</dd>
+  </>
+);
+
+function Own({ own, now }: { own: OwnView; now: number }) {
+  return (
+    <>
+      <h3>
+        In its own words <span class="faint">{ago(now, own.time)}</span>
+      </h3>
+      <dl>
+        {own.programs.map((x) => (
+          <>
+            <Fact name={`Update lock of ${x.component}`}>{x.lock ? `closed: ${x.lock}` : "open"}</Fact>
+            {x.probes.map((probe) => (
+              <Fact name={`Probe ${probe.name}`}>
+                <Sign mark={probe.result === "passes" ? "done" : probe.result === "fails" ? "failed" : "idle"} /> {probe.result}
+                {probe.text && `: ${probe.text}`}
+                {probe.age_seconds > 1 && <span class="faint"> ({span(probe.age_seconds)} before)</span>}
+              </Fact>
+            ))}
+          </>
+        ))}
+        {own.disk_bytes > 0 && <Fact name="Disk">{`${bytes(own.free_bytes)} free of ${bytes(own.disk_bytes)}`}</Fact>}
+        <Fact name="Hears">{count(own.hears, "other member")}</Fact>
+      </dl>
+      {own.links.length > 0 && (
+        <table>
+          <thead>
+            <tr>
+              <th>Link to</th>
+              <th>Round trip</th>
+              <th>Sends</th>
+              <th>Gets</th>
+            </tr>
+          </thead>
+          <tbody>
+            {own.links.map((l) => (
+              <tr key={l.member}>
+                <th scope="row">{l.member}</th>
+                <td>{l.round_trip_us ? millis(l.round_trip_us) : "–"}</td>
+                <td>{l.up ? bytes(l.up) + "/s" : "–"}</td>
+                <td>{l.down ? bytes(l.down) + "/s" : "–"}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+    </>
+  );
+}
+
+function Metrics(p: { all: MetricView[]; told?: string; now: number }) {
+  if (!p.told || p.all.length === 0) return null;
+  return (
+    <>
+      <h3>
+        Metrics <span class="faint">{ago(p.now, p.told)}</span>
+      </h3>
+      <table>
+        <thead>
+          <tr>
+            <th class="long">Name</th>
+            <th>Value</th>
+            <th class="long">Last day</th>
+          </tr>
+        </thead>
+        <tbody>
+          {p.all.map((v) => (
+            <tr key={v.name}>
+              <th scope="row">{v.name}</th>
+              <td>
+                {number(v.value)}
+                {v.age_seconds > 60 && <span class="faint"> ({span(v.age_seconds)} old)</span>}
+              </td>
+              <td>
+                {v.day ? (
+                  <>
+                    <svg class="spark" viewBox="0 0 48 12" aria-hidden="true">
+                      <path d={v.day.hours.map((h, i) => (h === null ? "" : `M${2 * i + 1} 12v${-2 - (10 * (h - v.day!.min)) / (v.day!.max - v.day!.min || 1)}`)).join("")} />
+                    </svg>{" "}
+                    {number(v.day.min)} to {number(v.day.max)}
+                  </>
+                ) : (
+                  "–"
+                )}
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </>
+  );
+}

@@ -1,0 +1,60 @@
+// The frame that is shown, and where in time the page stands.
+import { useEffect, useState } from "preact/hooks";
+import { problemOf, stream } from "./server";
+import type { Change, Head, Member, Problem } from "./types";
+
+export interface Frame {
+  now: number; // in milliseconds, by the clock of who saw it
+  head: Head;
+  members: Member[];
+}
+
+/** Where the page stands: at a moment, from which it plays speed times as fast as life, or else at the newest frame. */
+export interface Position {
+  at?: number;
+  speed: number;
+}
+
+function apply(before: Frame | undefined, c: Change): Frame {
+  const now = Date.parse(c.time);
+  if (c.whole || !before) return { now, head: c.head!, members: c.members ?? [] };
+  let members = before.members;
+  if (c.members || c.gone) {
+    const all = new Map(members.map((m) => [m.name, m]));
+    c.gone?.forEach((name) => all.delete(name));
+    c.members?.forEach((m) => all.set(m.name, m));
+    members = [...all.values()].sort((a, b) => a.index - b.index);
+  }
+  return { now, head: c.head ?? before.head, members };
+}
+
+/** Follows a position. Where the stream breaks it says why, and tries again; ended is called when a play has reached the end. */
+export function useFrame(position: Position, ended: () => void): { frame?: Frame; broken?: Problem } {
+  const [state, set] = useState<{ frame?: Frame; broken?: Problem }>({});
+  useEffect(() => {
+    const stop = new AbortController();
+    let at = position.at;
+    let timer: number | undefined;
+    const follow = async () => {
+      let frame: Frame | undefined;
+      try {
+        await stream(at === undefined ? "" : `?at=${Math.round(at)}&speed=${position.speed}`, stop.signal, (c) => {
+          frame = apply(frame, c);
+          if (at !== undefined) at = frame.now;
+          if (!stop.signal.aborted) set({ frame });
+        });
+        if (position.speed > 0 && !stop.signal.aborted) ended();
+      } catch (thrown) {
+        if (stop.signal.aborted) return;
+        set((before) => ({ frame: before.frame, broken: problemOf(thrown) }));
+        timer = setTimeout(follow, 2000);
+      }
+    };
+    void follow();
+    return () => {
+      stop.abort();
+      clearTimeout(timer);
+    };
+  }, [position]);
+  return state;
+}

@@ -1,0 +1,198 @@
+// The page: its head, its panels, and what lies over them.
+import { render } from "preact";
+import { useEffect, useErrorBoundary, useState } from "preact/hooks";
+import "uplot/dist/uPlot.min.css";
+import { type Act, type Action, ActionSheet } from "./actions";
+import { CurvePanels } from "./curves";
+import { Drawer } from "./drawer";
+import { type Frame, type Position, useFrame } from "./frames";
+import { MapPanel } from "./map";
+import { MembersPanel } from "./members";
+import "./page.css";
+import { type Choose, Next, Panel, Shapes, Sign, Trouble } from "./parts";
+import { PiecesPanel } from "./pieces";
+import { RolloutPanel } from "./rollout";
+import { useAnswer } from "./server";
+import { ThemeNow, useTheme } from "./theme";
+import { Slider, TimelinePanel } from "./timeline";
+import type { Hello, Problem, Rollout } from "./types";
+import { ago, clock } from "./words";
+
+const newest: Position = { speed: 0 };
+
+function Page() {
+  const [theme, switchTheme] = useTheme();
+  const { value: hello, problem: refused } = useAnswer<Hello>("hello", 3000);
+  const [position, go] = useState(newest);
+  const { frame, broken } = useFrame(position, () => go(newest));
+  const [chosen, choose] = useState<string | undefined>(undefined);
+  const [wish, setWish] = useState<{ action: Action; rollout?: Rollout; turn: number }>();
+  const act: Act = (action, rollout) => setWish((before) => ({ action, rollout, turn: (before?.turn ?? 0) + 1 }));
+  useEffect(() => {
+    const halt = (e: KeyboardEvent) => {
+      if (e.key !== "H" || e.ctrlKey || e.metaKey || e.altKey || (e.target as Element).closest("input:not([type=range]), select")) return;
+      e.preventDefault();
+      act("freeze");
+    };
+    addEventListener("keydown", halt);
+    return () => removeEventListener("keydown", halt);
+  }, []);
+  const head = frame?.head;
+  const title = `${head?.frozen ? "FROZEN · " : ""}${head?.swarm || "swarm"} · Starling`;
+  useEffect(() => void (document.title = title), [title]);
+  const present = !!hello && !hello.recording && position.at === undefined;
+  const hands = present && !hello.read_only ? act : undefined;
+  const member = frame?.members.find((m) => m.name === chosen);
+  return (
+    <ThemeNow.Provider value={theme}>
+      <Shapes />
+      <header>
+        <h1>{head?.swarm || "Starling"}</h1>
+        <p class="faint">{frame && hello && seenWords(frame, hello, present && !broken)}</p>
+        <button class="wide" onClick={switchTheme}>
+          {theme === "dark" ? "Light" : "Dark"}
+        </button>
+        {hands && <button onClick={() => act("plan")}>Ship</button>}
+        <button class="halt" onClick={() => act("freeze")} aria-keyshortcuts="Shift+H">
+          Halt updates
+        </button>
+      </header>
+      {wish && hello && <ActionSheet key={wish.turn} {...wish} hello={hello} releases={head?.releases ?? []} close={() => setWish(undefined)} />}
+      <main class={broken || head?.lost ? "stale" : undefined}>
+        {frame && hello ? (
+          <>
+            <Notices frame={frame} broken={broken} past={!hello.recording && !present ? () => go(newest) : undefined} act={hands} />
+            <Panels frame={frame} hello={hello} position={position} go={go} chosen={chosen} choose={choose} act={hands} />
+          </>
+        ) : (
+          <div class="notice">{(refused ?? broken) ? <Trouble problem={(refused ?? broken)!} /> : "Asking the swarm…"}</div>
+        )}
+        <p class="credits faint">
+          <button class="narrow" onClick={switchTheme}>
+            {theme === "dark" ? "Light" : "Dark"}
+          </button>{" "}
+          {hello?.until && `This address counts until ${clock(hello.until)}. `}
+          <a href="licences.txt">Licences</a>
+        </p>
+      </main>
+      {frame && member && <Drawer key={member.name} frame={frame} member={member} present={present} close={() => choose(undefined)} />}
+      {frame && hello && <Slider frame={frame} hello={hello} position={position} go={go} />}
+    </ThemeNow.Provider>
+  );
+}
+
+function seenWords({ head, now }: Frame, hello: Hello, live: boolean): string {
+  const what = hello.recording ? `${hello.recording}${head.simulated ? ", simulated" : ""}: ` : "";
+  if (!head.seen_by) return what + "not seen yet";
+  return `${what}as seen by ${head.seen_by} ${live && !head.lost ? "just now" : "at " + clock(head.lost_at ?? now)}`;
+}
+
+function Notices(p: { frame: Frame; broken?: Problem; past?: () => void; act?: Act }) {
+  const { head, now } = p.frame;
+  return (
+    <div class="notices" aria-live="polite">
+      {p.broken && (
+        <div class="notice away">
+          <Sign mark="away" />
+          <div>
+            <p>
+              <strong>This is how it was at {clock(now)}:</strong> {p.broken.reason}
+            </p>
+            <Next text={p.broken.next} />
+          </div>
+        </div>
+      )}
+      {p.past && (
+        <div class="notice waiting">
+          <Sign mark="waiting" />
+          <p>
+            <strong>This is the past.</strong> The swarm goes on meanwhile.
+          </p>
+          <button onClick={p.past}>Back to now</button>
+        </div>
+      )}
+      {head.lost && (
+        <div class="notice away">
+          <Sign mark="away" />
+          <p>
+            <strong>Nothing new is known{head.seen_by && `; this is from ${ago(now, head.lost_at ?? now)}`}:</strong> {head.lost}
+          </p>
+        </div>
+      )}
+      {head.frozen && (
+        <div class="notice failed">
+          <Sign mark="failed" />
+          <p>
+            <strong>Updates are frozen{head.freeze_reason && `: ${head.freeze_reason}`}.</strong> What runs goes on.
+          </p>
+          {p.act && <button onClick={() => p.act!("unfreeze")}>Let updates go on</button>}
+        </div>
+      )}
+      {head.warnings
+        .filter((w) => w.code !== "halted")
+        .map((w) => (
+          <div class="notice waiting" aria-live="off">
+            <strong class="sign">!</strong>
+            <div>
+              <p>{w.text}</p>
+              <Next text={w.next} />
+            </div>
+          </div>
+        ))}
+    </div>
+  );
+}
+
+function Panels(p: { frame: Frame; hello: Hello; position: Position; go: (to: Position) => void; chosen?: string; choose: Choose; act?: Act }) {
+  const { frame, choose } = p;
+  // A frame that cannot be drawn leaves the head, and with it the halt button.
+  const [fault, tryAgain] = useErrorBoundary();
+  const [picked, pick] = useState(0);
+  if (fault) {
+    return (
+      <div class="notice failed" role="alert">
+        <p>This moment cannot be drawn: {String(fault)}</p>
+        <button onClick={tryAgain}>Try again</button>
+      </div>
+    );
+  }
+  const all = frame.head.rollouts;
+  const rollout = all.find((r) => r.id === picked) ?? all.find((r) => !r.final) ?? all[0];
+  const living = !p.hello.recording;
+  return (
+    <>
+      {all.length > 1 && (
+        <p class="buttons">
+          {all.map((r) => (
+            <button key={r.id} aria-pressed={r === rollout} onClick={() => pick(r.id)}>
+              <Sign mark={r.mark} label={r.status} /> {r.component} {r.to}
+            </button>
+          ))}
+        </p>
+      )}
+      <div class="panels">
+        {rollout ? (
+          <RolloutPanel frame={frame} rollout={rollout} choose={choose} act={p.act} />
+        ) : (
+          <Panel name="rollout" title="Rollout">
+            <p class="empty">None was started yet.</p>
+            <Next text="starling ship PATH --version V" />
+          </Panel>
+        )}
+        <MapPanel frame={frame} chosen={p.chosen} choose={choose} />
+        {rollout && (
+          <div class="three">
+            <CurvePanels frame={frame} rollout={rollout} living={living} />
+            <PiecesPanel frame={frame} rollout={rollout} choose={choose} />
+          </div>
+        )}
+        <MembersPanel frame={frame} choose={choose} />
+        <TimelinePanel frame={frame} position={p.position} living={living} go={p.go} />
+      </div>
+    </>
+  );
+}
+
+const root = document.getElementById("page")!;
+root.replaceChildren();
+render(<Page />, root);

@@ -1,0 +1,92 @@
+// Small parts that all panels have.
+import type { ComponentChildren } from "preact";
+import type { Mark, Member, Problem } from "./types";
+
+/** The marks in the order of a legend, with what they say of a robot. */
+export const markWords: Record<Mark, string> = {
+  done: "runs it",
+  busy: "on its way",
+  waiting: "waits",
+  idle: "keeps its release",
+  failed: "failed",
+  away: "away",
+};
+export const marks = Object.keys(markWords) as Mark[];
+
+/** Each mark has a shape of its own, so that none is told by its colour. */
+export const Shapes = () => (
+  <svg class="shapes" aria-hidden="true">
+    <g id="done">
+      <circle r="9" class="solid" />
+      <path d="M-4.5 0l3 3.5 6-7" class="cut" />
+    </g>
+    <g id="busy">
+      <circle r="8" class="hollow" />
+      <path d="M0-8a8 8 0 0 0 0 16z" class="solid" />
+    </g>
+    <g id="waiting">
+      <rect x="-8" y="-8" width="16" height="16" rx="2" class="solid" />
+      <path d="M-2.5-4v8M2.5-4v8" class="cut" />
+    </g>
+    <g id="idle">
+      <circle r="7" class="hollow" />
+    </g>
+    <g id="failed">
+      <path d="M0-10.5L10.5 0 0 10.5-10.5 0z" class="solid" />
+      <path d="M-3-3l6 6M3-3l-6 6" class="cut" />
+    </g>
+    <g id="away">
+      <circle r="8.5" class="hollow dashed" />
+      <path d="M-2.5-2a2.5 2.5 0 1 1 3.5 2.2q-1 .5-1 1.3M0 4.5v.1" class="line" />
+    </g>
+  </svg>
+);
+
+/** A mark beside words that say the same, or with a label of its own. */
+export const Sign = ({ mark, label }: { mark: Mark; label?: string }) => (
+  <svg class={"sign " + mark} viewBox="-11 -11 22 22" role={label ? "img" : undefined} aria-label={label} aria-hidden={label ? undefined : true}>
+    <use href={"#" + mark} />
+  </svg>
+);
+
+export function Panel(p: { name: string; title: string; source?: ComponentChildren; children: ComponentChildren }) {
+  return (
+    <section class={"panel " + p.name} aria-label={p.title}>
+      <h2>{p.title}</h2>
+      {p.children}
+      {p.source && <p class="source">{p.source}</p>}
+    </section>
+  );
+}
+
+export const Next = ({ text }: { text?: string }) =>
+  text && text !== "nothing" && text !== "starling watch" ? (
+    <p class="next">
+      → <code>{text}</code>
+    </p>
+  ) : null;
+
+export const Trouble = ({ problem }: { problem: Problem }) => (
+  <div class="trouble" role="alert">
+    <p>{problem.reason}</p>
+    <Next text={problem.next} />
+  </div>
+);
+
+/** Opens a member's drawer. */
+export type Choose = (name: string) => void;
+
+export const Chip = (p: { name: string; mark: Mark; choose: Choose }) => (
+  <button class="chip" onClick={() => p.choose(p.name)} aria-label={`${p.name}, ${markWords[p.mark]}`}>
+    <Sign mark={p.mark} />
+    {p.name}
+  </button>
+);
+
+export const programOf = (m: Member | undefined, component: string) => m?.programs.find((p) => p.component === component);
+
+/** From when to when members have said what a panel shows. */
+export function saidBetween(members: Member[]): { n: number; oldest: number } {
+  const times = members.flatMap((m) => (m.own && m.mark !== "away" ? [Date.parse(m.own.time)] : []));
+  return { n: times.length, oldest: Math.min(...times) };
+}

@@ -1,0 +1,119 @@
+// A rollout as its stages.
+import { useState } from "preact/hooks";
+import type { Act } from "./actions";
+import type { Frame } from "./frames";
+import { Chip, type Choose, Next, Panel, programOf, Sign } from "./parts";
+import type { Mark, Member, Rollout, Stage } from "./types";
+import { ago, count, span } from "./words";
+
+const stageWords: Record<Mark, string> = { done: "passed", busy: "under way", waiting: "held", idle: "to come", failed: "ended here", away: "" };
+const urgency: Mark[] = ["failed", "away", "busy", "waiting", "idle", "done"];
+// So many robots of a stage are named before a person asks for all, and so many get a line of their own.
+const named = 16;
+const lines = 6;
+
+export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose; act?: Act }) {
+  const { frame, rollout: r, act } = p;
+  const members = new Map(frame.members.map((m) => [m.name, m]));
+  const source = [
+    `Robots as ${frame.head.seen_by} hears them.`,
+    r.stages_by ? `Stages as ${r.stages_by} has them.` : "No deciding robot has told the stages to come.",
+    r.started ? `Started ${ago(frame.now, r.started)}.` : "",
+  ];
+  return (
+    <Panel name="rollout" title={`Rollout ${r.id}`} source={source.join(" ")}>
+      <p class="headline">
+        <strong>
+          {r.component} {r.from && `${r.from} → `}
+          {r.to}
+        </strong>
+        <span class={"status " + r.mark}>
+          <Sign mark={r.mark} /> {r.status}
+        </span>
+        <span>
+          {r.run} of {count(r.robots, "robot")} run it
+        </span>
+      </p>
+      <p class="verdict" role="status">
+        {r.text}
+      </p>
+      <ol class="stages">
+        {r.stages.map((s) => (
+          <StageRow key={s.name} stage={s} rollout={r} members={members} now={frame.now} choose={p.choose} />
+        ))}
+      </ol>
+      {r.details.length > 0 && (
+        <ul class="details">
+          {r.details.map((line) => (
+            <li>{line}</li>
+          ))}
+        </ul>
+      )}
+      <Next text={r.next} />
+      {act && (
+        <p class="buttons">
+          {r.status === "running" && <button onClick={() => act("pause", r)}>Pause</button>}
+          {r.status === "held" && <button onClick={() => act("resume", r)}>Resume</button>}
+          {["running", "held", "done"].includes(r.status) && <button onClick={() => act("rollback", r)}>Take back</button>}
+        </p>
+      )}
+    </Panel>
+  );
+}
+
+function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Member>; now: number; choose: Choose }) {
+  const { stage: s, rollout: r } = p;
+  const [all, showAll] = useState(false);
+  const robots = s.robots.map((name) => {
+    const m = p.members.get(name);
+    const program = programOf(m, r.component);
+    const away = !m || m.mark === "away";
+    return { name, program, mark: away ? "away" : (program?.mark ?? "idle"), text: away ? m?.text : program?.text } as const;
+  });
+  robots.sort((a, b) => urgency.indexOf(a.mark) - urgency.indexOf(b.mark));
+  const told = s.open ? robots.filter((x) => x.mark === "failed" || (!s.all && s.batch.includes(x.name) && x.mark !== "done")).slice(0, lines) : [];
+  const rest = robots.filter((x) => !told.includes(x) && (!s.all || (s.open && x.mark !== "done")));
+  const batch = robots.find((x) => s.batch.includes(x.name) && x.program?.batch)?.program?.batch;
+  const left = s.watch_ends ? (Date.parse(s.watch_ends) - p.now) / 1000 : 0;
+  return (
+    <li class={s.open ? "open" : undefined}>
+      <Sign mark={s.mark} label={stageWords[s.mark]} />
+      <div>
+        <p>
+          <strong>{s.name}</strong>
+          {s.robots.length > 0 && ` ${s.run} of ${s.robots.length}`} <span class="faint">{s.rule}</span>
+        </p>
+        {left > 0 && (
+          <p class="watch">
+            <progress max={Math.max(s.watch_seconds, left)} value={Math.max(0, s.watch_seconds - left)} aria-label="watch time" />
+            watched for {span(left)} more, at least
+          </p>
+        )}
+        {s.batch.length > 0 && (
+          <p class="faint">
+            batch{batch && ` ${batch}`}: {count(s.batch.length, "robot")} may switch now
+          </p>
+        )}
+        {told.map((x) => (
+          <p key={x.name} class="step">
+            <Chip name={x.name} mark={x.mark} choose={p.choose} />
+            {x.mark === "busy" && x.program?.phase === "fetching" && <progress max={1000} value={x.program.progress_permille} aria-label={`image on ${x.name}`} />}
+            <span>{x.text}</span>
+          </p>
+        ))}
+        {rest.length > 0 && (
+          <p class="chips">
+            {rest.slice(0, all ? undefined : named).map((x) => (
+              <Chip key={x.name} name={x.name} mark={x.mark} choose={p.choose} />
+            ))}
+            {rest.length > named && (
+              <button class="chip" aria-expanded={all} onClick={() => showAll(!all)}>
+                {all ? "fewer" : `and ${rest.length - named} more`}
+              </button>
+            )}
+          </p>
+        )}
+      </div>
+    </li>
+  );
+}

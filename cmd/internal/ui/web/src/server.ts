@@ -1,0 +1,99 @@
+// What the page asks of the starling command that serves it.
+import { useEffect, useState } from "preact/hooks";
+import type { Change, Problem } from "./types";
+
+// The token leaves the address bar, so that no picture of the screen has it, and outlives a reload.
+const token = (() => {
+  const given = location.hash.slice(1);
+  try {
+    if (given) sessionStorage.setItem("token", given);
+    history.replaceState(null, "", location.pathname);
+    return sessionStorage.getItem("token") ?? "";
+  } catch {
+    return given; // a browser that keeps nothing: the token stays where it is
+  }
+})();
+addEventListener("hashchange", () => location.reload());
+
+const silent: Problem = {
+  schema: "",
+  code: "unreachable",
+  reason: "the command that serves this page has ended, or cannot be reached",
+  next: "starling ui",
+};
+
+export const problemOf = (thrown: unknown): Problem =>
+  typeof thrown === "object" && thrown !== null && "reason" in thrown ? (thrown as Problem) : silent;
+
+async function open(path: string, init: RequestInit): Promise<Response> {
+  const answer = await fetch("api/" + path, { ...init, headers: { Authorization: "Bearer " + token } });
+  if (!answer.ok) throw await answer.json();
+  return answer;
+}
+
+export const post = async <T>(path: string, body: object): Promise<T> =>
+  (await open(path, { method: "POST", body: JSON.stringify(body) })).json();
+
+// A stream that says nothing for so long is taken to be broken: frames come twice a second.
+const patience = 12_000;
+
+/** Hands each change of a stream to take. It returns at the stream's end, and throws if it breaks. */
+export async function stream(query: string, signal: AbortSignal, take: (c: Change) => void): Promise<void> {
+  const own = new AbortController();
+  const abort = () => own.abort();
+  signal.addEventListener("abort", abort);
+  let timer = setTimeout(abort, patience);
+  try {
+    const reader = (await open("stream" + query, { signal: own.signal })).body!.getReader();
+    const decoder = new TextDecoder();
+    for (let rest = ""; ; ) {
+      const { done, value } = await reader.read();
+      if (done) throw silent;
+      clearTimeout(timer);
+      timer = setTimeout(abort, patience);
+      const events = (rest + decoder.decode(value, { stream: true })).split("\n\n");
+      rest = events.pop()!;
+      for (const event of events) {
+        const data = JSON.parse(event.slice(event.indexOf("\ndata: ") + 7));
+        if (event.startsWith("event: end")) return;
+        if (event.startsWith("event: problem")) throw data;
+        take(data);
+      }
+    }
+  } finally {
+    clearTimeout(timer);
+    signal.removeEventListener("abort", abort);
+  }
+}
+
+export interface Answer<T> {
+  value?: T;
+  problem?: Problem;
+}
+
+/** The answer to a path, asked for again so many milliseconds after each, or never with 0. The last one stays until the next. */
+export function useAnswer<T>(path: string | undefined, every: number): Answer<T> {
+  const [answer, set] = useState<Answer<T>>({});
+  useEffect(() => {
+    if (path === undefined) return;
+    const stop = new AbortController();
+    let timer: number | undefined;
+    let last = "";
+    const ask = async () => {
+      try {
+        const text = await (await open(path, { signal: stop.signal })).text();
+        if (text !== last) set({ value: JSON.parse((last = text)) });
+      } catch (thrown) {
+        last = "";
+        if (!stop.signal.aborted) set((before) => ({ value: before.value, problem: problemOf(thrown) }));
+      }
+      if (every > 0 && !stop.signal.aborted) timer = setTimeout(ask, every);
+    };
+    void ask();
+    return () => {
+      stop.abort();
+      clearTimeout(timer);
+    };
+  }, [path, every]);
+  return answer;
+}

@@ -1,0 +1,14 @@
+import type { RefObject } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+
+/** A reference for a box, and its width from then on. */
+export function useWidth(): [RefObject<HTMLDivElement | null>, number] {
+  const box = useRef<HTMLDivElement>(null);
+  const [width, set] = useState(300);
+  useLayoutEffect(() => {
+    const observer = new ResizeObserver(([entry]) => entry?.contentRect.width && set(Math.floor(entry.contentRect.width)));
+    observer.observe(box.current!);
+    return () => observer.disconnect();
+  }, []);
+  return [box, width];
+}

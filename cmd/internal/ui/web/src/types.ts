@@ -1,0 +1,307 @@
+// Written by `go test ./cmd/internal/ui -run TestTypes -update` from the Go types of the same names.
+
+export type Mark = "done" | "idle" | "waiting" | "busy" | "failed" | "away";
+
+export interface Hello {
+  recording?: string;
+  from: string;
+  to: string;
+  read_only?: string;
+  unlocked: boolean;
+  until?: string;
+}
+
+export interface Change {
+  time: string;
+  whole?: boolean;
+  head?: Head;
+  members?: Member[];
+  gone?: string[];
+  events?: Event[];
+  forecast?: Forecast;
+}
+
+export interface Curves {
+  rollout: number;
+  began: string;
+  rehearsed?: string;
+  points: Point[];
+  forecast?: Forecast;
+}
+
+export interface Found {
+  events: Event[];
+  total: number;
+}
+
+export interface Wish {
+  passphrase: string;
+  reason?: string;
+  rollout?: number;
+  release?: string;
+  preset?: string;
+  plan?: string;
+}
+
+export interface Done {
+  text: string;
+  plan?: string;
+}
+
+export interface Problem {
+  schema: string;
+  code: string;
+  reason: string;
+  next: string;
+}
+
+export interface Explanation {
+  schema: string;
+  time: string;
+  seen_by: string;
+  node?: string;
+  rollout?: number;
+  code: string;
+  text: string;
+  details: string[];
+  next: string;
+}
+
+export interface MetricsView {
+  schema: string;
+  node: string;
+  time: string;
+  metrics: MetricView[];
+  facts: Record<string, string> | null;
+  breached: MetricTrouble[];
+  failing: MetricTrouble[];
+}
+
+export interface Answer {
+  schema: string;
+  node: string;
+  logs: Log[];
+  pause_ms: number;
+}
+
+export interface Head {
+  swarm: string;
+  seen_by: string;
+  simulated?: boolean;
+  lost?: string;
+  lost_at?: string;
+  frozen: boolean;
+  freeze_reason?: string;
+  warnings: Warning[];
+  quorum_ok: boolean;
+  quorum: string;
+  releases: Release[];
+  rollouts: Rollout[];
+}
+
+export interface Member {
+  name: string;
+  index: number;
+  robot: boolean;
+  voter: boolean;
+  leader: boolean;
+  role: string;
+  labels: Record<string, string> | null;
+  presence: string;
+  since?: string;
+  mark: Mark;
+  text: string;
+  programs: Program[];
+  own?: OwnView;
+  unsaid?: string;
+}
+
+export interface Event {
+  time: string;
+  kind: string;
+  member?: string;
+  mark?: Mark;
+  text: string;
+}
+
+export interface Forecast {
+  schema: string;
+  plan: string;
+  runs: number;
+  points: Band[];
+}
+
+export interface Point {
+  time: string;
+  robots: number;
+  fetched: number;
+  run: number;
+  metrics?: Record<string, Groups> | null;
+}
+
+export interface MetricView {
+  name: string;
+  value: number;
+  age_seconds: number;
+  day?: MetricDay;
+}
+
+export interface MetricTrouble {
+  name: string;
+  words: string;
+  since: string;
+}
+
+export interface Log {
+  name: string;
+  where?: string;
+  lines: Line[];
+  cursor?: string;
+  more?: boolean;
+  unread?: string;
+  failed?: boolean;
+}
+
+export interface Warning {
+  code: string;
+  text: string;
+  next: string;
+}
+
+export interface Release {
+  component: string;
+  version: string;
+  standing: string;
+  notes?: string;
+}
+
+export interface Rollout {
+  id: number;
+  component: string;
+  from?: string;
+  to: string;
+  plan: string;
+  status: string;
+  final: boolean;
+  mark: Mark;
+  started?: string;
+  text: string;
+  details: string[];
+  next?: string;
+  robots: number;
+  fetched: number;
+  run: number;
+  stages: Stage[];
+  stages_by?: string;
+  metrics: CourseMetric[];
+}
+
+export interface Program {
+  component: string;
+  runs: string;
+  release?: string;
+  phase: string;
+  mark: Mark;
+  text: string;
+  progress_permille: number;
+  batch?: number;
+  heard: string;
+  well_seconds: number;
+  crashes: number;
+  probe_failures: number;
+}
+
+export interface OwnView {
+  schema: string;
+  node: string;
+  time: string;
+  links: OwnLink[];
+  hears: number;
+  pieces: PiecesView[];
+  programs: OwnProgram[];
+  free_bytes: number;
+  disk_bytes: number;
+  metrics: MetricView[];
+}
+
+export interface Band {
+  seconds: number;
+  low: number;
+  median: number;
+  high: number;
+}
+
+export interface Groups {
+  new?: Spread;
+  others?: Spread;
+}
+
+export interface MetricDay {
+  count: number;
+  min: number;
+  median: number;
+  max: number;
+  hours: (number | null)[];
+}
+
+export interface Line {
+  text: string;
+  unix_ms?: number;
+  gap?: boolean;
+}
+
+export interface Stage {
+  name: string;
+  mark: Mark;
+  open: boolean;
+  robots: string[];
+  run: number;
+  batch: string[];
+  all?: boolean;
+  rule?: string;
+  watch_ends?: string;
+  watch_seconds: number;
+}
+
+export interface CourseMetric {
+  name: string;
+  limit_permille: number;
+  finding?: string;
+  holds: boolean;
+}
+
+export interface OwnLink {
+  member: string;
+  round_trip_us: number;
+  up: number;
+  down: number;
+}
+
+export interface PiecesView {
+  component: string;
+  version: string;
+  pieces: number;
+  parts: string;
+}
+
+export interface OwnProgram {
+  component: string;
+  running: string;
+  phase: string;
+  lock?: string;
+  probes: OwnProbe[];
+}
+
+export interface Spread {
+  robots: number;
+  low: number;
+  median: number;
+  high: number;
+}
+
+export interface OwnProbe {
+  name: string;
+  result: string;
+  text?: string;
+  age_seconds: number;
+}

@@ -1,0 +1,40 @@
+// Numbers as people read them, in the units of the command line.
+
+export function span(seconds: number): string {
+  const s = Math.max(0, Math.round(seconds));
+  if (s < 60) return `${s} s`;
+  if (s < 3600) return `${Math.floor(s / 60)} min` + (s % 60 && s < 600 ? ` ${s % 60} s` : "");
+  if (s < 172800) return `${Math.floor(s / 3600)} h` + (s % 3600 >= 60 ? ` ${Math.floor((s % 3600) / 60)} min` : "");
+  return `${Math.floor(s / 86400)} d`;
+}
+
+/** How old something is, roughly: it changes seldom, and so does the page. */
+export function ago(now: number, then: string | number): string {
+  const s = (now - (typeof then === "string" ? Date.parse(then) : then)) / 1000;
+  return s < 2 ? "just now" : span(s < 10 ? s : s < 60 ? s - (s % 5) : s - (s % 60)) + " ago";
+}
+
+export function bytes(n: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  let i = 0;
+  for (; n >= 1024 && i < units.length - 1; i++) n /= 1024;
+  return `${n.toFixed(i ? 1 : 0)} ${units[i]}`;
+}
+
+export const number = (n: number): string => String(Math.abs(n) >= 1000 ? Math.round(n) : Number(n.toPrecision(3)));
+
+export const count = (n: number, thing: string): string => `${n} ${thing}${n === 1 ? "" : "s"}`;
+
+const two = (n: number) => String(n).padStart(2, "0");
+
+export function clock(time: string | number): string {
+  const d = new Date(time);
+  return `${two(d.getHours())}:${two(d.getMinutes())}:${two(d.getSeconds())}`;
+}
+
+export function day(time: string | number): string {
+  const d = new Date(time);
+  return `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())}`;
+}
+
+export const millis = (micros: number): string => `${number(micros / 1000)} ms`;

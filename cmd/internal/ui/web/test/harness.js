@@ -1,0 +1,90 @@
+// Debian's chromium, and the starling command that $STARLING names.
+import assert from "node:assert/strict";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after } from "node:test";
+import { promisify } from "node:util";
+import axe from "axe-core";
+import { chromium } from "playwright-core";
+
+const starling = process.env.STARLING ?? "starling";
+
+export const scratch = mkdtempSync(join(tmpdir(), "starling-page-"));
+
+/** Pictures stay if $STARLING_PICTURES names a directory. */
+export const pictures = process.env.STARLING_PICTURES ?? scratch;
+mkdirSync(pictures, { recursive: true });
+
+export const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium" });
+
+/** What is done at the end, the last first. */
+export const atEnd = [() => rmSync(scratch, { recursive: true }), () => browser.close()];
+after(async () => {
+  for (const step of atEnd.reverse()) await step();
+});
+
+/** Runs a command to its end, and returns what it has printed. */
+export const run = async (args, env) => (await promisify(execFile)(starling, args, { env: { ...process.env, ...env } })).stdout;
+
+/** Starts a command that prints the address of a page. ended is its exit code and all that it has printed. */
+export async function serve(args, env) {
+  const child = spawn(starling, args, { env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "pipe"] });
+  let said = "";
+  const ended = once(child, "close").then(([code]) => ({ code, said }));
+  const stop = () => (child.kill("SIGINT"), ended);
+  atEnd.push(stop);
+  const url = await new Promise((found, failed) => {
+    for (const out of [child.stdout, child.stderr]) {
+      out.on("data", (text) => {
+        const address = (said += text).match(/(http:\S+#\w+)\W/);
+        if (address) found(address[1]);
+      });
+    }
+    ended.then(() => failed(new Error("no address was printed: " + said)));
+  });
+  return { url, ended, stop, said: () => said };
+}
+
+export const wide = { width: 1440, height: 900 };
+export const narrow = { width: 390, height: 844 };
+
+/** Opens a page. page.faults are what it has thrown, what its policy has refused, and whom else it has asked. */
+export async function open(url, options) {
+  const page = await (await browser.newContext({ viewport: wide, timezoneId: "UTC", ...options })).newPage();
+  page.setDefaultTimeout(90_000);
+  page.faults = [];
+  page.on("pageerror", (e) => page.faults.push(e.stack));
+  page.on("console", (m) => /Security Policy|Trusted/.test(m.text()) && page.faults.push(m.text()));
+  page.on("request", (r) => new URL(r.url()).origin !== new URL(url).origin && page.faults.push(r.url()));
+  await page.goto(url);
+  return page;
+}
+
+export const panel = (page, name) => page.getByRole("region", { name });
+export const button = (within, name) => within.getByRole("button", { name, exact: typeof name === "string" });
+export const sees = (within, text) => within.getByText(text).first().waitFor();
+
+/** Fails on every finding of axe, by WCAG 2.2 AA and its own best practices. */
+export async function accessible(page) {
+  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);
+  const { violations } = await page.evaluate(() => axe.run({ preload: false, resultTypes: ["violations"], rules: { "target-size": { enabled: true } } }));
+  assert.deepEqual(violations.map((v) => `${v.impact} ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`), []);
+}
+
+/** Searches the time line, and goes to the oldest event that is found and is like a pattern. */
+export async function goTo(page, query, like = /./) {
+  const timeline = panel(page, "Time line");
+  const answered = page.waitForResponse((r) => r.url().includes("events?q=" + encodeURIComponent(query)));
+  await timeline.getByRole("searchbox").fill(query);
+  const oldest = (await (await answered).json()).events.findLast((e) => like.test(e.text));
+  assert.ok(oldest, "no event has " + query);
+  const time = oldest.time.slice(11, 19);
+  const played = page.waitForResponse((r) => r.url().includes("stream?at=" + Date.parse(oldest.time)));
+  await timeline.getByRole("listitem").filter({ hasText: oldest.text }).filter({ hasText: time }).last().getByRole("button").click();
+  await played;
+  await sees(page.getByRole("banner"), time);
+  await timeline.getByRole("searchbox").fill("");
+}

@@ -1,0 +1,34 @@
+// A simulated day, which $STARLING_DAY names: netsim run netsim/testdata/day.yaml --record FILE
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { accessible, button, goTo, open, panel, pictures, sees, serve } from "./harness.js";
+
+const day = process.env.STARLING_DAY;
+
+test("a simulated day is opened, searched and played", { skip: !day && "STARLING_DAY names no recording" }, async () => {
+  const page = await open((await serve(["ui", day])).url);
+  await sees(page.getByRole("banner"), "simulated");
+  const slider = page.getByRole("slider", { name: "Time" });
+  assert.ok(Number(await slider.getAttribute("max")) >= 23 * 3600);
+  await sees(panel(page, "Swarm"), "Places as robots report them");
+
+  await goTo(page, "robot failed");
+  await panel(page, "Members").getByRole("button", { name: /failed$/ }).first().click();
+  await sees(page.getByRole("dialog"), "Logs are not recorded");
+  await accessible(page);
+  await page.screenshot({ path: join(pictures, "day.png") });
+  await page.keyboard.press("Escape");
+
+  await goTo(page, "updates frozen");
+  await sees(page.locator(".notices"), "Updates are frozen");
+  await page.getByLabel("Speed").selectOption("600");
+  await button(page, "Play").click();
+  await page.locator(".notices").getByText("Updates are frozen").waitFor({ state: "detached" });
+
+  await slider.press("Home");
+  await sees(page, "None was started yet");
+  await button(page, "Halt updates").click();
+  await sees(page.getByRole("dialog"), "This is a recording");
+  assert.deepEqual(page.faults, []);
+});

@@ -1,0 +1,211 @@
+// The page of a living swarm: that of the demo, which is then left to the test.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { test } from "node:test";
+import { accessible, atEnd, browser, button, goTo, narrow, open, panel, pictures, run, scratch, sees, serve, wide } from "./harness.js";
+
+const recording = join(scratch, "demo.rec");
+const passphrase = "demo-only";
+const markup = `<img src=x onerror="document.title='taken'"><b>bold</b>`;
+let dir, env, url;
+
+const status = async () => JSON.parse(await run(["status", "--json"], env));
+
+test("the demo's page follows its story, also while the operator's node is killed", async () => {
+  const demo = await serve(["demo", "--keep", "--record", recording]);
+  const page = await open(demo.url);
+  await sees(page.getByRole("banner"), /as seen by r\d\d just now/);
+  await sees(panel(page, "Time line"), /rollout 2 .*taken back/);
+  await button(page, "Halt updates").click();
+  await sees(page.getByRole("dialog"), "The demo steers this swarm");
+  const { code, said } = await demo.ended;
+  assert.equal(code, 0, said);
+  dir = said.match(/--stop (\S+)/)[1];
+  env = { STARLING_HOME: join(dir, "home") };
+  atEnd.push(() => run(["demo", "--stop", dir]));
+  await sees(page, "the command that serves this page has ended");
+  assert.deepEqual(page.faults, []);
+  await page.close();
+});
+
+test("pictures of its three moments", async () => {
+  const ui = await serve(["ui", recording]);
+  const page = await open(ui.url);
+  const rollout = panel(page, /^Rollout \d/);
+  const moments = {
+    canary: ["robot runs 1.2.1", /./, () => sees(rollout.locator(".open"), "canary")],
+    wave: ["out of reach", /^r\d/, () => sees(rollout.locator(".open"), /wave \d/).then(() => sees(panel(page, "Swarm"), "1 away"))],
+    "thrown-back": ["rollout 2 back", /./, () => sees(page.getByRole("main"), "navigation lost its heartbeat")],
+  };
+  for (const [moment, [query, like, shows]] of Object.entries(moments)) {
+    await page.setViewportSize(wide);
+    await goTo(page, query, like);
+    await shows();
+    for (const [size, viewport] of Object.entries({ wide, narrow })) {
+      await page.setViewportSize(viewport);
+      for (const colorScheme of ["light", "dark"]) {
+        await page.emulateMedia({ colorScheme });
+        await page.locator(`[data-theme=${colorScheme}]`).waitFor();
+        await page.evaluate(() => scrollTo(0, 0));
+        if (moment === "thrown-back") await accessible(page);
+        assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "it is wider than the screen");
+        await page.screenshot({ path: join(pictures, `${moment}-${size}-${colorScheme}.png`), fullPage: size === "narrow" });
+      }
+    }
+  }
+  assert.deepEqual(page.faults, []);
+  await page.close();
+});
+
+test("another site's page can do nothing, even with the token and the passphrase", async () => {
+  url = (await serve(["ui"], env)).url;
+  const [address, token] = url.split("#");
+  const site = createServer((_, answer) => answer.end("<!doctype html><title>another site</title><body>")).listen(0, "127.0.0.1");
+  await once(site, "listening");
+  const page = await browser.newPage();
+  const network = await page.context().newCDPSession(page);
+  const answers = [];
+  await network.send("Network.enable");
+  network.on("Network.responseReceivedExtraInfo", (r) => answers.push(r.statusCode));
+  const before = await status();
+  for (const host of ["127.0.0.1", "localhost"]) {
+    await page.goto(`http://${host}:${site.address().port}/`);
+    answers.length = 0;
+    for (const action of ["freeze", "unfreeze", "pause", "resume", "rollback", "plan", "start"]) {
+      const outcomes = await page.evaluate(
+        async ([to, token, body]) => {
+          const tried = (init) => fetch(to, { method: "POST", body, ...init }).then((r) => r.type, () => "refused");
+          const frame = Object.assign(document.body.appendChild(document.createElement("iframe")), { name: "answer" + Math.random() });
+          const form = Object.assign(document.body.appendChild(document.createElement("form")), { action: to, method: "POST", target: frame.name, enctype: "text/plain" });
+          await new Promise((loaded) => ((frame.onload = loaded), form.submit()));
+          return [await tried({ headers: { Authorization: "Bearer " + token } }), await tried({ mode: "no-cors" })];
+        },
+        [`${address}api/actions/${action}`, token, JSON.stringify({ passphrase, release: "app/1.1" })],
+      );
+      assert.deepEqual(outcomes, ["refused", "refused"], action);
+    }
+    assert.deepEqual([...new Set(answers)], [403]);
+    await page.evaluate((src) => new Promise((onload) => document.body.append(Object.assign(document.createElement("iframe"), { src, name: "framed", onload }))), url);
+    assert.notEqual(new URL(page.frames().at(-1).url()).host, new URL(url).host, "it was let into a frame");
+  }
+  const after = await status();
+  assert.deepEqual([after.halted, after.rollout.id], [false, before.rollout.id]);
+  await page.goto(address + "#guessed");
+  await sees(page, "the address has no token");
+  await page.close();
+  site.close();
+});
+
+test("a person ships, watches, pauses and halts by clicking", async () => {
+  const source = join(scratch, "1.3");
+  mkdirSync(source);
+  writeFileSync(join(source, "said"), markup + "\n");
+  writeFileSync(join(source, "run"), `#!/bin/sh\ncat "$(dirname "$0")/said"\necho ok > "$STARLING_DATA/health"\nexec sleep 3600\n`, { mode: 0o755 });
+  for (const args of [["build", "--version", "1.3", "--run", "run", "-o", source + ".star", source], ["sign", source + ".star"], ["import", source + ".star"]]) {
+    await run(["release", ...args], { ...env, STARLING_PASSPHRASE: passphrase });
+  }
+  const page = await open(url);
+  const sheet = page.getByRole("dialog");
+  const sign = async (phrase, what) => {
+    await sheet.getByLabel("Passphrase").fill(phrase);
+    await button(sheet, what).click();
+  };
+  await panel(page, "Rollout 3").waitFor();
+  assert.equal(new URL(page.url()).hash, "", "the token is on the screen");
+
+  await button(page, "Ship").click();
+  await sheet.getByLabel("Release").selectOption("app/1.3");
+  await sheet.getByLabel("Pace").selectOption("bench");
+  await sign("not the one", "Show the plan");
+  await sees(sheet, "that is not the passphrase");
+  await sign(passphrase, "Show the plan");
+  await sees(sheet, "app 1.1 → 1.3");
+  await accessible(page);
+  await page.screenshot({ path: join(pictures, "ship.png") });
+  assert.equal((await status()).rollout.id, 3, "it has started before anybody said so");
+  await button(sheet, "Start this plan").click();
+  await sees(sheet, "rollout 4 of app 1.3 has started");
+  await button(sheet, "Close").click();
+
+  const rollout = panel(page, "Rollout 4");
+  await sees(rollout, /watched for .* more/);
+  await button(rollout, "Pause").click();
+  await sheet.getByLabel("Why").fill(markup);
+  await sign(passphrase, "Pause now");
+  await button(rollout, "Resume").waitFor();
+  assert.equal((await status()).rollout.status, "held");
+  await button(sheet, "Close").click();
+
+  await rollout.getByRole("button", { name: /runs it$/ }).first().click();
+  for (const text of ["Probe health", "free of", "Update lock of app", "Round trip", markup]) await sees(sheet, text);
+  await sees(rollout, markup);
+  assert.equal(await page.locator("img, b").count(), 0, "text has become markup");
+  await accessible(page);
+  await page.screenshot({ path: join(pictures, "drawer.png") });
+
+  // Half of the deciding robots go, and the drawer is still open.
+  const pids = JSON.parse(readFileSync(join(dir, "pids"))).pids;
+  for (const voter of (await status()).quorum.voters.slice(0, 2)) process.kill(pids[Number(voter.id.slice(1))], "SIGTERM");
+  await sees(page.locator(".notices"), /deciding robots/);
+  assert.equal((await status()).quorum.ok, false);
+  await button(page, "Halt updates").click();
+  const halt = page.getByRole("dialog", { name: "Halt all updates" });
+  await halt.getByLabel("Passphrase").fill(passphrase);
+  await halt.getByLabel("Why").fill("smoke in hall 2");
+  await button(halt, "Halt all updates now").click();
+  await sees(halt, /UPDATES FROZEN: \d+ members have heard it/);
+  await sees(page, "Updates are frozen: smoke in hall 2");
+  assert.equal((await status()).halted, true);
+  assert.deepEqual(page.faults, []);
+  await page.close();
+});
+
+test("and by the keyboard alone", async () => {
+  const page = await open(url);
+  const focused = () => page.evaluate(() => document.activeElement.ariaLabel ?? document.activeElement.name ?? "");
+  const tabTo = async (name) => {
+    for (let tabs = 0; !name.test(await page.evaluate(() => document.activeElement.ariaLabel ?? document.activeElement.closest("button")?.textContent ?? "")); tabs++) {
+      assert.ok(tabs < 100, `Tab does not reach ${name}`);
+      await page.keyboard.press("Tab");
+    }
+  };
+  const sign = async (then) => {
+    await page.getByRole("dialog").waitFor();
+    assert.equal(await focused(), "passphrase");
+    await page.keyboard.type(passphrase + "\n");
+    await sees(page.getByRole("dialog"), then);
+    await page.keyboard.press("Escape");
+    await page.getByRole("dialog").waitFor({ state: "detached" });
+  };
+  await button(page, "Let updates go on").waitFor();
+  await tabTo(/^r\d\d, /);
+  const robot = await focused();
+  await page.keyboard.press("Enter");
+  await page.getByRole("dialog", { name: robot.slice(0, 3) }).waitFor();
+  await page.keyboard.press("Escape");
+  await page.getByRole("dialog").waitFor({ state: "detached" });
+  assert.equal(await focused(), robot);
+  await page.reload();
+  await button(page, "Let updates go on").waitFor();
+  await tabTo(/^Let updates go on$/);
+  await page.keyboard.press("Enter");
+  await sign(/updates go on: \d+ members/);
+  assert.equal((await status()).halted, false);
+  await page.keyboard.press("Shift+H");
+  await sign("UPDATES FROZEN");
+  assert.equal((await status()).halted, true);
+  await page.close();
+});
+
+test("a robot's daemon gives the same page, to look at", async () => {
+  const there = JSON.parse(await run(["node", "ls", "--json"], env)).nodes.find((n) => n.role === "robot" && !n.voter && n.state === "alive").id;
+  const page = await open((await serve(["ui", "--dir", join(dir, there)])).url);
+  await sees(page.getByRole("banner"), `as seen by ${there} just now`);
+  await sees(panel(page, "Members"), "runs 1.3");
+  await button(page, "Halt updates").click();
+  await sees(page.getByRole("dialog"), "sudo starling freeze --from FILE");
+  await page.close();
+});
