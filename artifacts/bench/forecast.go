@@ -90,14 +90,11 @@ func (b *bench) phases(ctx context.Context, c forecast) (run []phase, start time
 		return nil, 0, err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
-	if err := errors.Join(f.netns.onePacketEach(), f.netns.lose(c.lossPercent)); err != nil {
-		return nil, 0, err
-	}
-	if start, err = f.timeStart(ctx, "1.0.1"); err != nil {
+	if start, err = f.timeStart(ctx, "1.0.1"); err != nil { // before packets are lost: that is netsim's to forecast
 		return nil, 0, err
 	}
 	const version = "1.1"
-	if err := f.publish(ctx, version, im); err != nil {
+	if err := errors.Join(f.netns.onePacketEach(), f.netns.lose(c.lossPercent), f.publish(ctx, version, im)); err != nil {
 		return nil, 0, err
 	}
 	if err := b.settle(); err != nil {

@@ -26,7 +26,7 @@ func (c *cli) act(ctx context.Context, passphrase []byte, args ...string) (strin
 			_, err = sub.openFile(h, trust.RoleOperator)
 		}
 		if errors.Is(err, trust.ErrPassphrase) {
-			return "", errWrongPassphrase
+			return "", ui.ErrPassphrase
 		} else if err != nil {
 			return "", problemOf(err)
 		}
@@ -43,9 +43,7 @@ func (c *cli) act(ctx context.Context, passphrase []byte, args ...string) (strin
 	case errors.As(err, &o):
 		return said, problem(o.code, "", "%s", said)
 	case err != nil:
-		return said, sub.explainUnreachable(problemOf(err))
+		return said, sub.explainUnreachable(problemOf(sub.explainOutsider(ctx, err)))
 	}
 	return said, nil
 }
-
-var errWrongPassphrase = ui.ErrPassphrase

@@ -42,6 +42,8 @@ func TestKeys(t *testing.T) {
 		"starling.release/v1": releaseView{}, "starling.rollout/v1": rolloutDoc{}, "starling.signed/v1": signedRelease{}, "starling.step/v1": robotStep{},
 		"starling.verified/v1": releaseView{}, "starling.version/v1": versionInfo{}, stickSchema: freezeStick{}, drillSchema: drillRecord{}, "starling.drills/v1": listedDrills{},
 		benchSchema:                    benchResult{},
+		"starling.page/v1":             pageDoc{},
+		"starling.recorded/v1":         recordedDoc{},
 		"starling.audit/v1":            audited.Sheet{},
 		"starling.preserved/v1":        preservedView{},
 		"starling.prometheus-rules/v1": rulesFile{},

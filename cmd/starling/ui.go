@@ -53,7 +53,7 @@ func (c *cli) uiCommand() *cobra.Command {
 		Short: "Show the swarm, or a recording of it, as a page in the browser",
 		Long: `Serve the page of this swarm until Ctrl-C, and print its address: who is there, how a
 rollout goes, why a robot waits. It needs no internet and no account. Where the operator's
-key is, the page can start, pause, take back and halt, and asks for the passphrase each time.
+key is, the page can start, pause, take back and freeze, and asks for the passphrase each time.
 
 FILE is a recording, of starling record or netsim run --record; a slider plays it.
 
@@ -136,9 +136,9 @@ func (c *cli) livePage(ctx context.Context, o uiOptions) (*ui.Page, *node.Status
 	page := &ui.Page{History: sight.NewHistory(liveHistoryBytes), Watcher: w}
 	switch h, err := c.home(); {
 	case o.readOnly:
-		page.ReadOnly = "This page was started with --read-only. In a terminal, starling freeze halts all updates."
+		page.ReadOnly = "This page was started with --read-only. In a terminal, to freeze all updates: starling freeze"
 	case err != nil || missing(h.path("keys", "operator.key")):
-		page.ReadOnly = "The operator's key is not on this machine. With a stick that was prepared, sudo starling freeze --from FILE halts all updates from here."
+		page.ReadOnly = "The operator's key is not on this machine. With a stick that was prepared, sudo starling freeze --from FILE freezes all updates from here."
 	default:
 		page.Hands = &ui.Hands{Run: c.act, Unlocked: h.isUnlocked}
 	}
@@ -182,7 +182,7 @@ func (c *cli) recordedPage(ctx context.Context, path, forecast string) (*ui.Page
 	case err != nil:
 		return nil, err
 	}
-	page := &ui.Page{History: history, Name: filepath.Base(path), ReadOnly: "This is a recording. For the living swarm: starling ui, or starling freeze to halt all updates."}
+	page := &ui.Page{History: history, Name: filepath.Base(path), ReadOnly: "This is a recording. For the living swarm: starling ui, or to freeze all updates: starling freeze"}
 	return page, history.Add(&sight.Change{Time: last.Time, Forecast: expected})
 }
 

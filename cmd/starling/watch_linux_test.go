@@ -189,7 +189,7 @@ func (s watched) leavesInEveryWay() {
 		require.NotRegexp(s.t, `\x1b\[[0-9;]*[1-9][0-9;]*m`, term.Written())
 	}
 	term, _, exit := s.at(80, 24, "watch", "STARLING_PASSPHRASE=an old one")
-	term.Shows(`\[h\] halt`)
+	term.Shows(`\[h\] freeze`)
 	term.Type("hy")
 	term.Shows(`not the passphrase.*\nPassphrase for starling freeze`)
 	term.Type("\x03")

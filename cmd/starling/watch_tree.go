@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/cmd/internal/tree"
+	"github.com/starling-swarm/starling/cmd/internal/ui"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -51,7 +52,7 @@ func (c *cli) actInTree(ctx context.Context, passphrase []byte, args ...string) 
 	said, err := c.act(ctx, passphrase, args...)
 	switch {
 	case err == nil:
-	case errors.Is(err, errWrongPassphrase), problemOf(err).Next == problemOf(trust.ErrPassphrase).Next: // typed, or given
+	case errors.Is(err, ui.ErrPassphrase), problemOf(err).Next == problemOf(trust.ErrPassphrase).Next: // typed, or given
 		return "", tree.ErrPassphrase
 	case errors.Is(err, errNobodyToAsk):
 		return "", tree.ErrLocked

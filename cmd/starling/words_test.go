@@ -26,7 +26,7 @@ var (
 func TestMessagesSpeakToUsers(t *testing.T) {
 	var files []string
 	for _, pattern := range []string{"*.go", "../starlingd/*.go", "../netsim/*.go", "../../node/api/*.go", "../../node/daemon/*.go", "../../node/config/*.go", "../../node/status*.go", "../../node/warn*.go", "../../node/explain*.go",
-		"../../node/internal/alerting/*.go", "../../node/internal/exposition/*.go"} {
+		"../internal/ui/*.go", "../internal/sight/*.go", "../internal/tree/*.go", "../../node/internal/alerting/*.go", "../../node/internal/exposition/*.go"} {
 		found, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		require.NotEmpty(t, found, pattern)

@@ -2978,7 +2978,7 @@ components:
         started:
           type: integer
           format: int64
-          description: how many there ever were, by the order
+          description: how many there ever were, by the order, and one for each new start of the swarm
         rollouts:
           type: array
           items:

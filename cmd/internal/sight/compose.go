@@ -166,6 +166,7 @@ func (l *Look) program(robot string, rep *node.ReportView, r *node.RolloutView, 
 		p.Batch = r.Batch
 	}
 	switch p.Mark = markOf(p.Phase, p.Runs, r); {
+	case rep.Result == "failed" && r != nil && p.Release != r.Release.String() && p.Release != p.Runs: // that was an earlier rollout
 	case rep.Result == "failed":
 		p.Mark = Failed
 	case rep.Result == "deferred":

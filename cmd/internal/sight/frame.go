@@ -158,6 +158,8 @@ type Event struct {
 	Member string    `json:"member,omitempty"`
 	Mark   Mark      `json:"mark,omitempty"`
 	Text   string    `json:"text"`
+	// Shown is the time of the first frame after it, if there was one soon: a History sets it.
+	Shown time.Time `json:"shown,omitzero"`
 }
 
 // Kinds of events that are seen between two frames.

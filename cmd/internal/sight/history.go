@@ -75,7 +75,7 @@ func (h *History) Add(c *Change) error {
 		h.open, h.members = append(h.open, kept), h.members+len(kept.Members)
 	}
 	h.now = f
-	h.addEvents(c.Events)
+	h.addEvents(c.Events, f.Time)
 	if c.Forecast != nil {
 		h.forecasts[c.Forecast.Plan] = c.Forecast
 	}
@@ -106,8 +106,11 @@ func (h *History) seal() error {
 	return nil
 }
 
-func (h *History) addEvents(events []Event) {
+func (h *History) addEvents(events []Event, shown time.Time) {
 	for _, e := range events {
+		if shown.After(e.Time) && shown.Sub(e.Time) <= stillHere {
+			e.Shown = shown
+		}
 		at := sort.Search(len(h.events), func(i int) bool { return h.events[i].Time.After(e.Time) })
 		h.events = slices.Insert(h.events, at, e)
 	}

@@ -2,6 +2,7 @@ package sight
 
 import (
 	"bufio"
+	"bytes"
 	"compress/gzip"
 	"encoding/json"
 	"errors"
@@ -87,11 +88,14 @@ func Read(file io.Reader, take func(*Change) error) error {
 	if !lines.Scan() && lines.Err() != nil {
 		return fmt.Errorf("%w: %v", ErrNoRecording, lines.Err())
 	}
-	if json.Unmarshal(lines.Bytes(), &head) != nil || head.Schema != RecordingSchema {
+	if json.Unmarshal(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff")), &head) != nil || head.Schema != RecordingSchema {
 		return fmt.Errorf("%w: it does not begin with the schema %s", ErrNoRecording, RecordingSchema)
 	}
 	var f *Frame
 	for n := 2; lines.Scan(); n++ {
+		if len(lines.Bytes()) == 0 {
+			continue
+		}
 		c := &Change{}
 		err := json.Unmarshal(lines.Bytes(), c)
 		if err == nil {

@@ -2,6 +2,7 @@ package sight
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/node"
@@ -22,7 +23,7 @@ func (l *Look) rollout(r *node.RolloutView, members map[string]*Member, before *
 	case was == nil && out.Started.IsZero() && !before.Time.IsZero() && before.Head.Lost == "":
 		out.Started = l.Status.Time.UTC().Truncate(time.Millisecond) // since the frame before
 	}
-	if x := l.Explain; x != nil && x.Rollout == r.ID {
+	if x := l.Explain; x != nil && x.Rollout == r.ID && (strings.Contains(x.Text, r.Text) || x.Code == "alarm") { // else it has moved since
 		out.Details, out.Next = orNone(x.Details), x.Next
 	}
 	if n := r.Counts; n != nil {

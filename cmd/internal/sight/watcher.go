@@ -93,14 +93,14 @@ func (w *Watcher) frames(ctx context.Context, take func(*Change) error) error {
 	defer tick.Stop()
 	var before *Frame
 	for {
+		w.mu.Lock()
+		look, told := w.look, w.pending // first, so that the frame shows what the events say
+		w.pending = nil
+		w.mu.Unlock()
 		status, nodes, err := w.glance(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
-		w.mu.Lock()
-		look, told := w.look, w.pending
-		w.pending = nil
-		w.mu.Unlock()
 		f, profile := before, ""
 		if err != nil {
 			f = Lose(before, time.Now(), api.ProblemOf(err).Reason)

@@ -198,5 +198,5 @@ func (m *model) prompt(a *action) []string {
 	if a == m.halt {
 		return append(lines, m.keys("enter sign", "esc do nothing"))
 	}
-	return append(lines, m.keys("enter sign", "esc do nothing", "esc,h halt"))
+	return append(lines, m.keys("enter sign", "esc do nothing", "esc,h freeze"))
 }

@@ -150,11 +150,11 @@ func (m *model) foot() []string {
 	}
 	switch {
 	case m.left || m.over:
-		return append(lines, m.keys("h halt", "ctrl-c leave before that is done"))
+		return append(lines, m.keys("h freeze", "ctrl-c leave before that is done"))
 	case m.rollout == nil:
-		return append(lines, m.keys("h halt", "q leave"))
+		return append(lines, m.keys("h freeze", "q leave"))
 	}
-	keys := []string{"h halt"}
+	keys := []string{"h freeze"}
 	switch m.rollout.Status {
 	case "running":
 		keys = append(keys, "p pause")

@@ -173,7 +173,7 @@ func TestThePassphraseIsAskedForAndNotShown(t *testing.T) {
 
 func TestAHaltWaitsForNothing(t *testing.T) {
 	r := newRig(t, Style{}, 80, 24)
-	r.Shows(`^\[h\] halt`)
+	r.Shows(`^\[h\] freeze`)
 	r.Type("hy") // before any scene
 	r.runs("freeze", "") <- nil
 	r.Shows(`^✔ starling freeze\n  all have heard it$`)
@@ -209,7 +209,7 @@ func TestNothingIsDoneWithoutAYes(t *testing.T) {
 // What is left of a passphrase would be typed at the shell, and a halt be cut off.
 func TestTheEndWaitsForQuestionsAndCommands(t *testing.T) {
 	r := newRig(t, Style{}, 80, 24)
-	r.Shows(`^\[h\] halt`)
+	r.Shows(`^\[h\] freeze`)
 	r.Type("hy")
 	r.runs("freeze", "") <- ErrLocked
 	r.Shows(`^Passphrase`)
@@ -229,7 +229,7 @@ func TestTheEndWaitsForQuestionsAndCommands(t *testing.T) {
 
 func TestCtrlCSaysWhatItCutsOff(t *testing.T) {
 	r := newRig(t, Style{}, 120, 40)
-	r.Shows(`^\[h\] halt`)
+	r.Shows(`^\[h\] freeze`)
 	r.Type("hy")
 	r.runs("freeze", "")
 	r.Type("q\x03")

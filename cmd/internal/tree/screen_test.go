@@ -42,7 +42,7 @@ func TestEveryScreenFits(t *testing.T) {
 						require.False(t, strings.ContainsFunc(lines[i], func(r rune) bool { return !unicode.IsPrint(r) || ascii && r > '~' }), "%s: %q", where, lines[i])
 					}
 					if width >= MinWidth {
-						require.Regexp(t, `^\[h\] halt|^\[y\] yes`, lines[height-1], where)
+						require.Regexp(t, `^\[h\] freeze|^\[y\] yes`, lines[height-1], where)
 					}
 				}
 			}

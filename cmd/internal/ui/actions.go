@@ -63,7 +63,7 @@ func (p *Page) readOnly(d *Door) string {
 	case p.Hands == nil:
 		return p.ReadOnly
 	case d.overheard:
-		return "This address is for looking only. On the laptop, starling freeze halts all updates, and starling ui --phone --act gives an address that can."
+		return "This address is for looking only. To freeze all updates, on the laptop: starling freeze. For an address that can: starling ui --phone --act"
 	case d.remote && d.wrong.Load() >= maxWrong:
 		return "The passphrase was wrong too often. On the laptop, starling ui --phone --act gives a new address."
 	}
@@ -90,7 +90,7 @@ func (p *Page) act(life context.Context, d *Door, r *http.Request) (*Done, error
 	} else if h.steering.TryLock() {
 		defer h.steering.Unlock()
 	} else {
-		return nil, problem(api.Locked, "try again when it is over; a halt works meanwhile", "another action of this page is under way")
+		return nil, problem(api.Locked, "try again when it is over; a freeze works meanwhile", "another action of this page is under way")
 	}
 	if why := p.readOnly(d); why != "" { // since it has waited
 		return nil, problem(api.Refused, "", "%s", why)

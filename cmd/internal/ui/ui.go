@@ -81,12 +81,15 @@ func (p *Page) handler(life context.Context, d *Door) http.Handler {
 		p.Watcher.Ask(ctx, string(id)) // somebody looks at it
 		return cl.Metrics(ctx, id, true)
 	}))
-	answer("GET /api/members/{name}/logs", p.ofMember(func(ctx context.Context, cl *api.Client, id member.ID) (any, error) {
-		if d.overheard {
-			return nil, problem(api.Refused, "on the laptop: starling logs "+string(id), "logs may hold secrets, and this address is not encrypted")
-		}
+	logs := p.ofMember(func(ctx context.Context, cl *api.Client, id member.ID) (any, error) {
 		return cl.Logs(ctx, &node.LogsRequest{Node: string(id), Lines: logLines})
-	}))
+	})
+	answer("GET /api/members/{name}/logs", func(r *http.Request) (any, error) {
+		if d.overheard {
+			return nil, problem(api.Refused, "on the laptop: starling logs "+r.PathValue("name"), "logs may hold secrets, and this address is not encrypted")
+		}
+		return logs(r)
+	})
 	answer("POST /api/actions/{name}", func(r *http.Request) (any, error) { return p.act(life, d, r) })
 	answer("/api/", func(r *http.Request) (any, error) {
 		return nil, problem(api.Usage, "load the page again", "no %s %s", r.Method, r.URL.Path)

@@ -1,4 +1,4 @@
-// Web builds the page from src/ into ../dist, which is committed. Its libraries come from `npm ci`.
+// Web builds the page from src/ into ../dist, which is committed, or into the directory that is named. Its libraries come from `npm ci`.
 package main
 
 import (
@@ -12,18 +12,20 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-const dist = "../dist"
-
 // bundled are the libraries that end in the page; their licences go with it.
 var bundled = []string{"preact", "uplot", "d3-force", "d3-dispatch", "d3-quadtree", "d3-timer"}
 
 func main() {
-	if err := build(); err != nil {
+	dist := "../dist"
+	if len(os.Args) > 1 {
+		dist = os.Args[1]
+	}
+	if err := build(dist); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func build() error {
+func build(dist string) error {
 	var licences bytes.Buffer
 	for _, name := range bundled {
 		text, err := os.ReadFile(filepath.Join("node_modules", name, "LICENSE"))

@@ -9,7 +9,7 @@ export type Action = keyof typeof actions;
 export type Act = (action: Action, rollout?: Rollout) => void;
 
 const actions = {
-  freeze: { title: "Halt all updates", about: "No robot that hears it fetches or starts anything new. It needs no quorum. It stops no motor: what runs goes on.", reason: true },
+  freeze: { title: "Freeze all updates", about: "No robot that hears it fetches or starts anything new. Nobody has to agree. It stops no motor: what runs goes on.", reason: true },
   unfreeze: { title: "Let updates go on", about: "Robots fetch and switch again, from where they stood.", reason: false },
   pause: { title: "Pause", about: "No further robot gets its turn until somebody resumes.", reason: true },
   resume: { title: "Resume", about: "The rollout goes on, also past what has held it.", reason: true },

@@ -72,7 +72,7 @@ function Metrics(p: { rollout: Rollout; points: Point[]; seconds: number[] }) {
   const others = [...new Set(p.points.flatMap((x) => Object.keys(x.metrics ?? {})))].filter((name) => !watched.includes(name)).sort();
   const extra = others.includes(chosen) ? chosen : watched.length ? "" : (others[0] ?? "");
   return (
-    <Panel name="metrics" title={`${r.to} against the others`} source="Medians, and from lowest to highest, of what robots last told. The gate judges by its own samples.">
+    <Panel name="metrics" title={`${r.to} against the others`} source="Medians, and from lowest to highest, of what robots last told. The plan's check takes samples of its own.">
       {watched.length + others.length === 0 && <p class="empty">No robot has told a metric. starling metrics shows what one measures.</p>}
       {[...watched, ...(extra ? [extra] : [])].map((name) => (
         <Metric key={name} name={name} {...p} />

@@ -6,7 +6,7 @@ import type { Change, Head, Member, Problem } from "./types";
 export interface Frame {
   now: number; // in milliseconds, by the clock of who saw it
   head: Head;
-  members: Member[];
+  members: Member[]; // by name
 }
 
 /** Where the page stands: at a moment, from which it plays speed times as fast as life, or else at the newest frame. */
@@ -15,15 +15,18 @@ export interface Position {
   speed: number;
 }
 
+const natural = new Intl.Collator("en", { numeric: true });
+const byName = (a: Member, b: Member) => natural.compare(a.name, b.name);
+
 function apply(before: Frame | undefined, c: Change): Frame {
   const now = Date.parse(c.time);
-  if (c.whole || !before) return { now, head: c.head!, members: c.members ?? [] };
+  if (c.whole || !before) return { now, head: c.head!, members: (c.members ?? []).sort(byName) };
   let members = before.members;
   if (c.members || c.gone) {
     const all = new Map(members.map((m) => [m.name, m]));
     c.gone?.forEach((name) => all.delete(name));
     c.members?.forEach((m) => all.set(m.name, m));
-    members = [...all.values()].sort((a, b) => a.index - b.index);
+    members = [...all.values()].sort(byName);
   }
   return { now, head: c.head ?? before.head, members };
 }

@@ -18,7 +18,7 @@ export function MembersPanel(p: { frame: Frame; choose: Choose }) {
   const found = useMemo(() => {
     const words = query.toLowerCase().split(/\s+/).filter(Boolean);
     const has = (m: Member) => words.every((w) => `${m.name} ${m.role} ${m.text} ${markWords[m.mark]} ${labelWords(m)}`.toLowerCase().includes(w));
-    return members.filter(has).sort((a, b) => needsALook(b) - needsALook(a) || (a.name.length - b.name.length || (a.name < b.name ? -1 : 1)));
+    return members.filter(has).sort((a, b) => needsALook(b) - needsALook(a));
   }, [members, query]);
   return (
     <Panel name="members" title="Members" source={`${found.length} of ${members.length}, as ${head.seen_by} hears them. ${head.quorum}`}>

@@ -53,8 +53,8 @@ function Page() {
           {theme === "dark" ? "Light" : "Dark"}
         </button>
         {hands && <button onClick={() => act("plan")}>Ship</button>}
-        <button class="halt" onClick={() => act("freeze")} aria-keyshortcuts="Shift+H">
-          Halt updates
+        <button class="halt" onClick={() => act("freeze")} aria-label="Freeze updates" aria-keyshortcuts="Shift+H">
+          Freeze<span class="wide"> updates</span>
         </button>
       </header>
       {wish && hello && <ActionSheet key={wish.turn} {...wish} hello={hello} releases={head?.releases ?? []} close={() => setWish(undefined)} />}

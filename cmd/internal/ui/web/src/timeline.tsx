@@ -21,7 +21,7 @@ export function TimelinePanel(p: { frame: Frame; position: Position; living: boo
           seen.set(key, (seen.get(key) ?? 0) + 1);
           return (
             <li key={key + seen.get(key)}>
-              <button class="time" title="Show the swarm at this moment" onClick={() => p.go({ at: Date.parse(e.time), speed: 0 })}>
+              <button class="time" title="Show the swarm at this moment" onClick={() => p.go({ at: Date.parse(e.shown ?? e.time), speed: 0 })}>
                 {day(e.time) === today ? "" : day(e.time).slice(5) + " "}
                 {clock(e.time)}
               </button>

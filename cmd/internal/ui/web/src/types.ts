@@ -122,6 +122,7 @@ export interface Event {
   member?: string;
   mark?: Mark;
   text: string;
+  shown?: string;
 }
 
 export interface Forecast {

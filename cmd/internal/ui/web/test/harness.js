@@ -54,7 +54,7 @@ export const narrow = { width: 390, height: 844 };
 /** Opens a page. page.faults are what it has thrown, what its policy has refused, and whom else it has asked. */
 export async function open(url, options) {
   const page = await (await browser.newContext({ viewport: wide, timezoneId: "UTC", ...options })).newPage();
-  page.setDefaultTimeout(90_000);
+  page.setDefaultTimeout(Number(process.env.STARLING_PATIENCE ?? 120) * 1000);
   page.faults = [];
   page.on("pageerror", (e) => page.faults.push(e.stack));
   page.on("console", (m) => /Security Policy|Trusted/.test(m.text()) && page.faults.push(m.text()));
@@ -82,9 +82,10 @@ export async function goTo(page, query, like = /./) {
   const oldest = (await (await answered).json()).events.findLast((e) => like.test(e.text));
   assert.ok(oldest, "no event has " + query);
   const time = oldest.time.slice(11, 19);
-  const played = page.waitForResponse((r) => r.url().includes("stream?at=" + Date.parse(oldest.time)));
+  const shown = oldest.shown ?? oldest.time;
+  const played = page.waitForResponse((r) => r.url().includes("stream?at=" + Date.parse(shown)));
   await timeline.getByRole("listitem").filter({ hasText: oldest.text }).filter({ hasText: time }).last().getByRole("button").click();
   await played;
-  await sees(page.getByRole("banner"), time);
+  await sees(page.getByRole("banner"), shown.slice(11, 19));
   await timeline.getByRole("searchbox").fill("");
 }

@@ -13,8 +13,9 @@ test("a simulated day is opened, searched and played", { skip: !day && "STARLING
   assert.ok(Number(await slider.getAttribute("max")) >= 23 * 3600);
   await sees(panel(page, "Swarm"), "Places as robots report them");
 
-  await goTo(page, "robot failed");
-  await panel(page, "Members").getByRole("button", { name: /failed$/ }).first().click();
+  await goTo(page, "rollout held");
+  await sees(panel(page, /against the others/), "worse by");
+  await panel(page, "Members").getByRole("button", { name: /runs it$/ }).first().click();
   await sees(page.getByRole("dialog"), "Logs are not recorded");
   await accessible(page);
   await page.screenshot({ path: join(pictures, "day.png") });
@@ -28,7 +29,7 @@ test("a simulated day is opened, searched and played", { skip: !day && "STARLING
 
   await slider.press("Home");
   await sees(page, "None was started yet");
-  await button(page, "Halt updates").click();
+  await button(page, "Freeze updates").click();
   await sees(page.getByRole("dialog"), "This is a recording");
   assert.deepEqual(page.faults, []);
 });

@@ -19,7 +19,7 @@ test("the demo's page follows its story, also while the operator's node is kille
   const page = await open(demo.url);
   await sees(page.getByRole("banner"), /as seen by r\d\d just now/);
   await sees(panel(page, "Time line"), /rollout 2 .*taken back/);
-  await button(page, "Halt updates").click();
+  await button(page, "Freeze updates").click();
   await sees(page.getByRole("dialog"), "The demo steers this swarm");
   const { code, said } = await demo.ended;
   assert.equal(code, 0, said);
@@ -36,9 +36,9 @@ test("pictures of its three moments", async () => {
   const page = await open(ui.url);
   const rollout = panel(page, /^Rollout \d/);
   const moments = {
-    canary: ["robot runs 1.2.1", /./, () => sees(rollout.locator(".open"), "canary")],
+    canary: ["robot runs 1.2.1", /runs 1.2.1/, () => sees(rollout.locator(".open"), "canary")],
     wave: ["out of reach", /^r\d/, () => sees(rollout.locator(".open"), /wave \d/).then(() => sees(panel(page, "Swarm"), "1 away"))],
-    "thrown-back": ["rollout 2 back", /./, () => sees(page.getByRole("main"), "navigation lost its heartbeat")],
+    "thrown-back": ["rollout 2 back", /was taken/, () => sees(rollout, /was taken back.*navigation lost its heartbeat/)],
   };
   for (const [moment, [query, like, shows]] of Object.entries(moments)) {
     await page.setViewportSize(wide);
@@ -63,13 +63,14 @@ test("pictures of its three moments", async () => {
 test("another site's page can do nothing, even with the token and the passphrase", async () => {
   url = (await serve(["ui"], env)).url;
   const [address, token] = url.split("#");
-  const site = createServer((_, answer) => answer.end("<!doctype html><title>another site</title><body>")).listen(0, "127.0.0.1");
+  const site = createServer((_, answer) => answer.setHeader("Own", "yes").end("<!doctype html><title>another site</title><body>")).listen(0, "127.0.0.1");
   await once(site, "listening");
+  atEnd.push(() => site.close().closeAllConnections());
   const page = await browser.newPage();
   const network = await page.context().newCDPSession(page);
   const answers = [];
   await network.send("Network.enable");
-  network.on("Network.responseReceivedExtraInfo", (r) => answers.push(r.statusCode));
+  network.on("Network.responseReceivedExtraInfo", (r) => r.headers.Own ?? answers.push(r.statusCode));
   const before = await status();
   for (const host of ["127.0.0.1", "localhost"]) {
     await page.goto(`http://${host}:${site.address().port}/`);
@@ -78,7 +79,7 @@ test("another site's page can do nothing, even with the token and the passphrase
       const outcomes = await page.evaluate(
         async ([to, token, body]) => {
           const tried = (init) => fetch(to, { method: "POST", body, ...init }).then((r) => r.type, () => "refused");
-          const frame = Object.assign(document.body.appendChild(document.createElement("iframe")), { name: "answer" + Math.random() });
+          const frame = document.body.appendChild(Object.assign(document.createElement("iframe"), { name: "answer" + Math.random() }));
           const form = Object.assign(document.body.appendChild(document.createElement("form")), { action: to, method: "POST", target: frame.name, enctype: "text/plain" });
           await new Promise((loaded) => ((frame.onload = loaded), form.submit()));
           return [await tried({ headers: { Authorization: "Bearer " + token } }), await tried({ mode: "no-cors" })];
@@ -96,7 +97,6 @@ test("another site's page can do nothing, even with the token and the passphrase
   await page.goto(address + "#guessed");
   await sees(page, "the address has no token");
   await page.close();
-  site.close();
 });
 
 test("a person ships, watches, pauses and halts by clicking", async () => {
@@ -151,11 +151,11 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
   for (const voter of (await status()).quorum.voters.slice(0, 2)) process.kill(pids[Number(voter.id.slice(1))], "SIGTERM");
   await sees(page.locator(".notices"), /deciding robots/);
   assert.equal((await status()).quorum.ok, false);
-  await button(page, "Halt updates").click();
-  const halt = page.getByRole("dialog", { name: "Halt all updates" });
+  await button(page, "Freeze updates").click();
+  const halt = page.getByRole("dialog", { name: "Freeze all updates" });
   await halt.getByLabel("Passphrase").fill(passphrase);
   await halt.getByLabel("Why").fill("smoke in hall 2");
-  await button(halt, "Halt all updates now").click();
+  await button(halt, "Freeze all updates now").click();
   await sees(halt, /UPDATES FROZEN: \d+ members have heard it/);
   await sees(page, "Updates are frozen: smoke in hall 2");
   assert.equal((await status()).halted, true);
@@ -205,7 +205,7 @@ test("a robot's daemon gives the same page, to look at", async () => {
   const page = await open((await serve(["ui", "--dir", join(dir, there)])).url);
   await sees(page.getByRole("banner"), `as seen by ${there} just now`);
   await sees(panel(page, "Members"), "runs 1.3");
-  await button(page, "Halt updates").click();
+  await button(page, "Freeze updates").click();
   await sees(page.getByRole("dialog"), "sudo starling freeze --from FILE");
   await page.close();
 });

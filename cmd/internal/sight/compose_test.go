@@ -1,0 +1,148 @@
+package sight
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+var noon = time.Date(2026, 6, 3, 12, 0, 0, 0, time.UTC)
+
+func named(version string) *node.ReleaseName {
+	return &node.ReleaseName{Component: "app", Version: version, Digest: manifest.Sum([]byte(version))}
+}
+
+// says is a report of a robot that runs one version and is at a phase with another.
+func says(runs, phase, about string) node.ReportView {
+	return node.ReportView{Component: "app", Running: named(runs), Release: named(about), Phase: phase}
+}
+
+// lookAt is rollout 2 of 1.1 in its first wave, seconds after noon, with robots a, b, … that have said this.
+func lookAt(seconds int, reports ...node.ReportView) *Look {
+	now := noon.Add(time.Duration(seconds) * time.Second)
+	l := &Look{
+		Status: &node.Status{Time: now, Swarm: "orchard", Self: node.Self{ID: "laptop"}, Rollout: &node.RolloutView{
+			ID: 2, Component: "app", Release: *named("1.1"), Plan: "p", Status: "running", Stage: "wave", Wave: 1, Text: "it goes", Counts: &node.RolloutCounts{Robots: len(reports)},
+		}},
+		Nodes: &node.Nodes{Time: now},
+	}
+	for i, r := range reports {
+		r.AgeSeconds += int64(seconds)
+		l.Nodes.Nodes = append(l.Nodes.Nodes, node.NodeView{
+			ID: member.ID(rune('a' + i)), Index: member.Index(i), Role: "robot", State: "alive", SinceSeconds: int64(seconds), Reports: []node.ReportView{r},
+		})
+	}
+	return l
+}
+
+func TestMarksOfRobots(t *testing.T) {
+	with := func(r node.ReportView, result string) node.ReportView { r.Result = result; return r }
+	for name, c := range map[string]struct {
+		report node.ReportView
+		state  string
+		mark   Mark
+		text   string
+	}{
+		"runs it":                {says("1.1", "committed", "1.1"), "alive", Done, "runs 1.1"},
+		"has not had its turn":   {says("1.0", "committed", "1.0"), "alive", Idle, "runs 1.0"},
+		"on trial":               {says("1.1", "trial", "1.1"), "alive", Busy, "trial 1.1"},
+		"ready":                  {says("1.0", "staged", "1.1"), "alive", Waiting, "staged 1.1"},
+		"deferred":               {with(says("1.0", "fetching", "1.1"), "deferred"), "alive", Waiting, "fetching 1.1"},
+		"failed with it":         {with(says("1.0", "reverted", "1.1"), "failed"), "alive", Failed, "failed with 1.1, runs 1.0"},
+		"failed with an earlier": {with(says("1.0", "reverted", "0.9"), "failed"), "alive", Idle, "failed with 0.9, runs 1.0"},
+		"ill with its own":       {with(says("1.0", "committed", "1.0"), "failed"), "alive", Failed, "runs 1.0 and is not well"},
+		"dead":                   {says("1.1", "committed", "1.1"), "dead", Away, "is out of reach"},
+		"off":                    {says("1.1", "committed", "1.1"), "left", Away, "is switched off"},
+	} {
+		l := lookAt(0, c.report)
+		l.Nodes.Nodes[0].State = c.state
+		m := Compose(l, nil).Members[0]
+		require.Equal(t, []any{c.mark, c.text}, []any{m.Mark, m.Text}, name)
+	}
+}
+
+func TestStagesAndTheirWatch(t *testing.T) {
+	well := func(seconds uint32) node.ReportView {
+		r := says("1.1", "committed", "1.1")
+		r.HealthySeconds = seconds
+		return r
+	}
+	l := lookAt(10, well(500), well(20), well(40), says("1.0", "staged", "1.1"))
+	course := &node.Course{ToldBy: "a", Stages: []node.CourseStage{
+		{Stage: "canary", Robots: []string{"a"}, SoakSeconds: 3600, ExposureSeconds: 5400},
+		{Stage: "wave", Wave: 1, Robots: []string{"b", "c"}, SoakSeconds: 60, MayFail: 1},
+		{Stage: "wave", Wave: 2, Robots: []string{"d"}},
+	}}
+	require.Len(t, Compose(l, nil).Head.Rollouts[0].Stages, 1, "without a course only the open stage is known")
+
+	l.Courses = map[uint64]*node.Course{2: course}
+	r := Compose(l, nil).Head.Rollouts[0]
+	require.Equal(t, []int{4, 4, 3}, []int{r.Robots, r.Fetched, r.Run})
+	require.Equal(t, []Mark{Done, Busy, Idle}, []Mark{r.Stages[0].Mark, r.Stages[1].Mark, r.Stages[2].Mark})
+	require.Equal(t, "each well for 1h, 1h30m together, none may fail", r.Stages[0].Rule)
+	require.Equal(t, noon.Add(40*time.Second), r.Stages[1].WatchEnds, "b had been well for 20 s at noon")
+
+	course.Stages[1].ExposureSeconds = 260
+	require.Equal(t, noon.Add(100*time.Second), Compose(l, nil).Head.Rollouts[0].Stages[1].WatchEnds, "two share the 200 s that lacked at noon")
+
+	l.Status.Rollout.Status = "held"
+	require.Zero(t, Compose(l, nil).Head.Rollouts[0].Stages[1].WatchEnds)
+}
+
+func TestAnExplanationOfAnEarlierStepIsLeftOut(t *testing.T) {
+	l := lookAt(0)
+	l.Explain = &node.Explanation{Rollout: 2, Text: "it goes", Details: []string{"a is on trial"}}
+	require.Equal(t, []string{"a is on trial"}, Compose(l, nil).Head.Rollouts[0].Details)
+	l.Status.Rollout.Text = "it is done"
+	require.Empty(t, Compose(l, nil).Head.Rollouts[0].Details)
+}
+
+func TestOnlyWhatHasChangedIsSaidAgain(t *testing.T) {
+	old := says("1.0", "committed", "1.0")
+	first := Compose(lookAt(0, old, old), nil)
+	aged := lookAt(5, old, old)
+	aged.Nodes.Time = aged.Nodes.Time.Add(1100 * time.Millisecond) // ages are whole seconds
+	second := Compose(aged, first)
+	require.True(t, Diff(first, second).empty())
+
+	third := Compose(lookAt(6, old, says("1.0", "fetching", "1.1")), second)
+	change := Diff(second, third)
+	require.Equal(t, third.Members[1:], change.Members)
+	require.Equal(t, third, change.Apply(second))
+	require.Equal(t, []Event{{Time: third.Time, Kind: KindRobot, Member: "b", Mark: Busy, Text: "b fetching 1.1"}}, Happened(second, third))
+
+	revoked := lookAt(7, old, old)
+	revoked.Nodes.Nodes[0].Revoked = true
+	fourth := Compose(revoked, third)
+	require.Equal(t, fourth, Diff(third, fourth).Apply(third))
+	require.Nil(t, fourth.Member("a"))
+}
+
+func TestWhatIsLostSaysHowOldItIs(t *testing.T) {
+	seen := Compose(lookAt(0), nil)
+	lost := Lose(Lose(seen, noon.Add(time.Second), "no agent"), noon.Add(time.Minute), "no agent")
+	require.Equal(t, noon, lost.Head.LostAt)
+	require.Equal(t, "nothing is seen from here on: no agent", Happened(seen, lost)[0].Text)
+	require.Equal(t, "seen again, by laptop, after 1m30s", Happened(lost, Compose(lookAt(90), lost))[0].Text)
+}
+
+func TestWhoIsAskedNext(t *testing.T) {
+	l := lookAt(0, says("1.0", "committed", "1.0"), says("1.0", "fetching", "1.1"), says("1.0", "committed", "1.0"))
+	l.Nodes.Nodes[2].State = "dead"
+	f, p := Compose(l, nil), paceOf("mesh")
+	asked, times := map[string]question{}, map[string]int{}
+	for now := noon; now.Before(noon.Add(10 * time.Minute)); now = now.Add(p.any) {
+		if m := overdue(f, asked, p, now); m != nil {
+			asked[m.Name] = question{now, m.Text}
+			times[m.Name]++
+		}
+	}
+	require.InDelta(t, 20, times["a"], 2, "at rest, twice a minute")
+	require.InDelta(t, 57, times["b"], 3, "busy, every ten seconds")
+	require.Zero(t, times["c"], "away")
+}

@@ -1,0 +1,239 @@
+package ui
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/cmd/internal/sight"
+)
+
+var (
+	noon     = time.Date(2026, 6, 3, 12, 0, 0, 0, time.UTC)
+	loopback = netip.MustParseAddr("127.0.0.1")
+	actions  = []string{"freeze", "unfreeze", "pause", "resume", "rollback", "plan", "start"}
+)
+
+// A visit is a page behind a door, with hands that only note what they would run.
+type visit struct {
+	door     *Door
+	page     *Page
+	ran      []string
+	unlocked bool
+}
+
+func visitAt(t *testing.T, d *Door, err error) *visit {
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = d.Close() }) // it may have been served
+	v := &visit{door: d, page: &Page{History: sight.NewHistory(1 << 20)}}
+	v.page.Hands = &Hands{Unlocked: func() bool { return v.unlocked }, Run: func(_ context.Context, passphrase []byte, args ...string) (string, error) {
+		if len(passphrase) > 0 && string(passphrase) != "right" {
+			return "", ErrPassphrase
+		}
+		for i, a := range args {
+			if file, ok := strings.CutPrefix(a, "--out="); ok {
+				require.NoError(t, os.WriteFile(file, []byte(args[len(args)-1]), 0o600))
+				args[i] = "--out"
+			} else if file, ok := strings.CutPrefix(a, "--plan="); ok {
+				plan, err := os.ReadFile(file)
+				require.NoError(t, err)
+				args[i] = "--plan of " + string(plan)
+			}
+		}
+		v.ran = append(v.ran, strings.Join(args, " "))
+		return "done", nil
+	}}
+	return v
+}
+
+func local(t *testing.T) *visit { d, err := Local(0); return visitAt(t, d, err) }
+
+func phone(t *testing.T, acts bool, life time.Duration) *visit {
+	d, err := Phone(loopback, acts, life)
+	return visitAt(t, d, err)
+}
+
+// ask sends what the door's own page would, with further headers in pairs.
+func (v *visit) ask(path, body string, headers ...string) *httptest.ResponseRecorder {
+	own := v.door.scheme + "://" + v.door.listener.Addr().String()
+	r := httptest.NewRequest(map[bool]string{true: "GET", false: "POST"}[body == ""], own+path, strings.NewReader(body))
+	headers = append([]string{"Host", r.Host, "Origin", own, "Sec-Fetch-Site", "same-origin", "Authorization", "Bearer " + v.door.token}, headers...)
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+	r.Host = r.Header.Get("Host")
+	w := httptest.NewRecorder()
+	v.page.handler(context.Background(), v.door).ServeHTTP(patient{w}, r)
+	return w
+}
+
+// patient is a recorder that takes deadlines, as a connection does.
+type patient struct{ *httptest.ResponseRecorder }
+
+func (patient) SetWriteDeadline(time.Time) error { return nil }
+
+const signed = `{"passphrase": "right", "rollout": 3, "reason": "--clear", "release": "--help"}`
+
+func TestOnlyItsOwnPageIsAnswered(t *testing.T) {
+	for _, v := range []*visit{local(t), phone(t, true, time.Hour)} {
+		for name, c := range map[string]struct {
+			status  int
+			headers []string
+		}{
+			"another site":             {403, []string{"Origin", "https://example.org"}},
+			"another port":             {403, []string{"Origin", "http://127.0.0.1:1"}},
+			"a sandbox":                {403, []string{"Origin", "null"}},
+			"a link or an image":       {403, []string{"Origin", "", "Sec-Fetch-Site", "cross-site"}},
+			"a name that points here":  {421, []string{"Host", "example.org", "Origin", v.door.scheme + "://example.org"}},
+			"one that begins the same": {421, []string{"Host", "127.0.0.1.example.org", "Origin", ""}},
+			"no token":                 {401, []string{"Authorization", ""}},
+			"an empty one":             {401, []string{"Authorization", "Bearer "}},
+			"that of another door":     {401, []string{"Authorization", "Bearer " + local(t).door.token}},
+		} {
+			for _, action := range actions {
+				require.Equal(t, c.status, v.ask("/api/actions/"+action, signed, c.headers...).Code, "%s: %s", name, action)
+			}
+			for _, path := range []string{"hello", "stream", "events", "rollouts/1/curves", "members/a", "members/a/metrics", "members/a/logs"} {
+				require.Equal(t, c.status, v.ask("/api/"+path, "", c.headers...).Code, "%s: %s", name, path)
+			}
+		}
+		require.Empty(t, v.ran)
+		require.Equal(t, 200, v.ask("/api/actions/freeze", signed).Code)
+		require.Equal(t, policy, v.ask("/", "", "Authorization", "").Header().Get("Content-Security-Policy"))
+	}
+	require.Equal(t, 200, local(t).ask("/api/hello", "", "Host", "localhost:9000", "Origin", "http://localhost:9000").Code, "through ssh -L")
+	require.NotContains(t, policy, "unsafe")
+}
+
+func TestActionsAreCommands(t *testing.T) {
+	v := local(t)
+	var shown [2]Done
+	for _, action := range actions[:5] {
+		require.Equal(t, 200, v.ask("/api/actions/"+action, signed).Code)
+	}
+	require.NoError(t, json.Unmarshal(v.ask("/api/actions/plan", signed).Body.Bytes(), &shown[0]))
+	require.NoError(t, json.Unmarshal(v.ask("/api/actions/plan", `{"passphrase": "right", "release": "app/2", "preset": "bench"}`).Body.Bytes(), &shown[1]))
+	require.Contains(t, v.ask("/api/actions/start", `{"passphrase": "right", "plan": "`+shown[0].Plan+`"}`).Body.String(), "another plan was shown")
+	require.Equal(t, 200, v.ask("/api/actions/start", `{"passphrase": "right", "plan": "`+shown[1].Plan+`"}`).Code)
+	for path, body := range map[string]string{"init": signed, "plan": `{"passphrase": "right", "preset": "dir=/"}`, "pause": `{"passphrase": "right", "flags": 1}`} {
+		require.Equal(t, 400, v.ask("/api/actions/"+path, body).Code, path)
+	}
+	require.Equal(t, []string{
+		"freeze --reason=--clear", "freeze --clear", "rollout pause --reason=--clear 3", "rollout resume --reason=--clear 3", "rollback --detach --reason=--clear 3",
+		"rollout plan --quiet --out -- --help", "rollout plan --quiet --out --bench -- app/2", "rollout start --quiet --plan of app/2",
+	}, v.ran)
+}
+
+func TestOnlyAFreezeHereGoesWithoutThePassphrase(t *testing.T) {
+	here, there := local(t), phone(t, true, time.Hour)
+	for _, unlocked := range []bool{false, true} {
+		for _, v := range []*visit{here, there} {
+			v.unlocked = unlocked
+			for _, action := range actions {
+				v.ask("/api/actions/"+action, `{}`)
+			}
+		}
+	}
+	require.Equal(t, []string{"freeze --reason="}, here.ran)
+	require.Empty(t, there.ran)
+}
+
+func TestAFreezeWaitsForNoOtherAction(t *testing.T) {
+	v := local(t)
+	v.page.Hands.steering.Lock()
+	require.Contains(t, v.ask("/api/actions/pause", signed).Body.String(), "another action")
+	require.Equal(t, 200, v.ask("/api/actions/freeze", signed).Code)
+}
+
+func TestAPhone(t *testing.T) {
+	looks := phone(t, false, time.Hour)
+	for _, action := range actions {
+		require.Contains(t, looks.ask("/api/actions/"+action, signed).Body.String(), "for looking only")
+	}
+	require.Contains(t, looks.ask("/api/members/a/logs", "").Body.String(), "not encrypted")
+	require.Empty(t, looks.ran)
+
+	acts, here := phone(t, true, time.Hour), local(t)
+	for range maxWrong {
+		require.Contains(t, acts.ask("/api/actions/pause", `{"passphrase": "guess"}`).Body.String(), "not the passphrase")
+		here.ask("/api/actions/pause", `{"passphrase": "guess"}`)
+	}
+	require.Contains(t, acts.ask("/api/actions/pause", signed).Body.String(), "wrong too often")
+	require.Equal(t, 200, here.ask("/api/actions/freeze", signed).Code, "nobody is locked out of a freeze on the laptop")
+
+	late := phone(t, false, -time.Second)
+	require.Contains(t, late.ask("/api/hello", "").Body.String(), "has had its hour")
+	require.NoError(t, late.door.Serve(t.Context(), late.page))
+}
+
+// This one uses a real socket, on loopback.
+func TestAPhoneThatActsHasTheCertificateThatIsPrinted(t *testing.T) {
+	v := phone(t, true, time.Hour)
+	ctx, stop := context.WithCancel(t.Context())
+	served := make(chan error, 1)
+	go func() { served <- v.door.Serve(ctx, v.page) }()
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	answer, err := client.Get(v.door.URL())
+	require.NoError(t, err)
+	require.NoError(t, answer.Body.Close())
+	require.Equal(t, v.door.Fingerprint, fmt.Sprintf("% X", sha256.Sum256(answer.TLS.PeerCertificates[0].Raw)))
+	stop()
+	require.NoError(t, <-served)
+}
+
+func TestThePastIsPlayedAtItsPace(t *testing.T) {
+	v := local(t)
+	for i, second := range []time.Duration{0, 4, 6, 7, 22} {
+		require.NoError(t, v.page.History.Add(&sight.Change{Time: noon.Add(second * time.Second), Whole: true, Head: &sight.Head{Swarm: fmt.Sprint(i)}}))
+	}
+	synctest.Test(t, func(t *testing.T) {
+		played := func(second time.Duration, speed int) (out string) {
+			for f, err := range v.page.play(t.Context(), noon.Add(second*time.Second), speed) {
+				require.NoError(t, err)
+				out += fmt.Sprintf("%s@%s ", f.Head.Swarm, f.Time.Sub(noon))
+			}
+			return out
+		}
+		began := time.Now()
+		require.Equal(t, "0@0s 1@5s 3@10s 3@15s 3@20s 4@22s ", played(-60, 10))
+		require.Equal(t, 5*playEvery, time.Since(began))
+		require.Equal(t, "2@6s ", played(6, 0))
+		require.Equal(t, "4@22s ", played(99, 0))
+	})
+	require.Regexp(t, `^event: change\ndata: \{.*"whole":true.*"swarm":"4".*\n\nevent: end\n`, v.ask("/api/stream", "").Body.String())
+	require.Equal(t, 400, v.ask("/api/stream?at=0&speed=-1", "").Code)
+}
+
+func TestThePageIsSmall(t *testing.T) {
+	var packed bytes.Buffer
+	z := gzip.NewWriter(&packed)
+	require.NoError(t, fs.WalkDir(dist, ".", func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		f, err := dist.Open(path)
+		if err == nil {
+			_, err = io.Copy(z, f)
+		}
+		return err
+	}))
+	require.NoError(t, z.Close())
+	t.Log(packed.Len(), "bytes in gzip")
+	require.LessOrEqual(t, packed.Len(), 150_000)
+}
