@@ -109,7 +109,7 @@ function Metric(p: { name: string; rollout: Rollout; points: Point[]; seconds: n
       </h3>
       {rule?.finding && (
         <p>
-          <Sign mark={rule.holds ? "failed" : "done"} label={rule.holds ? "holds the rollout" : "holds nothing"} /> {rule.finding}
+          {rule.holds && <Sign mark="failed" label="holds the rollout" />} {rule.finding}
         </p>
       )}
       {lines.some((l) => l.values.filter((v) => v !== null).length > 1) ? (

@@ -16,7 +16,7 @@ export interface Position {
 }
 
 const natural = new Intl.Collator("en", { numeric: true });
-const byName = (a: Member, b: Member) => natural.compare(a.name, b.name);
+export const byName = (a: { name: string }, b: { name: string }) => natural.compare(a.name, b.name);
 
 function apply(before: Frame | undefined, c: Change): Frame {
   const now = Date.parse(c.time);

@@ -23,23 +23,29 @@ export function MapPanel(p: { frame: Frame; chosen?: string; choose: Choose }) {
   const lines = useMemo(() => linesOf(members, at, p.chosen), [members, at, p.chosen]);
   const said = saidBetween(members);
   const size = Math.max(0.55, Math.min(1.15, Math.sqrt((width * height) / Math.max(1, members.length)) / 62));
+  const picture = useMemo(
+    () => (
+      <svg width={width} height={height} role="img" aria-label="A map of the swarm. The table Members has the same.">
+        {Object.entries(lines).map(([kind, d]) => (
+          <path key={kind} class={"link " + kind} d={d} />
+        ))}
+        {members.map((m) => {
+          const place = at.get(m.name);
+          return place && <Dot key={m.name} member={m} x={place.x} y={place.y} size={size} chosen={m.name === p.chosen} choose={p.choose} />;
+        })}
+      </svg>
+    ),
+    [lines, size],
+  );
   const source = [
-    placed ? `Places as robots report them; the map is ${number(metres)} m across${unplaced ? `, and the ${unplaced} in the last row report none` : ""}.` : "Near is who answers soon.",
+    placed ? `Places as robots report them; the map is ${number(metres)} m across${unplaced ? ", and who reports none stands in the last row" : ""}.` : "Near is who answers soon.",
     said.n ? `Links as ${count(said.n, "member")} told them, the oldest ${ago(now, said.oldest)}.` : "No member has told its links.",
     `Marks as ${head.seen_by} hears them.`,
   ];
   return (
     <Panel name="map" title="Swarm" source={source.join(" ")}>
-      <div ref={box}>
-        <svg width={width} height={height} role="img" aria-label="A map of the swarm. The table Members has the same.">
-          {Object.entries(lines).map(([kind, d]) => (
-            <path key={kind} class={"link " + kind} d={d} />
-          ))}
-          {members.map((m) => {
-            const place = at.get(m.name);
-            return place && <Dot key={m.name} member={m} x={place.x} y={place.y} size={size} chosen={m.name === p.chosen} choose={p.choose} />;
-          })}
-        </svg>
+      <div ref={box} style={{ height: height + "px" }}>
+        {picture}
       </div>
       <ul class="legend">
         {marks.map((mark) => {

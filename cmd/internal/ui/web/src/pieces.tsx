@@ -59,7 +59,7 @@ export function PiecesPanel(p: { frame: Frame; rollout: Rollout; choose: Choose 
           class={rows.length <= namedRows ? "ruled" : undefined}
           width={columns}
           height={Math.max(1, rows.length)}
-          style={{ height: rows.length * (rows.length <= namedRows ? 16 : Math.max(1, Math.floor(400 / rows.length))) + "px" }}
+          style={{ height: rows.length * (rows.length <= namedRows ? 16 : Math.max(1, Math.floor(260 / rows.length))) + "px" }}
           role="img"
           aria-label={summary}
           onMouseMove={(e) => point(rowAt(e))}

@@ -55,7 +55,7 @@ export function Plot(p: { about: string; seconds: number[]; lines: Line[]; top?:
         scales: { x: { time: false, range: (_, __, last) => [0, Math.max(last ?? 0, 5)] }, y: p.top ? { range: [0, p.top * 1.02] } : {} },
         axes: [
           { ...axis, size: 28, space: 80, incrs: steps, values: (_, all) => all.map(span) },
-          { ...axis, size: 52, space: 28, ...(p.top && { incrs: [1, 2, 5, 10, 20, 50, 100, 200, 500] }), values: (_, all) => all.map(number) },
+          { ...axis, size: 52, space: 20, ...(p.top && { incrs: [1, 2, 5, 10, 20, 50, 100, 200, 500] }), values: (_, all) => all.map(number) },
         ],
       },
       data(),

@@ -1,15 +1,14 @@
 // A rollout as its stages.
 import { useState } from "preact/hooks";
 import type { Act } from "./actions";
-import type { Frame } from "./frames";
+import { byName, type Frame } from "./frames";
 import { Chip, type Choose, Next, Panel, programOf, Sign } from "./parts";
 import type { Mark, Member, Rollout, Stage } from "./types";
 import { ago, count, span } from "./words";
 
 const stageWords: Record<Mark, string> = { done: "passed", busy: "under way", waiting: "held", idle: "to come", failed: "ended here", away: "" };
 const urgency: Mark[] = ["failed", "away", "busy", "waiting", "idle", "done"];
-// So many robots of a stage are named before a person asks for all, and so many get a line of their own.
-const named = 16;
+// So many robots of the open stage get a line of their own.
 const lines = 6;
 
 export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose; act?: Act }) {
@@ -34,22 +33,6 @@ export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose
           {r.run} of {count(r.robots, "robot")} run it
         </span>
       </p>
-      <p class="verdict" role="status">
-        {r.text}
-      </p>
-      <ol class="stages">
-        {r.stages.map((s) => (
-          <StageRow key={s.name} stage={s} rollout={r} members={members} now={frame.now} choose={p.choose} />
-        ))}
-      </ol>
-      {r.details.length > 0 && (
-        <ul class="details">
-          {r.details.map((line) => (
-            <li>{line}</li>
-          ))}
-        </ul>
-      )}
-      <Next text={r.next} />
       {act && (
         <p class="buttons">
           {r.status === "running" && <button onClick={() => act("pause", r)}>Pause</button>}
@@ -57,6 +40,24 @@ export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose
           {["running", "held", "done"].includes(r.status) && <button onClick={() => act("rollback", r)}>Take back</button>}
         </p>
       )}
+      <p class="verdict" role="status">
+        {r.text}
+      </p>
+      <div class="course" tabIndex={0} role="group" aria-label="Stages">
+        <ol class="stages">
+          {r.stages.map((s) => (
+            <StageRow key={s.name} stage={s} rollout={r} members={members} now={frame.now} choose={p.choose} />
+          ))}
+        </ol>
+        {r.details.length > 0 && (
+          <ul class="details">
+            {r.details.map((line) => (
+              <li>{line}</li>
+            ))}
+          </ul>
+        )}
+      </div>
+      <Next text={r.next} />
     </Panel>
   );
 }
@@ -70,9 +71,10 @@ function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Memb
     const away = !m || m.mark === "away";
     return { name, program, mark: away ? "away" : (program?.mark ?? "idle"), text: away ? m?.text : program?.text } as const;
   });
-  robots.sort((a, b) => urgency.indexOf(a.mark) - urgency.indexOf(b.mark));
+  robots.sort((a, b) => urgency.indexOf(a.mark) - urgency.indexOf(b.mark) || byName(a, b));
   const told = s.open ? robots.filter((x) => x.mark === "failed" || (!s.all && s.batch.includes(x.name) && x.mark !== "done")).slice(0, lines) : [];
   const rest = robots.filter((x) => !told.includes(x) && (!s.all || (s.open && x.mark !== "done")));
+  const named = s.open ? 12 : 6; // until a person asks for all
   const batch = robots.find((x) => s.batch.includes(x.name) && x.program?.batch)?.program?.batch;
   const left = s.watch_ends ? (Date.parse(s.watch_ends) - p.now) / 1000 : 0;
   return (
