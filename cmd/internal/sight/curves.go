@@ -19,7 +19,7 @@ type Curves struct {
 	Rollout uint64 `json:"rollout"`
 	// Began is its start, or else when it was first seen.
 	Began time.Time `json:"began"`
-	// Rehearsed is the last moment at which it was seen to wait for the result of a simulation: a forecast counts from there.
+	// Rehearsed is the last moment at which it was seen to wait for the result of a simulation or a bench test: a forecast counts from there.
 	Rehearsed time.Time `json:"rehearsed,omitzero"`
 	Points    []Point   `json:"points"`
 	Forecast  *Forecast `json:"forecast,omitempty"`
@@ -59,7 +59,7 @@ func (c *Curves) add(f *Frame, r *Rollout) {
 	if !r.Started.IsZero() {
 		c.Began = r.Started
 	}
-	if slices.ContainsFunc(r.Stages, func(s Stage) bool { return s.Open && s.Name == StageWords("sim", 0) }) {
+	if slices.ContainsFunc(r.Stages, func(s Stage) bool { return s.Open && (s.Name == stageNames["sim"] || s.Name == stageNames["hil"]) }) {
 		c.Rehearsed = f.Time
 	}
 	ends := r.Final && (r.Status == "done" && r.Run >= r.Robots || r.Status != "done")

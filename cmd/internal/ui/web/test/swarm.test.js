@@ -5,6 +5,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
+import { gunzipSync } from "node:zlib";
 import { accessible, atEnd, browser, button, goTo, narrow, open, panel, pictures, run, scratch, sees, serve, wide } from "./harness.js";
 
 const recording = join(scratch, "demo.rec");
@@ -56,6 +57,20 @@ test("pictures of its three moments", async () => {
       }
     }
   }
+  assert.deepEqual(page.faults, []);
+  await page.close();
+});
+
+test("a rehearsal lies as a band under the rollout of its plan, and of no other", async () => {
+  const [, plan] = gunzipSync(readFileSync(recording)).toString().match(/"to":"1\.1","plan":"(\w+)"/);
+  const points = [0, 0.2, 0.6, 1].map((median, i) => ({ seconds: 5 * i, low: median ** 2, median, high: Math.sqrt(median) }));
+  writeFileSync(join(scratch, "forecast"), JSON.stringify({ schema: "starling.forecast/v1", plan, runs: 20, points }));
+  const page = await open((await serve(["ui", recording, "--forecast", join(scratch, "forecast")])).url);
+  const progress = panel(page, "Progress");
+  await sees(progress, "No rehearsal of this plan");
+  await goTo(page, "rollout 1 done");
+  await sees(progress, "20 rehearsed runs");
+  await progress.screenshot({ path: join(pictures, "forecast.png") });
   assert.deepEqual(page.faults, []);
   await page.close();
 });
