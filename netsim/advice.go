@@ -112,7 +112,7 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 	}
 	say(now.Robots > was.Robots, now.Robots < was.Robots, "%d of %d robots have it when the run ends, not %d", now.Robots, now.For, was.Robots)
 	if now.Robots == was.Robots && now.Robots > 0 {
-		sooner("the last robot has it", tried.lastCommit(x.Release)-y.began(), r.lastCommit(x.Release)-x.began())
+		sooner("the last robot has it", tried.lastCommit(y)-y.began(), r.lastCommit(x)-x.began())
 		say(tried.OutOfService < r.OutOfService, tried.OutOfService > r.OutOfService, "%d out of service at once, not %d", tried.OutOfService, r.OutOfService)
 	}
 	switch old, s := r.seedingOf(x.Release), tried.seedingOf(x.Release); {

@@ -119,5 +119,5 @@ func (s *Subject) Sign(runs *Series, key ed25519.PrivateKey) (report, details []
 	return r.Seal(envelope.TrustScope(s.trust.Root())).Sign(key).Encode(), details, nil
 }
 
-// Name is the plan's, in short.
-func (s *Subject) Name() string { return manifest.Sum(s.Sealed).Short() }
+// Name is the plan's in short, as its rollout will have it.
+func (s *Subject) Name() string { return s.Plan.Seal().Digest().Short() }

@@ -71,12 +71,22 @@ func (r *Report) completionOf(release string) Completion {
 	return Completion{}
 }
 
-// lastCommit is when a robot last committed a release; 0 is never.
-func (r *Report) lastCommit(release string) (at float64) {
+// arrivals are the switches by which robots committed the release of a rollout, one for each: not
+// again, when they came back to it from a later one.
+func (r *Report) arrivals(x *RolloutResult) (out []Switch) {
+	has := map[string]bool{}
 	for _, s := range r.Switches {
-		if s.Did == Committed && s.Release == release {
-			at = s.At
+		if s.Did == Committed && s.Release == x.Release && s.At >= x.began() && !has[s.Robot] {
+			has[s.Robot], out = true, append(out, s)
 		}
+	}
+	return out
+}
+
+// lastCommit is the time of the last of the arrivals; 0 is never.
+func (r *Report) lastCommit(x *RolloutResult) (at float64) {
+	for _, s := range r.arrivals(x) {
+		at = s.At
 	}
 	return at
 }
@@ -93,7 +103,7 @@ func (r *Report) fate(x *RolloutResult) string {
 	case len(x.Without) == 0 && c.Last != nil:
 		text = fmt.Sprintf("is on all %d robots after %s", c.For, after(*c.Last))
 	case c.Robots > 0:
-		text = fmt.Sprintf("is on %d of %d robots after %s", c.Robots, c.For, after(r.lastCommit(x.Release)))
+		text = fmt.Sprintf("is on %d of %d robots after %s", c.Robots, c.For, after(r.lastCommit(x)))
 	default:
 		text = "is on no robot"
 	}
@@ -105,8 +115,8 @@ func (r *Report) fate(x *RolloutResult) string {
 	}
 	text += "; its rollout is over after " + after(x.ended())
 	var late []string
-	for _, s := range r.Switches {
-		if s.Did == Committed && s.Release == x.Release && s.At > x.ended() && !slices.Contains(late, s.Robot) {
+	for _, s := range r.arrivals(x) {
+		if s.At > x.ended() {
 			late = append(late, s.Robot)
 		}
 	}

@@ -58,8 +58,8 @@ func (s *Series) textRanges(b *strings.Builder) {
 				line := fmt.Sprintf("  %-14s %s", x.Release, what)
 				took[line] = append(took[line], at-x.Shipped)
 			}
-			if c := r.completionOf(x.Release); c.Last == nil && c.Robots > 0 {
-				note(fmt.Sprintf("on %d of %d robots", c.Robots, c.For), r.lastCommit(x.Release))
+			if c, rolled := r.completionOf(x.Release), r.rolloutOf(x.Release); c.Last == nil && c.Robots > 0 && rolled != nil {
+				note(fmt.Sprintf("on %d of %d robots", c.Robots, c.For), r.lastCommit(rolled))
 			}
 			if x.SafeToLeave != nil {
 				note("safe to leave", *x.SafeToLeave)

@@ -206,3 +206,10 @@ func TestHintOfWaitingInVain(t *testing.T) {
 	r.Switches = nil
 	require.Empty(t, hintWaitedInVain(r, x), "or never came to an end")
 }
+
+func TestWhoComesBackToAReleaseWasNotLateForIt(t *testing.T) {
+	x := &RolloutResult{Release: "1.1", Status: "done", Steps: []Step{{At: 10, Status: "running"}, {At: 70, Status: "done"}}}
+	r := &Report{Switches: []Switch{{20, "canary", "1.1", Committed}, {90, "away", "1.1", Committed}, {200, "canary", "1.2", Committed}, {300, "canary", "1.1", Committed}}}
+	require.Contains(t, r.fate(x), "without away, which caught up later")
+	require.Equal(t, 90.0, r.lastCommit(x))
+}
