@@ -113,6 +113,9 @@ func (c *cli) freeze(ctx context.Context, halted bool, reason string) error {
 	if halted && missing(h.path("keys", "operator.key")) {
 		c.note("with a stick that was prepared it needs no key: sudo starling freeze --from FILE")
 	}
+	if halted && reason == "" { // robots put it into their sentences
+		reason = "no reason was given"
+	}
 	t := halt.Token{Format: halt.Format, Swarm: swarm, Halted: halted, Reason: reason}
 	if !halted && v.trust.Roles().EstopClear.Threshold > 1 {
 		return c.draftUnfreeze(ctx, v, h, t)

@@ -126,6 +126,9 @@ func (c *cli) rollback(ctx context.Context, args []string, to, reason string, de
 		if was = aboveActive(all, comp, was); was.IsZero() || v.status.Order.Level < rollout.ChoiceLevel {
 			return problem(api.Refused, "starling status", "%s %s is active already", comp, in.To.Version)
 		}
+		if v.status.Rollout == nil {
+			return forgotten(all, comp, was)
+		}
 	}
 	if beyond {
 		what = was.Version
@@ -180,6 +183,20 @@ func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newest
 		}
 	}
 	return newest
+}
+
+// forgotten says how robots leave a release that they got before the swarm was started anew: the deciding
+// robots block only what they know a rollout of.
+func forgotten(all *node.Nodes, component string, release manifest.Ref) error {
+	var names []string
+	for i := range all.Nodes {
+		if n := &all.Nodes[i]; !n.Revoked && hasRelease(n, component, release.Digest) {
+			names = append(names, string(n.ID))
+		}
+	}
+	on := strings.Join(names, ",")
+	return problem(api.Refused, fmt.Sprintf("starling rollout start %s/%s --only %s, and then starling rollback; or ship a newer release", component, release.Version, on),
+		"nothing has changed: %s got %s before the swarm was started anew, and only a rollout of it can be taken back", on, release.Version)
 }
 
 // watchBack shows how robots go back, until none is left that does so by itself.

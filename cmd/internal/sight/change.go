@@ -64,6 +64,13 @@ func (c *Change) Apply(before *Frame) *Frame {
 	return f
 }
 
+// asksAgain reports whether a robot has only gone from being ready to asking for its turn, or back: one that
+// must wait does so every few seconds.
+func asksAgain(was, is *Program) bool {
+	ready := func(p *Program) bool { return p.Mark != Failed && (p.Phase == "staged" || p.Phase == "armed") }
+	return ready(was) && ready(is) && was.Phase != is.Phase && was.Release == is.Release
+}
+
 // Happened are the events that are seen between two frames; before may be nil.
 func Happened(before, f *Frame) (out []Event) {
 	if before == nil {
@@ -101,7 +108,7 @@ func Happened(before, f *Frame) (out []Event) {
 			say(KindPresence, m.Name, Idle, "%s is there", m.Name)
 		}
 		for _, p := range m.Programs {
-			if q := old.Program(p.Component); q == nil || q.Text != p.Text {
+			if q := old.Program(p.Component); q == nil || q.Text != p.Text && !asksAgain(q, &p) {
 				of := m.Name
 				if len(m.Programs) > 1 {
 					of += ", " + p.Component + ":"

@@ -48,7 +48,7 @@ func Compose(l *Look, before *Frame) *Frame {
 		}
 	}
 	head := &Head{
-		Swarm: s.Swarm, SeenBy: string(s.Self.ID), Simulated: l.Simulated, Frozen: s.Halted, FreezeReason: s.Halt,
+		Swarm: s.Swarm, SeenBy: string(s.Self.ID), Simulated: l.Simulated, Anew: s.Order != nil && s.Order.Generation > 1, Frozen: s.Halted, FreezeReason: s.Halt,
 		Warnings: orNone(s.Warnings), QuorumOK: s.Quorum.OK, Quorum: cmp.Or(s.Quorum.Text, s.Text), Releases: releases(l.Releases), Rollouts: []Rollout{},
 	}
 	members := byName(f.Members)
@@ -115,15 +115,10 @@ func (l *Look) member(w *node.NodeView, rollouts []*node.RolloutView, was *Membe
 	}
 	for i := range w.Reports {
 		rep := &w.Reports[i]
-		at := slices.IndexFunc(rollouts, func(r *node.RolloutView) bool { return r.Component == rep.Component })
-		var r *node.RolloutView
-		if at >= 0 {
-			r = rollouts[at]
-		}
-		m.Programs = append(m.Programs, l.program(name, rep, r, was.Program(rep.Component)))
+		m.Programs = append(m.Programs, l.program(name, rep, rolloutOf(rollouts, rep.Component), was.Program(rep.Component)))
 	}
 	if len(m.Programs) == 0 && m.Own != nil { // a robot that does not decide hears no reports of others
-		m.Programs = ownPrograms(m.Own, rollouts)
+		m.Programs = l.ownPrograms(m.Own, rollouts)
 	}
 	m.Mark, m.Text = Idle, "runs no program"
 	if m.Robot {
@@ -165,7 +160,7 @@ func (l *Look) program(robot string, rep *node.ReportView, r *node.RolloutView, 
 	case turn:
 		p.Batch = r.Batch
 	}
-	switch p.Mark = markOf(p.Phase, p.Runs, r); {
+	switch p.Mark = l.markOf(&p, r); {
 	case rep.Result == "failed" && r != nil && p.Release != r.Release.String() && p.Release != p.Runs: // that was an earlier rollout
 	case rep.Result == "failed":
 		p.Mark = Failed
@@ -177,16 +172,11 @@ func (l *Look) program(robot string, rep *node.ReportView, r *node.RolloutView, 
 	return p
 }
 
-func ownPrograms(own *node.OwnView, rollouts []*node.RolloutView) []Program {
+func (l *Look) ownPrograms(own *node.OwnView, rollouts []*node.RolloutView) []Program {
 	out := []Program{}
 	for _, o := range own.Programs {
 		p := Program{Component: o.Component, Runs: o.Running, Phase: o.Phase, Text: "runs " + cmp.Or(o.Running, "nothing"), Heard: own.Time}
-		p.Mark = markOf(o.Phase, o.Running, nil)
-		for _, r := range rollouts {
-			if r.Component == o.Component {
-				p.Mark = markOf(o.Phase, o.Running, r)
-			}
-		}
+		p.Mark = l.markOf(&p, rolloutOf(rollouts, o.Component))
 		if p.Mark == Busy || p.Mark == Waiting {
 			p.Text += ", at phase " + o.Phase
 		}
@@ -200,17 +190,31 @@ func ownPrograms(own *node.OwnView, rollouts []*node.RolloutView) []Program {
 	return out
 }
 
-// markOf is the mark of a program that is well.
-func markOf(phase, runs string, r *node.RolloutView) Mark {
-	switch phase {
+// rolloutOf is that of a component, or nil.
+func rolloutOf(all []*node.RolloutView, component string) *node.RolloutView {
+	if i := slices.IndexFunc(all, func(r *node.RolloutView) bool { return r.Component == component }); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+// markOf is the mark of a program that is well. It is done with the release of r, or without one with what is active.
+func (l *Look) markOf(p *Program, r *node.RolloutView) Mark {
+	goal := ""
+	if r != nil {
+		goal = r.Release.String()
+	} else if i := slices.IndexFunc(l.Status.Components, func(c node.SwarmComponent) bool { return c.Name == p.Component }); i >= 0 {
+		goal = version(l.Status.Components[i].Active)
+	}
+	switch p.Phase {
 	case "fetching", "staging", "armed", "trial", "reverting":
 		return Busy
 	case "fetched", "staged":
-		if r != nil && !r.Final {
+		if r != nil && !r.Final || p.Release == goal {
 			return Waiting
 		}
 	}
-	if runs == "" || r != nil && runs != r.Release.String() {
+	if p.Runs == "" || p.Runs != goal {
 		return Idle
 	}
 	return Done

@@ -146,3 +146,17 @@ func TestWhoIsAskedNext(t *testing.T) {
 	require.InDelta(t, 57, times["b"], 3, "busy, every ten seconds")
 	require.Zero(t, times["c"], "away")
 }
+
+func TestWithoutARolloutMarksGoByWhatIsActive(t *testing.T) {
+	l := lookAt(0, says("1.0", "committed", "1.0"), says("1.1", "committed", "1.1"), says("0.9", "staged", "1.0"))
+	l.Status.Rollout, l.Status.Components = nil, []node.SwarmComponent{{Name: "app", Active: named("1.0")}}
+	all := Compose(l, nil).Members
+	require.Equal(t, []Mark{Done, Idle, Waiting}, []Mark{all[0].Mark, all[1].Mark, all[2].Mark})
+}
+
+func TestARobotThatKeepsAskingFillsNoTimeLine(t *testing.T) {
+	staged := Compose(lookAt(0, says("1.0", "staged", "1.1")), nil)
+	armed := Compose(lookAt(1, says("1.0", "armed", "1.1")), staged)
+	require.Empty(t, Happened(staged, armed))
+	require.Len(t, Happened(armed, Compose(lookAt(2, says("1.1", "trial", "1.1")), armed)), 1)
+}

@@ -30,6 +30,8 @@ type Head struct {
 	Swarm     string `json:"swarm"`
 	SeenBy    string `json:"seen_by"`
 	Simulated bool   `json:"simulated,omitempty"`
+	// Anew says that the swarm was started anew at some time: that ends rollouts, and they are not shown.
+	Anew bool `json:"anew,omitempty"`
 	// Lost is why nothing new is known; then all else is as it was at LostAt.
 	Lost   string    `json:"lost,omitempty"`
 	LostAt time.Time `json:"lost_at,omitzero"`

@@ -104,7 +104,7 @@ func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*
 		s.Mark = Done
 	case ahead == 0:
 		s.Mark, s.Open = statusMark(r.Status), true
-		if !r.Final {
+		if r.Status == "running" {
 			s.Batch = orNone(r.Open)
 		}
 		if r.Status == "running" && len(r.Open) == 0 {

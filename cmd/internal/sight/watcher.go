@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -237,5 +238,5 @@ func EventOf(e *node.Event, early bool) (Event, bool) {
 	if e.Kind == "order" && e.Status != "" {
 		out.Kind, out.Mark = KindRollout, statusMark(e.Status)
 	}
-	return out, early || e.Kind != "phase" && e.Kind != "joined"
+	return out, early || !slices.Contains([]string{"phase", "joined", "halt"}, e.Kind)
 }

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { Trouble } from "./parts";
 import { post, problemOf } from "./server";
 import { Sheet } from "./sheet";
-import type { Done, Hello, Problem, Release, Rollout, Wish } from "./types";
+import type { Done, Head, Hello, Problem, Rollout, Wish } from "./types";
 
 export type Action = keyof typeof actions;
 export type Act = (action: Action, rollout?: Rollout) => void;
@@ -20,11 +20,11 @@ const actions = {
 // The form that had the focus is gone when its answer is there.
 const takeFocus = (answer: HTMLElement | null) => answer?.focus();
 
-export function ActionSheet(p: { action: Action; rollout?: Rollout; hello: Hello; releases: Release[]; close: () => void }) {
+export function ActionSheet(p: { action: Action; rollout?: Rollout; hello: Hello; head?: Head; close: () => void }) {
   const words = actions[p.action];
   const [state, set] = useState<{ busy?: boolean; plan?: Done; done?: Done; problem?: Problem }>({});
   const title = words.title + (p.rollout ? ` rollout ${p.rollout.id} of ${p.rollout.component} ${p.rollout.to}` : "");
-  const fresh = p.releases.filter((r) => r.standing === "new").reverse();
+  const fresh = (p.head?.releases ?? []).filter((r) => r.standing === "new").reverse();
   const shipping = p.action === "plan";
   const free = p.action === "freeze" && p.hello.unlocked;
   const cannot = p.hello.read_only ?? (shipping && !fresh.length && !state.plan && !state.done ? "No release is signed that is newer than what runs. starling ship PATH --version V builds, signs and starts one." : "");
@@ -55,6 +55,7 @@ export function ActionSheet(p: { action: Action; rollout?: Rollout; hello: Hello
       ) : (
         <form onSubmit={submit}>
           <p>{words.about}</p>
+          {p.head?.frozen && (shipping || p.action === "resume") && <p class="trouble">Updates are frozen: no robot fetches or switches until that is ended.</p>}
           {shipping && (
             <div class="choices" onChange={() => set({})}>
               <label>

@@ -57,7 +57,7 @@ function Page() {
           Freeze<span class="wide"> updates</span>
         </button>
       </header>
-      {wish && hello && <ActionSheet key={wish.turn} {...wish} hello={hello} releases={head?.releases ?? []} close={() => setWish(undefined)} />}
+      {wish && hello && <ActionSheet key={wish.turn} {...wish} hello={hello} head={head} close={() => setWish(undefined)} />}
       <main class={broken || head?.lost ? "stale" : undefined}>
         {frame && hello ? (
           <>
@@ -175,7 +175,7 @@ function Panels(p: { frame: Frame; hello: Hello; position: Position; go: (to: Po
           <RolloutPanel frame={frame} rollout={rollout} choose={choose} act={p.act} />
         ) : (
           <Panel name="rollout" title="Rollout">
-            <p class="empty">None was started yet.</p>
+            <p class="empty">{frame.head.anew ? "None since the swarm was started anew, which ends any that is open. Earlier ones: starling rollout ls" : "None was started yet."}</p>
             <Next text="starling ship PATH --version V" />
           </Panel>
         )}

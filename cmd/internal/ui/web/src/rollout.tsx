@@ -14,6 +14,7 @@ const lines = 6;
 export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose; act?: Act }) {
   const { frame, rollout: r, act } = p;
   const members = new Map(frame.members.map((m) => [m.name, m]));
+  const frozen = frame.head.frozen && r.status === "running";
   const source = [
     `Robots as ${frame.head.seen_by} hears them.`,
     r.stages_by ? `Stages as ${r.stages_by} has them.` : "No deciding robot has told the stages to come.",
@@ -26,8 +27,8 @@ export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose
           {r.component} {r.from && `${r.from} → `}
           {r.to}
         </strong>
-        <span class={"status " + r.mark}>
-          <Sign mark={r.mark} /> {r.status}
+        <span class={"status " + (frozen ? "waiting" : r.mark)}>
+          <Sign mark={frozen ? "waiting" : r.mark} /> {frozen ? "frozen" : r.status}
         </span>
         <span>
           {r.run} of {count(r.robots, "robot")} run it
@@ -46,7 +47,7 @@ export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose
       <div class="course" tabIndex={0} role="group" aria-label="Stages">
         <ol class="stages">
           {r.stages.map((s) => (
-            <StageRow key={s.name} stage={s} rollout={r} members={members} now={frame.now} choose={p.choose} />
+            <StageRow key={s.name} stage={s} rollout={r} members={members} now={frame.now} frozen={frozen} choose={p.choose} />
           ))}
         </ol>
         {r.details.length > 0 && (
@@ -62,7 +63,7 @@ export function RolloutPanel(p: { frame: Frame; rollout: Rollout; choose: Choose
   );
 }
 
-function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Member>; now: number; choose: Choose }) {
+function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Member>; now: number; frozen: boolean; choose: Choose }) {
   const { stage: s, rollout: r } = p;
   const [all, showAll] = useState(false);
   const robots = s.robots.map((name) => {
@@ -93,7 +94,7 @@ function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Memb
         )}
         {s.batch.length > 0 && (
           <p class="faint">
-            batch{batch && ` ${batch}`}: {count(s.batch.length, "robot")} may switch now
+            batch{batch && ` ${batch}`}: {count(s.batch.length, "robot")} {p.frozen ? "may switch when updates go on" : "may switch now"}
           </p>
         )}
         {told.map((x) => (

@@ -88,6 +88,7 @@ export interface Head {
   swarm: string;
   seen_by: string;
   simulated?: boolean;
+  anew?: boolean;
   lost?: string;
   lost_at?: string;
   frozen: boolean;
