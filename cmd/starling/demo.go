@@ -75,8 +75,13 @@ func runDemo(ctx context.Context, o demoOptions, out, errOut io.Writer) (err err
 			return err
 		}
 	}
-	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer cancel()
+	// Output that nobody reads ends the demo, which then cleans up. The signal cannot say that: it also comes
+	// for the socket of a node that was killed, or of a browser that has left.
+	pipes := make(chan os.Signal, 1)
+	signal.Notify(pipes, syscall.SIGPIPE)
+	defer signal.Stop(pipes)
 	ctx, stop := context.WithTimeoutCause(ctx, demoLimit, fmt.Errorf("the demo did not end within %s", demoLimit))
 	defer stop()
 	dir, err := scratch("starling-demo-")
@@ -87,7 +92,7 @@ func runDemo(ctx context.Context, o demoOptions, out, errOut io.Writer) (err err
 	if o.json {
 		lines = errOut
 	}
-	d := &demo{o: o, dir: dir, out: lines, began: time.Now(), robots: map[string]*demoRobot{}}
+	d := &demo{o: o, dir: dir, out: lines, unread: cancel, began: time.Now(), robots: map[string]*demoRobot{}}
 	defer func() {
 		if o.keep && err == nil {
 			return

@@ -32,6 +32,8 @@ type demo struct {
 	self  string // this program
 	out   io.Writer
 	began time.Time
+	// unread is called when out takes no more; it may be nil.
+	unread func()
 
 	operator *process
 	robots   map[string]*demoRobot
@@ -81,7 +83,9 @@ func (d *demo) say(format string, args ...any) {
 		return
 	}
 	d.lastSaid = text
-	fmt.Fprintf(d.out, "%6.1fs  %s\n", time.Since(d.began).Seconds(), text)
+	if _, err := fmt.Fprintf(d.out, "%6.1fs  %s\n", time.Since(d.began).Seconds(), text); err != nil && d.unread != nil {
+		d.unread()
+	}
 }
 
 // process is a command that runs in the background, and can be killed and started

@@ -84,6 +84,9 @@ func (c *cli) home() (home, error) {
 		if strings.HasPrefix(e.Name(), ".") { // being made, or left by who was killed meanwhile
 			continue
 		}
+		if e.Type().IsRegular() { // such as builder.key
+			continue
+		}
 		dir := filepath.Join(base, e.Name())
 		file, err := home(dir).config()
 		if err != nil {

@@ -14,6 +14,10 @@ const starling = process.env.STARLING ?? "starling";
 
 export const scratch = mkdtempSync(join(tmpdir(), "starling-page-"));
 
+// No command finds the swarms and keys of whoever runs the tests.
+Object.assign(process.env, { XDG_CONFIG_HOME: join(scratch, "config"), STARLING_HOME: join(scratch, "none") });
+delete process.env.STARLING_PASSPHRASE;
+
 /** Pictures stay if $STARLING_PICTURES names a directory. */
 export const pictures = process.env.STARLING_PICTURES ?? scratch;
 mkdirSync(pictures, { recursive: true });
@@ -45,7 +49,7 @@ export async function serve(args, env) {
     }
     ended.then(() => failed(new Error("no address was printed: " + said)));
   });
-  return { url, ended, stop, said: () => said };
+  return { url, ended, stop, signal: (name) => child.kill(name) };
 }
 
 export const wide = { width: 1440, height: 900 };

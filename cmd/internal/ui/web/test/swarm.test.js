@@ -18,8 +18,10 @@ const status = async () => JSON.parse(await run(["status", "--json"], env));
 test("the demo's page follows its story, also while the operator's node is killed", async () => {
   const demo = await serve(["demo", "--keep", "--record", recording]);
   const page = await open(demo.url);
-  await sees(page.getByRole("banner"), /as seen by r\d\d just now/);
-  await sees(panel(page, "Time line"), /rollout 2 .*taken back/);
+  const meanwhile = (seen) => Promise.race([seen, demo.ended.then(({ code, said }) => assert.equal(code, 0, said)).then(() => seen)]);
+  await meanwhile(sees(page.getByRole("banner"), /as seen by r\d\d just now/));
+  demo.signal("SIGPIPE"); // as a write to a browser that has left brings it
+  await meanwhile(sees(panel(page, "Time line"), /rollout 2 .*taken back/));
   await button(page, "Freeze updates").click();
   await sees(page.getByRole("dialog"), "The demo steers this swarm");
   const { code, said } = await demo.ended;
