@@ -75,13 +75,8 @@ func runDemo(ctx context.Context, o demoOptions, out, errOut io.Writer) (err err
 			return err
 		}
 	}
-	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	defer cancel()
-	// Output that nobody reads ends the demo, which then cleans up. The signal cannot say that: it also comes
-	// for the socket of a node that was killed, or of a browser that has left.
-	pipes := make(chan os.Signal, 1)
-	signal.Notify(pipes, syscall.SIGPIPE)
-	defer signal.Stop(pipes)
+	ctx, cancel, release := untilInterrupted(ctx)
+	defer release()
 	ctx, stop := context.WithTimeoutCause(ctx, demoLimit, fmt.Errorf("the demo did not end within %s", demoLimit))
 	defer stop()
 	dir, err := scratch("starling-demo-")
@@ -121,6 +116,21 @@ func runDemo(ctx context.Context, o demoOptions, out, errOut io.Writer) (err err
 		}
 	}
 	return d.verdict()
+}
+
+// untilInterrupted is the context of a command that must clean up after itself, also when nobody reads its
+// output any more: whoever fails to write that calls cancel. SIGPIPE cannot say so, for it also comes for the
+// socket of a node that was killed, or of a browser that has left. Call release after cleaning up.
+func untilInterrupted(ctx context.Context) (_ context.Context, cancel, release func()) {
+	pipes := make(chan os.Signal, 1)
+	signal.Notify(pipes, syscall.SIGPIPE)
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	ctx, cancel = context.WithCancel(ctx)
+	return ctx, cancel, func() {
+		cancel()
+		stop()
+		signal.Stop(pipes)
+	}
 }
 
 // sayHowToGoOn tells what --keep left behind.

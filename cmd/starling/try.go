@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -94,8 +92,8 @@ func (o *tryOptions) play(ctx context.Context, path string, out, errOut io.Write
 	if err := o.startable(path); err != nil {
 		return err
 	}
-	ctx, cancel := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
-	defer cancel()
+	ctx, cancel, release := untilInterrupted(ctx)
+	defer release()
 	bad := link != badlink.Link{}
 	if bad && !badlink.Inside() {
 		code, err := badlink.Enter(ctx)
@@ -116,7 +114,7 @@ func (o *tryOptions) play(ctx context.Context, path string, out, errOut io.Write
 			return errors.Join(problem(api.Failed, "run it with sudo; it needs the command ip (package iproute2)", "no bad links here: %v", err), os.RemoveAll(dir))
 		}
 	}
-	t := &trial{o: o, bad: bad, demo: &demo{o: demoOptions{robots: o.robots}, dir: dir, out: out, began: time.Now(), robots: map[string]*demoRobot{}}}
+	t := &trial{o: o, bad: bad, demo: &demo{o: demoOptions{robots: o.robots}, dir: dir, out: out, unread: cancel, began: time.Now(), robots: map[string]*demoRobot{}}}
 	err = t.story(ctx, path)
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		if len(t.order) == 0 {
