@@ -97,9 +97,7 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 	if err != nil {
 		return err
 	}
-	if v.status.Halted { // said before a person signs
-		c.note("updates are frozen: %s; robots switch to it when starling freeze --clear has ended that", v.status.Halt)
-	}
+	c.noteFrozen(v)
 	if v.status.Order == nil {
 		return c.shipFirst(ctx, o)
 	}

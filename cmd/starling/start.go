@@ -49,6 +49,7 @@ carries it through by itself, also when this laptop is gone.`,
 			if err != nil {
 				return err
 			}
+			c.noteFrozen(v)
 			p.wish.replace = k.replace
 			r, err := c.startAsked(cmd.Context(), v, p)
 			if err != nil {
@@ -63,6 +64,13 @@ carries it through by itself, also when this laptop is gone.`,
 	k.flags(cmd)
 	cmd.Flags().StringVar(&file, "plan", "", "a signed plan, from rollout plan -o `FILE`; or with a RELEASE a FILE.yaml with flags of the plan")
 	return cmd
+}
+
+// noteFrozen says, before a person signs for a release, that no robot takes it while updates are frozen.
+func (c *cli) noteFrozen(v *view) {
+	if v.status.Halted {
+		c.note("updates are frozen: %s; robots switch to it when starling freeze --clear has ended that", v.status.Halt)
+	}
 }
 
 // A rolloutDoc is one rollout as a document.
