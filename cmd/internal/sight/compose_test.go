@@ -1,6 +1,7 @@
 package sight
 
 import (
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 )
 
 var noon = time.Date(2026, 6, 3, 12, 0, 0, 0, time.UTC)
@@ -159,4 +161,14 @@ func TestARobotThatKeepsAskingFillsNoTimeLine(t *testing.T) {
 	armed := Compose(lookAt(1, says("1.0", "armed", "1.1")), staged)
 	require.Empty(t, Happened(staged, armed))
 	require.Len(t, Happened(armed, Compose(lookAt(2, says("1.1", "trial", "1.1")), armed)), 1)
+}
+
+func TestOnlyMembersAreAsked(t *testing.T) {
+	cl := api.Dial(filepath.Join(t.TempDir(), "none.sock"))
+	defer cl.Close()
+	w := &Watcher{client: cl, frame: Compose(lookAt(0, says("1.0", "committed", "1.0")), nil)}
+	w.Ask(t.Context(), "a")
+	w.Ask(t.Context(), "made-up")
+	require.Contains(t, w.look.Unsaid, "a")
+	require.Len(t, w.look.Unsaid, 1)
 }

@@ -151,7 +151,7 @@ func (f *File) Keep(ctx context.Context, w *Watcher, also func(*Change) error) e
 
 func (f *File) add(c *Change) error {
 	if was := f.Earlier; was != nil && c.Head != nil && was.Head.Swarm != "" && c.Head.Swarm != "" && c.Head.Swarm != was.Head.Swarm {
-		return fmt.Errorf("%w, %s", ErrOtherSwarm, was.Head.Swarm)
+		return fmt.Errorf("%w, %q", ErrOtherSwarm, was.Head.Swarm)
 	}
 	var err error
 	if c.Whole && f.Earlier != nil {

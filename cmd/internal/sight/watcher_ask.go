@@ -169,8 +169,8 @@ func overdue(f *Frame, asked map[string]question, p pace, now time.Time) (next *
 
 // Ask asks a member for its own view now. The frames that follow have it, or why there is none.
 func (w *Watcher) Ask(ctx context.Context, name string) {
-	cl := w.Client()
-	if cl == nil {
+	cl, f := w.now()
+	if cl == nil || f.Member(name) == nil { // answers are kept by name, and a page may ask for any
 		return
 	}
 	within, cancel := context.WithTimeout(ctx, askTime)
