@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -38,6 +39,12 @@ type incoming struct {
 	took time.Duration // how long the last chunk was waited for
 }
 
+// place is where the bytes of the next chunk are read to: behind the batch, which they are likely to join.
+func (in *incoming) place(bytes int) []byte {
+	in.batch = slices.Grow(in.batch, bytes)
+	return in.batch[len(in.batch):][:bytes]
+}
+
 // data takes one chunk. What it is may be found out later, in flush.
 func (in *incoming) data(ctx context.Context, d wire.Data) error {
 	s, n := in.s, int(d.Chunk)
@@ -67,7 +74,12 @@ func (in *incoming) data(ctx context.Context, d wire.Data) error {
 	if len(in.batch) == 0 {
 		in.first, in.since = n, now
 	}
-	in.batch, in.next = append(in.batch, data...), n+1
+	if room := in.batch[len(in.batch):cap(in.batch)]; len(room) >= len(data) && &room[0] == &data[0] { // see place
+		in.batch = in.batch[:len(in.batch)+len(data)]
+	} else {
+		in.batch = append(in.batch, data...)
+	}
+	in.next = n + 1
 	if now.Sub(in.since) >= batchTime {
 		return in.flush(ctx)
 	}

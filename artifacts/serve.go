@@ -14,7 +14,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/artifacts/schedule"
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
@@ -46,7 +45,7 @@ type server struct {
 	gone    bool           // evicted is closed
 
 	// The writer's.
-	w                 *bufio.Writer
+	w                 *frameWriter
 	announcedHave     manifest.Bitmap // pieces the other side knows we have
 	announcedCrossing manifest.Bitmap // pieces the other side knows are on their way here
 	announcedOffers   manifest.Bitmap // pieces the other side knows it is offered
@@ -103,7 +102,7 @@ func (x *Exchange) serve(ctx context.Context, s Stream, peer envelope.Key) error
 
 func (v *server) run(ctx context.Context, r *wire.Reader) error {
 	g, ctx := errgroup.WithContext(ctx)
-	v.w = bufio.NewWriterSize(pacedWriter{ctx, v.s, v.x.upShaper, string(peerOf(v.peer))}, pace.Quantum)
+	v.w = newFrameWriter(pacedWriter{ctx, v.s, v.x.upShaper, string(peerOf(v.peer))})
 	g.Go(func() error { return v.read(r) })
 	g.Go(func() error { return v.write(ctx) })
 	g.Go(func() error {

@@ -60,7 +60,7 @@ func (v *server) send(f wire.Frame) error {
 }
 
 // put is send for frames that may wait for the next send, or Flush.
-func (v *server) put(f wire.Frame) error { return wire.Write(v.w, f) }
+func (v *server) put(f wire.Frame) error { return v.w.put(f) }
 
 // announce announces what came, went and is offered since the last time, and ends what is
 // no longer wanted. The caller flushes: between the chunks of a piece, a frame of its
@@ -95,7 +95,7 @@ func (v *server) announce() error {
 func (v *server) gather(here manifest.Bitmap) manifest.Bitmap {
 	fresh := here.Minus(v.announcedHave)
 	switch {
-	case fresh.Count() == 0 || v.w.Buffered() > 0 || v.x.cfg.Seed || !v.x.sendSlots.crowded():
+	case fresh.Count() == 0 || v.w.pending() || v.x.cfg.Seed || !v.x.sendSlots.crowded():
 	case v.gathering.IsZero():
 		v.gathering = time.Now()
 		time.AfterFunc(gatherTime, func() { notify(v.wake) })

@@ -13,7 +13,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/artifacts/schedule"
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
@@ -51,6 +50,9 @@ type session struct {
 // seedNews is how long what has come from others is gathered before a seed hears of it: it
 // counts copies, and would be woken by each piece of each member otherwise.
 const seedNews = 250 * time.Millisecond
+
+// shortFrames is the buffer of what is read: the bytes of chunks go past it, and are not copied.
+const shortFrames = 512
 
 // maxRefused is after how many refusals in a row a peer's word about what it holds is
 // no longer believed: a disk that dies says so with Lost.
@@ -296,7 +298,7 @@ func (s *session) write(ctx context.Context, stream Stream) error {
 
 // read takes what the member says and sends.
 func (s *session) read(ctx context.Context, stream Stream) error {
-	r := wire.NewReader(expecting{bufio.NewReaderSize(meteredReader{ctx, stream, s.f.x.downShaper, s.touch}, pace.Quantum), stream})
+	r := wire.NewReader(expecting{bufio.NewReaderSize(meteredReader{ctx, stream, s.f.x.downShaper, s.touch}, shortFrames), stream})
 	hello, err := readHello(stream, r)
 	if err != nil {
 		return err
@@ -319,6 +321,7 @@ func (s *session) read(ctx context.Context, stream Stream) error {
 		return err
 	}
 	in := &incoming{s: s, limit: frameLimit{pieces: len(s.f.h.pieces)}, holds: hello.Have.Clone()}
+	r.Place = in.place
 	s.f.h.setHolds(peerOf(s.peer), in.holds)
 	defer s.f.h.setHolds(peerOf(s.peer), nil)
 	for err == nil {

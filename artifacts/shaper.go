@@ -2,6 +2,7 @@ package artifacts
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,6 +67,9 @@ func (p *shaper) step(n int) int {
 	defer p.mu.Unlock()
 	return p.s.Step(n)
 }
+
+// free reports whether images go as fast as they can now.
+func (p *shaper) free() bool { return p.step(math.MaxInt32) == math.MaxInt32 }
 
 // refreshHealth looks at the members if that was long ago.
 func (p *shaper) refreshHealth() {

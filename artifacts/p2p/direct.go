@@ -45,6 +45,7 @@ type direct struct {
 	// writes: TLS has locks of its own, and to wait for those is not seen in virtual time.
 	reading, writing chan struct{}
 	broken           error // why nothing more can be written; the writer's
+	corked           bool  // see Stream.Cork; the writer's
 
 	ended chan struct{} // closed when the stream was closed at this end
 
@@ -160,7 +161,12 @@ func (d *direct) write(b []byte) (n int, err error) {
 	if d.broken != nil {
 		return 0, d.broken
 	}
-	n, d.broken = secureConn{d.conn, d.raw}.Write(b)
+	if d.corked {
+		d.raw.cork()
+		n, d.broken = d.conn.Write(b)
+	} else {
+		n, d.broken = secureConn{d.conn, d.raw}.Write(b)
+	}
 	return n, d.broken
 }
 

@@ -39,6 +39,19 @@ func (s directStream) Write(b []byte) (int, error) {
 	return s.direct.write(b)
 }
 
+// cork is Stream.Cork and Stream.Uncork.
+func (s directStream) cork(corked bool) error {
+	d := s.direct
+	if err := d.acquire(d.writing); err != nil {
+		return err
+	}
+	defer func() { <-d.writing }()
+	if d.corked = corked; !corked && d.broken == nil {
+		d.broken = d.raw.uncork()
+	}
+	return d.broken
+}
+
 // CloseWrite implements network.MuxedStream.
 func (s directStream) CloseWrite() error {
 	if err := s.direct.acquire(s.direct.writing); err != nil {

@@ -221,3 +221,31 @@ func TestDirectDeathIsNoticed(t *testing.T) {
 		require.Zero(t, directsOf(z))
 	})
 }
+
+// TestCorkedWritesWait until Uncork, or the end of the stream.
+func TestCorkedWritesWait(t *testing.T) {
+	b := newAddressBook()
+	a, z := b.start(t, 1, nil), b.start(t, 2, nil)
+	s := alone(t, a, z.Key(), echoProtocol)
+	defer s.Close()
+	for _, end := range []func() error{s.Uncork, s.CloseWrite} {
+		before := s.c.raw.sent.Load()
+		require.True(t, s.Cork())
+		for _, part := range []string{"star", "ling"} {
+			_, err := s.Write([]byte(part))
+			require.NoError(t, err)
+		}
+		require.Equal(t, before, s.c.raw.sent.Load())
+		require.NoError(t, end())
+		echo := make([]byte, len("starling"))
+		_, err := io.ReadFull(s, echo)
+		require.NoError(t, err)
+		require.Equal(t, "starling", string(echo))
+	}
+
+	shared, err := a.Open(soon(t), z.Key(), echoProtocol)
+	require.NoError(t, err)
+	defer shared.Close()
+	require.False(t, shared.Cork())
+	require.NoError(t, shared.Uncork())
+}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -20,10 +21,14 @@ const (
 	// leastBuffer is below what any Linux gives a socket by itself. One that somebody has made
 	// smaller overflows when its reader sleeps, and what is lost comes again much later.
 	leastBuffer = 64 << 10
+	// highMark is the highest mark. Above bufferBytes it is for links that bring so much within
+	// quickTime: while the reader sleeps, the peer seems silent to whoever waits for it.
+	highMark  = 192 << 10
+	quickTime = 500 * time.Millisecond
 )
 
 // wakesWhenFull reports whether this is Linux 5.12 or later, which makes room for the mark, and wakes
-// the reader of a socket that has none left.
+// the reader of a socket that has none left, or has what a new mark asks for.
 var wakesWhenFull = sync.OnceValue(func() bool {
 	var u unix.Utsname
 	var major, minor int
@@ -37,8 +42,10 @@ var wakesWhenFull = sync.OnceValue(func() bool {
 // A lowWater is from how many bytes on the kernel wakes the reader of a socket
 // (SO_RCVLOWAT). An end of the connection wakes it at once. The reader owns it.
 type lowWater struct {
-	most int // what the mark may be; 0 is a socket that keeps its own
-	mark int // what the kernel was told; 0 is nothing yet, which is 1
+	most  int       // what the mark may be; 0 is a socket that keeps its own
+	mark  int       // what the kernel was told; 0 is nothing yet, which is 1
+	since time.Time // when it was told
+	quick bool      // the last high mark was reached within quickTime
 }
 
 // newLowWater looks at a socket. Only TCP's own marks are used: of the others, Multipath
@@ -54,7 +61,7 @@ func newLowWater(sys syscall.RawConn) (l lowWater) {
 		if err == nil && buffer >= leastBuffer {
 			l.most = buffer / lowWaterParts
 			if wakesWhenFull() {
-				l.most = max(l.most, bufferBytes)
+				l.most = max(l.most, highMark)
 			}
 		}
 	})
@@ -65,14 +72,20 @@ func newLowWater(sys syscall.RawConn) (l lowWater) {
 // again says that some may be there already, of which the kernel would tell nothing.
 func (l *lowWater) await(fd, bytes int) (again bool, err error) {
 	want, is := max(1, min(bytes, l.most)), max(1, l.mark)
+	if is > recordMost {
+		l.quick = time.Since(l.since) < quickTime
+	}
+	if !l.quick {
+		want = min(want, bufferBytes)
+	}
 	if is <= want && want-is < packetBytes {
 		return false, nil
 	}
 	err = setSocketOption(fd, unix.SO_RCVLOWAT, int32(want))
 	switch {
 	case err == nil:
-		l.mark = want
-		return want < is, nil
+		l.mark, l.since = want, time.Now()
+		return want < is && !wakesWhenFull(), nil
 	case want > is:
 		l.most = 0 // the reader is woken more often, and that is all
 		return false, nil

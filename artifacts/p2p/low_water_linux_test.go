@@ -104,7 +104,7 @@ func TestReaderSleepsUntilWhatItExpectsIsThere(t *testing.T) {
 	first, second := record(5000), record(7000)
 	c.needed = 11_000
 	got := take(c, len(first)+len(second))
-	asleep(t, c, 11_000)
+	asleep(t, c, 11_000+recordHead+recordTail)
 	write(t, from, first)
 	require.Eventually(t, func() bool { return c.received() == int64(len(first)) }, time.Minute, time.Millisecond)
 	require.Zero(t, c.heard.Load(), "the reader was woken for a part")

@@ -112,10 +112,12 @@ func (p *meteredConn) writeRaw(b []byte) (int, error) {
 	return n, err
 }
 
-// cork begins to join writes.
+// cork begins to join writes, unless that has begun.
 func (p *meteredConn) cork() {
 	p.writing <- struct{}{}
-	p.out = buffers.Get().(*buffer)
+	if p.out == nil {
+		p.out = buffers.Get().(*buffer)
+	}
 	<-p.writing
 }
 
@@ -124,6 +126,9 @@ func (p *meteredConn) uncork() error {
 	p.writing <- struct{}{}
 	defer func() { <-p.writing }()
 	o := p.out
+	if o == nil {
+		return nil
+	}
 	p.out = nil
 	err := o.send(p)
 	buffers.Put(o)
@@ -194,11 +199,9 @@ func (p *meteredConn) fill() error {
 	return failed
 }
 
-// missing is how many bytes must come at least before the reader can go on. Records that
-// brought no part of the stream, those of the handshake say, make it less than it is.
-func (p *meteredConn) missing() int {
-	return p.records.rest + int(max(0, p.needed-p.records.plain))
-}
+// missing is how many bytes must come at least before the reader can go on. TLS asks for more
+// only when all that whole records held is taken.
+func (p *meteredConn) missing() int { return p.records.until(int(max(0, p.needed-p.taken))) }
 
 // tryFill reads what the kernel has; done is false if that is nothing.
 func (p *meteredConn) tryFill(fd int) (done bool, err error) {

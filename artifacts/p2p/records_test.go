@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"encoding/binary"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -29,6 +30,28 @@ func TestRecordWalk(t *testing.T) {
 			w.pass(all[at:end])
 			at = end
 			require.Equal(t, missing[at], w.rest, "in parts of %d, after %d bytes", part, at)
+		}
+	}
+}
+
+// TestUntilIsWhatMustCome stops after each byte of a write as TLS cuts it. One byte too many, and the reader
+// would sleep for ever; too few, and it is woken in vain.
+func TestUntilIsWhatMustCome(t *testing.T) {
+	for _, plain := range []int{1, 300, recordMost, recordMost + 1, 3*recordMost + 700} {
+		var all []byte
+		var whole []int // how many bytes of plain can be read, by how many have come
+		for done := 0; done < plain; done += recordMost {
+			n := min(plain-done, recordMost)
+			record := make([]byte, recordHead+n+recordTail)
+			binary.BigEndian.PutUint16(record[3:], uint16(n+recordTail))
+			all, whole = append(all, record...), append(whole, slices.Repeat([]int{done}, len(record))...)
+		}
+		var w recordWalk
+		for at := range all {
+			if got := w.until(plain - whole[at]); got != len(all)-at {
+				t.Fatalf("%d bytes for %d, after %d of %d", got, plain, at, len(all))
+			}
+			w.pass(all[at : at+1])
 		}
 	}
 }

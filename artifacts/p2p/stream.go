@@ -58,6 +58,22 @@ func (s *Stream) Write(b []byte) (int, error) {
 	return n, s.explain(err)
 }
 
+// Cork lets what is written wait for what follows, until Uncork or the stream's end: it leaves in
+// few system calls and full packets, and yet the peer can read each Write without the next. It
+// reports whether that is so, which it is for a stream of OpenDirect that has not failed.
+func (s *Stream) Cork() bool {
+	d, ok := s.s.(directStream)
+	return ok && d.cork(true) == nil // the next Write returns the error
+}
+
+// Uncork sends what waits. It blocks and fails as Write does.
+func (s *Stream) Uncork() error {
+	if d, ok := s.s.(directStream); ok {
+		return s.explain(d.cork(false))
+	}
+	return nil
+}
+
 // CloseWrite tells the peer that nothing more will come.
 func (s *Stream) CloseWrite() error { return s.explain(s.s.CloseWrite()) }
 

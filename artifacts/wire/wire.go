@@ -176,6 +176,9 @@ type Expecter interface{ Expect(bytes int) }
 
 // A Reader reads frames. The bytes of a Data are valid until the next Read.
 type Reader struct {
+	// Place, unless it is nil, returns the so many bytes that those of a Data are read into.
+	Place func(bytes int) []byte
+
 	r   io.Reader
 	buf []byte
 }
@@ -198,17 +201,15 @@ func (r *Reader) Read() (Frame, error) {
 	if n == 0 || n > limit {
 		return nil, fmt.Errorf("%w: type %d of %d bytes", ErrFrame, head[4], n)
 	}
-	if cap(r.buf) < int(n-1) {
-		r.buf = make([]byte, n-1)
-	}
-	body := r.buf[:n-1]
+	bytes := int(n - 1)
 	if e, ok := r.r.(Expecter); ok {
-		e.Expect(len(body))
+		e.Expect(bytes)
 	}
-	if _, err := io.ReadFull(r.r, body); err != nil {
-		if err == io.EOF {
-			err = io.ErrUnexpectedEOF
-		}
+	if head[4] == (Data{}).frameType() {
+		return r.readData(bytes)
+	}
+	body := r.buffer(bytes)
+	if err := r.readRest(body); err != nil {
 		return nil, err
 	}
 	if f := parseShort(head[4], body); f != nil {
@@ -217,7 +218,44 @@ func (r *Reader) Read() (Frame, error) {
 	return parse(head[4], body)
 }
 
-// parse decodes the body of a frame of type t.
+// readData reads the body of a Data, which has so many bytes.
+func (r *Reader) readData(bytes int) (Frame, error) {
+	head := r.buffer(min(bytes, dataHead))
+	if err := r.readRest(head); err != nil {
+		return nil, err
+	}
+	if bytes <= dataHead || head[4] > byte(Zstd) {
+		return nil, fmt.Errorf("%w: data of %d bytes", ErrFrame, bytes)
+	}
+	d := Data{Chunk: binary.BigEndian.Uint32(head), Encoding: Encoding(head[4])}
+	if r.Place != nil {
+		d.Bytes = r.Place(bytes - dataHead)
+	} else {
+		d.Bytes = r.buffer(bytes - dataHead)
+	}
+	if err := r.readRest(d.Bytes); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+func (r *Reader) buffer(bytes int) []byte {
+	if cap(r.buf) < bytes {
+		r.buf = make([]byte, bytes)
+	}
+	return r.buf[:bytes]
+}
+
+// readRest fills b with more of a frame that has begun.
+func (r *Reader) readRest(b []byte) error {
+	_, err := io.ReadFull(r.r, b)
+	if err == io.EOF {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+// parse decodes the body of a frame of type t, which is not Data's.
 func parse(t byte, body []byte) (Frame, error) {
 	switch t {
 	case 1:
@@ -236,11 +274,6 @@ func parse(t byte, body []byte) (Frame, error) {
 		var f Ask
 		err := canonical.Decode(body, maxSmallBytes, &f)
 		return checked(f, err, len(f.Chunks) <= MaxBitmapBytes)
-	case 5:
-		if len(body) <= dataHead || body[4] > byte(Zstd) {
-			return nil, fmt.Errorf("%w: data of %d bytes", ErrFrame, len(body))
-		}
-		return Data{Chunk: binary.BigEndian.Uint32(body), Encoding: Encoding(body[4]), Bytes: body[dataHead:]}, nil
 	case 6:
 		var f Sent
 		err := canonical.Decode(body, maxSmallBytes, &f)
