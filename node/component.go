@@ -60,7 +60,7 @@ func (n *Node) openComponents() error {
 		}
 		r, err := component.New(component.Config(c), component.Env{
 			Dir: n.dir.Path("state", c.Name), Cache: n.cache, Releases: n.releases,
-			Retry: n.time.retry, Call: n.time.call, Log: n.log, Measure: n.board.Program,
+			Retry: n.time.retry, Call: n.time.call, ProgressApart: n.time.report / 2, Log: n.log, Measure: n.board.Program,
 		}, componentNode{n})
 		if err != nil {
 			return err

@@ -274,7 +274,8 @@ func (n *Node) noteStatus(component string, s update.Status) {
 		Phase: s.Phase.String(), Rollout: s.Rollout, Text: s.String(),
 	}
 	if last := n.lastPhase.Swap(&ev); last != nil && last.Phase == ev.Phase && last.Release == ev.Release && last.Component == ev.Component {
-		return // progress only
+		n.changed() // progress only
+		return
 	}
 	n.note(ev)
 }

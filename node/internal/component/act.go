@@ -79,9 +79,21 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 		spawn(func() update.Event { return r.commit(ctx, a) })
 	case update.Report:
 		r.publish()
-		r.node.Tell()
+		r.tell(a.Status)
 		r.node.NoteStatus(r.cfg.Name, a.Status)
 	}
+}
+
+// tell has the swarm hear of a new status. Progress alone can wait for the report that comes now and then: each
+// is signed, and goes to all voters and operators over the links that the image needs.
+func (r *Runner) tell(s update.Status) {
+	was := r.told
+	was.Progress, was.Healthy = s.Progress, s.Healthy
+	if was == s && time.Since(r.toldAt) < r.env.ProgressApart {
+		return
+	}
+	r.told, r.toldAt = s, time.Now()
+	r.node.Tell()
 }
 
 func (r *Runner) payload(s update.Slot, c update.SlotRecord) install.Payload {

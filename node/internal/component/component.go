@@ -42,7 +42,9 @@ type Env struct {
 	Releases *verified.Releases
 	Retry    time.Duration // after which what did not work is tried again
 	Call     time.Duration // what a request and its answer may take
-	Log      *slog.Logger
+	// ProgressApart is how long after a report the progress of a fetch is worth another.
+	ProgressApart time.Duration
+	Log           *slog.Logger
 	// Measure is told of each start of the program, with a ctx that ends with it. It returns further probes, and
 	// what is to run meanwhile. Nil is nothing.
 	Measure func(ctx context.Context, component string, d install.Driver) ([]install.Watch, func() error)

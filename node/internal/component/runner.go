@@ -57,7 +57,9 @@ type Runner struct {
 	fetch context.CancelFunc // of the fetch under way
 	// gathers ends the waiting for others that switch together with this robot; nil before the first.
 	gathers context.CancelFunc
-	phase   update.Phase // last told to the fail points; at first the record's
+	phase   update.Phase  // last told to the fail points; at first the record's
+	told    update.Status // to the swarm
+	toldAt  time.Time
 
 	unstarted string // why the payload was not started last time; of the one start or switch under way
 
