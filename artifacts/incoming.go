@@ -25,10 +25,11 @@ const (
 // are verified and written together, for that costs a third less; nothing is told to
 // anybody before it is written.
 type incoming struct {
-	s     *session
-	limit frameLimit
-	raw   []byte          // the decoder's buffer
-	holds manifest.Bitmap // what the peer says that it has
+	s       *session
+	limit   frameLimit
+	raw     []byte          // the decoder's buffer
+	holds   manifest.Bitmap // what the peer says that it has
+	flowing bool            // a piece has begun, and none has ended since
 
 	batch []byte    // chunks that are not written yet, one after the other; at most batchBytes
 	first int       // the chunk at the start of run
@@ -37,6 +38,17 @@ type incoming struct {
 	last  time.Time // when a chunk came last
 
 	took time.Duration // how long the last chunk was waited for
+}
+
+// begin is told that a chunk begins to come, and tells the schedule if a piece does.
+func (in *incoming) begin(ctx context.Context, chunk uint32) {
+	if in.flowing {
+		return
+	}
+	in.flowing = true
+	piece, now := in.s.f.h.pieceOf(int(chunk)), time.Now()
+	// An error says that the session is over, and so will the next read.
+	_ = in.s.emit(ctx, func(f *fetch) error { f.plan.Begun(peerOf(in.s.peer), piece, now); return nil })
 }
 
 // place is where the bytes of the next chunk are read to: behind the batch, which they are likely to join.

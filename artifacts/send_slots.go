@@ -18,11 +18,10 @@ import (
 //
 // The first pieces of an image are all that others have to pass on, and the links of those who
 // receive them are free. So a node that has rested begins with one slot, and has another after each
-// piecesPerSlot pieces; or all of them, once one was kept for firstSlotTime for each that there is: then
+// piece; or all of them, once one was kept for firstSlotTime for each that there is: then
 // it is not this node's link that pieces wait for, or that is too slow for it to matter.
 const (
 	maxSendSlots  = 5
-	piecesPerSlot = 3
 	firstSlotTime = 300 * time.Millisecond
 	restTime      = 3 * time.Second
 	maxSlotTime   = 1500 * time.Millisecond
@@ -31,7 +30,7 @@ const (
 )
 
 // allSlots is after how many pieces there are maxSendSlots.
-const allSlots = (maxSendSlots - 1) * piecesPerSlot
+const allSlots = maxSendSlots - 1
 
 // sendSlots are given out in the order in which they were asked for.
 type sendSlots struct {
@@ -88,7 +87,7 @@ func (t *sendSlots) crowded() bool {
 	return len(t.queue) > 0
 }
 
-func (t *sendSlots) slots() int { return 1 + t.sent/piecesPerSlot }
+func (t *sendSlots) slots() int { return 1 + t.sent }
 
 // next lets whoever waits the longest have a slot that is free.
 func (t *sendSlots) next() {

@@ -88,7 +88,7 @@ func TestSendSlotsBeginWithOne(t *testing.T) {
 		}
 		for sent, end := range queue() {
 			if sent <= allSlots+1 {
-				require.Equal(t, min(1+sent/piecesPerSlot, maxSendSlots), inUse(), "after %d pieces", sent)
+				require.Equal(t, min(1+sent, maxSendSlots), inUse(), "after %d pieces", sent)
 			}
 			end()
 		}

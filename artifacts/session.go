@@ -321,7 +321,10 @@ func (s *session) read(ctx context.Context, stream Stream) error {
 		return err
 	}
 	in := &incoming{s: s, limit: frameLimit{pieces: len(s.f.h.pieces)}, holds: hello.Have.Clone()}
-	r.Place = in.place
+	r.Place = func(chunk uint32, bytes int) []byte {
+		in.begin(ctx, chunk)
+		return in.place(bytes)
+	}
 	s.f.h.setHolds(peerOf(s.peer), in.holds)
 	defer s.f.h.setHolds(peerOf(s.peer), nil)
 	for err == nil {
@@ -341,6 +344,7 @@ func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 	s, peer := in.s, peerOf(in.s.peer)
 	switch f.(type) {
 	case wire.Refuse, wire.Sent: // the end of a piece
+		in.flowing = false
 		if err := in.flush(ctx); err != nil {
 			return err
 		}

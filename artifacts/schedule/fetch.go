@@ -2,6 +2,7 @@
 //
 // A Fetch is the receiving side: which piece to ask of which peer next. A piece comes
 // whole from one source, the rarest first, and from a seed only what the seed offered.
+// A fetch to which enough flows leaves the slots of busy peers to others (queues.go).
 // Of what members of one partition lack, each fetches a share when the partition heals
 // (partition.go). Offers is the seed's side: each piece once before any repeats, and
 // none again that somebody else can pass on. With just these rules the seed sends the
@@ -90,6 +91,8 @@ type Fetch struct {
 	deferredSince time.Time // since when there were only deferred pieces, if it is so
 	now           time.Time // of the last Next
 	backoff       int       // fallback requests since others were possible; <= maxBackoff
+	flowing       int       // pieces that had begun lately at the last Next; see queues.go
+	flowingUntil  time.Time // when they are fewer
 	stallHistory  stallHistory
 }
 
@@ -97,6 +100,7 @@ type Fetch struct {
 type request struct {
 	peer     Peer
 	since    time.Time
+	begun    time.Time // when its first bytes came; zero before
 	recalled bool
 }
 
@@ -111,14 +115,16 @@ type source struct {
 	seed          bool
 	joined        bool // between Join and Leave
 	partitionPeer bool // in our partition
+	queues        bool // others were before us when it was asked last
 	banned        bool // after too many strikes
 	pending       int  // pieces in flight or abandoned
 	strikes       int
-	stalls        int       // how often it kept silent; forgiven one by one
-	rate          float64   // bytes per second, smoothed; 0 is unknown
-	lastHeard     time.Time // when bytes last came from it
-	silentSince   time.Time // since when it is silent, while it is busy
-	lastPiece     time.Time // when a piece last came from it
+	stalls        int           // how often it kept silent; forgiven one by one
+	rate          float64       // bytes per second, smoothed; 0 is unknown
+	lastHeard     time.Time     // when bytes last came from it
+	silentSince   time.Time     // since when it is silent, while it is busy
+	lastPiece     time.Time     // when a piece last came from it
+	leastWait     time.Duration // from asking to the first bytes; 0 is unknown
 }
 
 // NewFetch starts with the pieces that are there. sizes has the bytes of each
@@ -165,6 +171,7 @@ func (f *Fetch) Next(now time.Time) []Ask {
 	f.stallHistory.decay(now)
 	f.abandonStalled(now)
 	f.deferred = f.deferredPieces()
+	f.flowing, f.flowingUntil = f.countFlowing(now)
 	asks := f.choose(now, false)
 	switch {
 	case len(asks) > 0 || f.Done():
@@ -181,6 +188,7 @@ func (f *Fetch) Next(now time.Time) []Ask {
 	}
 	asks = append(asks, f.handOver(now)...)
 	asks = append(asks, f.recallDuplicates()...)
+	asks = append(asks, f.leaveQueues(now)...)
 	asks = append(f.dropped, asks...)
 	f.dropped = nil
 	return asks
@@ -251,7 +259,7 @@ func (f *Fetch) startRequest(p Peer, piece int, now time.Time) Ask {
 
 // mayAsk reports whether a peer may be asked for one more piece. What a seed offers nobody else has.
 func (f *Fetch) mayAsk(s *source) bool {
-	return s.pending == 0 || s.pending < PerPeer && (s.seed || len(f.inFlight) < plenty)
+	return f.mayQueue(s) && (s.pending == 0 || s.pending < PerPeer && (s.seed || len(f.inFlight) < plenty))
 }
 
 // askable is the set of missing pieces that somebody can be asked for.

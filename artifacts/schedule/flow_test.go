@@ -104,9 +104,33 @@ func (w *flowSwarm) ask(i int, a Ask) {
 	to.queue = slices.DeleteFunc(to.queue, match)
 	if a.Abandon {
 		to.slots = slices.DeleteFunc(to.slots, match)
+		if p := n.arriving[a.Piece]; p != nil && p.from == k {
+			w.takeBack(n, a.Piece)
+		}
 	}
 	if len(to.queue)+len(to.slots) < before {
 		w.tell(func() { n.fetch.Refused(a.Peer, a.Piece); n.news = true })
+	}
+}
+
+// takeBack ends what a node passes on of a piece that has stopped arriving.
+func (w *flowSwarm) takeBack(n *flowNode, piece int) {
+	if n.arriving[piece] == nil {
+		return
+	}
+	delete(n.arriving, piece)
+	for _, k := range n.audience {
+		w.nodes[k].fetch.Lacks(n.name, []uint32{uint32(piece)})
+		w.nodes[k].news = true
+	}
+	match := func(p *flowPiece) bool { return p.piece == piece }
+	all := slices.Concat(n.queue, n.slots)
+	n.queue, n.slots = slices.DeleteFunc(n.queue, match), slices.DeleteFunc(n.slots, match)
+	for _, p := range all {
+		if match(p) {
+			w.nodes[p.to].fetch.Refused(n.name, piece)
+			w.takeBack(w.nodes[p.to], piece)
+		}
 	}
 }
 
@@ -163,9 +187,11 @@ func (w *flowSwarm) begin(n *flowNode) {
 		}
 		p := n.queue[k]
 		n.queue, n.slots = slices.Delete(n.queue, k, k+1), append(n.slots, p)
+		to := w.nodes[p.to]
+		w.tell(func() { to.fetch.Begun(n.name, p.piece, w.now); to.news = true })
 		if n == w.nodes[0] {
 			w.sent++
-			w.offers.Asked(w.nodes[p.to].name, p.piece)
+			w.offers.Asked(to.name, p.piece)
 		}
 	}
 }
@@ -268,7 +294,7 @@ func TestNarrowLinks(t *testing.T) {
 		fetchers int
 		down     float64
 		most     float64 // times the bound
-	}{{16, 1e6, 1.2}, {100, 1e6, 1.28}, {12, 1e9, 1.15}} {
+	}{{16, 1e6, 1.16}, {100, 1e6, 1.24}, {12, 1e9, 1.12}} {
 		w := newFlowSwarm(c.fetchers, 10, 128, 1)
 		w.down = c.down
 		ratio, sent := w.run(t)

@@ -19,6 +19,7 @@ import (
 //	fetch pieces=N kib=N [have=(0,1)]   a fetch of N pieces, seconds start at 0
 //	join P [have=(0,1)|all] [seed]      and leave P, has P 0 1, lacks P 0, offered P 0,
 //	                                    got P 0, refused P 0, ended P 0, heard P, strike P, lost 0
+//	begun P 0                           the first bytes of a piece come
 //	soon P 0 1, crossing                what a partition peer fetches from another partition; what we do
 //	self NAME                           how the others call us
 //	next [+DURATION]                    time passes; prints what is asked and given up
@@ -167,6 +168,8 @@ func (s *script) fetchLine(out *strings.Builder, words []string) {
 		fmt.Fprintf(out, "crossing %v\n", f.Crossing().All())
 	case "offered":
 		f.Offered(p, piece)
+	case "begun":
+		f.Begun(p, piece, s.at())
 	case "got":
 		f.Got(p, piece, s.at())
 	case "refused":

@@ -117,12 +117,16 @@ func (f *Fetch) Deadline() time.Time {
 	idle := f.idlePeers()
 	for piece, req := range f.inFlight {
 		earlier(f.timeoutAt(req))
+		earlier(f.leaveAt(req))
 		if p, recall, t := f.takeoverPeer(piece, idle); p != "" {
 			earlier(t)
 			if !req.recalled {
 				earlier(recall)
 			}
 		}
+	}
+	if f.flowing >= enoughFlowing {
+		earlier(f.flowingUntil)
 	}
 	if !f.idleSince.IsZero() {
 		earlier(f.idleSince.Add(f.fallbackDelay()))

@@ -176,8 +176,8 @@ type Expecter interface{ Expect(bytes int) }
 
 // A Reader reads frames. The bytes of a Data are valid until the next Read.
 type Reader struct {
-	// Place, unless it is nil, returns the so many bytes that those of a Data are read into.
-	Place func(bytes int) []byte
+	// Place, unless it is nil, is called when a Data begins, and returns the so many bytes that it is read into.
+	Place func(chunk uint32, bytes int) []byte
 
 	r   io.Reader
 	buf []byte
@@ -229,7 +229,7 @@ func (r *Reader) readData(bytes int) (Frame, error) {
 	}
 	d := Data{Chunk: binary.BigEndian.Uint32(head), Encoding: Encoding(head[4])}
 	if r.Place != nil {
-		d.Bytes = r.Place(bytes - dataHead)
+		d.Bytes = r.Place(d.Chunk, bytes-dataHead)
 	} else {
 		d.Bytes = r.buffer(bytes - dataHead)
 	}
