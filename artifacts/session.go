@@ -47,9 +47,10 @@ type session struct {
 	abandoned          manifest.Bitmap // those of them that it shall stop though it has begun
 }
 
-// seedNews is how long what has come from others is gathered before a seed hears of it: it
-// counts copies, and would be woken by each piece of each member otherwise.
-const seedNews = 250 * time.Millisecond
+// seedNews is how long what has come from others waits for another frame to a seed, to go with it: the
+// seed counts copies, and would be woken by each piece of each member otherwise. It is less than a seed
+// hears nothing before it offers again.
+func (x *Exchange) seedNews() time.Duration { return min(time.Second/2, x.reofferAfter()*3/4) }
 
 // shortFrames is the buffer of what is read: the bytes of chunks go past it, and are not copied.
 const shortFrames = 512
@@ -253,8 +254,16 @@ func (s *session) write(ctx context.Context, stream Stream) error {
 		return wire.Write(w, f)
 	}
 	store := s.f.store
-	var gathered <-chan time.Time // when a seed hears what is new; nil is nothing
+	var gathered *time.Timer // until a seed hears what is new; nil is nothing
 	told := store.Have()
+	tellSeed := func() error {
+		if gathered == nil {
+			return nil
+		}
+		gathered.Stop()
+		gathered = nil
+		return announceDiff(store.Have(), &told, put)
+	}
 	if err := put(wire.Hello{Format: wire.Format, Manifest: store.Digest(), Have: told.Trim()}); err != nil {
 		return err
 	}
@@ -264,14 +273,17 @@ func (s *session) write(ctx context.Context, stream Stream) error {
 				return err
 			}
 		}
+		var due <-chan time.Time
+		if gathered != nil {
+			due = gathered.C
+		}
 		select {
 		case <-s.news:
 			if s.seed.Load() && gathered == nil {
-				gathered = time.After(seedNews)
+				gathered = time.NewTimer(s.f.x.seedNews())
 			}
-		case <-gathered:
-			gathered = nil
-			if err := announceDiff(store.Have(), &told, put); err != nil {
+		case <-due:
+			if err := tellSeed(); err != nil {
 				return err
 			}
 		case f := <-s.outbox:
@@ -280,7 +292,7 @@ func (s *session) write(ctx context.Context, stream Stream) error {
 					told = told.With(int(i))
 				}
 			}
-			if err := put(f); err != nil {
+			if err := errors.Join(put(f), tellSeed()); err != nil {
 				return err
 			}
 		case <-s.f.done:
