@@ -62,7 +62,7 @@ simulator against real processes, and of what it leaves out.
 
 With --scenario, FILE has real runs of that scenario's last rollout: when each robot came to
 each phase, in seconds since the command. Start, transfer and switch are compared, and the
-one that differs is named.
+one that differs is named. The start varies most: "starts" may list more times of it alone.
 
   {"schema": "starling.measured/v1", "runs": [[{"seconds": 0.4, "robot": "r01", "phase": "fetching"}, …]]}`,
 		Example: `  starling demo --json > demo.json

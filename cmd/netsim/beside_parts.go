@@ -18,6 +18,8 @@ import (
 type measured struct {
 	Schema string    `json:"schema"`
 	Runs   [][]phase `json:"runs"`
+	// Starts are more times from the command until a robot fetched: that is short, and varies most.
+	Starts []float64 `json:"starts,omitempty"`
 }
 
 const measuredSchema = "starling.measured/v1"
@@ -82,45 +84,49 @@ func marksOf(run []phase) (at [marks]float64, whole bool) {
 	return at, whole
 }
 
-func partsOf(actual, simulated [][marks]float64) (all []part) {
+// partsOf compares runs. starts count beside those of the actual ones.
+func partsOf(actual, simulated [][marks]float64, starts []float64) (all []part) {
 	for _, s := range stretches {
-		median := func(runs [][marks]float64) float64 {
+		median := func(runs [][marks]float64, more []float64) float64 {
 			var took []float64
+			if s.to == atFirstFetch {
+				took = slices.Clone(more)
+			}
 			for _, at := range runs {
 				took = append(took, at[s.to]-at[s.from])
 			}
 			slices.Sort(took)
 			return (took[(len(took)-1)/2] + took[len(took)/2]) / 2
 		}
-		p := part{Name: s.name, Real: median(actual), Simulated: median(simulated)}
+		p := part{Name: s.name, Real: median(actual, starts), Simulated: median(simulated, nil)}
 		p.Differs = math.Abs(p.Simulated-p.Real) > max(tolerance*p.Real, noise)
 		all = append(all, p)
 	}
 	return all
 }
 
-func readMeasured(path string) (runs [][marks]float64, err error) {
+func readMeasured(path string) (runs [][marks]float64, starts []float64, err error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return nil, usage{err}
+		return nil, nil, usage{err}
 	}
 	var m measured
 	if err := json.Unmarshal(data, &m); err != nil || m.Schema != measuredSchema || len(m.Runs) == 0 {
-		return nil, usagef("%s has no measured runs: netsim beside --help shows their form", path)
+		return nil, nil, usagef("%s has no measured runs: netsim beside --help shows their form", path)
 	}
 	for i, run := range m.Runs {
 		at, whole := marksOf(run)
 		if !whole {
-			return nil, usagef("%s: in run %d not every robot goes from fetching to committed", path, i+1)
+			return nil, nil, usagef("%s: in run %d not every robot goes from fetching to committed", path, i+1)
 		}
 		runs = append(runs, at)
 	}
-	return runs, nil
+	return runs, m.Starts, nil
 }
 
 // besideScenario plays a scenario as often as the file has runs of its last rollout.
 func besideScenario(ctx context.Context, name, path string, seed uint64) (*forecast, error) {
-	actual, err := readMeasured(path)
+	actual, starts, err := readMeasured(path)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +151,7 @@ func besideScenario(ctx context.Context, name, path string, seed uint64) (*forec
 		}
 		return r, nil
 	})
-	return &forecast{s.Name, len(actual), partsOf(actual, simulated)}, err
+	return &forecast{s.Name, len(actual), partsOf(actual, simulated, starts)}, err
 }
 
 // lastRollout are the phases of robots in it, from its command on.

@@ -62,7 +62,13 @@ func TestThePartThatDiffersIsNamed(t *testing.T) {
 	require.False(t, whole)
 
 	var b strings.Builder
-	f := forecast{Parts: partsOf([][marks]float64{at}, [][marks]float64{{0, 2.5, 10.5, 15.5}})}
+	f := forecast{Parts: partsOf([][marks]float64{at}, [][marks]float64{{0, 2.5, 10.5, 15.5}}, nil)}
 	require.NoError(t, f.text(&b))
 	require.Regexp(t, `the start differs, by 2.0 s.*\nthe transfer differs, by 2.0 s.*\n$`, b.String(), "though the two cancel")
+
+	parts := partsOf([][marks]float64{at}, [][marks]float64{at}, []float64{0.9, 0.7})
+	require.Equal(t, part{Name: "start", Real: 0.7, Simulated: 0.5, Differs: true}, parts[0])
+	for _, p := range parts[1:] {
+		require.Equal(t, p.Simulated, p.Real, "further starts are no part of %s", p.Name)
+	}
 }
