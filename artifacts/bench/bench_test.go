@@ -36,7 +36,7 @@ func TestRollout(t *testing.T) {
 	args := []string{"-n", "1", "-scale", "16", "-systems", "torrent", "-dir", t.TempDir(), "rollout-4"}
 	require.NoError(t, command(t.Context(), args, &out), out.String())
 	for _, who := range []string{"nodes", "torrent"} {
-		m := regexp.MustCompile(who + ` +(\d+\.\d\d) s +(\d+\.\d+) .* (\d+\.\d\d) +\d+ +`).FindStringSubmatch(out.String())
+		m := regexp.MustCompile(who + ` +(\d+\.\d\d) s +(\d+\.\d+) .* (\d+\.\d\d) +\d+\.\d\d +\d+ +`).FindStringSubmatch(out.String())
 		require.NotNil(t, m, "%s: %s", who, out.String())
 		bound, err := strconv.ParseFloat(m[2], 64)
 		require.NoError(t, err)

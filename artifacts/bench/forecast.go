@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -53,20 +55,21 @@ func (b *bench) forecasts(ctx context.Context) error {
 	return nil
 }
 
-// forecast has netsim compare. All that it is told of this machine is how long it took to decide on the release before.
+// forecast has netsim compare. All that it is told of this machine is how long it takes to decide on other releases.
 func (b *bench) forecast(ctx context.Context, c forecast) error {
 	var runs [][]phase
-	var starts []float64
+	var starts startTimes
 	for range b.rounds {
 		run, took, err := b.phases(ctx, c)
 		if err != nil {
 			return err
 		}
-		runs, starts = append(runs, run), append(starts, float64(took.Milliseconds()))
+		runs = append(runs, run)
+		starts.decided, starts.fetching = append(starts.decided, took.decided...), append(starts.fetching, took.fetching...)
 	}
-	data, err := json.Marshal(map[string]any{"schema": "starling.measured/v1", "runs": runs})
+	data, err := json.Marshal(map[string]any{"schema": "starling.measured/v1", "runs": runs, "starts": starts.fetching})
 	measured, scenario := filepath.Join(b.dir, "real.json"), filepath.Join(b.dir, "forecast.yaml")
-	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(median(starts)))
+	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*median(starts.decided)))
 	if err := errors.Join(err, os.WriteFile(measured, data, 0o644), os.WriteFile(scenario, text, 0o644)); err != nil {
 		return err
 	}
@@ -76,71 +79,97 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 	return beside.Run()
 }
 
-// phases has a new fleet roll a release out. start is what timeStart says of an empty release before it.
-func (b *bench) phases(ctx context.Context, c forecast) (run []phase, start time.Duration, err error) {
+// startsPerRound is how many starts of each kind are timed beside a rollout: one differs from the next by a fifth.
+const startsPerRound = 8
+
+// startTimes are what timeStarts has measured, in seconds.
+type startTimes struct{ decided, fetching []float64 }
+
+// phases has a new fleet roll a release out, and then time starts.
+func (b *bench) phases(ctx context.Context, c forecast) (run []phase, starts startTimes, err error) {
 	self, unbuilt := b.starling(ctx)
 	im, err := b.image(c.sizeMiB)
 	if err := errors.Join(unbuilt, err); err != nil {
-		return nil, 0, err
+		return nil, starts, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
 	f, err := b.newFleet(ctx, self, c.robots, int64(c.mbits)*1e6/8*segment/(segment+headers))
 	if err != nil {
-		return nil, 0, err
+		return nil, starts, err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
-	if start, err = f.timeStart(ctx, "1.0.1"); err != nil { // before packets are lost: that is netsim's to forecast
-		return nil, 0, err
-	}
 	const version = "1.1"
 	if err := errors.Join(f.netns.onePacketEach(), f.netns.lose(c.lossPercent), f.publish(ctx, version, im)); err != nil {
-		return nil, 0, err
+		return nil, starts, err
 	}
 	if err := b.settle(); err != nil {
-		return nil, 0, err
+		return nil, starts, err
 	}
 	began := time.Now()
 	each := make([][]phase, c.robots)
-	g, ctx := errgroup.WithContext(ctx)
+	g, rolling := errgroup.WithContext(ctx)
 	for i := range each {
 		g.Go(func() (err error) {
-			each[i], err = f.follow(ctx, i+1, version, began)
+			each[i], err = f.follow(rolling, i+1, version, began)
 			return err
 		})
 	}
 	g.Go(func() error {
-		_, err := f.run(ctx, rolloutStart(version)...)
+		_, err := f.run(rolling, rolloutStart(version)...)
 		return err
 	})
-	err = g.Wait()
-	return slices.Concat(each...), start, err
-}
-
-// timeStart rolls an empty release out, and returns the time from the command until the operator's node had the
-// swarm's decision.
-func (f *fleet) timeStart(ctx context.Context, version string) (time.Duration, error) {
-	if err := errors.Join(f.publish(ctx, version, nil), f.b.settle()); err != nil {
-		return 0, err
-	}
-	began := time.Now()
-	if _, err := f.run(ctx, rolloutStart(version)...); err != nil {
-		return 0, err
+	if err := g.Wait(); err != nil {
+		return nil, starts, err
 	}
 	if _, err := f.run(ctx, "rollout", "wait"); err != nil {
-		return 0, err
+		return nil, starts, err
 	}
-	c := api.Dial(f.socket(0))
-	defer c.Close()
-	for h, err := range c.Events(ctx, 0) {
+	starts, err = f.timeStarts(ctx, c.lossPercent)
+	return slices.Concat(each...), starts, err
+}
+
+// timeStarts begins rollouts and takes them back, in turns without loss, to learn what the operator's start takes
+// on this machine, and with it, to time starts that netsim is not told of.
+func (f *fleet) timeStarts(ctx context.Context, lossPercent int) (t startTimes, err error) {
+	for i := range startsPerRound {
+		decided, _, err := f.timeStart(ctx, fmt.Sprintf("2.%d.0", i), 0)
 		if err != nil {
-			return 0, err
+			return t, err
 		}
-		if e := h.Event; e != nil && e.Rollout > 0 && e.Time.After(began) {
-			return e.Time.Sub(began), nil
+		_, fetching, err := f.timeStart(ctx, fmt.Sprintf("2.%d.1", i), lossPercent)
+		if err != nil {
+			return t, err
 		}
+		t.decided, t.fetching = append(t.decided, decided), append(t.fetching, fetching)
 	}
-	return 0, fmt.Errorf("no event tells of the start of %s: %w", version, context.Cause(ctx))
+	return t, nil
+}
+
+// timeStart returns the seconds from the command until the operator's node had the swarm's decision, and until a
+// robot began to fetch. None gets further, for none charges.
+func (f *fleet) timeStart(ctx context.Context, version string, lossPercent int) (decided, fetching float64, err error) {
+	note := &image{path: filepath.Join(f.dir, "note-"+version)}
+	if err := errors.Join(os.WriteFile(note.path, []byte(version), 0o644), f.netns.lose(lossPercent), f.publish(ctx, version, note)); err != nil {
+		return 0, 0, err
+	}
+	began := time.Now()
+	if _, err := f.run(ctx, append(rolloutStart(version), "--only-when", "charging")...); err != nil {
+		return 0, 0, err
+	}
+	e, err := f.event(ctx, 0, func(e *node.Event) bool { return e.Rollout > 0 && e.Time.After(began) })
+	if err != nil {
+		return 0, 0, err
+	}
+	decided, fetching = e.Time.Sub(began).Seconds(), math.Inf(1)
+	for i := 1; i <= f.robots; i++ {
+		if e, err = f.event(ctx, i, func(e *node.Event) bool { return e.Kind == "phase" && e.Release == version }); err != nil {
+			return 0, 0, err
+		}
+		fetching = min(fetching, e.Time.Sub(began).Seconds())
+	}
+	_, err = f.run(ctx, "rollback", "--yes", "--reason", "timed")
+	return decided, fetching, err
 }
 
 // follow collects the phases of robot i until it has committed a release.

@@ -16,8 +16,9 @@ import (
 // bucket on the member's end (tc tbf). All systems are limited in this one way, without
 // their knowledge, and what a member sends is what the kernel counts.
 type netnsNetwork struct {
-	bridge  string
-	members []string // name spaces
+	bridge      string
+	members     []string // name spaces
+	lossPercent int
 }
 
 const (
@@ -84,10 +85,14 @@ func (w *netnsNetwork) onePacketEach() error {
 	return nil
 }
 
-// lose has every member lose a share of the packets that come to it. Their senders are not told.
+// lose has every member lose a share of the packets that come to it from now on. Their senders are not told.
 func (w *netnsNetwork) lose(percent int) error {
+	if percent == w.lossPercent {
+		return nil
+	}
+	w.lossPercent = percent
 	for _, ns := range w.members {
-		if err := run(fmt.Sprintf("ip netns exec %s iptables -t raw -A PREROUTING -i eth0 -m statistic --mode random --probability %g -j DROP", ns, float64(percent)/100)); err != nil {
+		if err := run("ip netns exec "+ns+" iptables -t raw -F PREROUTING", fmt.Sprintf("ip netns exec %s iptables -t raw -A PREROUTING -i eth0 -m statistic --mode random --probability %g -j DROP", ns, float64(percent)/100)); err != nil {
 			return err
 		}
 	}

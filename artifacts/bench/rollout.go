@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
+	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -88,6 +89,7 @@ func (b *bench) measureNodes(ctx context.Context, s setup) (r result, err error)
 	r.seconds = time.Since(began).Seconds()
 	r.ratio = r.seconds / s.bound().Seconds()
 	r.cpuPerGiB = (f.cpuSeconds() - used + own.Seconds()) / (s.delivered() / (1 << 30))
+	r.commandPerGiB = own.Seconds() / (s.delivered() / (1 << 30))
 	r.seedTimes, r.duplicates = math.NaN(), math.NaN()
 	now, err := f.netns.sent(0)
 	r.wire = float64(now-wire) / float64(s.image.size)
@@ -100,17 +102,23 @@ func (b *bench) measureNodes(ctx context.Context, s setup) (r result, err error)
 // fetched waits until robot i says that it goes on from fetching a release, which is whole and
 // verified then.
 func (f *fleet) fetched(ctx context.Context, i int, version string) error {
+	_, err := f.event(ctx, i, func(e *node.Event) bool { return e.Kind == "phase" && e.Release == version && e.Phase != "fetching" })
+	return err
+}
+
+// event returns the first event of member i that is as it should be, and waits for it if need be.
+func (f *fleet) event(ctx context.Context, i int, is func(*node.Event) bool) (*node.Event, error) {
 	c := api.Dial(f.socket(i))
 	defer c.Close()
 	for h, err := range c.Events(ctx, 0) {
 		if err != nil {
-			return fmt.Errorf("robot %d: %w", i, err)
+			return nil, fmt.Errorf("member %d: %w", i, err)
 		}
-		if e := h.Event; e != nil && e.Kind == "phase" && e.Release == version && e.Phase != "fetching" {
-			return nil
+		if h.Event != nil && is(h.Event) {
+			return h.Event, nil
 		}
 	}
-	return fmt.Errorf("robot %d has not fetched %s: %w", i, version, context.Cause(ctx))
+	return nil, fmt.Errorf("member %d has not told what it was waited for: %w", i, context.Cause(ctx))
 }
 
 // cpuSeconds is what all nodes have used so far.

@@ -220,13 +220,14 @@ func (w *swarm) close() error {
 
 // A result is what one run of a swarm took.
 type result struct {
-	seconds    float64
-	ratio      float64 // to the bound; NaN without one
-	seedTimes  float64 // the file, sent by the seed; NaN if the system does not say
-	duplicates float64 // of what was wanted, in percent; NaN likewise
-	wire       float64 // what the seed put on its wire, headers included, by the file; NaN on loopback
-	cpuPerGiB  float64 // seconds of all members by GiB delivered
-	peakRSS    float64 // MiB, of the largest fetcher
+	seconds       float64
+	ratio         float64 // to the bound; NaN without one
+	seedTimes     float64 // the file, sent by the seed; NaN if the system does not say
+	duplicates    float64 // of what was wanted, in percent; NaN likewise
+	wire          float64 // what the seed put on its wire, headers included, by the file; NaN on loopback
+	cpuPerGiB     float64 // seconds of all members by GiB delivered
+	commandPerGiB float64 // what of that was the operator's command, which opens the key
+	peakRSS       float64 // MiB, of the largest fetcher
 }
 
 // measure distributes the file once.

@@ -33,13 +33,14 @@ func medians(runs []result) result {
 		return median(v)
 	}
 	return result{
-		seconds:    of(func(r result) float64 { return r.seconds }),
-		ratio:      of(func(r result) float64 { return r.ratio }),
-		seedTimes:  of(func(r result) float64 { return r.seedTimes }),
-		duplicates: of(func(r result) float64 { return r.duplicates }),
-		wire:       of(func(r result) float64 { return r.wire }),
-		cpuPerGiB:  of(func(r result) float64 { return r.cpuPerGiB }),
-		peakRSS:    of(func(r result) float64 { return r.peakRSS }),
+		seconds:       of(func(r result) float64 { return r.seconds }),
+		ratio:         of(func(r result) float64 { return r.ratio }),
+		seedTimes:     of(func(r result) float64 { return r.seedTimes }),
+		duplicates:    of(func(r result) float64 { return r.duplicates }),
+		wire:          of(func(r result) float64 { return r.wire }),
+		cpuPerGiB:     of(func(r result) float64 { return r.cpuPerGiB }),
+		commandPerGiB: of(func(r result) float64 { return r.commandPerGiB }),
+		peakRSS:       of(func(r result) float64 { return r.peakRSS }),
 	}
 }
 
