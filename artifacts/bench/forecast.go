@@ -146,8 +146,8 @@ func (f *fleet) timeStarts(ctx context.Context, lossPercent int) (t startTimes, 
 	return t, nil
 }
 
-// timeStart returns the seconds from the command until the operator's node had the swarm's decision, and until a
-// robot began to fetch. None gets further, for none charges.
+// timeStart returns the seconds from the command until a robot had the swarm's decision, and until one
+// began to fetch. None gets further, for none charges.
 func (f *fleet) timeStart(ctx context.Context, version string, lossPercent int) (decided, fetching float64, err error) {
 	note := &image{path: filepath.Join(f.dir, "note-"+version)}
 	if err := errors.Join(os.WriteFile(note.path, []byte(version), 0o644), f.netns.lose(lossPercent), f.publish(ctx, version, note)); err != nil {
@@ -157,16 +157,22 @@ func (f *fleet) timeStart(ctx context.Context, version string, lossPercent int) 
 	if _, err := f.run(ctx, append(rolloutStart(version), "--only-when", "charging")...); err != nil {
 		return 0, 0, err
 	}
-	e, err := f.event(ctx, 0, func(e *node.Event) bool { return e.Rollout > 0 && e.Time.After(began) })
-	if err != nil {
+	first := func(kind string) (seconds float64, err error) {
+		seconds = math.Inf(1)
+		for i := 1; i <= f.robots; i++ {
+			e, err := f.event(ctx, i, func(e *node.Event) bool { return e.Kind == kind && e.Release == version })
+			if err != nil {
+				return 0, err
+			}
+			seconds = min(seconds, e.Time.Sub(began).Seconds())
+		}
+		return seconds, nil
+	}
+	if decided, err = first("order"); err != nil {
 		return 0, 0, err
 	}
-	decided, fetching = e.Time.Sub(began).Seconds(), math.Inf(1)
-	for i := 1; i <= f.robots; i++ {
-		if e, err = f.event(ctx, i, func(e *node.Event) bool { return e.Kind == "phase" && e.Release == version }); err != nil {
-			return 0, 0, err
-		}
-		fetching = min(fetching, e.Time.Sub(began).Seconds())
+	if fetching, err = first("phase"); err != nil {
+		return 0, 0, err
 	}
 	_, err = f.run(ctx, "rollback", "--yes", "--reason", "timed")
 	return decided, fetching, err
