@@ -30,7 +30,7 @@ operators: [{name: laptop, start: %[5]dms}]
 releases: [{version: "1.0", size: 1KiB}, {version: "1.1", size: %[3]dMiB}]
 story:
   - {after: joined, publish: "1.1"}
-  - after: published 1.1 + 2s
+  - after: published 1.1 + %[6]v
     ship: {version: "1.1", waves: [100%%], soak: 1s, exposure: 2s, wave_soak: 0s, final_soak: 0s, min_healthy: 1s, batch: 50%%, prefetch: all}
 `
 
@@ -69,7 +69,7 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 	}
 	data, err := json.Marshal(map[string]any{"schema": "starling.measured/v1", "runs": runs, "starts": starts.fetching})
 	measured, scenario := filepath.Join(b.dir, "real.json"), filepath.Join(b.dir, "forecast.yaml")
-	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*median(starts.decided)))
+	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*median(starts.decided)), beforeStart)
 	if err := errors.Join(err, os.WriteFile(measured, data, 0o644), os.WriteFile(scenario, text, 0o644)); err != nil {
 		return err
 	}
@@ -81,6 +81,10 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 
 // startsPerRound is how many starts of each kind are timed beside a rollout: one differs from the next by a fifth.
 const startsPerRound = 8
+
+// beforeStart is the time between a release and its start, on both sides: sooner, a start would wait for
+// what was lost of the release.
+const beforeStart = 1500 * time.Millisecond
 
 // startTimes are what timeStarts has measured, in seconds.
 type startTimes struct{ decided, fetching []float64 }
@@ -153,6 +157,7 @@ func (f *fleet) timeStart(ctx context.Context, version string, lossPercent int) 
 	if err := errors.Join(os.WriteFile(note.path, []byte(version), 0o644), f.netns.lose(lossPercent), f.publish(ctx, version, note)); err != nil {
 		return 0, 0, err
 	}
+	time.Sleep(beforeStart)
 	began := time.Now()
 	if _, err := f.run(ctx, append(rolloutStart(version), "--only-when", "charging")...); err != nil {
 		return 0, 0, err

@@ -114,6 +114,9 @@ func readMeasured(path string) (runs [][marks]float64, starts []float64, err err
 	if err := json.Unmarshal(data, &m); err != nil || m.Schema != measuredSchema || len(m.Runs) == 0 {
 		return nil, nil, usagef("%s has no measured runs: netsim beside --help shows their form", path)
 	}
+	if slices.ContainsFunc(m.Starts, func(s float64) bool { return s < 0 }) {
+		return nil, nil, usagef("%s: starts are seconds since the command, and none is negative", path)
+	}
 	for i, run := range m.Runs {
 		at, whole := marksOf(run)
 		if !whole {
@@ -124,7 +127,11 @@ func readMeasured(path string) (runs [][marks]float64, starts []float64, err err
 	return runs, m.Starts, nil
 }
 
-// besideScenario plays a scenario as often as the file has runs of its last rollout.
+// moreRuns bounds the runs that are played for further starts.
+const moreRuns = 24
+
+// besideScenario plays a scenario as often as the file has runs and starts of its last rollout: where packets
+// are lost, whether a start waits for one is chance on both sides.
 func besideScenario(ctx context.Context, name, path string, seed uint64) (*forecast, error) {
 	actual, starts, err := readMeasured(path)
 	if err != nil {
@@ -138,8 +145,8 @@ func besideScenario(ctx context.Context, name, path string, seed uint64) (*forec
 	if err != nil {
 		return nil, err
 	}
-	simulated := make([][marks]float64, len(actual))
-	_, err = e.many(len(actual), func(i int) (*netsim.Report, error) {
+	simulated := make([][marks]float64, len(actual)+min(len(starts), moreRuns))
+	_, err = e.many(len(simulated), func(i int) (*netsim.Report, error) {
 		var notes []netsim.Note
 		r, err := e.run(ctx, s, runOptions{seed: seed + uint64(i), said: func(n netsim.Note) { notes = append(notes, n) }})
 		if err != nil {

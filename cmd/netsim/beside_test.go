@@ -51,6 +51,11 @@ func TestBeside(t *testing.T) {
 	code, _, errs = play(t, "beside", path)
 	require.Equal(t, exitUsage, code)
 	require.Contains(t, errs, "is not what starling demo --json prints")
+
+	require.NoError(t, os.WriteFile(path, []byte(`{"schema": "starling.measured/v1", "runs": [[]], "starts": [0.4, -0.4]}`), 0o600))
+	code, _, errs = play(t, "beside", path, "--scenario", "demo")
+	require.Equal(t, exitUsage, code)
+	require.Contains(t, errs, "none is negative")
 }
 
 func TestThePartThatDiffersIsNamed(t *testing.T) {
