@@ -112,6 +112,23 @@ func TestReaderSleepsUntilWhatItExpectsIsThere(t *testing.T) {
 	require.Equal(t, taken{b: append(first, second...)}, <-got)
 }
 
+// TestHighMarksAreForQuickLinks: on a slow one the peer would seem silent for too long.
+func TestHighMarksAreForQuickLinks(t *testing.T) {
+	if !wakesWhenFull() {
+		t.Skip("this kernel does not make room for a mark")
+	}
+	_, c := encryptedPair(t)
+	markAfter := func(waited time.Duration) int {
+		l := lowWater{most: c.lowWater.most, mark: 2 * recordMost, since: time.Now().Add(-waited)}
+		var err error
+		require.NoError(t, c.sys.Control(func(fd uintptr) { _, err = l.await(int(fd), highMark) }))
+		require.NoError(t, err)
+		return socketOption(c, unix.SO_RCVLOWAT)
+	}
+	require.Equal(t, bufferBytes, markAfter(quickTime))
+	require.Equal(t, highMark, markAfter(-time.Hour))
+}
+
 // TestRecordsOfAllSizesArrive sends each record when the one before has been read whole: none may
 // wait for what comes after it.
 func TestRecordsOfAllSizesArrive(t *testing.T) {
