@@ -219,6 +219,11 @@ func TestPeerRate(t *testing.T) {
 		down := w.nodes[1].x.Rates()
 		require.Len(t, down, 1)
 		require.InDelta(t, 250<<10, down[0].Down, 150<<10, "of the image, which compresses a little")
+
+		w.nodes[0].x.SetLimits(artifacts.Limits{Peer: 200 << 10, Control: 1000})
+		require.Equal(t, up, w.nodes[0].x.Rates(), "images are limited as they were")
+		w.nodes[0].x.SetLimits(artifacts.Limits{})
+		require.Empty(t, w.nodes[0].x.Rates(), "they said what the limit was, not the link")
 	})
 }
 

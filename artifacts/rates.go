@@ -71,7 +71,16 @@ func (r *rates) got(k envelope.Key, bytesPerSec float64) {
 	r.gauge(k).down = bytesPerSec
 }
 
-// Rates are those that were measured since New, by key.
+// forget drops the rates; what flows now is still told.
+func (r *rates) forget() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, g := range r.of {
+		g.bytes, g.seconds, g.down = 0, 0, 0
+	}
+}
+
+// Rates are those that were measured under the limits that count now, by key.
 func (x *Exchange) Rates() []Rate {
 	x.rates.mu.Lock()
 	defer x.rates.mu.Unlock()

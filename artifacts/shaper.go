@@ -22,10 +22,12 @@ type Limits struct {
 }
 
 // SetLimits makes other limits count from now on, for what is under way too. None may
-// be negative.
+// be negative. Rates that were measured under other limits are forgotten.
 func (x *Exchange) SetLimits(l Limits) {
-	x.upShaper.setLimits(l)
-	x.downShaper.setLimits(Limits{Up: l.Down})
+	up, down := x.upShaper.setLimits(l), x.downShaper.setLimits(Limits{Up: l.Down})
+	if up.Up != l.Up || up.Peer != l.Peer || down.Up != l.Down {
+		x.rates.forget()
+	}
 }
 
 // shaper is a pace.Shaper for all streams, with a clock.
@@ -46,15 +48,16 @@ func newShaper(look func() pace.Look, l Limits) *shaper {
 	return p
 }
 
-// setLimits lets whoever waits ask again.
-func (p *shaper) setLimits(l Limits) {
+// setLimits lets whoever waits ask again, and returns the limits before.
+func (p *shaper) setLimits(l Limits) (before Limits) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.unlimited.Store(p.look == nil && l == Limits{Down: l.Down})
-	p.limits = l
+	before, p.limits = p.limits, l
 	p.s.SetLimits(pace.Limits{Node: l.Up, Peer: l.Peer, Control: l.Control})
 	close(p.changed)
 	p.changed = make(chan struct{})
+	return before
 }
 
 // step is how many of n bytes to write at a time.
