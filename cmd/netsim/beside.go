@@ -62,9 +62,14 @@ simulator against real processes, and of what it leaves out.
 
 With --scenario, FILE has real runs of that scenario's last rollout: when each robot came to
 each phase, in seconds since the command. Start, transfer and switch are compared, and the
-one that differs is named. The start varies most: "starts" may list more times of it alone.
+one that differs is named. Each robot needs "fetching", "staging" (it has the image) and
+"committed". The start varies most: "starts" may list more times of it alone, which count
+in its row only.
 
-  {"schema": "starling.measured/v1", "runs": [[{"seconds": 0.4, "robot": "r01", "phase": "fetching"}, …]]}`,
+  {"schema": "starling.measured/v1", "starts": [0.38, 0.45], "runs": [[
+    {"seconds": 0.4, "robot": "r01", "phase": "fetching"},
+    {"seconds": 14.2, "robot": "r01", "phase": "staging"},
+    {"seconds": 22.5, "robot": "r01", "phase": "committed"}]]}`,
 		Example: `  starling demo --json > demo.json
   netsim beside demo.json
   netsim beside real.json --scenario hall.yaml`,

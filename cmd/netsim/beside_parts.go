@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math"
 	"os"
 	"slices"
 
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -56,7 +58,7 @@ var stretches = []struct {
 	from, to           int
 }{
 	{"start", "the command, until a robot fetches", "the operator's start, and latencies", atCommand, atFirstFetch},
-	{"transfer", "until the last robot has the image", "rates, loss, and the device's receive and flash", atFirstFetch, atLastImage},
+	{"transfer", "until the last robot has the image", "rates, loss, the device's receive and flash, and the waves unless prefetch is all", atFirstFetch, atLastImage},
 	{"switch", "until the last robot has committed", "the plan's times, and the device's hash and switch", atLastImage, atLastCommit},
 	{"images", "start and transfer", "", atCommand, atLastImage},
 	{"all", "all three", "", atCommand, atLastCommit},
@@ -111,20 +113,52 @@ func readMeasured(path string) (runs [][marks]float64, starts []float64, err err
 		return nil, nil, usage{err}
 	}
 	var m measured
-	if err := json.Unmarshal(data, &m); err != nil || m.Schema != measuredSchema || len(m.Runs) == 0 {
-		return nil, nil, usagef("%s has no measured runs: netsim beside --help shows their form", path)
+	if err = json.Unmarshal(data, &m); err == nil {
+		runs, err = m.marks()
 	}
-	if slices.ContainsFunc(m.Starts, func(s float64) bool { return s < 0 }) {
-		return nil, nil, usagef("%s: starts are seconds since the command, and none is negative", path)
+	if err != nil {
+		return nil, nil, usagef("%s: %v; netsim beside --help shows the form of measured runs", path, err)
+	}
+	return runs, m.Starts, nil
+}
+
+// marks finds those of each run, or says why these cannot be times of a rollout.
+func (m *measured) marks() (runs [][marks]float64, err error) {
+	const year = 365 * 24 * 3600
+	odd := func(seconds float64) bool { return seconds <= 0 || seconds > year }
+	switch i := slices.IndexFunc(m.Starts, odd); {
+	case m.Schema != measuredSchema:
+		return nil, fmt.Errorf("its schema is %q, not %q", m.Schema, measuredSchema)
+	case len(m.Runs) == 0:
+		return nil, errors.New("it has no runs")
+	case i >= 0:
+		return nil, fmt.Errorf("start %d, %g, is no number of seconds after the command", i+1, m.Starts[i])
 	}
 	for i, run := range m.Runs {
+		for _, p := range run {
+			if odd(p.Seconds) {
+				return nil, fmt.Errorf("in run %d, %g is no number of seconds after the command", i+1, p.Seconds)
+			}
+			if !isPhase(p.Phase) {
+				return nil, fmt.Errorf("in run %d, %q is no phase", i+1, p.Phase)
+			}
+		}
 		at, whole := marksOf(run)
-		if !whole {
-			return nil, nil, usagef("%s: in run %d not every robot goes from fetching to committed", path, i+1)
+		if !whole || !slices.IsSorted(at[:]) {
+			return nil, fmt.Errorf("in run %d not every robot goes from fetching to committed", i+1)
 		}
 		runs = append(runs, at)
 	}
-	return runs, m.Starts, nil
+	return runs, nil
+}
+
+func isPhase(name string) bool {
+	for p := range member.Phases {
+		if member.Phase(p).String() == name {
+			return true
+		}
+	}
+	return false
 }
 
 // moreRuns bounds the runs that are played for further starts.

@@ -51,11 +51,6 @@ func TestBeside(t *testing.T) {
 	code, _, errs = play(t, "beside", path)
 	require.Equal(t, exitUsage, code)
 	require.Contains(t, errs, "is not what starling demo --json prints")
-
-	require.NoError(t, os.WriteFile(path, []byte(`{"schema": "starling.measured/v1", "runs": [[]], "starts": [0.4, -0.4]}`), 0o600))
-	code, _, errs = play(t, "beside", path, "--scenario", "demo")
-	require.Equal(t, exitUsage, code)
-	require.Contains(t, errs, "none is negative")
 }
 
 func TestThePartThatDiffersIsNamed(t *testing.T) {
@@ -75,5 +70,30 @@ func TestThePartThatDiffersIsNamed(t *testing.T) {
 	require.Equal(t, part{Name: "start", Real: 0.7, Simulated: 0.5, Differs: true}, parts[0])
 	for _, p := range parts[1:] {
 		require.Equal(t, p.Simulated, p.Real, "further starts are no part of %s", p.Name)
+	}
+}
+
+// TestMeasuredRunsAreChecked bends the example of the help, which is taken as it stands.
+func TestMeasuredRunsAreChecked(t *testing.T) {
+	help := besideCommand().Long
+	example := help[strings.Index(help, `{"schema"`):]
+	path := filepath.Join(t.TempDir(), "real.json")
+	for _, c := range []struct{ right, bent, says string }{
+		{"", "", ""},
+		{"measured/v1", "demo/v1", `its schema is "starling.demo/v1"`},
+		{"0.45", "-0.45", "start 2, -0.45, is no number of seconds"},
+		{"0.45", "null", "start 2, 0, is no number of seconds"},
+		{"0.45", `"soon"`, "starts"},
+		{"22.5", "1e300", "in run 1, 1e+300 is no number of seconds"},
+		{"staging", "stagign", `"stagign" is no phase`},
+		{"0.4,", "30,", "not every robot goes from fetching to committed"},
+		{"committed", "trial", "not every robot goes from fetching to committed"},
+	} {
+		require.NoError(t, os.WriteFile(path, []byte(strings.Replace(example, c.right, c.bent, 1)), 0o600))
+		if _, _, err := readMeasured(path); c.says == "" {
+			require.NoError(t, err)
+		} else {
+			require.ErrorContains(t, err, c.says)
+		}
 	}
 }
