@@ -19,9 +19,8 @@ const (
 	FlushApart = 250 * time.Millisecond
 	FlushMost  = 4 * FlushBytes
 	// FlushAfter is how old the last flush may be before WriteChunk flushes
-	// by itself, if anything was written: the same for a slow link. It is ext4's own
-	// interval, for a fetch may take hours, and each flush wears a memory card.
-	FlushAfter = 5 * time.Second
+	// by itself, if anything was written: the same for a slow link.
+	FlushAfter = time.Second
 
 	// maxFileSyncs bounds how many files are synced one by one. Each costs a
 	// commit of the file system's own journal, so beyond a few it is
