@@ -136,7 +136,7 @@ func (m *measured) marks() (runs [][marks]float64, err error) {
 	}
 	for i, run := range m.Runs {
 		for _, p := range run {
-			if odd(p.Seconds) {
+			if p.Seconds != 0 && odd(p.Seconds) { // a log in whole seconds says 0
 				return nil, fmt.Errorf("in run %d, %g is no number of seconds after the command", i+1, p.Seconds)
 			}
 			if !isPhase(p.Phase) {

@@ -80,6 +80,7 @@ func TestMeasuredRunsAreChecked(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "real.json")
 	for _, c := range []struct{ right, bent, says string }{
 		{"", "", ""},
+		{"0.4,", "0,", ""},
 		{"measured/v1", "demo/v1", `its schema is "starling.demo/v1"`},
 		{"0.45", "-0.45", "start 2, -0.45, is no number of seconds"},
 		{"0.45", "null", "start 2, 0, is no number of seconds"},
