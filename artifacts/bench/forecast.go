@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/node"
-	"github.com/starling-swarm/starling/node/api"
 )
 
 // A forecast is a rollout that is both done and simulated.
@@ -185,17 +184,12 @@ func (f *fleet) timeStart(ctx context.Context, version string, lossPercent int) 
 
 // follow collects the phases of robot i until it has committed a release.
 func (f *fleet) follow(ctx context.Context, i int, version string, began time.Time) (all []phase, err error) {
-	c := api.Dial(f.socket(i))
-	defer c.Close()
-	for h, err := range c.Events(ctx, 0) {
-		if err != nil {
-			return nil, fmt.Errorf("robot %d: %w", i, err)
+	_, err = f.event(ctx, i, func(e *node.Event) bool {
+		if e.Kind != "phase" || e.Release != version {
+			return false
 		}
-		if e := h.Event; e != nil && e.Kind == "phase" && e.Release == version {
-			if all = append(all, phase{e.Time.Sub(began).Seconds(), e.Member, e.Phase}); e.Phase == "committed" {
-				return all, nil
-			}
-		}
-	}
-	return nil, fmt.Errorf("robot %d has not committed %s: %w", i, version, context.Cause(ctx))
+		all = append(all, phase{e.Time.Sub(began).Seconds(), e.Member, e.Phase})
+		return e.Phase == "committed"
+	})
+	return all, err
 }
