@@ -234,5 +234,5 @@ func (v *server) unreadable(a ask, n int, err error) error {
 		return fmt.Errorf("read chunk %d: %w", n, err)
 	}
 	v.h.changed()
-	return v.end(wire.Refuse{Piece: a.Piece})
+	return v.takeBack(a.Piece)
 }

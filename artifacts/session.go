@@ -373,7 +373,7 @@ func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 	case wire.Lost:
 		for _, i := range f.Pieces {
 			in.holds = in.holds.Without(int(i))
-			s.cancel(int(i), false) // its refusal follows sooner than the schedule's word to stop
+			s.cancel(int(i), false) // its refusal may come before the schedule has told it to stop
 		}
 		s.f.h.setHolds(peer, in.holds)
 		return s.emit(ctx, func(x *fetch) error { x.plan.Lacks(peer, f.Pieces); return nil })

@@ -260,6 +260,7 @@ func event(w *model, f *Fetch, r *rand.Rand, p Peer, piece int, now time.Time) {
 		f.Lacks(p, []uint32{uint32(piece), 1 << 31})
 		if from == p && flies {
 			delete(w.inFlight, piece)
+			q.abandoned[piece] = true
 		}
 		delete(q.have, piece)
 		delete(q.offered, piece)

@@ -52,9 +52,13 @@ func (f *Fetch) Has(p Peer, pieces []uint32) {
 	}
 }
 
-// Lacks records that a peer no longer holds these pieces.
+// Lacks records that a peer no longer holds these pieces. One that it was asked for is given up, and
+// not asked of it again before it has answered: it may have the piece again by then.
 func (f *Fetch) Lacks(p Peer, pieces []uint32) {
 	for _, i := range pieces {
+		if req, ok := f.inFlight[int(i)]; ok && req.peer == p {
+			f.abandon(int(i))
+		}
 		f.removePiece(p, int(i))
 		if s := f.peers[p]; s != nil {
 			s.incoming = s.incoming.Without(int(i))
