@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"github.com/starling-swarm/starling/artifacts/durable/durabletest"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -44,6 +45,21 @@ func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
 		}
 		return out
 	}
+	free := func() int64 {
+		var st unix.Statfs_t
+		require.NoError(t, unix.Statfs(disk, &st))
+		return int64(st.Bavail) * int64(st.Bsize) //nolint:unconvert // its type differs by machine
+	}
+	// The robot's own records grow on that disk too.
+	needs := func(rel *manifest.Release) (need int64) {
+		s.wait("it answers while it writes nothing", func() bool {
+			before := free()
+			lack := lacks(rel)["small"]
+			need = before + lack
+			return lack > 0 && free() == before
+		})
+		return need
+	}
 
 	star := filepath.Join(s.dir, "1.1.0.star")
 	next := s.build("1.1.0", star)
@@ -53,8 +69,8 @@ func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
 	require.Equal(t, map[member.ID]int64{"r02": 0, "r03": 0, "small": 0}, lacks(next), "r01 does not answer in time")
 	busy()
 	leave(300 << 10)
-	said := lacks(next)["small"]
-	require.InDelta(t, 330<<10, said, 40<<10, "600 KiB and 5 % do not fit into 300")
+	said := needs(next)
+	require.InDelta(t, 630<<10, said, 10<<10, "600 KiB and 5 % do not fit into 300")
 
 	s.publish(next, star)
 	s.rollOut(next)
@@ -64,8 +80,8 @@ func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
 		reported = st.Reason
 		return st.Result == member.Deferred && reported != ""
 	})
-	require.Equal(t, (&store.SpaceError{Need: said}).Error(), reported)
-	require.InDelta(t, said, lacks(next)["small"], 40<<10, "the slot is open for the image now")
+	require.Equal(t, (&store.SpaceError{Need: said, Free: 300 << 10}).Error(), reported)
+	require.InDelta(t, said, needs(next), 10<<10, "the slot is open for the image now")
 	s.wait("the others have it", func() bool { return s.status() == order.Finished })
 
 	require.NoError(t, os.Remove(filepath.Join(disk, "filler")))
