@@ -252,6 +252,9 @@ func (n *Node) explainUpdate(v *verified.View, w *NodeView, name string, x *Expl
 		x.say("stopped", "whoever stopped it starts it when that is safe; until then the robot keeps its release, and a trial waits", "%s runs nothing: %s is %s", w.ID, name, rep.Reason)
 	case phase == member.Reverting.String():
 		x.say("reverting", wait, "%s goes back from %s%s", w.ID, rep.Release, because)
+	case rep.TrialWaits():
+		x.say("deferred", "mend that on the robot, unless it passes by itself: it tries again, and its trial waits; to take the release back: starling rollback",
+			"%s cannot start %s%s", w.ID, rep.Release, because)
 	case phase == member.Trial.String():
 		x.say("trial", wait, "%s runs %s on trial", w.ID, rep.Release)
 	case gate != "" && t.Cause != rollout.Stay:

@@ -42,6 +42,8 @@ func TestExplainNode(t *testing.T) {
 		{"it has other components", canary, func(w *NodeView) { w.Reports = []ReportView{{Component: "maps"}} }, "no_component", "r01 has no component app"},
 		{"failed", canary, func(w *NodeView) { w.Reports = runs("reverted", "failed", "probe nav: lost", 0) }, "failed", "r01 failed with 1.1.0 and runs 1.0.0: probe nav: lost"},
 		{"on trial", canary, func(w *NodeView) { w.Reports = runs("trial", "unknown", "", 1000) }, "trial", "r01 runs 1.1.0 on trial"},
+		{"on trial again", canary, func(w *NodeView) { w.Reports = runs("trial", "deferred", "on trial again: it was off meanwhile", 1000) }, "trial", "r01 runs 1.1.0 on trial"},
+		{"its trial cannot start", canary, func(w *NodeView) { w.Reports = runs("trial", "deferred", "systemd says 217", 1000) }, "deferred", "r01 cannot start 1.1.0: systemd says 217"},
 		{"held", canary, func(w *NodeView) { w.Held, w.Reports = true, runs("staged", "unknown", "", 1000) }, "gate_closed", "r01 does not switch to 1.1.0: its application holds the update lock closed"},
 		{"deferred", canary, func(w *NodeView) { w.Reports = runs("idle", "deferred", "disk full", 0) }, "deferred", "r01 is deferred: disk full"},
 		{"stopped by hand", canary, func(w *NodeView) { w.Reports = runs("trial", "deferred", "stopped by hand: systemctl start nav", 0) }, "stopped", "r01 runs nothing: app is stopped by hand: systemctl start nav"},

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // Nodes is every member of the roster, as seen from one node.
@@ -158,6 +159,11 @@ func (w *NodeView) report(component string) *ReportView {
 		}
 	}
 	return nil
+}
+
+// TrialWaits reports whether the release on trial does not run: it cannot be started, or somebody has stopped it.
+func (r *ReportView) TrialWaits() bool {
+	return r.Phase == member.Trial.String() && r.Result == member.Deferred.String() && r.Reason != update.TrialAgain
 }
 
 // runs is the digest of what the member said it runs, zero if nothing.

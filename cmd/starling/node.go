@@ -40,10 +40,7 @@ func (c *cli) sayNodes(all *node.Nodes) {
 		w := &all.Nodes[i]
 		runs, phase, said := "-", "-", "-"
 		for _, r := range w.Reports {
-			runs, phase, said = r.Running.String(), r.Phase, age(r.AgeSeconds)+" ago"
-			if r.Phase == "fetching" {
-				phase += " " + percent(int(r.Progress))
-			}
+			runs, phase, said = r.Running.String(), phaseWords(&r), age(r.AgeSeconds)+" ago"
 			break
 		}
 		rows = append(rows, []string{string(w.ID), sight.StateWords(w), sight.RoleWords(w), runs, phase, said, labelWords(w.Labels)})
@@ -56,6 +53,17 @@ func (c *cli) sayNodes(all *node.Nodes) {
 	}
 	c.table(rows)
 	c.say("as seen by %s", all.SeenBy)
+}
+
+// phaseWords are a report's phase, with how far it is.
+func phaseWords(r *node.ReportView) string {
+	switch {
+	case r.Phase == "fetching":
+		return "fetching " + percent(int(r.Progress))
+	case r.TrialWaits():
+		return "trial (not running)"
+	}
+	return r.Phase
 }
 
 // agentWords say which release of Starling itself a member runs.
@@ -122,10 +130,7 @@ func (c *cli) sayNode(w *node.NodeView, x *node.Explanation) {
 // reportRows are all that a robot's report of one component holds.
 func reportRows(r *node.ReportView) [][]string {
 	what := "runs " + r.Running.String()
-	phase := r.Phase
-	if phase == "fetching" {
-		phase += " " + percent(int(r.Progress))
-	}
+	phase := phaseWords(r)
 	if r.Release != nil && (r.Running == nil || r.Release.Digest != r.Running.Digest) {
 		what += fmt.Sprintf("; %s is at phase %s", r.Release, phase)
 	} else {

@@ -76,7 +76,7 @@ func (u *Updater) Status() Status {
 	if r.Phase == member.Trial && u.resumed && s.Result == member.Unknown {
 		// The swarm counts the time since the trial began, and a robot that was off may be
 		// back much later. Deferred says that nobody is to wait for it, nor to miss it.
-		s.Result, s.Reason = member.Deferred, "on trial again: it was off meanwhile"
+		s.Result, s.Reason = member.Deferred, TrialAgain
 	}
 	u.waitReason(&s)
 	if s.Stopped = u.why(); s.Stopped != "" && s.Result != member.Failed {
@@ -104,6 +104,9 @@ func (u *Updater) waitReason(s *Status) {
 		s.Reason = w.Waits
 	}
 }
+
+// TrialAgain is the reason of the only trial that is deferred and yet goes on.
+const TrialAgain = "on trial again: it was off meanwhile"
 
 // worth reports whether the difference between two statuses is worth telling: everything
 // but the seconds and what no report has, and of the progress each twentieth.
