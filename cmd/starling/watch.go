@@ -131,10 +131,11 @@ func followWith(ctx context.Context, cl *api.Client, id uint64, stop []string, s
 
 // A watcher prints what is new.
 type watcher struct {
-	c      *cli
-	cl     *api.Client
-	line   string
-	robots map[string]string // what was last said of each
+	c        *cli
+	cl       *api.Client
+	line     string
+	robots   map[string]string // what was last said of each
+	transfer transferLines
 }
 
 func (w *watcher) show(ctx context.Context, s *node.Status, r *node.RolloutView) error {
@@ -212,22 +213,34 @@ func (w *watcher) showRobots(ctx context.Context, at string, r *node.RolloutView
 			w.c.say("%s  #%d   %s %s", at, r.ID, n.ID, text)
 		}
 	}
+	if text := w.transfer.next(all, r); text != "" && !w.c.json {
+		w.c.say("%s  #%d   %s", at, r.ID, text)
+	}
 	return nil
 }
 
 // robotText is how far a robot is with the rollout's release; empty if it has
 // nothing to do with it.
 func robotText(n *node.NodeView, r *node.RolloutView) string {
-	if n.State != "alive" && n.State != "suspect" && slices.Contains(r.Open, string(n.ID)) {
+	if !withinReach(n) && slices.Contains(r.Open, string(n.ID)) {
 		return "is " + sight.StateWords(n) + "; its batch waits for it: starling rollout explain " + string(n.ID)
 	}
-	for _, rep := range n.Reports {
-		if rep.Component != r.Component || rep.Release == nil || rep.Release.Digest != r.Release.Digest {
-			continue
-		}
-		return sight.ReportWords(&rep)
+	if rep := reportOn(n, r); rep != nil {
+		return sight.ReportWords(rep)
 	}
 	return ""
+}
+
+func withinReach(n *node.NodeView) bool { return n.State == "alive" || n.State == "suspect" }
+
+// reportOn is what a robot says of the rollout's release, or nil.
+func reportOn(n *node.NodeView, r *node.RolloutView) *node.ReportView {
+	for i := range n.Reports {
+		if rep := &n.Reports[i]; rep.Component == r.Component && rep.Release != nil && rep.Release.Digest == r.Release.Digest {
+			return rep
+		}
+	}
+	return nil
 }
 
 func (c *cli) rolloutWait() *cobra.Command {
