@@ -2,6 +2,7 @@ package netsim
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +22,30 @@ type Tried struct {
 	Change string   `json:"change"`
 	Better []string `json:"better"`
 	Worse  []string `json:"worse"`
+	// Unsure was better or worse with this seed, but not with all others: see Confirm.
+	Unsure []string `json:"unsure,omitempty"`
 }
+
+// Confirm keeps those findings that other has as well, which is the same change tried with another seed.
+// Any change draws other canaries and losses, and that alone can make a run sooner.
+func (t *Tried) Confirm(other Tried) {
+	keep := func(found, again []string) []string {
+		return slices.DeleteFunc(found, func(f string) bool {
+			chance := !slices.ContainsFunc(again, func(g string) bool { return subjectOf(f) == subjectOf(g) })
+			if chance {
+				t.Unsure = append(t.Unsure, f)
+			}
+			return chance
+		})
+	}
+	t.Better, t.Worse = keep(t.Better, other.Better), keep(t.Worse, other.Worse)
+}
+
+// figures are the numbers and times in a finding, and what it is compared with.
+var figures = regexp.MustCompile(`, not .*|[0-9][0-9.hms]*( s\b)?`)
+
+// subjectOf is a finding without its figures.
+func subjectOf(finding string) string { return figures.ReplaceAllString(finding, "") }
 
 // Alternatives are changes worth a try for the last rollout of r, a run of s.
 func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
@@ -132,7 +156,7 @@ func (r *Report) textTried(b *strings.Builder) {
 	if len(r.Tried) == 0 {
 		return
 	}
-	b.WriteString("tried, each by itself, with this seed:\n")
+	b.WriteString("tried, each by itself; the figures are of this seed:\n")
 	for _, t := range r.Tried {
 		better, worse := strings.Join(t.Better, "; "), strings.Join(t.Worse, "; ")
 		switch {
@@ -142,8 +166,11 @@ func (r *Report) textTried(b *strings.Builder) {
 			fmt.Fprintf(b, "  helps      %s → %s\n", t.Change, better)
 		case worse != "":
 			fmt.Fprintf(b, "  worse      %s → %s\n", t.Change, worse)
-		default:
+		case len(t.Unsure) == 0:
 			fmt.Fprintf(b, "  no matter  %s\n", t.Change)
+		}
+		if len(t.Unsure) > 0 {
+			fmt.Fprintf(b, "  by chance  %s → %s, but not with every seed\n", t.Change, strings.Join(t.Unsure, "; "))
 		}
 	}
 	b.WriteString("\n")

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"io"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -82,11 +82,13 @@ func TestALaptopThatLeavesTooSoon(t *testing.T) {
 	r, s := played(t, fourCarts, twoReleases, "duration: 3m\noperators: [{name: laptop, up: 1Mbit/s}]",
 		"story: [{at: 40s, ship: {version: b, soak: 1s}}, {at: 50s, leave: laptop}]")
 	require.Regexp(t, `^b: the laptop left after \d+\.\d s with [4-8]\d % sent: nobody can finish`, r.Answers[1])
-	require.NoError(t, exactEngine(t).advise(t.Context(), s, r, io.Discard))
+	var news strings.Builder
+	require.NoError(t, exactEngine(t).advise(t.Context(), s, r, &news))
 	var b strings.Builder
 	require.NoError(t, netsim.Text(&b, []*netsim.Report{r}))
 	require.Regexp(t, `helps +the laptop stays until it is safe to leave → 4 of 4 robots have it when the run ends, not 0; safe to leave after (1[6-9]|2\d)\.`, b.String())
 	require.Contains(t, b.String(), "no matter  one more base node")
+	require.Contains(t, news.String(), fmt.Sprintf("trying whether they do with seed %d\n", r.Seed+2))
 	require.Contains(t, b.String(), "but b is on 0 of 4 robots\n")
 	require.NotContains(t, b.String(), "raise duration")
 }

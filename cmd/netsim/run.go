@@ -125,23 +125,6 @@ func (e *engine) series(ctx context.Context, s source, o runOptions, runs int, p
 	})
 }
 
-// advise tries the alternatives to s, and adds what they come to to its report.
-func (e *engine) advise(ctx context.Context, s source, r *netsim.Report, news io.Writer) error {
-	all := netsim.Alternatives(s.Scenario, r)
-	if len(all) == 0 {
-		fmt.Fprintln(news, "nothing to advise: no rollout has started, or none that a change could help")
-		return nil
-	}
-	fmt.Fprintf(news, "trying %d changes, %d at once; each takes about as long as the run did, %.0f s\n", len(all), cap(e.slots), r.Wall)
-	tried, err := e.many(len(all), func(i int) (*netsim.Report, error) {
-		return e.run(ctx, s.with(all[i].Scenario), runOptions{seed: r.Seed})
-	})
-	for i := range tried {
-		r.Tried = append(r.Tried, all[i].Compare(r, tried[i]))
-	}
-	return err
-}
-
 // many does n runs, as many at once as the engine has room for, and returns their
 // reports in order.
 func (e *engine) many(n int, one func(i int) (*netsim.Report, error)) ([]*netsim.Report, error) {

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/starling-swarm/starling/netsim"
+)
+
+// moreSeeds is with how many further seeds a change must make the same difference.
+const moreSeeds = 2
+
+// advise tries the alternatives to s, and adds what they come to to its report.
+func (e *engine) advise(ctx context.Context, s source, r *netsim.Report, news io.Writer) error {
+	all := netsim.Alternatives(s.Scenario, r)
+	if len(all) == 0 {
+		fmt.Fprintln(news, "nothing to advise: no rollout has started, or none that a change could help")
+		return nil
+	}
+	fmt.Fprintf(news, "trying %d changes, %d at once; each takes about as long as the run did, %.0f s\n", len(all), cap(e.slots), r.Wall)
+	tried, err := e.many(len(all), func(i int) (*netsim.Report, error) {
+		return e.run(ctx, s.with(all[i].Scenario), runOptions{seed: r.Seed})
+	})
+	if err != nil {
+		return err
+	}
+	for i := range tried {
+		r.Tried = append(r.Tried, all[i].Compare(r, tried[i]))
+	}
+	for more := range uint64(moreSeeds) {
+		if err := e.confirm(ctx, s, r, all, r.Seed+1+more, news); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// confirm plays s, and those of its alternatives that have made a difference in r, with another seed.
+func (e *engine) confirm(ctx context.Context, s source, r *netsim.Report, all []netsim.Alternative, seed uint64, news io.Writer) error {
+	var differ []int
+	runs := []source{s}
+	for i, t := range r.Tried {
+		if len(t.Better)+len(t.Worse) > 0 {
+			differ, runs = append(differ, i), append(runs, s.with(all[i].Scenario))
+		}
+	}
+	if len(differ) == 0 {
+		return nil
+	}
+	fmt.Fprintf(news, "%d of them made a difference: trying whether they do with seed %d\n", len(differ), seed)
+	again, err := e.many(len(runs), func(i int) (*netsim.Report, error) { return e.run(ctx, runs[i], runOptions{seed: seed}) })
+	if err != nil {
+		return err
+	}
+	base, release := again[0], r.Rollouts[len(r.Rollouts)-1].Release
+	base.Rollouts = slices.DeleteFunc(base.Rollouts, func(x netsim.RolloutResult) bool { return x.Release != release })
+	for k, i := range differ {
+		var other netsim.Tried
+		if len(base.Rollouts) > 0 { // with this seed it may not start
+			other = all[i].Compare(base, again[k+1])
+		}
+		r.Tried[i].Confirm(other)
+	}
+	return nil
+}
