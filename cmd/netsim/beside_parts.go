@@ -26,7 +26,7 @@ type measured struct {
 
 const measuredSchema = "starling.measured/v1"
 
-// A part is a stretch of a rollout on both sides, in seconds: medians of their runs.
+// A part is a stretch of a rollout on both sides, in seconds: see typical.
 type part struct {
 	Name      string  `json:"name"`
 	Real      float64 `json:"real"`
@@ -39,6 +39,8 @@ type forecast struct {
 	Scenario string `json:"scenario"`
 	Runs     int    `json:"runs"`
 	Parts    []part `json:"parts"`
+	// How many robots have come through, in the first run of each side.
+	robots, simulatedRobots int
 }
 
 // A part differs by more than tolerance, if that is more than two real runs may: noise seconds.
@@ -89,37 +91,58 @@ func marksOf(run []phase) (at [marks]float64, whole bool) {
 // partsOf compares runs. starts count beside those of the actual ones.
 func partsOf(actual, simulated [][marks]float64, starts []float64) (all []part) {
 	for _, s := range stretches {
-		median := func(runs [][marks]float64, more []float64) float64 {
-			var took []float64
+		took := func(runs [][marks]float64, more []float64) float64 {
+			var times []float64
 			if s.to == atFirstFetch {
-				took = slices.Clone(more)
+				times = slices.Clone(more)
 			}
 			for _, at := range runs {
-				took = append(took, at[s.to]-at[s.from])
+				times = append(times, at[s.to]-at[s.from])
 			}
-			slices.Sort(took)
-			return (took[(len(took)-1)/2] + took[len(took)/2]) / 2
+			return typical(times)
 		}
-		p := part{Name: s.name, Real: median(actual, starts), Simulated: median(simulated, nil)}
+		p := part{Name: s.name, Real: took(actual, starts), Simulated: took(simulated, nil)}
 		p.Differs = math.Abs(p.Simulated-p.Real) > max(tolerance*p.Real, noise)
 		all = append(all, p)
 	}
 	return all
 }
 
-func readMeasured(path string) (runs [][marks]float64, starts []float64, err error) {
+// typical is the mean without the shortest and the longest tenth; of three or four times, their median. Where
+// packets are lost, times lie a retransmission apart, and the median of many jumps from one heap to the next.
+func typical(times []float64) (mean float64) {
+	slices.Sort(times)
+	if n := len(times); n > 2 {
+		times = times[max(1, n/10) : n-max(1, n/10)]
+	}
+	for _, t := range times {
+		mean += t
+	}
+	return mean / float64(len(times))
+}
+
+// robotsIn counts the robots of a run.
+func robotsIn(run []phase) int {
+	all := map[string]bool{}
+	for _, p := range run {
+		all[p.Robot] = true
+	}
+	return len(all)
+}
+
+func readMeasured(path string) (runs [][marks]float64, m *measured, err error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, nil, usage{err}
 	}
-	var m measured
-	if err = json.Unmarshal(data, &m); err == nil {
+	m = new(measured)
+	if err = json.Unmarshal(data, m); err == nil {
 		runs, err = m.marks()
 	}
 	if err != nil {
 		return nil, nil, usagef("%s: %v; netsim beside --help shows the form of measured runs", path, err)
 	}
-	return runs, m.Starts, nil
+	return runs, m, nil
 }
 
 // marks finds those of each run, or says why these cannot be times of a rollout.
@@ -167,7 +190,7 @@ const moreRuns = 24
 // besideScenario plays a scenario as often as the file has runs and starts of its last rollout: where packets
 // are lost, whether a start waits for one is chance on both sides.
 func besideScenario(ctx context.Context, name, path string, seed uint64) (*forecast, error) {
-	actual, starts, err := readMeasured(path)
+	actual, m, err := readMeasured(path)
 	if err != nil {
 		return nil, err
 	}
@@ -179,20 +202,25 @@ func besideScenario(ctx context.Context, name, path string, seed uint64) (*forec
 	if err != nil {
 		return nil, err
 	}
-	simulated := make([][marks]float64, len(actual)+min(len(starts), moreRuns))
+	f := &forecast{Scenario: s.Name, Runs: len(actual), robots: robotsIn(m.Runs[0])}
+	simulated := make([][marks]float64, len(actual)+min(len(m.Starts), moreRuns))
 	_, err = e.many(len(simulated), func(i int) (*netsim.Report, error) {
 		var notes []netsim.Note
 		r, err := e.run(ctx, s, runOptions{seed: seed + uint64(i), said: func(n netsim.Note) { notes = append(notes, n) }})
 		if err != nil {
 			return nil, err
 		}
-		var whole bool
-		if simulated[i], whole = marksOf(lastRollout(r, notes)); !whole {
+		run, whole := lastRollout(r, notes), false
+		if i == 0 {
+			f.simulatedRobots = robotsIn(run)
+		}
+		if simulated[i], whole = marksOf(run); !whole {
 			return nil, usagef("no rollout of %s comes to its end: netsim run %s --seed %d says why", s.Name, quote(name), r.Seed)
 		}
 		return r, nil
 	})
-	return &forecast{s.Name, len(actual), partsOf(actual, simulated, starts)}, err
+	f.Parts = partsOf(actual, simulated, m.Starts)
+	return f, err
 }
 
 // lastRollout are the phases of robots in it, from its command on.
@@ -212,8 +240,11 @@ func lastRollout(r *netsim.Report, notes []netsim.Note) (run []phase) {
 }
 
 func (f *forecast) text(out io.Writer) error {
-	fmt.Fprintf(out, "%-46s %8s %10s\n", fmt.Sprintf("%s, medians of %d", f.Scenario, f.Runs), "real", "simulated")
+	fmt.Fprintf(out, "%-46s %8s %10s\n", fmt.Sprintf("%s, typical of %d", f.Scenario, f.Runs), "real", "simulated")
 	verdict := ""
+	if f.robots != f.simulatedRobots {
+		verdict = fmt.Sprintf("these are different swarms: the real runs have %d robots, the scenario has %d\n", f.robots, f.simulatedRobots)
+	}
 	for i, p := range f.Parts {
 		s := stretches[i]
 		fmt.Fprintf(out, "%-9s %-36s %7.2fs %9.2fs %+5.0f %%\n", s.name, s.about, p.Real, p.Simulated, 100*(p.Simulated-p.Real)/max(p.Real, 0.001))

@@ -65,12 +65,21 @@ func TestThePartThatDiffersIsNamed(t *testing.T) {
 	f := forecast{Parts: partsOf([][marks]float64{at}, [][marks]float64{{0, 2.5, 10.5, 15.5}}, nil)}
 	require.NoError(t, f.text(&b))
 	require.Regexp(t, `the start differs, by 2.0 s.*\nthe transfer differs, by 2.0 s.*\n$`, b.String(), "though the two cancel")
+	f.robots, f.simulatedRobots = robotsIn(run), 12
+	require.NoError(t, f.text(&b))
+	require.Contains(t, b.String(), "the real runs have 2 robots, the scenario has 12\n")
 
 	parts := partsOf([][marks]float64{at}, [][marks]float64{at}, []float64{0.9, 0.7})
 	require.Equal(t, part{Name: "start", Real: 0.7, Simulated: 0.5, Differs: true}, parts[0])
 	for _, p := range parts[1:] {
 		require.Equal(t, p.Simulated, p.Real, "further starts are no part of %s", p.Name)
 	}
+}
+
+func TestTypical(t *testing.T) {
+	require.Equal(t, 3.0, typical([]float64{3}))
+	require.Equal(t, 2.0, typical([]float64{90, 1, 2}))
+	require.Equal(t, 4.5, typical([]float64{3, 7, 3, 90, 3, 7, 3, 7, 3, 1}), "two heaps, and one that is far off")
 }
 
 // TestMeasuredRunsAreChecked bends the example of the help, which is taken as it stands.
