@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -82,7 +83,7 @@ func variantsFor(s *scenario.Scenario, r *manifest.Release) (list []scenario.Var
 		list = append(list, scenario.Variant{Model: g.Model, Size: &size})
 	}
 	if len(list) == 0 {
-		return nil, 0, fmt.Errorf("%w: %s has no variant for any group of %s: its variants want %v", ErrRehearsal, r.Version, s.Name, wants(r))
+		return nil, 0, fmt.Errorf("%w: %s has no variant for any group of %s: its variants want %s", ErrRehearsal, r.Version, s.Name, wants(r))
 	}
 	return list, largest, nil
 }
@@ -106,11 +107,18 @@ func variantFor(g *scenario.Group, r *manifest.Release) (best *manifest.Variant)
 	return best
 }
 
-func wants(r *manifest.Release) (list []map[string]string) {
+// wants are the labels of each variant: "model=a site=north, or model=b".
+func wants(r *manifest.Release) string {
+	var each []string
 	for i := range r.Variants {
-		list = append(list, r.Variants[i].Match)
+		var labels []string
+		for k, v := range r.Variants[i].Match {
+			labels = append(labels, k+"="+v)
+		}
+		slices.Sort(labels)
+		each = append(each, strings.Join(labels, " "))
 	}
-	return list
+	return strings.Join(each, ", or ")
 }
 
 func ptr[T any](x T) *T { return &x }

@@ -77,6 +77,9 @@ func (r *Report) text(b *strings.Builder) {
 		}
 		fmt.Fprintf(b, "NOT MET %s\n", u)
 	}
+	if n := len(r.Behind); n > 0 && slices.ContainsFunc(r.Unmet, func(u string) bool { return strings.HasPrefix(u, "active ") }) {
+		fmt.Fprintf(b, "hint: if the robots above may be left behind, say so under expect: left_behind: %d\n", n)
+	}
 	for _, n := range slices.Concat(r.Untold, r.Idle) {
 		fmt.Fprintf(b, "did not happen: %s\n", n)
 	}
@@ -101,7 +104,11 @@ func (r *Report) text(b *strings.Builder) {
 // textRollouts is a line for each rollout, and a table of who had what when.
 func (r *Report) textRollouts(b *strings.Builder) {
 	for _, x := range r.Rollouts {
-		fmt.Fprintf(b, "  rollout %d of %s: %s in %s, ran on %d of %d robots%s\n", x.ID, x.Release, x.Status, x.Stage, len(x.Touched), r.Robots, because(x.Reason))
+		stands := x.Status
+		if x.Stage != x.Status {
+			stands += " in " + x.Stage
+		}
+		fmt.Fprintf(b, "  rollout %d of %s: %s, ran on %d of %d robots%s\n", x.ID, x.Release, stands, len(x.Touched), r.Robots, because(x.Reason))
 		if x.Flags != "" {
 			fmt.Fprintf(b, "    unlike the command line's defaults: %s\n", x.Flags)
 		}
