@@ -2,9 +2,9 @@
 //
 // A robot hashes every byte that it takes in, and again when it passes it on: on a fast
 // link that is what it does most. SHA-256 leaves a processor half idle, for each step
-// needs the one before. So, where the processor has instructions for SHA, two parts are
-// hashed side by side, which takes about 0.6 x the time. Elsewhere it is the standard
-// library, part by part.
+// needs the one before. So on amd64 parts are hashed side by side: two where there are
+// instructions for SHA, which takes about 0.6 x the time, else eight with AVX2. Elsewhere
+// it is the standard library, part by part.
 package sums
 
 import (
@@ -13,38 +13,31 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash"
+	"slices"
 )
 
-// Of returns the SHA-256 of each part.
+// Of returns the SHA-256 of each part. Sixteen at a time are enough to keep all lanes busy.
 func Of(parts [][]byte) [][sha256.Size]byte {
-	w := batch{parts: parts, out: make([][sha256.Size]byte, len(parts))}
-	if !twoLanes || len(parts) < 2 {
-		for i, p := range parts {
-			w.out[i] = sha256.Sum256(p)
-		}
-		return w.out
+	if len(kernels) > 0 && len(parts) >= kernels[0].least {
+		return kernels[0].of(parts)
 	}
-	var a, b lane
-	for w.fill(&a) && w.fill(&b) {
-		n := min(len(a.rest), len(b.rest)) / sha256.BlockSize
-		blocks(&a.state, &b.state, &a.rest[0], &b.rest[0], n)
-		a.rest, b.rest = a.rest[n*sha256.BlockSize:], b.rest[n*sha256.BlockSize:]
+	out := make([][sha256.Size]byte, len(parts))
+	for i, p := range parts {
+		out[i] = sha256.Sum256(p)
 	}
-	w.finish(&a)
-	w.finish(&b)
-	return w.out
+	return out
 }
 
-// batch is what one call does.
-type batch struct {
-	parts [][]byte
-	out   [][sha256.Size]byte // indexed as parts
-	next  int                 // the first part that is in no lane yet
+// A kernel hashes parts side by side.
+type kernel struct {
+	lanes int // so many at most
+	least int // fewer take less time one after the other
+	// blocks takes n blocks of each lane's rest, which it has, into its state.
+	blocks func(busy []lane, n int)
 }
 
 // A lane is a part that is being hashed.
 type lane struct {
-	busy  bool
 	part  int
 	state [8]uint32 // of what is gone of rest
 	rest  []byte
@@ -56,28 +49,34 @@ var start = [8]uint32{
 	0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19,
 }
 
-// fill makes sure that l has a whole block, and reports false if no part is left.
-func (w *batch) fill(l *lane) bool {
-	for len(l.rest) < sha256.BlockSize {
-		w.finish(l)
-		if w.next == len(w.parts) {
-			return false
+// of takes the longest parts first, so that the lanes end together.
+func (k kernel) of(parts [][]byte) [][sha256.Size]byte {
+	lanes := make([]lane, len(parts))
+	for i, p := range parts {
+		lanes[i] = lane{i, start, p}
+	}
+	slices.SortFunc(lanes, func(a, b lane) int { return len(b.rest) - len(a.rest) })
+	out := make([][sha256.Size]byte, len(parts))
+	for len(lanes) > 0 {
+		busy, shortest := lanes[:min(k.lanes, len(lanes))], 0
+		for i := range busy {
+			if len(busy[i].rest) < len(busy[shortest].rest) {
+				shortest = i
+			}
 		}
-		*l = lane{busy: true, part: w.next, state: start, rest: w.parts[w.next]}
-		w.next++
+		if n := len(busy[shortest].rest) / sha256.BlockSize; n > 0 && len(busy) >= k.least {
+			k.blocks(busy, n)
+			for i := range busy {
+				busy[i].rest = busy[i].rest[n*sha256.BlockSize:]
+			}
+		}
+		l := busy[shortest]
+		h := resume(l.state, len(parts[l.part])-len(l.rest))
+		h.Write(l.rest)
+		h.Sum(out[l.part][:0])
+		busy[shortest], lanes = busy[0], lanes[1:]
 	}
-	return true
-}
-
-// finish hashes the rest of what is in l, and empties it.
-func (w *batch) finish(l *lane) {
-	if !l.busy {
-		return
-	}
-	h := resume(l.state, len(w.parts[l.part])-len(l.rest))
-	h.Write(l.rest)
-	h.Sum(w.out[l.part][:0])
-	*l = lane{}
+	return out
 }
 
 // resume is the standard library's hash after so many bytes, whole blocks, that led to

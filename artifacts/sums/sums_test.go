@@ -2,8 +2,10 @@ package sums
 
 import (
 	"crypto/sha256"
+	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -12,7 +14,13 @@ import (
 // empty ones, whole blocks and not, ends on either side of where the padding needs a
 // block more.
 func TestAgainstStandardLibrary(t *testing.T) {
-	t.Logf("two at a time: %v", twoLanes)
+	t.Run("the fastest", func(t *testing.T) { againstStandardLibrary(t, Of) })
+	for _, k := range kernels {
+		t.Run(fmt.Sprint(k.lanes, " lanes"), func(t *testing.T) { againstStandardLibrary(t, k.of) })
+	}
+}
+
+func againstStandardLibrary(t *testing.T, of func([][]byte) [][sha256.Size]byte) {
 	r := rand.New(rand.NewPCG(1, 2))
 	data := make([]byte, 1<<20)
 	for i := range data {
@@ -23,14 +31,14 @@ func TestAgainstStandardLibrary(t *testing.T) {
 		func() int { return sha256.BlockSize * r.IntN(5) },
 		func() int { return r.IntN(200 << 10) },
 	}
-	for range 500 {
-		parts := make([][]byte, r.IntN(10))
+	for range 200 {
+		parts := make([][]byte, r.IntN(20))
 		for i := range parts {
 			n := lengths[r.IntN(len(lengths))]()
 			at := r.IntN(len(data) - n)
 			parts[i] = data[at : at+n]
 		}
-		out := Of(parts)
+		out := of(parts)
 		require.Len(t, out, len(parts))
 		for i, p := range parts {
 			require.Equal(t, sha256.Sum256(p), out[i], "part %d of %d, of %d bytes", i, len(parts), len(p))
@@ -38,25 +46,25 @@ func TestAgainstStandardLibrary(t *testing.T) {
 	}
 }
 
-// BenchmarkOf hashes as many chunks as a piece of a few hundred KiB has.
+// BenchmarkOf hashes so many chunks in turns with the standard library. x-stdlib is how many times as long it takes.
 func BenchmarkOf(b *testing.B) {
-	data := make([]byte, 450<<10)
-	var parts [][]byte
-	for from, n := range []int{60 << 10, 90 << 10, 40 << 10, 110 << 10, 60 << 10, 90 << 10} {
-		parts = append(parts, data[from:from+n])
-	}
-	b.Run("together", func(b *testing.B) {
-		b.SetBytes(int64(len(data)))
-		for b.Loop() {
-			Of(parts)
-		}
-	})
-	b.Run("one-by-one", func(b *testing.B) {
-		b.SetBytes(int64(len(data)))
-		for b.Loop() {
-			for _, p := range parts {
-				sha256.Sum256(p)
+	for _, n := range []int{3, 6, 16} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			var parts [][]byte
+			for i := range n {
+				parts = append(parts, make([]byte, []int{60, 90, 40, 110, 70, 30, 80}[i%7]<<10))
 			}
-		}
-	})
+			var ours, theirs time.Duration
+			for b.Loop() {
+				start := time.Now()
+				Of(parts)
+				half := time.Now()
+				for _, p := range parts {
+					sha256.Sum256(p)
+				}
+				ours, theirs = ours+half.Sub(start), theirs+time.Since(half)
+			}
+			b.ReportMetric(ours.Seconds()/theirs.Seconds(), "x-stdlib")
+		})
+	}
 }
