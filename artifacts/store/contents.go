@@ -1,29 +1,17 @@
 package store
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sort"
 	"strings"
-	"sync"
-	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"github.com/starling-swarm/starling/artifacts/internal/processors"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 )
-
-// maxReaders bounds the goroutines that hash an image. A storage card is busy
-// with one; an NVMe drive is not.
-const maxReaders = 4
-
-// chunksAtOnce is how many chunks one of them takes: files of one directory mostly.
-const chunksAtOnce = 8
 
 // Contents are a manifest laid over a tree.
 type contents struct {
@@ -75,27 +63,36 @@ func (b *contents) inOneChunk(e int) bool {
 func (b *contents) load(n int, buf []byte) ([]byte, error) {
 	t, done := b.t.pass()
 	defer done()
-	return b.loadFrom(t, n, buf, false)
-}
-
-// loadFrom is load in a pass. With fromDisk, small files are read from the disk though the
-// kernel has them in memory.
-func (b *contents) loadFrom(t *tree, n int, buf []byte, fromDisk bool) ([]byte, error) {
 	size := int(b.m.Chunks[n].Bytes)
 	if cap(buf) < size {
 		buf = make([]byte, size)
 	}
 	buf = buf[:size]
-	if err := b.read(t, b.layout.Extents(n), buf, fromDisk); err != nil {
-		if transient(err) {
-			return nil, fmt.Errorf("read chunk %d: %w", n, err)
-		}
-		return nil, fmt.Errorf("%w: chunk %d: %w", ErrDamaged, n, err)
+	if err := b.readChunk(t, n, buf, false); err != nil {
+		return nil, err
 	}
-	if got := manifest.Sum(buf); got != b.m.Chunks[n].Digest && !planted.Is("wrong-bytes") {
+	if got := manifest.Sum(buf); b.differs(n, got) {
 		return nil, fmt.Errorf("%w: chunk %d hashes to %s, the manifest says %s", ErrDamaged, n, got.Short(), b.m.Chunks[n].Digest.Short())
 	}
 	return buf, nil
+}
+
+// readChunk fills buf with what lies in the place of chunk n; the error is as that of load. With
+// fromDisk, small files are read from the disk though the kernel has them in memory.
+func (b *contents) readChunk(t *tree, n int, buf []byte, fromDisk bool) error {
+	switch err := b.read(t, b.layout.Extents(n), buf, fromDisk); {
+	case err == nil:
+		return nil
+	case transient(err):
+		return fmt.Errorf("read chunk %d: %w", n, err)
+	default:
+		return fmt.Errorf("%w: chunk %d: %w", ErrDamaged, n, err)
+	}
+}
+
+// differs reports whether bytes with this digest are not chunk n.
+func (b *contents) differs(n int, got manifest.Digest) bool {
+	return got != b.m.Chunks[n].Digest && !planted.Is("wrong-bytes")
 }
 
 // transient reports whether err speaks of the process or the machine, not of the
@@ -130,42 +127,4 @@ func (b *contents) unwritten(t *tree, n int) bool {
 		}
 	}
 	return false
-}
-
-// findDamaged hashes these chunks and returns those that are damaged. It stops at the
-// first error of another kind, or when ctx ends. fromDisk is as in loadFrom.
-func (b *contents) findDamaged(ctx context.Context, chunks []int, fromDisk bool) (bad manifest.Bitmap, err error) {
-	var next atomic.Int64
-	var mu sync.Mutex // guards bad
-	g, each := errgroup.WithContext(ctx)
-	for range min(maxReaders, processors.All, len(chunks)) {
-		g.Go(func() error {
-			t, done := b.t.pass()
-			defer done()
-			buf := make([]byte, manifest.MaxChunkBytes)
-			for {
-				end := int(next.Add(chunksAtOnce))
-				if end-chunksAtOnce >= len(chunks) {
-					return nil
-				}
-				for _, n := range chunks[end-chunksAtOnce : min(end, len(chunks))] {
-					if err := each.Err(); err != nil {
-						return err
-					}
-					_, err := b.loadFrom(t, n, buf, fromDisk)
-					if errors.Is(err, ErrDamaged) {
-						mu.Lock()
-						bad = bad.With(n)
-						mu.Unlock()
-					} else if err != nil {
-						return err
-					}
-				}
-			}
-		})
-	}
-	if err := g.Wait(); err != nil {
-		return nil, err
-	}
-	return bad, ctx.Err()
 }

@@ -6,7 +6,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/artifacts/sums"
 )
 
@@ -47,7 +46,7 @@ func (i *Image) ReadRun(first, end int, buf []byte) ([]byte, error) {
 }
 
 // read fills buf with the bytes at these places, one after the other. fromDisk is as in
-// loadFrom.
+// readChunk.
 func (b *contents) read(t *tree, places []manifest.Extent, buf []byte, fromDisk bool) error {
 	for len(places) > 0 {
 		if fromDisk && b.inOneChunk(places[0].Entry) {
@@ -103,8 +102,8 @@ func (b *contents) readAhead(t *tree, places []manifest.Extent, buf []byte) (cou
 func (i *Image) compare(first int, parts [][]byte) (err error) {
 	for k, sum := range sums.Of(parts) {
 		n, got := first+k, manifest.Digest(sum)
-		if want := i.m.Chunks[n].Digest; got != want && !planted.Is("wrong-bytes") {
-			err = fmt.Errorf("%w: chunk %d hashes to %s, the manifest says %s", ErrDamaged, n, got.Short(), want.Short())
+		if i.differs(n, got) {
+			err = fmt.Errorf("%w: chunk %d hashes to %s, the manifest says %s", ErrDamaged, n, got.Short(), i.m.Chunks[n].Digest.Short())
 			i.dropChunk(n, err)
 		}
 	}

@@ -90,7 +90,7 @@ func (i *Image) syncTree() error {
 }
 
 // dropCaches makes the coming reads of files that lie in several chunks go to the disk,
-// where possible. Those of others do so by themselves: see loadFrom.
+// where possible. Those of others do so by themselves: see readChunk.
 func (i *Image) dropCaches(ctx context.Context) error {
 	t, done := i.t.pass()
 	defer done()
