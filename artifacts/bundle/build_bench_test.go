@@ -3,6 +3,7 @@ package bundle
 import (
 	"crypto/ed25519"
 	"errors"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -14,22 +15,43 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// robotTree is what a robot may run: programs and text, for which Go's own are taken, and as
-// much again of a model's numbers, which cannot be compressed.
+// robotTree is a GiB that a robot may run: two fifths are programs and text, for which Go's own are
+// taken twice, and the rest is a model's numbers, which cannot be compressed.
 func robotTree(b *testing.B) (dir string, bytes int64) {
 	dir = b.TempDir()
 	root, err := exec.CommandContext(b.Context(), "go", "env", "GOROOT").Output()
 	require.NoError(b, err)
 	for _, part := range []string{"bin", "pkg", "src"} {
-		require.NoError(b, os.CopyFS(filepath.Join(dir, part), os.DirFS(filepath.Join(strings.TrimSpace(string(root)), part))))
+		from := os.DirFS(filepath.Join(strings.TrimSpace(string(root)), part))
+		require.NoError(b, errors.Join(os.CopyFS(filepath.Join(dir, part), from), os.CopyFS(filepath.Join(dir, "other", part), inverted{from})))
 	}
 	t, err := openTree(dir, Reading{})
 	require.NoError(b, err)
 	require.NoError(b, t.close())
-	model := make([]byte, t.bytes)
+	model := make([]byte, 1<<30-t.bytes)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(model)
 	require.NoError(b, os.WriteFile(filepath.Join(dir, "model"), model, 0o644))
-	return dir, 2 * t.bytes
+	return dir, 1 << 30
+}
+
+// inverted has each bit of each file the other way round: it compresses as well, and shares no chunk.
+type inverted struct{ fs.FS }
+
+func (i inverted) ReadDir(name string) ([]fs.DirEntry, error) { return fs.ReadDir(i.FS, name) }
+
+func (i inverted) Open(name string) (fs.File, error) {
+	f, err := i.FS.Open(name)
+	return invertedFile{f}, err
+}
+
+type invertedFile struct{ fs.File }
+
+func (f invertedFile) Read(p []byte) (int, error) {
+	n, err := f.File.Read(p)
+	for i := range p[:n] {
+		p[i] ^= 0xff
+	}
+	return n, err
 }
 
 // BenchmarkBuild makes a release of a tree and looks for what is odd there, in turns with tar
