@@ -9,11 +9,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/sums"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -24,7 +27,7 @@ type forecast struct{ robots, mbits, sizeMiB, lossPercent int }
 const forecastScenario = `name: %[1]d-robots-%[2]dmbit-%[3]dmib-loss%[4]d
 about: Robots on a switch, with limited uplinks.
 world: {links: [{from: all, to: all, rate: %[2]dMbit/s, loss: %[4]d%%, latency: 50us}]}
-fleet: [{name: r, count: %[1]d, device: {hash: 1GiB, flash: 1GiB}}]
+fleet: [{name: r, count: %[1]d, device: {hash: %[7]dMiB, flash: 1GiB}}]
 operators: [{name: laptop, start: %[5]dms}]
 releases: [{version: "1.0", size: 1KiB}, {version: "1.1", size: %[3]dMiB}]
 story:
@@ -54,7 +57,8 @@ func (b *bench) forecasts(ctx context.Context) error {
 	return nil
 }
 
-// forecast has netsim compare. All that it is told of this machine is how long it takes to decide on other releases.
+// forecast has netsim compare. All that it is told of this machine is how long it takes to decide on other
+// releases, and how fast it hashes.
 func (b *bench) forecast(ctx context.Context, c forecast) error {
 	var runs [][]phase
 	var starts startTimes
@@ -68,7 +72,7 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 	}
 	data, err := json.Marshal(map[string]any{"schema": "starling.measured/v1", "runs": runs, "starts": starts.fetching})
 	measured, scenario := filepath.Join(b.dir, "real.json"), filepath.Join(b.dir, "forecast.yaml")
-	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*median(starts.decided)), beforeStart)
+	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*median(starts.decided)), beforeStart, hashRate(c.robots)>>20)
 	if err := errors.Join(err, os.WriteFile(measured, data, 0o644), os.WriteFile(scenario, text, 0o644)); err != nil {
 		return err
 	}
@@ -76,6 +80,18 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 	beside := exec.CommandContext(ctx, "go", "run", "./cmd/netsim", "beside", measured, "--scenario", scenario)
 	beside.Dir, beside.Stdout, beside.Stderr = filepath.Join("..", ".."), b.out, os.Stderr
 	return beside.Run()
+}
+
+// hashRate is how many bytes each of so many robots hashes in a second when they share this machine.
+func hashRate(robots int) int64 {
+	const chunks, times = 16, 256
+	parts := slices.Repeat([][]byte{make([]byte, manifest.AverageChunkBytes)}, chunks)
+	began := time.Now()
+	for range times {
+		sums.Of(parts)
+	}
+	alone := chunks * times * manifest.AverageChunkBytes / time.Since(began).Seconds()
+	return int64(alone * min(1, float64(runtime.NumCPU())/float64(robots)))
 }
 
 // startsPerRound is how many starts of each kind are timed beside a rollout: one differs from the next by a fifth.
