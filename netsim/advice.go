@@ -2,7 +2,6 @@ package netsim
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,14 +23,18 @@ type Tried struct {
 	Worse  []string `json:"worse"`
 	// Unsure was better or worse with this seed, but not with all others: see Confirm.
 	Unsure []string `json:"unsure,omitempty"`
+
+	subjects map[string]string // of findings that need another seed's word: what each is about, without figures
 }
 
 // Confirm keeps those findings that other has as well, which is the same change tried with another seed.
-// Any change draws other canaries and losses, and that alone can make a run sooner.
+// Any change draws other canaries and losses, and that alone can make a run sooner. A broken promise
+// stays, however rare.
 func (t *Tried) Confirm(other Tried) {
 	keep := func(found, again []string) []string {
 		return slices.DeleteFunc(found, func(f string) bool {
-			chance := !slices.ContainsFunc(again, func(g string) bool { return subjectOf(f) == subjectOf(g) })
+			subject, open := t.subjects[f]
+			chance := open && !slices.ContainsFunc(again, func(g string) bool { return other.subjects[g] == subject })
 			if chance {
 				t.Unsure = append(t.Unsure, f)
 			}
@@ -41,11 +44,16 @@ func (t *Tried) Confirm(other Tried) {
 	t.Better, t.Worse = keep(t.Better, other.Better), keep(t.Worse, other.Worse)
 }
 
-// figures are the numbers and times in a finding, and what it is compared with.
-var figures = regexp.MustCompile(`, not .*|[0-9][0-9.hms]*( s\b)?`)
-
-// subjectOf is a finding without its figures.
-func subjectOf(finding string) string { return figures.ReplaceAllString(finding, "") }
+// say notes a finding, if it is one. Its subject is its format, up to what it is compared with.
+func (t *Tried) say(better, worse bool, format string, args ...any) {
+	finding := fmt.Sprintf(format, args...)
+	if better {
+		t.Better = append(t.Better, finding)
+	} else if worse {
+		t.Worse = append(t.Worse, finding)
+	}
+	t.subjects[finding], _, _ = strings.Cut(format, ", not ")
+}
 
 // Alternatives are changes worth a try for the last rollout of r, a run of s.
 func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
@@ -111,20 +119,16 @@ const noticeable = 0.1
 
 // Compare says what the run of an alternative has done better and worse than r, for which it was made.
 func (a Alternative) Compare(r, tried *Report) Tried {
-	t := Tried{Change: a.Change, Better: []string{}, Worse: []string{}}
-	say := func(better, worse bool, format string, args ...any) {
-		if better {
-			t.Better = append(t.Better, fmt.Sprintf(format, args...))
-		} else if worse {
-			t.Worse = append(t.Worse, fmt.Sprintf(format, args...))
-		}
-	}
+	t := Tried{Change: a.Change, Better: []string{}, Worse: []string{}, subjects: map[string]string{}}
+	say := t.say
 	sooner := func(what string, now, was float64) {
-		say(now < was*(1-noticeable)-2, now > was*(1+noticeable)+2, "%s after %s, not %s", what, clock(now), clock(was))
+		say(now < was*(1-noticeable)-2, now > was*(1+noticeable)+2, what+" after %s, not %s", clock(now), clock(was))
 	}
 	x := &r.Rollouts[len(r.Rollouts)-1]
 	y := tried.rolloutOf(x.Release)
-	say(false, len(tried.Violations) > 0 && len(r.Violations) == 0, "it %s", tried.Kind())
+	if len(tried.Violations) > 0 && len(r.Violations) == 0 {
+		t.Worse = append(t.Worse, "it "+tried.Kind())
+	}
 	if y == nil {
 		say(false, true, "%s never starts", x.Release)
 		return t

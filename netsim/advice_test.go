@@ -8,18 +8,28 @@ import (
 )
 
 func TestAdviceHoldsWithOtherSeeds(t *testing.T) {
-	r := Report{Tried: []Tried{
-		{Change: "batch: 4", Better: []string{"the last robot has it after 1m41s, not 3m10s", "safe to leave after 20.0 s, not 31.5 s"}, Worse: []string{"4 out of service at once, not 2"}},
-		{Change: "one more base node", Better: []string{"the last robot has it after 2m40s, not 3m10s"}},
-	}}
-	r.Tried[0].Confirm(Tried{Better: []string{"the last robot has it after 98.2 s, not 1h02m"}, Worse: []string{"3 out of service at once, not 2"}})
-	r.Tried[1].Confirm(Tried{Worse: []string{"the last robot has it after 3m40s, not 3m00s"}})
+	run := func(outOfService int, safeAfter float64, broken ...Breach) *Report {
+		return &Report{
+			Rollouts: []RolloutResult{{Release: "1.1", Status: "done"}}, Completion: []Completion{{Release: "1.1", Robots: 4, For: 4}},
+			Seeding: []Seeding{{Release: "1.1", SafeToLeave: &safeAfter}}, OutOfService: outOfService, Violations: broken,
+		}
+	}
+	a, r := Alternative{Change: "batch: 1"}, run(2, 30)
+	tried := a.Compare(r, run(1, 20, Breach{Invariant: "done-means-done"}))
+	tried.Confirm(a.Compare(run(3, 110), run(1, 200)))
+	r.Tried = []Tried{tried}
 	var b strings.Builder
 	r.textTried(&b)
-	require.Equal(t, `tried, each by itself; the figures are of this seed:
-  a trade    batch: 4 → the last robot has it after 1m41s, not 3m10s; but 4 out of service at once, not 2
-  by chance  batch: 4 → safe to leave after 20.0 s, not 31.5 s, but not with every seed
-  by chance  one more base node → the last robot has it after 2m40s, not 3m10s, but not with every seed
-
+	require.Regexp(t, `a trade +batch: 1 → 1 out of service at once, not 2; but it .*done-means-done.*
+  by chance +batch: 1 → safe to leave after 20.0 s, not 30.0 s, but not with every seed
 `, b.String())
+}
+
+func TestOnlyRobotsThatAreOffAreExcused(t *testing.T) {
+	for why, excused := range map[string]bool{isOff: true, "it failed": false} {
+		r := &Report{Unmet: []string{"active 1.1: r-1 runs 1.0"}, Behind: []Left{{Robot: "r-1", Release: "1.1", Why: why}}}
+		var b strings.Builder
+		r.text(&b)
+		require.Equal(t, excused, strings.Contains(b.String(), "left_behind: 1\n"), why)
+	}
 }
