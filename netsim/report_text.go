@@ -77,8 +77,9 @@ func (r *Report) text(b *strings.Builder) {
 		}
 		fmt.Fprintf(b, "NOT MET %s\n", u)
 	}
-	if n := len(r.Behind); n > 0 && slices.ContainsFunc(r.Unmet, func(u string) bool { return strings.HasPrefix(u, "active ") }) {
-		fmt.Fprintf(b, "hint: if the robots above may be left behind, say so under expect: left_behind: %d\n", n)
+	onlyOff := len(r.Behind) > 0 && !slices.ContainsFunc(r.Behind, func(l Left) bool { return l.Why != isOff })
+	if onlyOff && slices.ContainsFunc(r.Unmet, func(u string) bool { return strings.HasPrefix(u, "active ") }) {
+		fmt.Fprintf(b, "hint: if robots that are off may be left behind, say so under expect: left_behind: %d\n", len(r.Behind))
 	}
 	for _, n := range slices.Concat(r.Untold, r.Idle) {
 		fmt.Fprintf(b, "did not happen: %s\n", n)
