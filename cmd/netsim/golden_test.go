@@ -29,7 +29,7 @@ const goldenDemo = "../../netsim/testdata/demo.golden"
 var howLong = regexp.MustCompile(` in [0-9.]+ s of real time \([0-9]+ x\)|\n  [0-9.]+ s of a core [^\n]*`)
 
 // stages finds what becomes of a rollout, in a transcript.
-var stages = regexp.MustCompile(`rollout \d+ of \S+: \w+ in (wave \d+|\w+)`)
+var stages = regexp.MustCompile(`rollout \d+ of \S+: \w+( in (wave \d+|\w+))?`)
 
 // TestDemoIsAsEver plays the demo's story in the exact build. Its rollouts go through
 // the stages of the golden transcript, and with -strict it goes event for event as it
