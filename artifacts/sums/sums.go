@@ -3,8 +3,8 @@
 // A robot hashes every byte that it takes in, and again when it passes it on: on a fast
 // link that is what it does most. SHA-256 leaves a processor half idle, for each step
 // needs the one before. So on amd64 parts are hashed side by side: two where there are
-// instructions for SHA, which takes about 0.6 x the time, else eight with AVX2. Elsewhere
-// it is the standard library, part by part.
+// instructions for SHA, which takes about 0.6 x the time, else eight with AVX-512 or AVX2.
+// Elsewhere it is the standard library, part by part.
 package sums
 
 import (
