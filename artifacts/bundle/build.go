@@ -69,6 +69,8 @@ type Spec struct {
 	// Plain stores chunks as they are: a larger file, made sooner. The release is the
 	// same.
 	Plain bool
+	// Examined, which may be nil, has what of the variants' paths is listed already.
+	Examined *Examined
 }
 
 // Build makes a release of what spec names, signs its provenance with builder and
@@ -189,7 +191,7 @@ func (b *build) open(spec Spec, out string) error {
 		if err := outside(out, in); err != nil {
 			return err
 		}
-		t, err := openTree(v.Path, Reading{Platform: v.Match[platformLabel], FollowLinks: spec.FollowLinks, Container: v.Driver == ContainerDriver})
+		t, err := spec.Examined.take(v.Path, Reading{Platform: v.Match[platformLabel], FollowLinks: spec.FollowLinks, Container: v.Driver == ContainerDriver})
 		var faulty *FaultsError
 		if errors.As(err, &faulty) {
 			all.Faults = append(all.Faults, faulty.Faults...)

@@ -71,7 +71,9 @@ func BenchmarkBuild(b *testing.B) {
 		require.NoError(b, err, "%s", said)
 
 		start = time.Now()
-		Warnings(dir)
+		spec.Examined = &Examined{}
+		_, err = spec.Examined.Examine(dir, Reading{})
+		require.NoError(b, err)
 		_, err = Build(b.Context(), spec, key, out+".star", nil)
 		ours += time.Since(start)
 		require.NoError(b, err)

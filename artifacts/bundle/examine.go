@@ -50,6 +50,10 @@ func Examine(path string, how Reading) (*Found, error) {
 		return nil, err
 	}
 	defer t.close() //nolint:errcheck // open for reading only
+	return t.examine()
+}
+
+func (t *tree) examine() (*Found, error) {
 	f := &Found{Entries: t.entries, Container: t.contained}
 	if !t.madeFor.unknown() {
 		f.Platform = t.madeFor.String()

@@ -115,6 +115,8 @@ func (c *cli) build(ctx context.Context, args []string, o *buildOptions) (*manif
 	if err != nil {
 		return nil, nil, err
 	}
+	spec.Examined = &bundle.Examined{}
+	defer spec.Examined.Close() //nolint:errcheck // open for reading only
 	found, err := examine(spec, false)
 	if err != nil {
 		return nil, nil, err

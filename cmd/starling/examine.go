@@ -29,6 +29,10 @@ type examined struct {
 func examine(s *bundle.Spec, all bool) (*examined, error) {
 	out := &examined{}
 	seen := map[string]*bundle.Found{}
+	look := bundle.Examine
+	if s.Examined != nil {
+		look = s.Examined.Examine
+	}
 	for i := range s.Variants {
 		v := &s.Variants[i]
 		key, contained := v.Path, v.Driver == bundle.ContainerDriver
@@ -41,7 +45,7 @@ func examine(s *bundle.Spec, all bool) (*examined, error) {
 		found := seen[key]
 		if found == nil {
 			var err error
-			found, err = bundle.Examine(v.Path, bundle.Reading{Platform: v.Match[member.PlatformLabel], FollowLinks: s.FollowLinks, Container: contained})
+			found, err = look(v.Path, bundle.Reading{Platform: v.Match[member.PlatformLabel], FollowLinks: s.FollowLinks, Container: contained})
 			if err != nil {
 				return nil, fmt.Errorf("variant %s: %w", v.Name, err)
 			}

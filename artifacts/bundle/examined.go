@@ -1,0 +1,55 @@
+package bundle
+
+import (
+	"errors"
+	"slices"
+)
+
+// Examined keeps open what it has examined, for the Build that follows: that need not list a
+// directory, or unpack an archive, again, and fails if a file has changed since it was examined. The zero
+// value is ready for use; it is not safe for concurrent use.
+type Examined struct{ trees map[examinedKey]*tree }
+
+type examinedKey struct {
+	path string
+	how  Reading
+}
+
+// Examine is the function of that name.
+func (e *Examined) Examine(path string, how Reading) (*Found, error) {
+	t, err := listOf(how.lister(path))
+	if err != nil {
+		return nil, err
+	}
+	f, err := t.examine()
+	key := examinedKey{path, how}
+	if err != nil || len(f.Faults) > 0 || e.trees[key] != nil {
+		_ = t.close() // open for reading only
+		return f, err
+	}
+	if e.trees == nil {
+		e.trees = map[examinedKey]*tree{}
+	}
+	e.trees[key], f.Entries = t, slices.Clone(f.Entries) // a build adds to them
+	return f, nil
+}
+
+// take is openTree, which hands over a tree that was examined. e may be nil.
+func (e *Examined) take(path string, how Reading) (*tree, error) {
+	key := examinedKey{path, how}
+	if e == nil || e.trees[key] == nil {
+		return openTree(path, how)
+	}
+	defer delete(e.trees, key)
+	return e.trees[key], nil
+}
+
+// Close closes what no build has taken.
+func (e *Examined) Close() error {
+	var errs []error
+	for _, t := range e.trees {
+		errs = append(errs, t.close())
+	}
+	e.trees = nil
+	return errors.Join(errs...)
+}
