@@ -12,13 +12,16 @@ import (
 )
 
 const (
-	// batchBytes bounds what a session gathers before it is verified and written: most of
-	// a piece of a large image, or all of it.
-	batchBytes = 512 << 10
+	// batchBytes bounds what a session gathers before it is verified and written, and what a server
+	// reads at once: enough chunks to be hashed side by side.
+	batchBytes = 1 << 20
 	// batchTime is how soon after each other chunks must come to be gathered, and how long
 	// that may take. A link of 10 Mbit/s is too slow for it: there, whatever has come is
 	// verified and written at once.
 	batchTime = 50 * time.Millisecond
+	// fastPieceTime takes its place after a piece that came at a rate of batchBytes in this time: a pause
+	// before the next, or of a busy processor, does not make a link slow.
+	fastPieceTime = 200 * time.Millisecond
 )
 
 // incoming takes the chunks of one session. On a fast link chunks that follow each other
@@ -38,6 +41,10 @@ type incoming struct {
 	last  time.Time // when a chunk came last
 
 	took time.Duration // how long the last chunk was waited for
+
+	began     time.Time // when the piece began that is flowing
+	came      int       // bytes of it
+	fastPiece bool      // the last one came fast; see fastPieceTime
 }
 
 // begin is told that a chunk begins to come, and tells the schedule if a piece does.
@@ -45,10 +52,19 @@ func (in *incoming) begin(ctx context.Context, chunk uint32) {
 	if in.flowing {
 		return
 	}
-	in.flowing = true
 	piece, now := in.s.f.h.pieceOf(int(chunk)), time.Now()
+	in.flowing, in.began, in.came = true, now, 0
 	// An error says that the session is over, and so will the next read.
 	_ = in.s.emit(ctx, func(f *fetch) error { f.plan.Begun(peerOf(in.s.peer), piece, now); return nil })
+}
+
+// end is told that a piece has ended, whole or not.
+func (in *incoming) end(ctx context.Context) error {
+	if in.flowing {
+		in.fastPiece = time.Since(in.began) < fastPieceTime*time.Duration(in.came)/batchBytes
+	}
+	in.flowing = false
+	return in.flush(ctx)
 }
 
 // place is where the bytes of the next chunk are read to: behind the batch, which they are likely to join.
@@ -73,7 +89,10 @@ func (in *incoming) data(ctx context.Context, d wire.Data) error {
 		return errors.Join(&wrongChunk{n}, in.flush(ctx))
 	}
 	now := time.Now()
-	fast := now.Sub(in.last) < batchTime
+	fast, longest := now.Sub(in.last) < batchTime, batchTime
+	if in.came += len(d.Bytes); in.fastPiece {
+		fast, longest = true, fastPieceTime
+	}
 	in.took, in.last = min(now.Sub(in.last), now.Sub(asked), stallTimeout), now
 	if len(in.batch) > 0 && (n != in.next || len(in.batch)+len(data) > batchBytes) {
 		if err := in.flush(ctx); err != nil {
@@ -92,7 +111,7 @@ func (in *incoming) data(ctx context.Context, d wire.Data) error {
 		in.batch = append(in.batch, data...)
 	}
 	in.next = n + 1
-	if now.Sub(in.since) >= batchTime {
+	if now.Sub(in.since) >= longest {
 		return in.flush(ctx)
 	}
 	return nil

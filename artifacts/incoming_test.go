@@ -131,3 +131,30 @@ func TestWrongChunkInRun(t *testing.T) {
 		require.NoError(t, in.flush(t.Context()), "it is said once")
 	})
 }
+
+// TestAFastPieceHasTheNextGathered, though its first chunk comes after a pause; a slow one ends that.
+func TestAFastPieceHasTheNextGathered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sample := storetest.NewSample(1)
+		in, s := newIncoming(t, sample)
+		in.s.f.events = make(chan func(*fetch) error, 8) // nobody runs the fetch
+		writes := func(piece int, apart time.Duration) int {
+			s.runs = nil
+			time.Sleep(time.Second)
+			p := in.s.f.h.pieces[piece]
+			require.Greater(t, p.Count, 1)
+			for n := p.First; n < p.First+p.Count; n++ {
+				in.begin(t.Context(), uint32(n))
+				time.Sleep(apart)
+				require.NoError(t, in.data(t.Context(), wire.Data{Chunk: uint32(n), Bytes: sample.Chunk(n)}))
+			}
+			require.NoError(t, in.end(t.Context()))
+			require.True(t, s.Have().Has(piece))
+			return len(s.runs)
+		}
+		require.Equal(t, 2, writes(0, time.Millisecond), "the first chunk by itself")
+		require.Equal(t, 1, writes(1, time.Millisecond))
+		writes(2, fastPieceTime)
+		require.Equal(t, in.s.f.h.pieces[3].Count, writes(3, batchTime))
+	})
+}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
@@ -55,7 +54,7 @@ func TestReadAhead(t *testing.T) {
 		}
 		require.NoError(t, err, "chunk %d", n)
 		require.True(t, string(sample.Chunk(n)) == string(data), "chunk %d has other bytes", n)
-		require.LessOrEqual(t, len(a.buf), manifest.MaxChunkBytes)
+		require.LessOrEqual(t, len(*a.buf), batchBytes)
 	}
 	require.Positive(t, s.runs)
 	require.Less(t, s.runs+s.chunks, len(asked)/2, "reads for %d chunks", len(asked))

@@ -156,6 +156,7 @@ func (v *server) piece(ctx context.Context, a ask) error {
 	if err != nil {
 		return err
 	}
+	defer v.readAhead.release()
 	p := v.h.pieces[a.Piece]
 	v.h.offer(func(o *schedule.Offers) { o.Asked(peerOf(v.peer), int(a.Piece)) })
 	began, bytes := time.Now(), 0

@@ -141,7 +141,7 @@ func (h *servedImage) read(n, end int, buf []byte) (data []byte, last int, err e
 func (h *servedImage) run(s Store, n, end int) (last int) {
 	bytes := 0
 	for last = n; last < end && (last == n || s.HasChunk(last)); last++ {
-		if bytes += int(h.chunks[last].Bytes); bytes > manifest.MaxChunkBytes {
+		if bytes += int(h.chunks[last].Bytes); bytes > batchBytes {
 			break
 		}
 	}

@@ -356,8 +356,7 @@ func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 	s, peer := in.s, peerOf(in.s.peer)
 	switch f.(type) {
 	case wire.Refuse, wire.Sent: // the end of a piece
-		in.flowing = false
-		if err := in.flush(ctx); err != nil {
+		if err := in.end(ctx); err != nil {
 			return err
 		}
 	}

@@ -81,6 +81,11 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	if b.rounds < 1 || b.scale < 1 {
 		return errors.New("-n and -scale are 1 or more")
 	}
+	if b.profiles != "" {
+		if err := os.MkdirAll(b.profiles, 0o755); err != nil {
+			return err
+		}
+	}
 	return b.run(ctx, *dir, flags.Args())
 }
 
