@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 )
 
 // robotTree is a GiB that a robot may run: two fifths are programs and text, for which Go's own are
@@ -65,11 +66,13 @@ func BenchmarkBuild(b *testing.B) {
 	var ours, theirs time.Duration
 	for b.Loop() {
 		require.NoError(b, errors.Join(os.RemoveAll(out+".zst"), os.RemoveAll(out+".star")))
+		unix.Sync()
 		start := time.Now()
 		said, err := exec.CommandContext(b.Context(), "sh", "-c", `tar -c -C "$0" . | zstd -q -1 -T0 -f -o "$1"`, dir, out+".zst").CombinedOutput()
 		theirs += time.Since(start)
 		require.NoError(b, err, "%s", said)
 
+		unix.Sync() // else the build's own sync would wait for what zstd has left to the kernel
 		start = time.Now()
 		spec.Examined = &Examined{}
 		_, err = spec.Examined.Examine(dir, Reading{})
@@ -78,6 +81,10 @@ func BenchmarkBuild(b *testing.B) {
 		ours += time.Since(start)
 		require.NoError(b, err)
 	}
+	star, err := os.Stat(out + ".star")
+	zst, errZst := os.Stat(out + ".zst")
+	require.NoError(b, errors.Join(err, errZst))
+	b.ReportMetric(float64(star.Size())/float64(zst.Size()), "x-size")
 	b.SetBytes(bytes)
 	b.ReportMetric(ours.Seconds()/float64(b.N), "build-s")
 	b.ReportMetric(theirs.Seconds()/float64(b.N), "zstd-s")
