@@ -68,7 +68,10 @@ func (n *Node) insist(ctx context.Context, once func(*verified.View) error) erro
 			if err == nil || errors.Is(err, ErrProposal) {
 				return err
 			}
-			last, tried = err, true
+			if !tried || ctx.Err() == nil { // an ask that was cut short knows less than the one before
+				last = err
+			}
+			tried = true
 		}
 		select {
 		case <-ctx.Done():

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"crypto/ed25519"
 	"errors"
 	"io/fs"
@@ -138,6 +139,18 @@ func TestAnAnswerThatWasLostIsNotARefusal(t *testing.T) {
 		return err
 	}))
 	require.Equal(t, 2, asks)
+
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	answers := []error{errors.New("the leader lacks a roster"), context.Canceled}
+	require.ErrorContains(t, s.op.insist(ctx, func(*verified.View) (err error) {
+		if len(answers) == 1 {
+			cancel()
+			return answers[0]
+		}
+		err, answers = answers[0], answers[1:]
+		return err
+	}), "the leader lacks a roster")
 }
 
 func sealedBy(e *envelope.Envelope, by []ed25519.PrivateKey) []byte {

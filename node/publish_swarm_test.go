@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"path/filepath"
 	"strings"
@@ -112,10 +111,12 @@ func TestNothingIsPublishedThatNobodyHas(t *testing.T) {
 		Format: rollout.PublishFormat, Swarm: v.Swarm, ExpectTrust: v.Order.Trust.Digest, ExpectRoster: v.Order.Roster.Digest,
 		Trust: v.Order.Trust, Roster: order.RosterRef{Epoch: v.Order.Roster.Epoch + 1, Digest: manifest.Sum([]byte("lost"))}, Roles: v.Roles(),
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, 3*time.Second)
-	defer cancel()
 	d := &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindPublish, Publish: w.Seal().Sign(s.operator).Encode()}
-	require.ErrorContains(t, s.op.propose(ctx, d), "has not got what is to be published")
+	s.wait("the leader says what it lacks", func() bool {
+		err := s.op.proposeOnce(s.ctx, s.op.view(), d)
+		require.Error(t, err)
+		return strings.Contains(err.Error(), "has not got what is to be published")
+	})
 	require.NoError(t, s.op.SetLabels(s.ctx, "r01", map[string]string{"site": "north"}))
 	s.wait("r01 has its label", func() bool { return s.robots[1].view().Roster.ByID("r01").Labels["site"] == "north" })
 }
