@@ -90,6 +90,9 @@ type OrderView struct {
 	BuildLevel uint            `json:"build_level"` // the newest that this build reads
 	Time       time.Time       `json:"time"`        // by the leader's clock
 	AgeSeconds int64           `json:"age_seconds"`
+	// RosterBefore is the roster that the order names, while the one here was made from it and the swarm has
+	// not decided on that: what a further one is to replace.
+	RosterBefore *manifest.Digest `json:"roster_before,omitempty"`
 }
 
 // Quorum says who decides, and whether enough of them are there, as seen here.
@@ -286,10 +289,14 @@ func (n *Node) statusBefore(s *Status) {
 
 func (n *Node) viewOrder(v *verified.View, o *order.Order) *OrderView {
 	at := time.Unix(o.Time, 0).UTC()
-	return &OrderView{
+	view := &OrderView{
 		Generation: o.Generation, Index: o.Index, Digest: o.Digest(), Level: o.Level, BuildLevel: n.level(),
 		Time: at, AgeSeconds: max(int64(v.Now().Sub(at)/time.Second), 0),
 	}
+	if before := o.Roster; v.RosterRef.Epoch > before.Epoch && !n.docs.Forked(v.Roster, v.RosterRef, before) {
+		view.RosterBefore = &before.Digest
+	}
+	return view
 }
 
 // heardOf is what gossip says of the members, by index.

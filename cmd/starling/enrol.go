@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -29,7 +30,7 @@ const (
 func (v *view) publish(ctx context.Context, operator ed25519.PrivateKey, b *trust.Bundle, roster *envelope.Envelope, epoch uint64) error {
 	p := node.Publication{Format: 1}
 	w := rollout.Publish{
-		Format: rollout.PublishFormat, Swarm: v.status.Swarm, ExpectTrust: v.trust.Ref().Digest, ExpectRoster: v.rosterRef.Digest,
+		Format: rollout.PublishFormat, Swarm: v.status.Swarm, ExpectTrust: v.trust.Ref().Digest, ExpectRoster: v.decidedRoster(),
 		Trust: v.trust.Ref(), Roster: v.rosterRef, Roles: v.trust.Roles(),
 	}
 	if b != nil {
@@ -47,6 +48,15 @@ func (v *view) publish(ctx context.Context, operator ed25519.PrivateKey, b *trus
 	}
 	_, err := v.client.Publish(ctx, &p)
 	return olderAgent(err, "/v1/publish")
+}
+
+// decidedRoster is the roster that the swarm has decided on. Members may go by a newer one, and the node
+// that would bring that to the swarm may be lost.
+func (v *view) decidedRoster() manifest.Digest {
+	if o := v.status.Order; o != nil && o.RosterBefore != nil {
+		return *o.RosterBefore
+	}
+	return v.rosterRef.Digest
 }
 
 // olderAgent says of an agent that does not know a request what to do about it.
@@ -94,8 +104,8 @@ func (v *view) overtaken(ctx context.Context, err error) bool {
 	defer cancel()
 	again := time.NewTicker(100 * time.Millisecond)
 	defer again.Stop()
-	roster, metadata := v.rosterRef, v.trust.Ref()
-	for v.load(short) != nil || v.rosterRef == roster && v.trust.Ref() == metadata {
+	roster, decided, metadata := v.rosterRef, v.decidedRoster(), v.trust.Ref()
+	for v.load(short) != nil || v.rosterRef == roster && v.decidedRoster() == decided && v.trust.Ref() == metadata {
 		select {
 		case <-short.Done():
 			return false

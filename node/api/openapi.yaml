@@ -2321,6 +2321,9 @@ components:
         age_seconds:
           type: integer
           format: int64
+        roster_before:
+          type: string
+          description: '`roster_before` is the roster that the order names, while the one here was made from it and the swarm has not decided on that: what a further one is to replace.'
     Outcome:
       type: object
       description: An Outcome is the answer to a request that has nothing else to tell.
