@@ -76,7 +76,7 @@ in its row only.
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if other != "" {
-				f, err := besideScenario(cmd.Context(), other, args[0], seed)
+				f, err := besideScenario(cmd.Context(), other, args[0], seed, cmd.ErrOrStderr())
 				if err != nil {
 					return err
 				}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim"
@@ -22,6 +24,8 @@ type measured struct {
 	Runs   [][]phase `json:"runs"`
 	// Starts are more times from the command until a robot fetched: that is short, and varies most.
 	Starts []float64 `json:"starts,omitempty"`
+
+	unread error // names the first key that means nothing here
 }
 
 const measuredSchema = "starling.measured/v1"
@@ -137,6 +141,9 @@ func readMeasured(path string) (runs [][marks]float64, m *measured, err error) {
 	}
 	m = new(measured)
 	if err = json.Unmarshal(data, m); err == nil {
+		strict := json.NewDecoder(bytes.NewReader(data))
+		strict.DisallowUnknownFields()
+		m.unread = strict.Decode(new(measured))
 		runs, err = m.marks()
 	}
 	if err != nil {
@@ -189,10 +196,13 @@ const moreRuns = 24
 
 // besideScenario plays a scenario as often as the file has runs and starts of its last rollout: where packets
 // are lost, whether a start waits for one is chance on both sides.
-func besideScenario(ctx context.Context, name, path string, seed uint64) (*forecast, error) {
+func besideScenario(ctx context.Context, name, path string, seed uint64, news io.Writer) (*forecast, error) {
 	actual, m, err := readMeasured(path)
 	if err != nil {
 		return nil, err
+	}
+	if m.unread != nil {
+		fmt.Fprintf(news, "warning: %s: %s does not count; netsim beside --help shows the keys that do\n", path, strings.TrimPrefix(m.unread.Error(), "json: "))
 	}
 	s, err := open(name)
 	if err != nil {

@@ -107,3 +107,14 @@ func TestMeasuredRunsAreChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestAMisspeltKeyOfMeasuredRunsIsNamed(t *testing.T) {
+	help := besideCommand().Long
+	example := help[strings.Index(help, `{"schema"`):]
+	path := filepath.Join(t.TempDir(), "real.json")
+	for key, warns := range map[string]bool{"starts": false, "start": true} {
+		require.NoError(t, os.WriteFile(path, []byte(strings.Replace(example, "starts", key, 1)), 0o600))
+		_, _, errs := play(t, "beside", path, "--scenario", "none-such")
+		require.Equal(t, warns, strings.Contains(errs, `unknown field "start" does not count`), errs)
+	}
+}

@@ -253,6 +253,19 @@ func TestShrinkIsStopped(t *testing.T) {
 	require.Empty(t, small.Faults)
 }
 
+func TestAdviceThatIsStoppedLeavesTheReport(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	told := func(text string) {
+		if strings.HasPrefix(text, "trying ") {
+			stop()
+		}
+	}
+	code, out, errs := command(t, ctx, told, "run", file(t), "--advise")
+	require.Equal(t, exitInterrupted, code, errs)
+	require.Contains(t, out, "every promise held")
+}
+
 // Two scenarios of one name are two, and one that is named twice is one.
 func TestSweepOfScenariosWithOneName(t *testing.T) {
 	a, b, save := file(t), file(t, `active: "1.1"`, `active: "1.1", max_out_of_service: 0`), t.TempDir()

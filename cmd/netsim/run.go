@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -71,9 +72,10 @@ operator's laptop sees it, or a deciding robot while that is off, with faults an
 			if err != nil {
 				return err
 			}
+			var unadvised error
 			if advise {
-				if err := e.advise(cmd.Context(), s, reports[0], cmd.ErrOrStderr()); err != nil {
-					return err
+				if unadvised = e.advise(cmd.Context(), s, reports[0], cmd.ErrOrStderr()); unadvised != nil {
+					reports[0].Tried = nil // not confirmed; the run itself is still worth its report
 				}
 			}
 			if html != "" {
@@ -81,7 +83,7 @@ operator's laptop sees it, or a deciding robot while that is off, with faults an
 					return err
 				}
 			}
-			return show(cmd.OutOrStdout(), reports, asJSON)
+			return cmp.Or(unadvised, show(cmd.OutOrStdout(), reports, asJSON))
 		},
 	}
 	f := cmd.Flags()
