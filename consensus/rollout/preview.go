@@ -151,8 +151,12 @@ func (p *Preview) warn(r *Rollout) {
 		say("no canaries: the first wave meets the release unproven")
 	}
 	share := r.Plan.CanaryPermille
-	if n := p.Canaries.Count(); n > max(int(r.Plan.CanaryMin), ceilPermille(p.Robots, share)) {
-		say("%d canaries instead of %d: each variant gives one", n, max(int(r.Plan.CanaryMin), ceilPermille(p.Robots, share)))
+	drawn := minus(r.all(), r.Plan.Choice.Together).Count()
+	switch n, asked := p.Canaries.Count(), max(int(r.Plan.CanaryMin), ceilPermille(p.Robots, share)); {
+	case n > asked:
+		say("%d canaries instead of %d: each variant gives one", n, asked)
+	case len(r.Plan.Choice.First) == 0 && n < min(drawn, max(int(r.Plan.CanaryMin), ceilPermille(drawn, share))):
+		say("canaries: %d instead of %d, for only one of the robots that decide goes first; the others go with the waves", n, min(asked, drawn))
 	}
 	if len(p.NotApplicable) > 0 {
 		say("%d robots have no variant of %s and keep what they run", p.NotApplicable.Count(), r.Plan.Release.Version)

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -66,6 +67,19 @@ func TestPreviewWarnsAndRefuses(t *testing.T) {
 	g.plan.Floors = []Floor{{Label: "model", Value: "mk1", MinAvailable: 10}}
 	_, err = preview(t, g)
 	require.ErrorIs(t, err, ErrImpossible)
+}
+
+func TestPreviewSaysThatVotersAreHeldBack(t *testing.T) {
+	g := newRig(t, 10, 4, 1)
+	g.plan.CanaryPermille = 1000
+	p, err := preview(t, g)
+	require.NoError(t, err)
+	require.Contains(t, p.Warnings, "canaries: 7 instead of 10, for only one of the robots that decide goes first; the others go with the waves")
+
+	g.plan.CanaryPermille = 700
+	p, err = preview(t, g)
+	require.NoError(t, err)
+	require.NotContains(t, strings.Join(p.Warnings, "\n"), "instead of")
 }
 
 // TestBound compares with published values of 1 − 0.05^(1/n) and Clopper-Pearson.
