@@ -33,6 +33,15 @@ func earliest(d time.Duration, inUse bool, now time.Time) string {
 	return fmt.Sprintf("%s at the earliest: %s", words, now.Add(d).Format("Monday, 2006-01-02 15:04"))
 }
 
+// butSending is what to add to a time that counts no transfer, if that alone takes longer.
+func butSending(d time.Duration, x *cost) string {
+	sending := time.Duration(x.Seconds) * time.Second
+	if sending <= d {
+		return ""
+	}
+	return ", but to send the images may take " + span(sending)
+}
+
 // count is "1 day" or "2 days".
 func count(n int, what string) string {
 	if n != 1 {

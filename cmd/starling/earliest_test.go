@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
 )
 
 func TestWhenAPlanCanBeDone(t *testing.T) {
@@ -27,6 +28,12 @@ func TestWhenAPlanCanBeDone(t *testing.T) {
 	} {
 		require.Equal(t, tt.want, earliest(tt.takes, tt.inUse, now))
 	}
+}
+
+func TestEarliestNamesATransferThatTakesLonger(t *testing.T) {
+	slow := estimate([]int64{1 << 30}, &node.Transfer{Profile: "lan"}, rollout.Transfer{DownBytesPerSec: 100 << 10})
+	require.Equal(t, ", but to send the images may take 3h12m15s", butSending(5*time.Minute, &slow))
+	require.Empty(t, butSending(4*time.Hour, &slow))
 }
 
 // Where only hours of work count, a plan may end before its last robots can have their turn.

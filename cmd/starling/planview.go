@@ -113,7 +113,7 @@ func (c *cli) sayPlan(v *view, p *draftPlan) {
 	if t := p.plan.Choice.Together; t.Count() > 0 {
 		c.say("at one moment, when all are ready: %s", strings.Join(short(v.roster.Names(t), 8), " "))
 	}
-	c.say("done after %s; the plan ends %s", earliest(p.preview.Earliest, p.plan.Choice.InUse, time.Now()), time.Unix(p.plan.Expires, 0).Format("2006-01-02 15:04"))
+	c.say("done after %s%s; the plan ends %s", earliest(p.preview.Earliest, p.plan.Choice.InUse, time.Now()), butSending(p.preview.Earliest, &p.cost), time.Unix(p.plan.Expires, 0).Format("2006-01-02 15:04"))
 	if !p.plan.Transfer.IsZero() {
 		c.say("images, while it is open: %s", p.plan.Transfer)
 	}
