@@ -95,7 +95,7 @@ func (c *cli) follow(ctx context.Context, cl *api.Client, id uint64, stop []stri
 // followWith is follow that prints nothing, and calls show with each status instead.
 func followWith(ctx context.Context, cl *api.Client, id uint64, stop []string, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
 	wasOpen := false
-	for s, err := range cl.Watch(ctx) {
+	for s, err := range repeated(ctx, cl.Watch) {
 		if err != nil {
 			return nil, err
 		}
@@ -114,7 +114,9 @@ func followWith(ctx context.Context, cl *api.Client, id uint64, stop []string, s
 			r = &d.RolloutView
 			r.Final = true
 		}
-		if err := show(s, r); err != nil {
+		if err := show(s, r); err != nil && ctx.Err() != nil {
+			break
+		} else if err != nil {
 			return nil, err
 		}
 		if wasOpen = wasOpen || !r.Final && !benchTookBack(r); wasOpen {

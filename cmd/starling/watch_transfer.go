@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// transferEvery is the least time between two lines on a transfer. A status comes every ten seconds at least.
+// transferEvery is the least time between two lines on a transfer.
 const transferEvery = 9 * time.Second
 
 // transferLines say how far the robots are that fetch: a large image takes long, and nobody moves meanwhile.
