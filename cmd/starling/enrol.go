@@ -30,7 +30,7 @@ const (
 func (v *view) publish(ctx context.Context, operator ed25519.PrivateKey, b *trust.Bundle, roster *envelope.Envelope, epoch uint64) error {
 	p := node.Publication{Format: 1}
 	w := rollout.Publish{
-		Format: rollout.PublishFormat, Swarm: v.status.Swarm, ExpectTrust: v.trust.Ref().Digest, ExpectRoster: v.decidedRoster(),
+		Format: rollout.PublishFormat, Swarm: v.status.Swarm, ExpectTrust: v.trust.Ref().Digest, ExpectRoster: v.rosterRef.Digest,
 		Trust: v.trust.Ref(), Roster: v.rosterRef, Roles: v.trust.Roles(),
 	}
 	if b != nil {
@@ -43,20 +43,35 @@ func (v *view) publish(ctx context.Context, operator ed25519.PrivateKey, b *trus
 	if roster != nil {
 		p.Roster, w.Roster.Epoch, w.Roster.Digest = roster.Encode(), epoch, roster.Digest()
 	}
-	if v.status.Order != nil {
-		p.Word = w.Seal().Sign(operator).Encode()
+	for try := 1; ; try++ {
+		if v.status.Order != nil {
+			p.Word = w.Seal().Sign(operator).Encode()
+		}
+		_, err := v.client.Publish(ctx, &p)
+		if !isStale(err) || try == publishTries {
+			return olderAgent(err, "/v1/publish")
+		}
+		// Members go by a roster before the swarm has decided on it, and the node that would see to that may be lost.
+		now := &view{client: v.client}
+		if now.load(ctx) != nil || now.rosterRef != v.rosterRef || now.decidedRoster() == w.ExpectRoster {
+			return err
+		}
+		w.ExpectRoster = now.decidedRoster()
 	}
-	_, err := v.client.Publish(ctx, &p)
-	return olderAgent(err, "/v1/publish")
 }
 
-// decidedRoster is the roster that the swarm has decided on. Members may go by a newer one, and the node
-// that would bring that to the swarm may be lost.
+// decidedRoster is the roster that the swarm has decided on: the view's, or one that it was made from.
 func (v *view) decidedRoster() manifest.Digest {
 	if o := v.status.Order; o != nil && o.RosterBefore != nil {
 		return *o.RosterBefore
 	}
 	return v.rosterRef.Digest
+}
+
+// isStale reports whether the swarm has refused a word because it expects what is not current.
+func isStale(err error) bool {
+	var p *api.Problem
+	return errors.As(err, &p) && strings.Contains(p.Reason, rollout.ErrStale.Error())
 }
 
 // olderAgent says of an agent that does not know a request what to do about it.
@@ -96,16 +111,15 @@ func (v *view) enrol(ctx context.Context, operator ed25519.PrivateKey, key envel
 // overtaken reports whether err says that something else was published before, and v shows it
 // now. Voters know what they decided before the agent has the documents.
 func (v *view) overtaken(ctx context.Context, err error) bool {
-	var p *api.Problem
-	if !errors.As(err, &p) || !strings.Contains(p.Reason, rollout.ErrStale.Error()) {
+	if !isStale(err) {
 		return false
 	}
 	short, cancel := context.WithTimeout(ctx, newsTime)
 	defer cancel()
 	again := time.NewTicker(100 * time.Millisecond)
 	defer again.Stop()
-	roster, decided, metadata := v.rosterRef, v.decidedRoster(), v.trust.Ref()
-	for v.load(short) != nil || v.rosterRef == roster && v.decidedRoster() == decided && v.trust.Ref() == metadata {
+	roster, metadata := v.rosterRef, v.trust.Ref()
+	for v.load(short) != nil || v.rosterRef == roster && v.trust.Ref() == metadata {
 		select {
 		case <-short.Done():
 			return false
