@@ -293,7 +293,7 @@ func (n *Node) viewOrder(v *verified.View, o *order.Order) *OrderView {
 		Generation: o.Generation, Index: o.Index, Digest: o.Digest(), Level: o.Level, BuildLevel: n.level(),
 		Time: at, AgeSeconds: max(int64(v.Now().Sub(at)/time.Second), 0),
 	}
-	if before := o.Roster; v.RosterRef.Epoch > before.Epoch && !n.docs.Forked(v.Roster, v.RosterRef, before) {
+	if before := o.Roster; n.docs.MadeFrom(v.Roster, v.RosterRef, before) {
 		view.RosterBefore = &before.Digest
 	}
 	return view

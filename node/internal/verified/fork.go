@@ -18,7 +18,20 @@ import (
 // one that from names: the chain of what it was made from leads to another of the same epoch. It
 // is false too if documents of that chain are not here.
 func (d Documents) Forked(r *member.Roster, ref, from order.RosterRef) bool {
-	for ref.Epoch > from.Epoch {
+	at, ok := d.ancestor(r, ref, from.Epoch)
+	return ok && at.Epoch == from.Epoch && at.Digest != from.Digest
+}
+
+// MadeFrom reports whether the roster r, which ref names, is newer than the one that from names, and
+// certainly made from it: the whole chain between them is here.
+func (d Documents) MadeFrom(r *member.Roster, ref, from order.RosterRef) bool {
+	at, ok := d.ancestor(r, ref, from.Epoch)
+	return ok && ref != from && at == from
+}
+
+// ancestor follows the chain of what r was made from back to an epoch; ok is false if a link is not here.
+func (d Documents) ancestor(r *member.Roster, ref order.RosterRef, epoch uint64) (_ order.RosterRef, ok bool) {
+	for ref.Epoch > epoch {
 		previous, ok := manifest.Digest{}, false
 		if r != nil {
 			previous, ok = r.Previous, true
@@ -27,11 +40,11 @@ func (d Documents) Forked(r *member.Roster, ref, from order.RosterRef) bool {
 			previous, ok = d.readPrevious(ref)
 		}
 		if !ok {
-			return false
+			return ref, false
 		}
 		ref, r = order.RosterRef{Epoch: ref.Epoch - 1, Digest: previous}, nil
 	}
-	return ref.Epoch == from.Epoch && ref.Digest != from.Digest
+	return ref, true
 }
 
 // readPrevious is what the roster that ref names was made from; ok is false if it is not here.

@@ -35,7 +35,11 @@ func TestForkedFollowsTheWayBack(t *testing.T) {
 		require.True(t, d.Forked(last, ours[19], others[0]))
 		require.False(t, d.Forked(nil, others[19], ours[4]))
 		require.True(t, d.Forked(nil, others[19], ours[5]))
+		require.True(t, d.MadeFrom(last, ours[19], ours[3]))
+		require.False(t, d.MadeFrom(last, ours[19], others[0]))
+		require.False(t, d.MadeFrom(last, ours[19], ours[19]))
 		require.NoError(t, os.RemoveAll(dir)) // the second time without them
 	}
 	require.False(t, DocumentsIn(dir).Forked(last, ours[19], others[0]), "who does not know says nothing")
+	require.False(t, DocumentsIn(dir).MadeFrom(last, ours[19], ours[3]), "nor this")
 }
