@@ -84,7 +84,7 @@ func (w *World) addPending(n int) {
 func (w *World) inject(ctx context.Context, o scenario.Occurrence) error {
 	f := &o.Fault
 	if f.When != nil {
-		if err := w.until(ctx, *f.When); err != nil {
+		if err := w.asSoonAs(ctx, *f.When); err != nil {
 			return err
 		}
 	} else if err := sleepUntil(ctx, Start.Add(o.At)); err != nil {

@@ -65,6 +65,21 @@ expect: {active: "1.1"}
 	}
 }
 
+// A fault that waits for a phase or a stage comes in that very moment: on fast links the next is milliseconds away.
+func TestAFaultComesAsSoonAsItsConditionIsSo(t *testing.T) {
+	s := runScenario(t, small+`
+story: [{after: joined, ship: {version: "1.1", install_deadline: 5m, canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 3s}}]
+faults:
+  - {when: started 1.1, for: 1s, pick: cart-1, slow_cpu: {factor: 2}}
+  - {when: trial 1.1, for: 1s, pick: phase=trial, delay: {add: 1ms}}
+expect: {active: "1.1"}
+`, nil)
+	require.Empty(t, s.report.Unmet)
+	require.LessOrEqual(t, s.first("netsim", "fault", "slow_cpu").At, s.first("", "activate", "activates 1.1").At)
+	trial := s.first("", "phase", "trial 1.1")
+	require.Equal(t, trial.At, s.first("netsim", "fault", "delay ["+trial.Machine+"]").At)
+}
+
 // What a robot's software does is changed and changed back.
 func TestBehave(t *testing.T) {
 	s := runScenario(t, small+`

@@ -53,6 +53,13 @@ type runResult struct {
 func runScenario(t *testing.T, text string, seen func(w *World, n Note)) *runResult {
 	s, dir := parse(t, text), onRAM(t)
 	out := &runResult{t: t}
+	t.Cleanup(func() { // a test's run is not exact, so a seed does not bring it back
+		if t.Failed() && out.World != nil {
+			for _, n := range out.notes("", "") {
+				t.Log(n.At, n.Machine, n.Kind, n.Text)
+			}
+		}
+	})
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{Seed: s.Seed, Dir: dir}
 		w, err := newWorld(s, o.withDefaults())

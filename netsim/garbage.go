@@ -39,6 +39,6 @@ func (c *collector) sleep(w *World, d time.Duration) {
 			c.last, c.made = time.Now(), made
 			exact.Quiet()
 		}
-		time.Sleep(garbageLook)
+		w.standBy(garbageLook)
 	}
 }

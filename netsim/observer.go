@@ -11,10 +11,11 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// An observer is what was seen of the swarm by looking at every node, once a tick, in
+// An observer is what was seen of the swarm by looking at every node, once a second, in
 // the order of machines.
 type observer struct {
-	seen map[*machine]lastSeen // the observer's alone
+	seen   map[*machine]lastSeen // the observer's alone
+	called chan chan struct{}    // to read the nodes now, and then to close what was sent
 
 	mu       sync.Mutex
 	phase    map[*payload]string                  // guarded by mu, like all below: as the node says
@@ -41,7 +42,7 @@ func newObserver() *observer {
 	return &observer{
 		seen: map[*machine]lastSeen{}, phase: map[*payload]string{}, reached: map[scenario.Condition]time.Duration{},
 		revoked: map[string]bool{}, rollouts: map[uint64]*order.Rollout{}, whole: map[string]map[string]float64{},
-		timeline: newTimeline(),
+		timeline: newTimeline(), called: make(chan chan struct{}),
 	}
 }
 
@@ -125,6 +126,11 @@ func (x *observer) when(c scenario.Condition) (time.Duration, bool) {
 
 // observe reads every node once, and lets the invariants look too.
 func (w *World) observe() {
+	w.readNodes()
+	w.checks.step()
+}
+
+func (w *World) readNodes() {
 	for _, m := range w.machines() {
 		l := m.running()
 		if l == nil {
@@ -148,7 +154,6 @@ func (w *World) observe() {
 		}
 		w.observer.seen[m] = s
 	}
-	w.checks.step()
 }
 
 // onEvent takes what a node says of itself. Events of an earlier run, which it read

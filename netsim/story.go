@@ -71,6 +71,11 @@ func (w *World) until(ctx context.Context, c scenario.Condition) error {
 			return err
 		}
 	}
+	return w.delayOf(ctx, c, began)
+}
+
+// delayOf waits for the delay of a condition that is so, and was waited for since began.
+func (w *World) delayOf(ctx context.Context, c scenario.Condition, began time.Duration) error {
 	if at, ok := w.observer.when(c); ok && at >= began && c.Release != "" { // it was seen a moment later
 		return sleepUntil(ctx, Start.Add(at+c.Delay))
 	}

@@ -1,0 +1,99 @@
+package netsim
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/node"
+)
+
+// asSoonAs is until for faults. The observer looks once a second, and a robot may be armed, switched and
+// on trial between two looks; so every node has a lookout, who calls the observer the moment it shows c.
+func (w *World) asSoonAs(ctx context.Context, c scenario.Condition) error {
+	if c.Release == "" || c.Event == scenario.Published || c.Event == scenario.SafeToLeave { // no order or phase tells these
+		return w.until(ctx, c)
+	}
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	began, shown := time.Since(Start), make(chan struct{}, 1)
+	watched := map[*nodeRun]bool{}
+	for !w.isSo(c) {
+		for _, m := range w.machines() {
+			if l := m.running(); l != nil && !watched[l] {
+				watched[l] = true
+				go w.lookOut(watching, l, c, shown)
+			}
+		}
+		select {
+		case <-shown:
+			if err := w.haveRead(ctx); err != nil {
+				return err
+			}
+		case <-time.After(tick): // a node may have started
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	stop()
+	return w.delayOf(ctx, c, began)
+}
+
+// lookOut says so whenever a node shows a stage or a phase, until its run or ctx ends.
+func (w *World) lookOut(ctx context.Context, l *nodeRun, c scenario.Condition, shown chan<- struct{}) {
+	for read := uint64(0); ; {
+		changed := l.node.Changed()
+		so := w.showsStage(l.node.View(), c)
+		for _, e := range l.node.Events(read) {
+			read = max(read, e.Number)
+			so = so || e.Kind == "phase" && e.Phase == c.Event && w.refOf(e.Component, e.Release) == c.Release
+		}
+		if so {
+			select {
+			case shown <- struct{}{}:
+			default:
+			}
+		}
+		select {
+		case <-changed:
+		case <-l.done:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (w *World) showsStage(v *node.View, c scenario.Condition) bool {
+	if v == nil || v.Order == nil || v.Order.Rollout == nil {
+		return false
+	}
+	r := v.Order.Rollout
+	return w.refOf(r.Component, r.Release.Version) == c.Release && slices.Contains(eventsOf(v.Order), c.Event)
+}
+
+// haveRead returns when the observer has read every node, out of its turn.
+func (w *World) haveRead(ctx context.Context) error {
+	done := make(chan struct{})
+	select {
+	case w.observer.called <- done:
+		<-done
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// standBy is how the observer sleeps.
+func (w *World) standBy(d time.Duration) {
+	for over := time.After(d); ; {
+		select {
+		case done := <-w.observer.called:
+			w.readNodes()
+			close(done)
+		case <-over:
+			return
+		}
+	}
+}
