@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
@@ -40,6 +41,15 @@ type release struct {
 	// files are the contents of each variant by model, then path: the truth about its
 	// bytes. Model "" is any.
 	files map[string]map[string][]byte
+
+	named  sync.Once
+	digest manifest.Digest
+}
+
+// Digest is computed once: each probe of each robot asks for it.
+func (r *release) Digest() manifest.Digest {
+	r.named.Do(func() { r.digest = r.Release.Digest() })
+	return r.digest
 }
 
 var errOff = errors.New("the operator's laptop is off")
