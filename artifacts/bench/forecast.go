@@ -72,7 +72,7 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 	}
 	data, err := json.Marshal(map[string]any{"schema": "starling.measured/v1", "runs": runs, "starts": starts.fetching})
 	measured, scenario := filepath.Join(b.dir, "real.json"), filepath.Join(b.dir, "forecast.yaml")
-	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*median(starts.decided)), beforeStart, hashRate(c.robots)>>20)
+	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*trimmedMean(starts.decided)), beforeStart, hashRate(c.robots)>>20)
 	if err := errors.Join(err, os.WriteFile(measured, data, 0o644), os.WriteFile(scenario, text, 0o644)); err != nil {
 		return err
 	}
@@ -80,6 +80,17 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 	beside := exec.CommandContext(ctx, "go", "run", "./cmd/netsim", "beside", measured, "--scenario", scenario)
 	beside.Dir, beside.Stdout, beside.Stderr = filepath.Join("..", ".."), b.out, os.Stderr
 	return beside.Run()
+}
+
+// trimmedMean leaves out the shortest and the longest tenth, as netsim beside does with the starts that it checks.
+// Those of a busy machine have a long tail, so their median is less.
+func trimmedMean(times []float64) (mean float64) {
+	tenth := len(times) / 10
+	kept := slices.Sorted(slices.Values(times))[tenth : len(times)-tenth]
+	for _, t := range kept {
+		mean += t
+	}
+	return mean / float64(len(kept))
 }
 
 // hashRate is how many bytes each of so many robots hashes in a second when they share this machine.
@@ -149,18 +160,24 @@ func (b *bench) phases(ctx context.Context, c forecast) (run []phase, starts sta
 }
 
 // timeStarts begins rollouts and takes them back, in turns without loss, to learn what the operator's start takes
-// on this machine, and with it, to time starts that netsim is not told of.
+// on this machine, and with it, to time starts that netsim is not told of. The turns go A B B A, so that neither kind
+// is always the later one.
 func (f *fleet) timeStarts(ctx context.Context, lossPercent int) (t startTimes, err error) {
-	for i := range startsPerRound {
-		decided, _, err := f.timeStart(ctx, fmt.Sprintf("2.%d.0", i), 0)
+	for i := range 2 * startsPerRound {
+		version := fmt.Sprintf("2.%d", i)
+		if i%4 == 0 || i%4 == 3 {
+			decided, _, err := f.timeStart(ctx, version, 0)
+			if err != nil {
+				return t, err
+			}
+			t.decided = append(t.decided, decided)
+			continue
+		}
+		_, fetching, err := f.timeStart(ctx, version, lossPercent)
 		if err != nil {
 			return t, err
 		}
-		_, fetching, err := f.timeStart(ctx, fmt.Sprintf("2.%d.1", i), lossPercent)
-		if err != nil {
-			return t, err
-		}
-		t.decided, t.fetching = append(t.decided, decided), append(t.fetching, fetching)
+		t.fetching = append(t.fetching, fetching)
 	}
 	return t, nil
 }
