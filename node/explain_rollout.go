@@ -184,7 +184,7 @@ func (n *Node) inTheWay(v *verified.View, r *order.Rollout, p *rollout.Plan, all
 		case x.Code == "stays" && !troubled(w, r.Component):
 			continue
 		case r.Open.Has(int(w.Index)) && r.Status == order.Running && x.keepsWaiting():
-			x.Text += patience(p)
+			x.Text += patience(p, w)
 		}
 		out = append(out, x)
 	}
@@ -203,11 +203,15 @@ func troubled(w *NodeView, component string) bool {
 }
 
 // patience says what a batch does about a robot that is not there.
-func patience(p *rollout.Plan) string {
+func patience(p *rollout.Plan, w *NodeView) string {
 	if p == nil {
 		return "; its batch waits for it"
 	}
-	return fmt.Sprintf("; its batch waits up to %s for it, and then goes on without", seconds(int64(p.InstallDeadlineSeconds)))
+	waits := p.SecondsWaitedFor(w.Index)
+	if rep := w.report(p.Component); rep != nil && rep.Release != nil && rep.Release.Digest == p.Release.Digest {
+		waits = p.InstallDeadlineSeconds
+	}
+	return fmt.Sprintf("; its batch waits up to %s for it, and then goes on without", seconds(int64(waits)))
 }
 
 func seconds(n int64) string { return (time.Duration(n) * time.Second).String() }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -34,8 +35,17 @@ func TestSoakIsCountedFromReports(t *testing.T) {
 	v.Roster.Members[2].Labels["role"] = "hil"
 	require.Equal(t, "watched in canary: 1 of 1 robots that run it are well for 1m0s", n.soakWords(v, r, p), "the bench does not count")
 	require.Empty(t, n.soakWords(v, &order.Rollout{Stage: order.Sim}, p))
-	require.Equal(t, "; its batch waits up to 2h0m0s for it, and then goes on without", patience(p))
-	require.NotEmpty(t, patience(nil))
+}
+
+func TestHowLongABatchWaitsForOneThatIsAway(t *testing.T) {
+	p, away := rollout.DefaultPlan(), &NodeView{Index: 2}
+	p.Component, p.Release.Digest = "app", manifest.Sum([]byte("1.1"))
+	require.Equal(t, "; its batch waits up to 2h0m0s for it, and then goes on without", patience(&p, away))
+	p.Choice.Last = p.Choice.Last.With(2)
+	require.Contains(t, patience(&p, away), "up to 5m0s", "it was off when the plan was made")
+	away.Reports = []ReportView{{Component: "app", Release: &ReleaseName{Digest: p.Release.Digest}}}
+	require.Contains(t, patience(&p, away), "up to 2h0m0s", "and has been back since")
+	require.NotEmpty(t, patience(nil, away))
 }
 
 func TestWhatIsOpenBesideIsSaidOnce(t *testing.T) {

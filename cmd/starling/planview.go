@@ -160,8 +160,7 @@ func (p *draftPlan) warnings(v *view) []string {
 		out = append(out, w)
 	}
 	if len(p.away) > 0 {
-		out = append(out, fmt.Sprintf("not within reach now: %s; a batch waits up to %s for a robot (--install-deadline)",
-			strings.Join(short(p.away, 8), " "), span(time.Duration(p.plan.InstallDeadlineSeconds)*time.Second)))
+		out = append(out, fmt.Sprintf("not within reach now: %s; %s", strings.Join(short(p.away, 8), " "), p.patience(v.roster)))
 	}
 	if unlike := p.unlikeCanaries(v.roster); len(unlike) > 0 {
 		out = append(out, fmt.Sprintf("no canary is like %s, by model and role: name one of them (--canary)", strings.Join(short(unlike, 8), " ")))
@@ -212,4 +211,18 @@ func short(names []string, n int) []string {
 		return names
 	}
 	return append(names[:n:n], fmt.Sprintf("and %d more", len(names)-n))
+}
+
+// patience says how long a batch waits for those that are away, at the longest.
+func (p *draftPlan) patience(roster *member.Roster) string {
+	var waits uint32
+	for _, name := range p.away {
+		if m := roster.ByID(member.ID(name)); m != nil {
+			waits = max(waits, p.plan.SecondsWaitedFor(m.Index))
+		}
+	}
+	if waits < p.plan.InstallDeadlineSeconds {
+		return fmt.Sprintf("a batch waits %s for one that stays away, and then goes on without", span(time.Duration(waits)*time.Second))
+	}
+	return fmt.Sprintf("a batch waits up to %s for a robot (--install-deadline)", span(time.Duration(waits)*time.Second))
 }

@@ -170,11 +170,13 @@ func seedRows(s *node.Status) [][]string {
 			others++
 			continue
 		}
-		leave := "the others do not have all of it yet"
+		leave := ""
 		if seed.SafeToLeave {
-			leave = "safe to leave"
+			leave = "; safe to leave"
+		} else if s.Self.Operator || seed.Takers > 0 { // a robot need not hear what the others have
+			leave = "; the others do not have all of it yet"
 		}
-		rows = append(rows, []string{"seed", fmt.Sprintf("%s %s (%s, %s) sent %.2f times in the %s since this node was started, %d take it now; %s",
+		rows = append(rows, []string{"seed", fmt.Sprintf("%s %s (%s, %s) sent %.2f times in the %s since this node was started, %d take it now%s",
 			seed.Release.Component, &seed.Release, seed.Variant, bytesWords(seed.Bytes), seed.SentRatio, age(int64(s.Time.Sub(seed.Since).Seconds())), seed.Takers, leave)})
 	}
 	if others > 0 && len(rows) == 0 {
@@ -215,7 +217,7 @@ func countWords(n *node.RolloutCounts) string {
 			text += fmt.Sprintf(", %d %s", w.n, w.name)
 		}
 	}
-	return text + fmt.Sprintf("; as seen by %s, which hears %d, the oldest %s ago", n.SeenBy, n.Heard, age(n.OldestSeconds))
+	return text + fmt.Sprintf("; as seen by %s, which has reports of %d, the oldest %s ago", n.SeenBy, n.Heard, age(n.OldestSeconds))
 }
 
 func seenWords(s *node.Status) string {

@@ -60,6 +60,14 @@ func (s *State) statusOf(i member.Index) robotStatus {
 // absentSeconds is how long a batch waits for a robot that was off when the plan was made.
 const absentSeconds = 300
 
+// SecondsWaitedFor is how long a batch waits for robot i if it says nothing of the release.
+func (p *Plan) SecondsWaitedFor(i member.Index) uint32 {
+	if p.Choice.Last.Has(int(i)) {
+		return min(absentSeconds, p.InstallDeadlineSeconds)
+	}
+	return p.InstallDeadlineSeconds
+}
+
 // absent reports whether robot i was off when the plan was made, and is not heard of since its batch
 // opened.
 func (s *State) absent(i member.Index) bool {

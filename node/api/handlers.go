@@ -2,14 +2,17 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
@@ -254,10 +257,32 @@ func (s *Server) postLabels(r *http.Request) (any, error) {
 		return nil, err
 	}
 	id := member.ID(r.PathValue("id"))
+	was := s.labelsOf(id)
 	if err := s.n.SetLabels(r.Context(), id, q.Labels); err != nil {
 		return nil, err
 	}
-	return &Outcome{Schema: DoneSchema, Text: string(id) + " has its new labels"}, nil
+	var all []string
+	for k, v := range s.labelsOf(id) {
+		all = append(all, k+"="+v)
+	}
+	slices.Sort(all)
+	text := fmt.Sprintf("%s is labelled %s", id, cmp.Or(strings.Join(all, " "), "with nothing"))
+	for _, k := range slices.Sorted(maps.Keys(q.Labels)) {
+		if q.Labels[k] == "" && was[k] == "" {
+			text += fmt.Sprintf("; it had no label %s to take away", k)
+		}
+	}
+	return &Outcome{Schema: DoneSchema, Text: text}, nil
+}
+
+// labelsOf are those of a member, if there is one of that name.
+func (s *Server) labelsOf(id member.ID) map[string]string {
+	if v := s.n.View(); v != nil && v.Roster != nil {
+		if m := v.Roster.ByID(id); m != nil {
+			return m.Labels
+		}
+	}
+	return nil
 }
 
 func (s *Server) postRevoke(r *http.Request) (any, error) {

@@ -57,8 +57,9 @@ func TestASwarmThroughTheAPI(t *testing.T) {
 		problem(t, api.Usage, err)
 	})
 	t.Run("labels reach the robot", func(t *testing.T) {
-		_, err := l.SetLabels(l.ctx, "r01", map[string]string{"site": "north", "model": ""})
+		out, err := l.SetLabels(l.ctx, "r01", map[string]string{"site": "north", "model": "", "stie": ""})
 		require.NoError(t, err)
+		require.Regexp(t, `^r01 is labelled platform=\S+ site=north; it had no label stie to take away$`, out.Text)
 		v := r.View()
 		for v.Roster.Epoch < 3 || v.Order == nil || v.Order.Roster != v.RosterRef {
 			require.NoError(t, l.ctx.Err())
