@@ -24,6 +24,7 @@ type Tried struct {
 	// Unsure was better or worse with this seed, but not with all others: see Confirm.
 	Unsure []string `json:"unsure,omitempty"`
 
+	stranded bool              // nobody can finish with the change either
 	subjects map[string]string // of findings that need another seed's word: what each is about, without figures
 }
 
@@ -146,6 +147,7 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 	switch old, s := r.seedingOf(x.Release), tried.seedingOf(x.Release); {
 	case old == nil || s == nil:
 	case s.SafeToLeave == nil:
+		t.stranded = now.Robots == was.Robots && len(s.Stranded) > 0
 		say(s.Most > old.Most+noticeable, false, "a robot gets %d %% of it, not %d %%", int(100*s.Most), int(100*old.Most))
 		say(false, old.SafeToLeave != nil || old.Left != nil && s.Left == nil, "when the run ends %s", s.sentence())
 	case old.SafeToLeave == nil:
@@ -166,12 +168,14 @@ func (r *Report) textTried(b *strings.Builder) {
 		switch {
 		case better != "" && worse != "":
 			fmt.Fprintf(b, "  a trade    %s → %s; but %s\n", t.Change, better, worse)
+		case better != "" && t.stranded:
+			fmt.Fprintf(b, "  too little %s → %s\n", t.Change, better)
 		case better != "":
 			fmt.Fprintf(b, "  helps      %s → %s\n", t.Change, better)
 		case worse != "":
 			fmt.Fprintf(b, "  worse      %s → %s\n", t.Change, worse)
 		case len(t.Unsure) == 0:
-			fmt.Fprintf(b, "  no matter  %s\n", t.Change)
+			fmt.Fprintf(b, "  no effect  %s\n", t.Change)
 		}
 		if len(t.Unsure) > 0 {
 			fmt.Fprintf(b, "  by chance  %s → %s, but not with every seed\n", t.Change, strings.Join(t.Unsure, "; "))

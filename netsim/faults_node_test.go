@@ -56,6 +56,7 @@ expect: {active: "1.1"}
 `, nil)
 			require.Empty(t, s.report.Unmet)
 			require.Equal(t, 2, s.robotNamed("cart-2").startCount())
+			require.Contains(t, s.report.Answers, "1.1 is also on those that were down and came back: cart-2")
 			died := s.first("cart-2", map[string]string{"crash": "crash", "power_cut": "power"}[power], "").At
 			back := s.first("cart-2", "boot", "").At
 			for _, n := range s.notes("cart-2", "") {

@@ -210,6 +210,7 @@ func (w *World) report(behind []Left, waiting map[string][]Left) *Report {
 	r.complete(w.goals(), x.whole)
 	for i := range r.Rollouts {
 		r.Rollouts[i].Without = append([]Left{}, waiting[r.Rollouts[i].Release]...)
+		r.Rollouts[i].Restarted = w.restarted(r, &r.Rollouts[i])
 	}
 	r.Seeding = w.seedings(waiting)
 	r.Hints, r.Untold = w.hints(r), w.unfinishedSteps()
@@ -296,7 +297,7 @@ func (w *World) results() []RolloutResult {
 		list = append(list, RolloutResult{
 			ID: id, Release: string(ref), Status: o.Status.String(), Stage: stageOf(o), Reason: w.nameRobots(o.Reason), Touched: w.touched(ref),
 			Unwanted: slices.Contains(w.expect.Reverted, ref), Asked: asked[o.Plan].Seconds(), Flags: timesOf(x.planOf(id)),
-			Canaries: append([]string{}, firsts[id]...), Steps: append([]Step{}, steps[id]...),
+			Canaries: append([]string{}, firsts[id]...), Steps: append([]Step{}, steps[id]...), plan: x.planOf(id),
 		})
 		for i, s := range steps[id] {
 			list[len(list)-1].Steps[i].Reason = w.nameRobots(s.Reason)

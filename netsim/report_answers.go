@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
@@ -28,8 +30,50 @@ func (r *Report) answers() []string {
 		if s == nil || !slices.Contains(s.Stranded, "") {
 			list = append(list, x.missing()...)
 		}
+		list = slices.Concat(list, x.comebacks(), x.longerInTheField())
 	}
 	return list
+}
+
+// comebacks says what became of robots that were down.
+func (x *RolloutResult) comebacks() []string {
+	well := slices.DeleteFunc(slices.Clone(x.Restarted), func(robot string) bool {
+		return slices.ContainsFunc(x.Without, func(l Left) bool { return l.Robot == robot })
+	})
+	if len(well) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s is also on those that were down and came back: %s", x.Release, some(well))}
+}
+
+// longerInTheField says how much later a rollout that is done would be with the command line's watch times.
+func (x *RolloutResult) longerInTheField() []string {
+	if x.plan == nil || x.Status != "done" {
+		return nil
+	}
+	usual := rollout.DefaultPlan()
+	usualBefore, usualAll := x.watched(&usual)
+	before, all := x.watched(x.plan)
+	if usualAll-all < time.Hour.Seconds() {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s: that is with %s of watching; with the command line's defaults the last robot has it about %s later, and the rollout is over about %s later",
+		x.Release, clock(all), clock(max(usualBefore-before, 0)), clock(usualAll-all))}
+}
+
+// watched are the seconds for which p watches these canaries and waves: before the last of them opens, and in all.
+func (x *RolloutResult) watched(p *rollout.Plan) (before, all float64) {
+	if n := len(x.Canaries); n > 0 {
+		all = max(float64(p.CanaryGate.SoakSeconds), float64(p.CanaryGate.ExposureSeconds)/float64(n))
+	}
+	waves := map[string]bool{}
+	for _, s := range x.Steps {
+		if strings.HasPrefix(s.Stage, "wave") && len(s.Open) > 0 && !waves[s.Stage] {
+			waves[s.Stage] = true
+			before, all = all, all+float64(p.WaveGate.SoakSeconds)
+		}
+	}
+	return before, all + float64(p.SoakGate.SoakSeconds)
 }
 
 // cameBack reports whether the swarm has turned against the release.

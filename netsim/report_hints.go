@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -27,7 +26,12 @@ func (w *World) hints(r *Report) []string {
 		if p == nil {
 			continue
 		}
-		for _, h := range []string{hintCutShort(r, x, p, w.scenario.Duration), hintWideFailure(r, x, p), hintBriefCanary(r, x, p), hintWaitedInVain(r, x)} {
+		whole := maps.Clone(w.observer.whole[x.Release])
+		maps.DeleteFunc(whole, func(robot string, _ float64) bool { return slices.Contains(x.Restarted, robot) })
+		for _, h := range []string{
+			hintCutShort(r, x, p, w.scenario.Duration), hintWideFailure(r, x, p), hintBriefCanary(r, x, p),
+			hintWaitedInVain(r, x, p), hintDeadlineTooShort(r, x, p, whole),
+		} {
 			if h != "" {
 				list = append(list, h)
 			}
@@ -135,38 +139,6 @@ func hintBriefCanary(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	return fmt.Sprintf("canary soak too brief: robots failed %s after they had switched to %s, the canaries soaked for %s", clock(late), x.Release, clock(soak))
 }
 
-// hintWaitedInVain is about batches that stayed open for robots that are off, when all others in them had committed.
-func hintWaitedInVain(r *Report, x *RolloutResult) string {
-	var waited float64
-	off := map[string]bool{}
-	for i := 1; i < len(x.Steps); i++ {
-		step, until := x.Steps[i-1], x.Steps[i].At
-		from, absent := step.At, []string(nil)
-		for _, robot := range step.Open {
-			done := slices.IndexFunc(r.Switches, func(s Switch) bool { return s.Robot == robot && s.Release == x.Release && s.Did == Committed })
-			switch {
-			case done >= 0:
-				from = max(from, r.Switches[done].At)
-			case slices.ContainsFunc(x.Without, func(l Left) bool { return l.Robot == robot && l.Why == isOff }):
-				absent = append(absent, robot)
-			default:
-				from = until
-			}
-		}
-		if step.Status != "running" || absent == nil || from >= until {
-			continue
-		}
-		waited += until - from
-		for _, robot := range absent {
-			off[robot] = true
-		}
-	}
-	if waited < max(time.Minute.Seconds(), (x.ended()-x.began())/10) {
-		return ""
-	}
-	return fmt.Sprintf("%s waited %s for robots that are off (%s): starling rollout skip, or a shorter --install-deadline", x.Release, clock(waited), strings.Join(slices.Sorted(maps.Keys(off)), " "))
-}
-
 // hintFullChannel is about radios that had no airtime left.
 func hintFullChannel(r *Report) (list []string) {
 	worst := -1
@@ -179,7 +151,17 @@ func hintFullChannel(r *Report) (list []string) {
 		return nil
 	}
 	c := r.Cells[worst]
-	return append(list, fmt.Sprintf("radio saturated: cell %s %d,%d was at least %.0f %% busy for %s (at most %.0f %%); fewer robots at once, prefetch: stage, or a faster radio", c.Radio, c.X, c.Y, 100*saturated, clock(c.Full), 100*c.Peak))
+	var all uint64
+	for _, n := range r.Bytes {
+		all += n
+	}
+	// The order in which robots fetch does not change how much they do.
+	images, cure := 100*r.Bytes["bulk"]/max(all, 1), "only a smaller release or a faster radio takes less of its time, and max_rate leaves room for the robots' own traffic"
+	if images < 50 {
+		cure = "the rest is the swarm's own talk, of which a slower profile has less"
+	}
+	return append(list, fmt.Sprintf("radio saturated: cell %s %d,%d was at least %.0f %% busy for %s (at most %.0f %%); images were %d %% of all that was sent: %s",
+		c.Radio, c.X, c.Y, 100*saturated, clock(c.Full), 100*c.Peak, images, cure))
 }
 
 // hintSentOften is about images that the operator sent again and again.

@@ -89,7 +89,7 @@ func (r *Report) textStretches(b *strings.Builder) {
 	if len(r.Rest) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "  sent in the last %s, kbit/s of the one in the middle:", clock(r.Rest[0].Seconds))
+	fmt.Fprintf(b, "  sent in the last %s, median kbit/s:", clock(r.Rest[0].Seconds))
 	for _, s := range r.Rest {
 		fmt.Fprintf(b, " %s %.1f", s.Role, s.Median/1000)
 	}

@@ -21,12 +21,16 @@ type RolloutResult struct {
 	Steps    []Step   `json:"steps"`
 	// Without are the robots that the release is for and that have not committed it in the end.
 	Without []Left `json:"without"`
+	// Restarted are the robots whose node was started again between the command and their commit: they had crashed, or were off.
+	Restarted []string `json:"restarted,omitempty"`
 	// Unwanted says that the scenario expects the release to come back.
 	Unwanted bool `json:"unwanted,omitempty"`
 	// Asked is when the operator gave the command, and Flags are the times in which its plan differs from
 	// the defaults of starling rollout start.
 	Asked float64 `json:"asked"`
 	Flags string  `json:"flags,omitempty"`
+
+	plan *rollout.Plan // nil unless this run's operators made it
 }
 
 // A Step is how a rollout stands from a time on.
@@ -75,6 +79,22 @@ func (t *groundTruth) switches() []Switch {
 		list = append(list, Switch{a.at.Seconds(), a.robot, string(a.release), a.did})
 	}
 	return list
+}
+
+// restarted are the robots whose node was started again between the command of x and their commit.
+func (w *World) restarted(r *Report, x *RolloutResult) (names []string) {
+	committed := map[string]float64{}
+	for _, s := range r.arrivals(x) {
+		committed[s.Robot] = s.At
+	}
+	for _, n := range w.truth.since(0) {
+		at, has := committed[n.Machine]
+		if n.Kind == "boot" && n.At.Seconds() >= x.began() && (!has || n.At.Seconds() <= at) && w.robotNamed(n.Machine) != nil {
+			names = append(names, n.Machine)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // nameRobots puts names of robots for their numbers in a reason.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -196,15 +197,57 @@ func TestClock(t *testing.T) {
 
 // A batch that waits for a robot that is off counts from when its last other robot has committed.
 func TestHintOfWaitingInVain(t *testing.T) {
-	r := &Report{Switches: []Switch{{At: 160, Robot: "a", Release: "1.1", Did: Committed}}}
+	r := &Report{Switches: []Switch{{150, "a", "1.1", Activated}, {160, "a", "1.1", Committed}}}
 	x := &RolloutResult{Release: "1.1", Asked: 90, Without: []Left{{Robot: "b", Why: isOff}}, Steps: []Step{
 		{At: 100, Status: "running", Open: []string{"a", "b"}}, {At: 400, Status: "running"}, {At: 410, Status: "done"},
 	}}
-	require.Contains(t, hintWaitedInVain(r, x), "1.1 waited 4m00s for robots that are off (b)")
-	r.Switches[0].At = 390
-	require.Empty(t, hintWaitedInVain(r, x), "the robot that is on took nearly as long")
+	p := &rollout.Plan{InstallDeadlineSeconds: 300}
+	require.Equal(t, "1.1 waited 4m00s for robots that are off (b): starling rollout skip goes on at once; --install-deadline 2m is twice what the slowest of the others needed", hintWaitedInVain(r, x, p))
+	r.Switches[0].At = 200
+	require.NotContains(t, hintWaitedInVain(r, x, p), "--install-deadline", "one that is safe for the others would save little")
+	r.Switches[1].At = 390
+	require.Empty(t, hintWaitedInVain(r, x, p), "the robot that is on took nearly as long")
 	r.Switches = nil
-	require.Empty(t, hintWaitedInVain(r, x), "or never came to an end")
+	require.Empty(t, hintWaitedInVain(r, x, p), "or never came to an end")
+}
+
+func TestHintOfADeadlineThatIsTooShort(t *testing.T) {
+	r := &Report{Switches: []Switch{{130, "a", "1.1", Activated}, {290, "b", "1.1", Activated}}}
+	x := &RolloutResult{Release: "1.1", Asked: 90, Steps: []Step{{At: 100, Open: []string{"a", "b"}}, {At: 160}}}
+	whole := map[string]float64{"a": 120, "b": 280}
+	require.Equal(t, "1.1 went on without b, which did not have the image after --install-deadline 1m; 7m is twice what the slowest needed",
+		hintDeadlineTooShort(r, x, &rollout.Plan{InstallDeadlineSeconds: 60}, whole))
+	require.Empty(t, hintDeadlineTooShort(r, x, &rollout.Plan{InstallDeadlineSeconds: 600}, whole), "its batch ended for another reason")
+}
+
+func TestAFullRadioIsBlamedOnWhatFillsIt(t *testing.T) {
+	r := &Report{Virtual: 600, Cells: []Cell{{Radio: "tactical", Peak: 1, Full: 300}}, Bytes: map[string]uint64{"bulk": 95, "gossip": 5}}
+	require.Contains(t, hintFullChannel(r)[0], "images were 95 % of all that was sent: only a smaller release")
+	r.Bytes["gossip"] = 855
+	require.Contains(t, hintFullChannel(r)[0], "images were 10 % of all that was sent: the rest is the swarm's own talk")
+}
+
+func TestBriefWatchesAreSaidWithTheAnswer(t *testing.T) {
+	p := rollout.DefaultPlan()
+	x := &RolloutResult{Release: "1.1", Status: "done", Canaries: []string{"a", "b"}, plan: &p, Steps: []Step{
+		{Stage: "canary", Open: []string{"a", "b"}}, {Stage: "wave 1"}, {Stage: "wave 2", Open: []string{"c"}}, {Stage: "wave 3", Open: []string{"d"}}, {Stage: "wave 3", Open: []string{"e"}},
+	}}
+	require.Empty(t, x.longerInTheField())
+	p.CanaryGate, p.WaveGate, p.SoakGate = rollout.Gate{}, rollout.Gate{}, rollout.Gate{SoakSeconds: 3600}
+	require.Equal(t, []string{"1.1: that is with 1h00m of watching; with the command line's defaults the last robot has it about 10h30m later, and the rollout is over about 34h00m later"}, x.longerInTheField())
+}
+
+func TestRobotsThatFailAnExpectationAlikeShareALine(t *testing.T) {
+	r := &Report{
+		Machines: []Machine{{Name: "a"}, {Name: "b"}, {Name: "c"}}, Behind: []Left{{Robot: "c", Why: isOff}},
+		Unmet: []string{"active 1.1: a runs 1.0", "active 1.1: b runs 1.0", "active 1.1: c runs none", "seed_sends 1: the operator has sent 1.1 2.00 times"},
+	}
+	var b strings.Builder
+	r.textUnmet(&b)
+	require.Equal(t, `NOT MET active 1.1: each of a, b runs 1.0
+NOT MET active 1.1: c runs none
+NOT MET seed_sends 1: the operator has sent 1.1 2.00 times
+`, b.String(), "and no hint that c might be excused, which would not help")
 }
 
 func TestWhoComesBackToAReleaseWasNotLateForIt(t *testing.T) {

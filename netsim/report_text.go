@@ -70,24 +70,11 @@ func (r *Report) text(b *strings.Builder) {
 			fmt.Fprintf(b, "    %9.3f s %-12s %-10s %s\n", n.At, n.Machine, n.Kind, n.Text)
 		}
 	}
-	for i, u := range r.Unmet {
-		if i == shownBehind {
-			fmt.Fprintf(b, "NOT MET and %d more\n", len(r.Unmet)-i)
-			break
-		}
-		fmt.Fprintf(b, "NOT MET %s\n", u)
-	}
-	onlyOff := len(r.Behind) > 0 && !slices.ContainsFunc(r.Behind, func(l Left) bool { return l.Why != isOff })
-	if onlyOff && slices.ContainsFunc(r.Unmet, func(u string) bool { return strings.HasPrefix(u, "active ") }) {
-		fmt.Fprintf(b, "hint: if robots that are off may be left behind, say so under expect: left_behind: %d\n", len(r.Behind))
-	}
+	r.textUnmet(b)
 	for _, n := range slices.Concat(r.Untold, r.Idle) {
 		fmt.Fprintf(b, "did not happen: %s\n", n)
 	}
 	for _, h := range r.Hints {
-		if len(r.Tried) > 0 { // what was tried goes before a guess
-			h, _, _ = strings.Cut(h, "; fewer robots")
-		}
 		fmt.Fprintf(b, "hint: %s\n", h)
 	}
 	switch {
@@ -99,6 +86,47 @@ func (r *Report) text(b *strings.Builder) {
 		b.WriteString("every promise held, and everything expected came; but not all that should have happened did\n")
 	default:
 		b.WriteString("every promise held, and everything expected came\n")
+	}
+}
+
+// textUnmet is what was expected in vain; what holds for several robots alike is one line.
+func (r *Report) textUnmet(b *strings.Builder) {
+	type line struct{ what, how string }
+	var lines []line
+	robots := map[line][]string{}
+	var inactive []string
+	for _, u := range r.Unmet {
+		what, rest, _ := strings.Cut(u, ": ")
+		robot, how, _ := strings.Cut(rest, " ")
+		if strings.HasPrefix(what, "active ") {
+			inactive = append(inactive, robot)
+		}
+		l := line{what, how}
+		if !slices.ContainsFunc(r.Machines, func(m Machine) bool { return m.Name == robot }) {
+			lines = append(lines, line{what: u})
+		} else if robots[l] = append(robots[l], robot); len(robots[l]) == 1 {
+			lines = append(lines, l)
+		}
+	}
+	for i, l := range lines {
+		if i == shownBehind {
+			fmt.Fprintf(b, "NOT MET and %d more\n", len(lines)-i)
+			break
+		}
+		switch who := robots[l]; len(who) {
+		case 0:
+			fmt.Fprintf(b, "NOT MET %s\n", l.what)
+		case 1:
+			fmt.Fprintf(b, "NOT MET %s: %s %s\n", l.what, who[0], l.how)
+		default:
+			fmt.Fprintf(b, "NOT MET %s: each of %s %s\n", l.what, some(who), l.how)
+		}
+	}
+	isOn := func(robot string) bool {
+		return !slices.ContainsFunc(r.Behind, func(l Left) bool { return l.Robot == robot && l.Why == isOff })
+	}
+	if len(inactive) > 0 && !slices.ContainsFunc(inactive, isOn) && !slices.ContainsFunc(r.Behind, func(l Left) bool { return l.Why != isOff }) {
+		fmt.Fprintf(b, "hint: if robots that are off may be left behind, say so under expect: left_behind: %d\n", len(r.Behind))
 	}
 }
 
@@ -170,7 +198,7 @@ func (r *Report) textBehind(b *strings.Builder) {
 		}
 		does := fmt.Sprintf("runs %s, not %s", orNothing(l.Runs), l.Release)
 		if l.Why == isOff && l.Runs == "" {
-			does = "does not run " + l.Release
+			does = "runs nothing"
 		} else if l.Runs == l.Release {
 			does = "has not committed " + l.Release
 		}

@@ -87,7 +87,7 @@ func TestALaptopThatLeavesTooSoon(t *testing.T) {
 	var b strings.Builder
 	require.NoError(t, netsim.Text(&b, []*netsim.Report{r}))
 	require.Regexp(t, `helps +the laptop stays until it is safe to leave → 4 of 4 robots have it when the run ends, not 0; safe to leave after (1[6-9]|2\d)\.`, b.String())
-	require.Contains(t, b.String(), "no matter  one more base node")
+	require.Contains(t, b.String(), "no effect  one more base node")
 	require.Contains(t, news.String(), fmt.Sprintf("trying whether they do with seed %d\n", r.Seed+2))
 	require.Contains(t, b.String(), "but b is on 0 of 4 robots\n")
 	require.NotContains(t, b.String(), "raise duration")
@@ -97,7 +97,7 @@ func TestTheExampleOfTheHelp(t *testing.T) {
 	example := strings.Split(strings.ReplaceAll(strings.Split(scenarioHelp, "\n\n")[1], "\n  ", "\n"), "\n")
 	r, _ := played(t, example[2:]...)
 	require.Empty(t, r.Unmet)
-	require.Regexp(t, `^1.1 is on 5 of 6 robots after .*\n1.1: safe to leave after .*\n1.1 is not on lift-2: it is off$`, strings.Join(r.Answers, "\n"))
+	require.Regexp(t, `^1.1 is on 5 of 6 robots after .*\n1.1: safe to leave after .*\n1.1 is not on lift-2: it is off\n1.1: that is with .* of watching; .*$`, strings.Join(r.Answers, "\n"))
 	require.InDelta(t, 1.2, r.SeedSent["1.1"], 0.21, "though the laptop has left")
 	require.InDelta(t, 0.95, r.Cells[0].Peak, 0.0501)
 }

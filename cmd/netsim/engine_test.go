@@ -92,6 +92,11 @@ func TestProgress(t *testing.T) {
 	p.note(netsim.Note{At: 4 * time.Second, Machine: "cart-1", Kind: "phase", Text: "trial"})
 	p.beat(netsim.Beat{At: 5})
 	require.Equal(t, "    1.000s operator     step-failed ship: off\n", out.String())
+	p.began = p.began.Add(-statusInterval)
+	p.beat(netsim.Beat{At: 10})
+	p.beat(netsim.Beat{At: 15})
+	p.stopped()
+	require.Regexp(t, `off\n10s  robots join  0 x\nit had come to 15s  robots join  0 x\n$`, out.String(), "a line a minute, and one at the end")
 
 	out = &printer{}
 	p = newProgress(out, 1, false, false)

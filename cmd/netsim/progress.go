@@ -25,7 +25,8 @@ type progress struct {
 	over     int               // guarded by mu, like all below: runs that have ended
 	bad      int               // that went wrong
 	last     map[string]string // by machine and kind: what was shown of it
-	lastLine time.Time         // when far last wrote a line
+	far      string            // how far the only run is
+	lastLine time.Time         // when a line last said how far runs are
 	open     bool              // the live line is on the screen
 }
 
@@ -58,7 +59,7 @@ func (p *progress) note(n netsim.Note) {
 
 // beat shows how far the only run is.
 func (p *progress) beat(b netsim.Beat) {
-	if p.quiet || !p.live {
+	if p.quiet {
 		return
 	}
 	p.mu.Lock()
@@ -67,7 +68,22 @@ func (p *progress) beat(b netsim.Beat) {
 	if b.Release != "" {
 		text = fmt.Sprintf("%s %s in %s, on %d of %d", b.Release, b.Status, b.Stage, b.Committed, b.For)
 	}
-	p.replace(fmt.Sprintf("%s  %s  %.0f x", time.Duration(b.At*1e9).Round(time.Second), text, b.At/max(time.Since(p.began).Seconds(), 0.001)))
+	p.far = fmt.Sprintf("%s  %s  %.0f x", time.Duration(b.At*1e9).Round(time.Second), text, b.At/max(time.Since(p.began).Seconds(), 0.001))
+	if p.live {
+		p.replace(p.far)
+	} else if time.Since(p.began) >= statusInterval && time.Since(p.lastLine) >= statusInterval {
+		p.lastLine = time.Now()
+		fmt.Fprintln(p.out, p.far)
+	}
+}
+
+// stopped says how far the only run had come.
+func (p *progress) stopped() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.clear(); p.far != "" {
+		fmt.Fprintln(p.out, "it had come to", p.far)
+	}
 }
 
 // done counts a run that has ended.
@@ -89,7 +105,7 @@ func (p *progress) done(r *netsim.Report) {
 	}
 }
 
-// statusInterval is how often a sweep that nobody watches says how far it is.
+// statusInterval is how often a run or a sweep that nobody watches says how far it is.
 const statusInterval = time.Minute
 
 // sweepStatus shows how far a sweep is.

@@ -119,6 +119,9 @@ func (e *engine) series(ctx context.Context, s source, o runOptions, runs int, p
 			r, err = &netsim.Report{Schema: netsim.ReportSchema, Scenario: s.Name, Seed: one.seed, Died: f.Error()}, nil
 		}
 		if err != nil {
+			if ctx.Err() != nil {
+				p.stopped()
+			}
 			return nil, err
 		}
 		r.Replay = fmt.Sprintf("%s --seed %d -v", command, r.Seed)
