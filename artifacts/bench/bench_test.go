@@ -45,6 +45,16 @@ func TestRollout(t *testing.T) {
 	}
 }
 
+// TestLarge is the case of a large image, at a hundredth of its size.
+func TestLarge(t *testing.T) {
+	if err := canUseNetns(); err != nil {
+		t.Skip(err)
+	}
+	var out bytes.Buffer
+	require.NoError(t, command(t.Context(), []string{"-scale", "100", "-dir", t.TempDir(), "large"}, &out), out.String())
+	require.Regexp(t, `new +\d+\.\d\d s +[1-9]\d* +none\n *changed +\d+\.\d\d s +[1-9]\d* `, out.String())
+}
+
 // TestCPUSecondsOf compares what the kernel says of this process in two ways.
 func TestCPUSecondsOf(t *testing.T) {
 	for peer.CPUSeconds() < 0.2 {
@@ -97,6 +107,10 @@ func TestBound(t *testing.T) {
 	require.Equal(t, 4*time.Second, s.bound(), "the seed must send the file once")
 	s.uplink = 0
 	require.Zero(t, s.bound())
+}
+
+func TestTrimmedMean(t *testing.T) {
+	require.Equal(t, 2.0, trimmedMean([]float64{90, 1, 1, 1, 1, 3, 3, 3, 3, 0}))
 }
 
 func TestMedian(t *testing.T) {
