@@ -6,17 +6,50 @@ import (
 	"fmt"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 )
 
+// askRobots asks all for their facts and whether they have room, as starling does before it plans, and returns
+// those that have none. A start waits for the slowest answer: where packets are lost, that is most of what links add to it.
+func (o *operator) askRobots(ctx context.Context, r *release) (full []member.ID, err error) {
+	n, err := o.on()
+	if err != nil {
+		return nil, err
+	}
+	var g errgroup.Group
+	exact.As(o.number, func() {
+		g.Go(func() error {
+			_, err := n.Facts(ctx)
+			return err
+		})
+		g.Go(func() error {
+			room, err := n.Room(ctx, r.Release)
+			if err != nil {
+				return err
+			}
+			for _, robot := range room.Robots {
+				if robot.LackBytes > 0 {
+					full = append(full, robot.ID)
+				}
+			}
+			return nil
+		})
+	})
+	err = g.Wait()
+	return full, err
+}
+
 // choose puts into a plan what a step of the story decides of its robots, as starling does: who is
-// off now, or pinned, comes last, and what replaces a release goes first to robots that have it.
-func (o *operator) choose(n *node.Node, p *rollout.Plan, s *scenario.Ship) error {
+// off now, full or pinned comes last, and what replaces a release goes first to robots that have it.
+func (o *operator) choose(n *node.Node, p *rollout.Plan, s *scenario.Ship, full []member.ID) error {
 	v, all := n.View(), n.Nodes().Nodes
 	if v.Order.Level < rollout.ChoiceLevel {
 		if s.First != nil || s.Together != nil || s.Only != nil || s.Replace {
@@ -31,7 +64,7 @@ func (o *operator) choose(n *node.Node, p *rollout.Plan, s *scenario.Ship) error
 		}
 	}
 	for i := range all {
-		if m := &all[i]; m.State != "alive" && m.State != "suspect" || m.Labels[member.PinLabel(p.Component)] != "" {
+		if m := &all[i]; m.State != "alive" && m.State != "suspect" || m.Labels[member.PinLabel(p.Component)] != "" || slices.Contains(full, m.ID) {
 			c.Last = c.Last.With(int(m.Index))
 		}
 	}

@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -104,4 +105,15 @@ releases: [{version: "1.0"}]
 			require.InDelta(t, 0, track.At(40*time.Second).Distance(scenario.Point(at(m.Name))), 0.01, m.Name)
 		}
 	})
+}
+
+// The command asks every robot before it plans, and so waits for the one with the worst link.
+func TestAStartWaitsForTheSlowestAnswer(t *testing.T) {
+	s := runScenario(t, strings.Replace(small, "{profile: local}", "{profile: local, voters: {count: 3}}", 1)+`
+story: [{at: 20s, publish: "1.1"}, {at: 31s, ship: {version: "1.1", canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 1s}}]
+faults: [{at: 30990ms, for: 2010ms, pick: robots but voters, clog: {}}]
+expect: {active: "1.1"}
+`, nil)
+	require.Empty(t, s.report.Unmet)
+	require.GreaterOrEqual(t, s.first("operator", "step", "ship").At, 33*time.Second)
 }

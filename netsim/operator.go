@@ -243,7 +243,11 @@ func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship) error
 		return err
 	}
 	asked := time.Now()
-	if err := sleepUntil(ctx, asked.Add(o.starting)); err != nil {
+	full, err := o.askRobots(ctx, r)
+	if err != nil {
+		return err
+	}
+	if err := sleepUntil(ctx, time.Now().Add(o.starting)); err != nil {
 		return err
 	}
 	n, err := o.on()
@@ -267,7 +271,7 @@ func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship) error
 	}
 	if o.w.isRehearsed(r) {
 		p.Choose(rehearsedChoice(p.Choice, v.Roster, v.Order.Generation))
-	} else if err := o.choose(n, p, s); err != nil {
+	} else if err := o.choose(n, p, s, full); err != nil {
 		return err
 	}
 	if err := p.Check(); err != nil {
