@@ -2,6 +2,7 @@ package netsim
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -57,8 +58,9 @@ func (x *RolloutResult) longerInTheField() []string {
 	if usualAll-all < time.Hour.Seconds() {
 		return nil
 	}
+	about := func(seconds float64) string { return clock(600 * math.Round(max(seconds, 0)/600)) }
 	return []string{fmt.Sprintf("%s: that is with %s of watching; with the command line's defaults the last robot has it about %s later, and the rollout is over about %s later",
-		x.Release, clock(all), clock(max(usualBefore-before, 0)), clock(usualAll-all))}
+		x.Release, clock(all), about(usualBefore-before), about(usualAll-all))}
 }
 
 // watched are the seconds for which p watches these canaries and waves: before the last of them opens, and in all.
@@ -73,7 +75,7 @@ func (x *RolloutResult) watched(p *rollout.Plan) (before, all float64) {
 			before, all = all, all+float64(p.WaveGate.SoakSeconds)
 		}
 	}
-	return before, all + float64(p.SoakGate.SoakSeconds)
+	return before, max(all, before+float64(p.SoakGate.SoakSeconds)) // the final watch counts from each robot's commit
 }
 
 // cameBack reports whether the swarm has turned against the release.

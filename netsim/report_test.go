@@ -234,7 +234,7 @@ func TestBriefWatchesAreSaidWithTheAnswer(t *testing.T) {
 	}}
 	require.Empty(t, x.longerInTheField())
 	p.CanaryGate, p.WaveGate, p.SoakGate = rollout.Gate{}, rollout.Gate{}, rollout.Gate{SoakSeconds: 3600}
-	require.Equal(t, []string{"1.1: that is with 1h00m of watching; with the command line's defaults the last robot has it about 10h30m later, and the rollout is over about 34h00m later"}, x.longerInTheField())
+	require.Equal(t, []string{"1.1: that is with 1h00m of watching; with the command line's defaults the last robot has it about 10h30m later, and the rollout is over about 33h30m later"}, x.longerInTheField())
 }
 
 func TestRobotsThatFailAnExpectationAlikeShareALine(t *testing.T) {
