@@ -25,6 +25,19 @@ func TestAdviceHoldsWithOtherSeeds(t *testing.T) {
 `, b.String())
 }
 
+func TestAChangeThatStillStrandsAllIsTooLittle(t *testing.T) {
+	run := func(most float64, stranded ...string) *Report {
+		return &Report{Rollouts: []RolloutResult{{Release: "1.1"}}, Seeding: []Seeding{{Release: "1.1", Most: most, Stranded: stranded}}}
+	}
+	for word, tried := range map[string]*Report{"too little": run(0.6, ""), "helps     ": run(0.6)} {
+		r := run(0.3, "")
+		r.Tried = []Tried{Alternative{Change: "prefetch: stage"}.Compare(r, tried)}
+		var b strings.Builder
+		r.textTried(&b)
+		require.Contains(t, b.String(), word+" prefetch: stage → a robot gets 60 % of it, not 30 %")
+	}
+}
+
 func TestOnlyRobotsThatAreOffAreExcused(t *testing.T) {
 	for why, excused := range map[string]bool{isOff: true, "it failed": false} {
 		r := &Report{Unmet: []string{"active 1.1: r-1 runs 1.0"}, Behind: []Left{{Robot: "r-1", Release: "1.1", Why: why}}}

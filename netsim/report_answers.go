@@ -31,15 +31,17 @@ func (r *Report) answers() []string {
 		if s == nil || !slices.Contains(s.Stranded, "") {
 			list = append(list, x.missing()...)
 		}
-		list = slices.Concat(list, x.comebacks(), x.longerInTheField())
+		list = slices.Concat(list, r.comebacks(x), x.longerInTheField())
 	}
 	return list
 }
 
-// comebacks says what became of robots that were down.
-func (x *RolloutResult) comebacks() []string {
+// comebacks names the robots that were down and have the release all the same.
+func (r *Report) comebacks(x *RolloutResult) []string {
+	arrived := r.arrivals(x)
 	well := slices.DeleteFunc(slices.Clone(x.Restarted), func(robot string) bool {
-		return slices.ContainsFunc(x.Without, func(l Left) bool { return l.Robot == robot })
+		return !slices.ContainsFunc(arrived, func(s Switch) bool { return s.Robot == robot }) ||
+			slices.ContainsFunc(x.Without, func(l Left) bool { return l.Robot == robot })
 	})
 	if len(well) == 0 {
 		return nil

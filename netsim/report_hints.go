@@ -22,7 +22,7 @@ func (w *World) hints(r *Report) []string {
 	list := []string{}
 	for i := range r.Rollouts {
 		x := &r.Rollouts[i]
-		p := w.observer.planOf(x.ID)
+		p := x.plan
 		if p == nil {
 			continue
 		}

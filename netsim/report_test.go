@@ -237,6 +237,13 @@ func TestBriefWatchesAreSaidWithTheAnswer(t *testing.T) {
 	require.Equal(t, []string{"1.1: that is with 1h00m of watching; with the command line's defaults the last robot has it about 10h30m later, and the rollout is over about 33h30m later"}, x.longerInTheField())
 }
 
+// A robot that is revoked, or of a model that the release is not for, is not missing; nor does it have the release.
+func TestOnlyWhoCommittedIsSaidToHaveComeBackToARelease(t *testing.T) {
+	r := &Report{Switches: []Switch{{20, "a", "1.1", Committed}, {20, "went-back", "1.1", Committed}}}
+	x := &RolloutResult{Release: "1.1", Restarted: []string{"a", "other-model", "went-back"}, Without: []Left{{Robot: "went-back"}}}
+	require.Equal(t, []string{"1.1 is also on those that were down and came back: a"}, r.comebacks(x))
+}
+
 func TestRobotsThatFailAnExpectationAlikeShareALine(t *testing.T) {
 	r := &Report{
 		Machines: []Machine{{Name: "a"}, {Name: "b"}, {Name: "c"}}, Behind: []Left{{Robot: "c", Why: isOff}},
