@@ -66,3 +66,13 @@ func TestWhatStatusSaysOfOldImages(t *testing.T) {
 	s.Seeds = []node.Seed{active, old}
 	require.Equal(t, []string{"", "1 more that nobody takes now: starling status --json"}, seedRows(s)[1])
 }
+
+func TestOnlyWhoKnowsSaysThatOthersLackAnImage(t *testing.T) {
+	const lack = "the others do not have all of it yet"
+	s := &node.Status{Seeds: []node.Seed{{}}}
+	require.NotContains(t, seedRows(s)[0][1], lack, "a robot that nobody asks")
+	s.Seeds[0].Takers = 1
+	require.Contains(t, seedRows(s)[0][1], lack)
+	s.Seeds[0].Takers, s.Self.Operator = 0, true
+	require.Contains(t, seedRows(s)[0][1], lack)
+}
