@@ -43,7 +43,7 @@ func chunkStream(ctx context.Context, r io.Reader, pack func() packer, take func
 	workers := min(processors.All, maxWorkers)
 	// Each of the three channels holds all blocks, so that only the want of a free
 	// one makes anybody wait.
-	blocks := workers + 2
+	blocks := 2*workers + 2
 	free, work, order := make(chan *block, blocks), make(chan *block, blocks), make(chan *block, blocks)
 	for range blocks {
 		free <- &block{ready: make(chan struct{}, 1)}
