@@ -11,6 +11,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/starling-swarm/starling/artifacts/internal/noise"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/artifacts/wire"
@@ -153,12 +154,21 @@ func (p *packer) pack(data []byte) (wire.Encoding, []byte) {
 		p.skip--
 		return wire.Raw, data
 	}
-	var err error
-	if p.buf, err = zip(data, p.buf[:0]); err != nil || len(p.buf) > len(data)-len(data)/20 {
+	if !p.shrinks(data) {
 		p.skip = p.next
 		p.next = min(max(1, 2*p.next), maxSkip)
 		return wire.Raw, data
 	}
 	p.next = 0
 	return wire.Zstd, p.buf
+}
+
+// shrinks packs data into buf, and reports whether that pays.
+func (p *packer) shrinks(data []byte) bool {
+	if noise.Is(data) {
+		return false
+	}
+	var err error
+	p.buf, err = zip(data, p.buf[:0])
+	return err == nil && len(p.buf) <= len(data)-len(data)/20
 }

@@ -90,6 +90,7 @@ func TestPackerLeavesPackedAlone(t *testing.T) {
 		require.Equal(t, &noise[0], &out[0], "no copy")
 	}
 	require.Less(t, tries, 50)
+	require.Nil(t, p.buf, "noise has gone through zstd")
 	left := 0
 	for ; ; left++ {
 		if e, _ := p.pack(text); e == wire.Zstd {

@@ -92,10 +92,10 @@ func Build(ctx context.Context, spec Spec, builder ed25519.PrivateKey, out strin
 	var r *manifest.Release
 	err := replace(out, func(f *os.File) (err error) {
 		b.to = newWriter(out, f, spec.Plain)
-		if r, err = b.list(spec); err != nil {
-			return err
+		if r, err = b.list(spec); err == nil {
+			err = b.finish(r, spec, builder)
 		}
-		return b.finish(r, spec, builder)
+		return cmp.Or(err, b.to.settle())
 	})
 	if err != nil {
 		return nil, err

@@ -9,11 +9,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/internal/noise"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
-
-// sendBytes is how much is written before the disk is asked to take it.
-const sendBytes = 16 << 20
 
 // A writer writes a bundle as its images are read, each chunk once.
 type writer struct {
@@ -21,7 +19,7 @@ type writer struct {
 	file   *os.File
 	out    *bufio.Writer // to file
 	bytes  uint64        // of data written
-	sent   uint64        // of these, what the disk was asked to take
+	disk   writeback     // of file
 	stored []uint32      // as index.Stored
 	plain  bool          // chunks are stored as they are
 
@@ -30,9 +28,9 @@ type writer struct {
 }
 
 // newWriter starts the bundle that is to be at path in the empty file f. What is written
-// is f's after finish.
+// is f's after finish; settle must be called in any case.
 func newWriter(path string, f *os.File, plain bool) *writer {
-	w := &writer{path: path, file: f, out: bufio.NewWriterSize(f, blockBytes), plain: plain, seen: map[manifest.Digest]struct{}{}}
+	w := &writer{path: path, file: f, disk: newWriteback(f), out: bufio.NewWriterSize(f, blockBytes), plain: plain, seen: map[manifest.Digest]struct{}{}}
 	_, _ = w.out.Write(make([]byte, headerBytes)) // finish fills it in; an error comes again
 	return w
 }
@@ -52,7 +50,7 @@ func (w *writer) packer() packer {
 		panic(err) // its options are wrong
 	}
 	return func(k manifest.Chunk, data, buf []byte) []byte {
-		if w.holds(k.Digest) {
+		if noise.Is(data) || w.holds(k.Digest) {
 			return buf
 		}
 		if buf = z.EncodeAll(data, buf); len(buf) > len(data)-len(data)*SavePermille/1000 || len(buf) >= len(data) {
@@ -98,13 +96,20 @@ func (w *writer) take(b *block) error {
 // write appends to the data.
 func (w *writer) write(part []byte) error {
 	w.bytes += uint64(len(part))
-	if _, err := w.out.Write(part); err != nil {
+	_, err := w.out.Write(part)
+	if err == nil {
+		err = w.disk.grown(headerBytes + int64(w.bytes) - int64(w.out.Buffered()))
+	}
+	if err != nil {
 		return fmt.Errorf("write %s: %w", w.path, err)
 	}
-	// The file is synced at its end, and would keep everybody waiting then.
-	if w.bytes-w.sent >= sendBytes {
-		startWriteback(w.file, int64(w.sent), int64(w.bytes-w.sent))
-		w.sent = w.bytes
+	return nil
+}
+
+// settle returns when nothing works on the file any more.
+func (w *writer) settle() error {
+	if err := w.disk.wait(); err != nil {
+		return fmt.Errorf("write %s: %w", w.path, err)
 	}
 	return nil
 }
