@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"time"
 )
 
@@ -36,7 +37,8 @@ func init() { // a literal would refer to itself
 		{"bulk", "whole nodes, 128 MiB to 6 robots over links of 2 MiB/s that gossip and Raft share", (*bench).bulk},
 		{"rollout-4", "whole nodes from the command on, 32 MiB to 4 robots, every uplink 20 Mbit/s", rollouts(32, 4, 20)},
 		{"rollout-12", "the same to 12 robots", rollouts(32, 12, 20)},
-		{"rollout-4-fast", "the same, 128 MiB to 4 robots, every uplink 100 Mbit/s", rollouts(128, 4, 100)},
+		{"rollout-12-slow", "the same at 10 Mbit/s, for machines whose processors 12 robots fill at 20", rollouts(32, 12, 10)},
+		{"rollout-4-fast", "whole nodes, 128 MiB to 4 robots, every uplink 100 Mbit/s", rollouts(128, 4, 100)},
 		{"large", "whole nodes, 1.6 GiB of noise to 4 robots, then the same with 40 changes", (*bench).large},
 		{"forecast", "five rollouts of whole nodes, each beside what netsim says of it", (*bench).forecasts},
 		{"build", "release build of a tree of 1 GiB, against hashing it", (*bench).building},
@@ -121,15 +123,16 @@ func contains(all []string, one string) bool {
 
 func (b *bench) printRace(setups []setup, runs [][]result, loads []string) error {
 	var t table
-	t.add("system", "time", "x bound", "seed x", "seed wire x", "dup %", "CPU s/GiB", "of it command", "peak MiB", "times of all rounds", "load")
+	t.add("system", "time", "x bound", "seed x", "seed wire x", "dup %", "CPU s/GiB", "of it command", "peak MiB", "busy %", "times of all rounds", "load")
 	for i, s := range setups {
 		m := medians(runs[i])
 		times := ""
 		for _, r := range runs[i] {
 			times += fmt.Sprintf("%.2f ", r.seconds)
 		}
+		busy := 100 * m.cpuPerGiB * s.delivered() / (1 << 30) / m.seconds / float64(runtime.NumCPU())
 		t.add(s.system.name, number(m.seconds, 2)+" s", number(m.ratio, 3), number(m.seedTimes, 3), number(m.wire, 3),
-			number(m.duplicates, 2), number(m.cpuPerGiB, 2), number(m.commandPerGiB, 2), number(m.peakRSS, 0), times, loads[i])
+			number(m.duplicates, 2), number(m.cpuPerGiB, 2), number(m.commandPerGiB, 2), number(m.peakRSS, 0), number(busy, 0), times, loads[i])
 	}
 	return t.print(b.out)
 }
