@@ -3,6 +3,7 @@ package schedule
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -52,7 +53,7 @@ func TestFewOffersAtATime(t *testing.T) {
 		o.Join(Peer(rune('a'+i)), nil)
 	}
 	first := o.Next()
-	require.Len(t, first, MaxOpenOffers)
+	require.Len(t, first, freshOffers)
 	require.Empty(t, o.Next())
 	o.Has(first[0].Peer, []uint32{uint32(first[0].Piece)})
 	require.Len(t, o.Next(), 1)
@@ -65,6 +66,29 @@ func TestFewOffersAtATime(t *testing.T) {
 	for _, of := range more {
 		require.False(t, offered[of.Piece], "piece %d is on its way", of.Piece)
 	}
+	require.NoError(t, o.check())
+}
+
+// Slow members keep their offers, and those who keep pace get as many as before.
+func TestTheOvertakenLeaveRoomForOffers(t *testing.T) {
+	const pieces, slow = 100, freshOffers - 1
+	o := NewOffers(pieces, rand.New(rand.NewPCG(1, 2)))
+	o.Mine(all(pieces))
+	for i := range slow {
+		o.Join(Peer(fmt.Sprint("slow ", i)), nil)
+	}
+	require.Len(t, o.Next(), freshOffers)
+	o.Leave("slow 0") // with one offer or two
+	for i := range 12 {
+		o.Join(Peer(fmt.Sprint("quick ", i)), nil)
+	}
+	var open []Offer
+	for range 2 * freshOffers {
+		open = append(open, slices.DeleteFunc(o.Next(), func(of Offer) bool { return of.Peer >= "slow" })...)
+		o.Has(open[0].Peer, []uint32{uint32(open[0].Piece)})
+		open = open[1:]
+	}
+	require.GreaterOrEqual(t, len(open)+len(o.Next()), freshOffers)
 	require.NoError(t, o.check())
 }
 

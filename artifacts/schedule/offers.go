@@ -16,6 +16,10 @@ const (
 	// enough to keep the seed's link busy. Were more asked for at once, all of them would
 	// arrive late, and nobody would have anything to pass on for seconds.
 	MaxOpenOffers = 16
+	// freshOffers is how many of these may be with peers that others have not overtaken by as many
+	// pieces: while all keep pace, more would only wait for the seed's send slots. It holds until
+	// the first Again.
+	freshOffers = 7
 	// offerPatience is how many pieces others take before what is offered to a peer that takes
 	// none counts no more: it is off, slow or hostile, and holds nobody up.
 	offerPatience = 2 * MaxOpenOffers
@@ -36,6 +40,7 @@ type Offers struct {
 	copies       []int           // downloaders that hold each piece, joined or not
 	outstanding  []int           // downloaders that each piece is offered to now
 	taken        int             // offers that were taken, by all
+	stalled      bool            // Again was called
 	peers        map[Peer]*downloader
 	order        []Peer
 	rand         *rand.Rand
@@ -185,6 +190,7 @@ func (o *Offers) Next() []Offer { return o.offer(o.due) }
 // there is nothing left for others, whoever holds the missing pieces does not pass them on: the
 // others may have left it out for its lies, or cannot reach it.
 func (o *Offers) Again() []Offer {
+	o.stalled = true
 	for _, t := range o.peers {
 		t.waiting = o.taken - offerPatience
 	}
@@ -194,10 +200,10 @@ func (o *Offers) Again() []Offer {
 	return o.offer(o.lacking)
 }
 
-// open is how many offers are outstanding with those who take some.
-func (o *Offers) open() (n int) {
+// open is how many offers are outstanding with those whom others have overtaken by fewer pieces than patience.
+func (o *Offers) open(patience int) (n int) {
 	for _, t := range o.peers {
-		if o.taken-t.waiting < offerPatience {
+		if o.taken-t.waiting < patience {
 			n += t.offered.Count()
 		}
 	}
@@ -215,7 +221,7 @@ func (o *Offers) Lacking() bool {
 // offer offers pieces out of those that make sense, one after the other.
 func (o *Offers) offer(sense func() manifest.Bitmap) []Offer {
 	var out []Offer
-	for o.open() < MaxOpenOffers {
+	for o.open(offerPatience) < MaxOpenOffers && (o.stalled || o.open(freshOffers) < freshOffers) {
 		of, ok := o.choose(sense())
 		if !ok {
 			break
