@@ -247,7 +247,7 @@ func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship) error
 	if err != nil {
 		return err
 	}
-	if err := sleepUntil(ctx, time.Now().Add(o.starting)); err != nil {
+	if err := sleepUntil(ctx, asked.Add(o.starting)); err != nil { // the command opens its key meanwhile
 		return err
 	}
 	n, err := o.on()

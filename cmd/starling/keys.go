@@ -225,7 +225,7 @@ func (c *cli) askFor(path string, data []byte) (openedKey, error) {
 
 // try opens a file with one passphrase, and remembers both if that is right.
 func (c *cli) try(path string, data, passphrase []byte) (openedKey, error) {
-	key, role, err := trust.OpenKey(data, passphrase)
+	key, role, err := c.ahead.open(data, passphrase)
 	if err != nil {
 		return openedKey{}, fmt.Errorf("open %s: %w", path, err)
 	}

@@ -41,6 +41,7 @@ type cli struct {
 	signal context.Context  // ends when the process is told to end: a prompt waits for that beside the answer
 	time   *pausableTimeout // of the command; nil is as long as it takes
 	opened []openedKey      // the key files that were opened by a passphrase
+	ahead  *keyAhead        // the one that is opened before it is needed; nil is none
 	dated  bool             // it was said that the clock is behind
 	asked  *api.Client      // the last that the command talked to; nil is none
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -33,6 +34,7 @@ carries it through by itself, also when this laptop is gone.`,
 			if (len(args) == 1) == (file != "") {
 				return usageError(errPlanArgs.Error())
 			}
+			c.openAhead(trust.RoleOperator)
 			v, err := c.look(cmd.Context())
 			if err != nil {
 				return err
