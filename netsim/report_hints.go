@@ -72,6 +72,9 @@ func hintCutShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Durat
 	if len(x.Without) > 0 && !slices.ContainsFunc(x.Without, func(l Left) bool { return l.Why != isOff }) {
 		return "" // time does not switch them on
 	}
+	if p.Transfer.OnlyWhen&rollout.WhenCharging != 0 {
+		return fmt.Sprintf("robots fetch %s only when they charge, and nobody says that of a simulated one: leave charging out of only_when to see what follows", x.Release)
+	}
 	soak := patienceOf(p)
 	left := lasts.Seconds() - x.began()
 	if soak.Seconds() > left {

@@ -144,6 +144,8 @@ func TestHints(t *testing.T) {
 	p.WaveGate.SoakSeconds = 60
 	require.Contains(t, hintCutShort(r, x, p, 10*time.Minute), "still in wave 1 when the run ended")
 	require.Empty(t, hintCutShort(r, x, p, time.Hour), "the run was over before its time")
+	p.Limit(rollout.Transfer{OnlyWhen: rollout.WhenCharging})
+	require.Contains(t, hintCutShort(r, x, p, 10*time.Minute), "leave charging out of only_when", "no duration is long enough")
 	require.Empty(t, hintWideFailure(r, x, p), "it was held in the canary stage")
 	require.Empty(t, hintBriefCanary(r, x, p))
 
