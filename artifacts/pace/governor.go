@@ -7,6 +7,9 @@ const (
 	// keep two queues filled that it passes, one on its way and one on its answer's. On a lan
 	// it is lost after 500 ms.
 	probeSlack = 200 * time.Millisecond
+	// loneSlack takes its place for a probe that follows one in time. Queues that are full for a
+	// moment, the other member's maybe, harm nobody, and a halving costs a seed's whole swarm 2.5 s.
+	loneSlack = 2 * probeSlack
 	// minCutInterval is the least time between two halvings: as long as until the next
 	// probe, which shows what the last one did.
 	minCutInterval = 2 * time.Second
@@ -34,6 +37,7 @@ type Governor struct {
 	at, lastCut time.Time
 	sent        int64
 	lastStrain  Strain
+	wasLate     bool // the last probe, by probeSlack
 }
 
 // Step takes how many bytes of bulk have been sent in all, and how the members fare,
@@ -59,11 +63,21 @@ func (g *Governor) Step(now time.Time, sent int64, s Strain) int64 {
 	return int64(g.limit)
 }
 
-// congested reports whether there is news, and it is bad: a probe took more than twice
-// its usual time, or this node has become worse.
+// congested takes the news, and reports whether it is bad: a probe was very late, a second one
+// in a row was late, or this node has become worse.
 func (g *Governor) congested(s Strain) bool {
-	late := s.Probes != g.lastStrain.Probes && s.Least > 0 && s.Trip > 2*s.Least && s.Trip-s.Least >= probeSlack
-	return late || s.Score > g.lastStrain.Score
+	bad := s.Score > g.lastStrain.Score
+	if s.Probes != g.lastStrain.Probes && s.Least > 0 {
+		late := s.lateBy(probeSlack)
+		bad = bad || late && g.wasLate || s.lateBy(loneSlack)
+		g.wasLate = late
+	}
+	return bad
+}
+
+// lateBy reports whether the newest probe took more than twice its usual time, and slack more.
+func (s Strain) lateBy(slack time.Duration) bool {
+	return s.Trip > 2*s.Least && s.Trip-s.Least >= slack
 }
 
 // halve halves what is sent, not what might be.

@@ -212,14 +212,26 @@ func TestGovernor(t *testing.T) {
 		"two queues kept filled":       {func(int) Strain { return Strain{Trip: 150 * time.Millisecond, Least: 20 * time.Millisecond} }, map[int]int64{30: 0}},
 		"far, and no slower than ever": {func(int) Strain { return Strain{Trip: 900 * time.Millisecond, Least: 800 * time.Millisecond} }, map[int]int64{30: 0}},
 		"a member never heard before":  {func(int) Strain { return Strain{Trip: time.Second} }, map[int]int64{30: 0}},
-		"late once": {func(i int) Strain {
-			if i == 5 {
+		"late now and then": {func(i int) Strain {
+			if i%2 == 1 {
+				return late
+			}
+			return well
+		}, map[int]int64{1: 0, 3: 0, 29: 0}},
+		"late twice in a row": {func(i int) Strain {
+			if i == 4 || i == 5 {
 				return late
 			}
 			return well
 		}, map[int]int64{4: 0, 5: 512, 10: 768, 15: 0, 30: 0}},
+		"very late once": {func(i int) Strain {
+			if i == 5 {
+				return Strain{Trip: 450 * time.Millisecond, Least: 20 * time.Millisecond}
+			}
+			return well
+		}, map[int]int64{4: 0, 5: 512, 10: 768, 15: 0, 30: 0}},
 		"late for long": {func(i int) Strain {
-			if i >= 5 && i < 60 {
+			if i >= 4 && i < 60 {
 				return late
 			}
 			return well
