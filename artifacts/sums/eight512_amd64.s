@@ -4,6 +4,26 @@
 // The steps of eight lanes with AVX-512, which rotates, and joins three words in any way, in one instruction.
 // Registers stay 256 bits wide: more than eight chunks are seldom at hand.
 
+// The schedule stays in the sixteen further registers.
+#define W0 Y16
+#define W1 Y17
+#define W2 Y18
+#define W3 Y19
+#define W4 Y20
+#define W5 Y21
+#define W6 Y22
+#define W7 Y23
+#define W8 Y24
+#define W9 Y25
+#define W10 Y26
+#define W11 Y27
+#define W12 Y28
+#define W13 Y29
+#define W14 Y30
+#define W15 Y31
+
+#define PUT(y, w) VPSHUFB swap<>(SB), y, w
+
 // Tables of truth for VPTERNLOGD; Ch and Maj are those of §4.1.2.
 #define XOR $0x96
 #define CH  $0xca
@@ -16,25 +36,22 @@
 	VPRORD     $(n3), x, Y15 \
 	VPTERNLOGD XOR, Y15, Y14, sum
 
-// SMALL is σ of word i of the schedule, in sum.
-#define SMALL(n1, n2, shift, i, sum) \
-	VMOVDQU    W(i), Y13          \
-	VPSRLD     $(shift), Y13, sum \
-	VPRORD     $(n1), Y13, Y14    \
-	VPRORD     $(n2), Y13, Y15    \
-	VPTERNLOGD XOR, Y15, Y14, sum
+// SMALL adds σ of x to sum.
+#define SMALL(n1, n2, shift, x, sum) \
+	VPSRLD     $(shift), x, Y8   \
+	VPRORD     $(n1), x, Y12     \
+	VPRORD     $(n2), x, Y13     \
+	VPTERNLOGD XOR, Y13, Y12, Y8 \
+	VPADDD     Y8, sum, sum
 
-#define MAKE(i) \
-	SMALL(7, 18, 3, i+1, Y8)    \
-	SMALL(17, 19, 10, i+14, Y9) \
-	VPADDD  W(i), Y8, Y8        \
-	VPADDD  W(i+9), Y9, Y9      \
-	VPADDD  Y9, Y8, Y8          \
-	VMOVDQU Y8, W(i)
+#define MAKE(w16, w15, w7, w2) \
+	VPADDD w7, w16, w16       \
+	SMALL(7, 18, 3, w15, w16) \
+	SMALL(17, 19, 10, w2, w16)
 
-#define ROUND(i, a, b, c, d, e, f, g, h) \
+#define ROUND(i, w, a, b, c, d, e, f, g, h) \
 	VPADDD.BCST (4*i)(R13), h, h \
-	VPADDD      Y8, h, h         \
+	VPADDD      w, h, h          \
 	VMOVDQA     e, Y10           \
 	VPTERNLOGD  CH, g, f, Y10    \
 	VPADDD      Y10, h, h        \
@@ -48,5 +65,5 @@
 	VPADDD      Y11, h, h
 
 // func blocksOfEight512(states *[8][8]uint32, data *[8]*byte, n int)
-TEXT ·blocksOfEight512(SB), 0, $512-24
+TEXT ·blocksOfEight512(SB), NOSPLIT, $0-24
 	BLOCKS

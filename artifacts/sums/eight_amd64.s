@@ -3,6 +3,28 @@
 
 // The steps of eight lanes with AVX2.
 
+// The schedule lies on the stack.
+#define W0 0(SP)
+#define W1 32(SP)
+#define W2 64(SP)
+#define W3 96(SP)
+#define W4 128(SP)
+#define W5 160(SP)
+#define W6 192(SP)
+#define W7 224(SP)
+#define W8 256(SP)
+#define W9 288(SP)
+#define W10 320(SP)
+#define W11 352(SP)
+#define W12 384(SP)
+#define W13 416(SP)
+#define W14 448(SP)
+#define W15 480(SP)
+
+#define PUT(y, w) \
+	VPSHUFB swap<>(SB), y, y \
+	VMOVDQU y, w
+
 // XORROT adds x, rotated right by n bits, to sum, without carries.
 #define XORROT(n, x, sum) \
 	VPSRLD $(n), x, Y14    \
@@ -18,24 +40,24 @@
 	XORROT(n2, x, sum)      \
 	XORROT(n3, x, sum)
 
-// SMALL is σ of word i of the schedule, in sum.
-#define SMALL(n1, n2, shift, i, sum) \
-	VMOVDQU W(i), Y13          \
+// SMALL is σ of w, in sum.
+#define SMALL(n1, n2, shift, w, sum) \
+	VMOVDQU w, Y13             \
 	VPSRLD  $(shift), Y13, sum \
 	XORROT(n1, Y13, sum)       \
 	XORROT(n2, Y13, sum)
 
-#define MAKE(i) \
-	SMALL(7, 18, 3, i+1, Y8)    \
-	SMALL(17, 19, 10, i+14, Y9) \
-	VPADDD  W(i), Y8, Y8        \
-	VPADDD  W(i+9), Y9, Y9      \
-	VPADDD  Y9, Y8, Y8          \
-	VMOVDQU Y8, W(i)
+#define MAKE(w16, w15, w7, w2) \
+	SMALL(7, 18, 3, w15, Y8)  \
+	SMALL(17, 19, 10, w2, Y9) \
+	VPADDD  w16, Y8, Y8       \
+	VPADDD  w7, Y9, Y9        \
+	VPADDD  Y9, Y8, Y8        \
+	VMOVDQU Y8, w16
 
-#define ROUND(i, a, b, c, d, e, f, g, h) \
+#define ROUND(i, w, a, b, c, d, e, f, g, h) \
 	VPBROADCASTD (4*i)(R13), Y9 \
-	VPADDD       Y8, h, h       \
+	VPADDD       w, h, h        \
 	VPADDD       Y9, h, h       \
 	VPXOR        f, g, Y10      \
 	VPAND        e, Y10, Y10    \
