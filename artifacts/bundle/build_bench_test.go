@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -56,20 +57,20 @@ func (f invertedFile) Read(p []byte) (int, error) {
 }
 
 // BenchmarkBuild makes a release of a tree and looks for what is odd there, in turns with tar
-// piped into zstd -1 of all processors. x-zstd is how many times as long it takes.
+// piped into zstd -1 of all processors. x-zstd is how many times as long it takes, by the medians.
 func BenchmarkBuild(b *testing.B) {
 	dir, bytes := robotTree(b)
 	out := filepath.Join(b.TempDir(), "out")
 	_, key, err := ed25519.GenerateKey(nil)
 	require.NoError(b, err)
 	spec := Spec{Component: "app", Version: "1", Counter: 1, Variants: []VariantSpec{{Name: "all", Path: dir, Run: []string{"bin/go"}}}}
-	var ours, theirs time.Duration
+	var ours, theirs []time.Duration
 	for b.Loop() {
 		require.NoError(b, errors.Join(os.RemoveAll(out+".zst"), os.RemoveAll(out+".star")))
 		unix.Sync()
 		start := time.Now()
 		said, err := exec.CommandContext(b.Context(), "sh", "-c", `tar -c -C "$0" . | zstd -q -1 -T0 -f -o "$1"`, dir, out+".zst").CombinedOutput()
-		theirs += time.Since(start)
+		theirs = append(theirs, time.Since(start))
 		require.NoError(b, err, "%s", said)
 
 		unix.Sync() // else the build's own sync would wait for what zstd has left to the kernel
@@ -78,7 +79,7 @@ func BenchmarkBuild(b *testing.B) {
 		_, err = spec.Examined.Examine(dir, Reading{})
 		require.NoError(b, err)
 		_, err = Build(b.Context(), spec, key, out+".star", nil)
-		ours += time.Since(start)
+		ours = append(ours, time.Since(start))
 		require.NoError(b, err)
 	}
 	star, err := os.Stat(out + ".star")
@@ -86,7 +87,8 @@ func BenchmarkBuild(b *testing.B) {
 	require.NoError(b, errors.Join(err, errZst))
 	b.ReportMetric(float64(star.Size())/float64(zst.Size()), "x-size")
 	b.SetBytes(bytes)
-	b.ReportMetric(ours.Seconds()/float64(b.N), "build-s")
-	b.ReportMetric(theirs.Seconds()/float64(b.N), "zstd-s")
-	b.ReportMetric(ours.Seconds()/theirs.Seconds(), "x-zstd")
+	median := func(all []time.Duration) float64 { return slices.Sorted(slices.Values(all))[len(all)/2].Seconds() }
+	b.ReportMetric(median(ours), "build-s")
+	b.ReportMetric(median(theirs), "zstd-s")
+	b.ReportMetric(median(ours)/median(theirs), "x-zstd")
 }

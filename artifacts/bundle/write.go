@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"os"
 	"sync"
@@ -30,7 +31,7 @@ type writer struct {
 // newWriter starts the bundle that is to be at path in the empty file f. What is written
 // is f's after finish; settle must be called in any case.
 func newWriter(path string, f *os.File, plain bool) *writer {
-	w := &writer{path: path, file: f, disk: newWriteback(f), out: bufio.NewWriterSize(f, blockBytes), plain: plain, seen: map[manifest.Digest]struct{}{}}
+	w := &writer{path: path, file: f, disk: newWriteback(f), out: bufio.NewWriterSize(f, blockBytes/2), plain: plain, seen: map[manifest.Digest]struct{}{}}
 	_, _ = w.out.Write(make([]byte, headerBytes)) // finish fills it in; an error comes again
 	return w
 }
@@ -67,30 +68,39 @@ func newEncoder() (*zstd.Encoder, error) {
 		zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
 }
 
-// take writes the chunks of b that are new.
+// take writes the chunks of b that are new. Those that follow each other and stay as they are go in
+// one write, which passes the buffer by if it is long.
 func (w *writer) take(b *block) error {
-	data := b.data
+	from, to := 0, 0 // what of b.data is still to be written as it is
 	for i, k := range b.chunks {
-		part := data[:k.Bytes]
-		data = data[k.Bytes:]
-		if w.holds(k.Digest) {
-			continue
-		}
-		if len(w.stored) == MaxChunks {
+		var instead []byte
+		switch {
+		case w.holds(k.Digest):
+		case len(w.stored) == MaxChunks:
 			return fmt.Errorf("%w: more than %d different chunks; make two components of it", canonical.ErrTooLarge, MaxChunks)
+		case len(b.packed[i]) == 0:
+			w.list(k.Digest, k.Bytes)
+			to += int(k.Bytes)
+			continue
+		default:
+			instead = b.packed[i]
+			w.list(k.Digest, uint32(len(instead)))
 		}
-		if len(b.packed[i]) > 0 {
-			part = b.packed[i]
-		}
-		if err := w.write(part); err != nil {
+		if err := cmp.Or(w.write(b.data[from:to]), w.write(instead)); err != nil {
 			return err
 		}
-		w.mu.Lock()
-		w.seen[k.Digest] = struct{}{}
-		w.mu.Unlock()
-		w.stored = append(w.stored, uint32(len(part)))
+		to += int(k.Bytes)
+		from = to
 	}
-	return nil
+	return w.write(b.data[from:to])
+}
+
+// list notes the next chunk of the data, which takes so many bytes there.
+func (w *writer) list(d manifest.Digest, stored uint32) {
+	w.mu.Lock()
+	w.seen[d] = struct{}{}
+	w.mu.Unlock()
+	w.stored = append(w.stored, stored)
 }
 
 // write appends to the data.

@@ -25,8 +25,9 @@ func TestWritebackLosesNoError(t *testing.T) {
 				}
 				for _, bytes := range []int64{1, sendBytes, syncBytes, 3 * syncBytes} { // a second sync would never end
 					require.NoError(t, w.grown(bytes))
+					synctest.Wait()
 				}
-				require.EqualValues(t, 3*syncBytes, sent)
+				require.EqualValues(t, syncBytes, sent)
 				disk <- errDisk
 				synctest.Wait()
 				require.ErrorIs(t, hear(&w), errDisk)
