@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -23,8 +24,12 @@ import (
 // A forecast is a rollout that is both done and simulated.
 type forecast struct{ robots, mbits, sizeMiB, lossPercent int }
 
+func (c forecast) name() string {
+	return fmt.Sprintf("%d-robots-%dmbit-%dmib-loss%d", c.robots, c.mbits, c.sizeMiB, c.lossPercent)
+}
+
 // forecastScenario is the fleet of newFleet, with the plan of rolloutStart.
-const forecastScenario = `name: %[1]d-robots-%[2]dmbit-%[3]dmib-loss%[4]d
+const forecastScenario = `name: %[8]s
 about: Robots on a switch, with limited uplinks.
 world: {links: [{from: all, to: all, rate: %[2]dMbit/s, loss: %[4]d%%, latency: 50us}]}
 fleet: [{name: r, count: %[1]d, device: {hash: %[7]dMiB, flash: 1GiB}}]
@@ -48,11 +53,18 @@ func (b *bench) forecasts(ctx context.Context) error {
 	if err := errors.Join(canUseNetns(), missing); err != nil {
 		return fmt.Errorf("%w: %w", errSkip, err)
 	}
-	for _, c := range []forecast{{4, 20, 32, 0}, {4, 20, 32, 2}, {12, 20, 32, 0}, {12, 20, 32, 2}, {4, 100, 128, 0}} {
+	var others []string
+	all := []forecast{{4, 20, 32, 0}, {4, 20, 32, 2}, {12, 20, 32, 0}, {12, 20, 32, 2}, {4, 100, 128, 0}}
+	for _, c := range all {
 		c.sizeMiB = max(1, c.sizeMiB/b.scale)
-		if err := b.forecast(ctx, c); err != nil {
+		if b.only != "" && b.only != c.name() {
+			others = append(others, c.name())
+		} else if err := b.forecast(ctx, c); err != nil {
 			return err
 		}
+	}
+	if len(others) == len(all) {
+		return fmt.Errorf("-only %s: there are %s", b.only, strings.Join(others, ", "))
 	}
 	return nil
 }
@@ -72,7 +84,7 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 	}
 	data, err := json.Marshal(map[string]any{"schema": "starling.measured/v1", "runs": runs, "starts": starts.fetching})
 	measured, scenario := filepath.Join(b.dir, "real.json"), filepath.Join(b.dir, "forecast.yaml")
-	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*trimmedMean(starts.decided)), beforeStart, hashRate(c.robots)>>20)
+	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*trimmedMean(starts.decided)), beforeStart, hashRate(c.robots)>>20, c.name())
 	if err := errors.Join(err, os.WriteFile(measured, data, 0o644), os.WriteFile(scenario, text, 0o644)); err != nil {
 		return err
 	}

@@ -42,6 +42,8 @@ type bench struct {
 	older, newer string
 	// command is another build of the starling command for the cases "rollout-…"; empty is none.
 	command string
+	// only is the name of the one rollout that the case "forecast" does; empty is all.
+	only string
 }
 
 func main() {
@@ -65,6 +67,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	flags.StringVar(&b.older, "old", "", "a directory: the old version of a pair of your own for the case delta")
 	flags.StringVar(&b.newer, "new", "", "the new version")
 	flags.StringVar(&b.command, "command", "", "another build of the starling command, which takes turns with this one in the cases rollout-*")
+	flags.StringVar(&b.only, "only", "", "one rollout of the case forecast, by the name that it prints")
 	list := flags.Bool("list", false, "list the cases")
 	if err := flags.Parse(args); err != nil {
 		return err
