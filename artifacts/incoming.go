@@ -34,10 +34,16 @@ type incoming struct {
 	holds   manifest.Bitmap // what the peer says that it has
 	flowing bool            // a piece has begun, and none has ended since
 
-	batch []byte    // chunks that are not written yet, one after the other; at most batchBytes
-	first int       // the chunk at the start of run
+	// batch is chunks that are not written yet, one after the other, with room for whole chunks that
+	// follow; at most batchBytes. It lies in lease, or without one in own; nil is none.
+	batch []byte
+	lease *lease
+	own   []byte
+	aside []byte // what is read into that cannot join the batch
+
+	first int       // the chunk at the start of batch
 	next  int       // the chunk that would follow
-	since time.Time // when the first of run came
+	since time.Time // when the first of batch came
 	last  time.Time // when a chunk came last
 
 	took time.Duration // how long the last chunk was waited for
@@ -61,16 +67,57 @@ func (in *incoming) begin(ctx context.Context, chunk uint32) {
 // end is told that a piece has ended, whole or not.
 func (in *incoming) end(ctx context.Context) error {
 	if in.flowing {
-		in.fastPiece = time.Since(in.began) < fastPieceTime*time.Duration(in.came)/batchBytes
+		in.fastPiece = in.came > 0 && in.last.Sub(in.began) < fastPieceTime*time.Duration(in.came)/batchBytes
 	}
 	in.flowing = false
 	return in.flush(ctx)
 }
 
-// place is where the bytes of the next chunk are read to: behind the batch, which they are likely to join.
-func (in *incoming) place(bytes int) []byte {
-	in.batch = slices.Grow(in.batch, bytes)
-	return in.batch[len(in.batch):][:bytes]
+// place is where so many bytes of chunk n are read to: behind the batch, if they can join it.
+func (in *incoming) place(n, bytes int) []byte {
+	if len(in.batch) == 0 && in.s.f.h.pieceOf(n) >= 0 {
+		in.open(n)
+	}
+	if n == in.next && bytes <= len(in.room()) {
+		return in.room()[:bytes]
+	}
+	in.aside = slices.Grow(in.aside[:0], bytes)
+	return in.aside[:bytes]
+}
+
+func (in *incoming) room() []byte { return in.batch[len(in.batch):cap(in.batch)] }
+
+// open makes the empty batch begin with chunk n. On a fast link it has room for those that follow in
+// the piece. It lies among the recent chunks if others fetch from here.
+func (in *incoming) open(n int) {
+	if in.batch != nil && in.first == n {
+		return
+	}
+	in.close(0)
+	f := in.s.f
+	p, bytes := f.h.pieces[f.h.pieceOf(n)], int(f.h.chunks[n].Bytes)
+	for _, c := range f.h.chunks[n+1 : p.First+p.Count] {
+		if !in.fastPiece && in.took >= batchTime || bytes+int(c.Bytes) > batchBytes {
+			break
+		}
+		bytes += int(c.Bytes)
+	}
+	if f.h.hasDownloaders() {
+		in.lease, in.batch = f.recentChunks.lease(bytes)
+	}
+	if in.lease == nil {
+		in.own = slices.Grow(in.own, bytes)
+		in.batch = in.own[:0:bytes]
+	}
+	in.first, in.next = n, n
+}
+
+// close ends the batch, of whose chunks the first so many are verified.
+func (in *incoming) close(held int) {
+	if in.lease != nil {
+		in.s.f.recentChunks.settle(in.lease, in.first, in.s.f.h.chunks[in.first:][:held])
+	}
+	in.lease, in.batch = nil, nil
 }
 
 // data takes one chunk. What it is may be found out later, in flush.
@@ -84,7 +131,7 @@ func (in *incoming) data(ctx context.Context, d wire.Data) error {
 	if s.f.store.HasChunk(n) {
 		return nil // came from somebody else meanwhile
 	}
-	data, err := s.f.x.codec.unpack(d, int(s.f.store.Manifest().Chunks[n].Bytes), &in.raw)
+	data, err := s.f.x.codec.unpack(d, int(s.f.h.chunks[n].Bytes), &in.raw)
 	if err != nil {
 		return errors.Join(&wrongChunk{n}, in.flush(ctx))
 	}
@@ -94,24 +141,21 @@ func (in *incoming) data(ctx context.Context, d wire.Data) error {
 		fast, longest = true, fastPieceTime
 	}
 	in.took, in.last = min(now.Sub(in.last), now.Sub(asked), stallTimeout), now
-	if len(in.batch) > 0 && (n != in.next || len(in.batch)+len(data) > batchBytes) {
+	if n != in.next { // so data is not in the batch's room
 		if err := in.flush(ctx); err != nil {
 			return err
 		}
 	}
-	if !fast && len(in.batch) == 0 {
-		return in.take(ctx, n, n+1, data)
+	first := len(in.batch) == 0
+	if first {
+		in.open(n)
+		in.since = now
 	}
-	if len(in.batch) == 0 {
-		in.first, in.since = n, now
+	if room := in.room(); &room[0] != &data[0] { // see place
+		copy(room, data)
 	}
-	if room := in.batch[len(in.batch):cap(in.batch)]; len(room) >= len(data) && &room[0] == &data[0] { // see place
-		in.batch = in.batch[:len(in.batch)+len(data)]
-	} else {
-		in.batch = append(in.batch, data...)
-	}
-	in.next = n + 1
-	if now.Sub(in.since) >= longest {
+	in.batch, in.next = in.batch[:len(in.batch)+len(data)], n+1
+	if first && !fast || len(in.room()) == 0 || now.Sub(in.since) >= longest {
 		return in.flush(ctx)
 	}
 	return nil
@@ -120,29 +164,18 @@ func (in *incoming) data(ctx context.Context, d wire.Data) error {
 // flush verifies and writes what was gathered.
 func (in *incoming) flush(ctx context.Context) error {
 	if len(in.batch) == 0 {
+		in.close(0)
 		return nil
 	}
-	data := in.batch
-	in.batch = in.batch[:0]
-	return in.take(ctx, in.first, in.next, data)
-}
-
-// take verifies and writes the chunks first to end-1, of which data is the bytes.
-func (in *incoming) take(ctx context.Context, first, end int, data []byte) error {
 	f := in.s.f
-	held, err := f.store.WriteRun(first, data)
-	if held > 0 && f.h.hasDownloaders() {
-		bytes := 0
-		for n := first; n < first+held; n++ {
-			bytes = int(f.store.Manifest().Chunks[n].Bytes)
-			f.recentChunks.put(n, data[:bytes])
-			data = data[bytes:]
-		}
-		in.passOn(first+held-1, bytes)
+	held, err := f.store.WriteRun(in.first, in.batch)
+	in.close(held)
+	if last := in.first + held - 1; held > 0 && f.h.hasDownloaders() {
+		in.passOn(last, int(f.h.chunks[last].Bytes))
 	}
 	switch {
 	case errors.Is(err, manifest.ErrDigest):
-		return &wrongChunk{first + held}
+		return &wrongChunk{in.first + held}
 	case err != nil:
 		return in.s.emit(ctx, func(*fetch) error { return err }) // ends the fetch
 	}

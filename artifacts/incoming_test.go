@@ -51,6 +51,13 @@ func newIncoming(t *testing.T, sample *storetest.Sample) (*incoming, *recordingS
 	return in, s
 }
 
+// inOnePiece is a sample all of whose chunks may be gathered.
+func inOnePiece() *storetest.Sample {
+	sample := storetest.NewSample(1)
+	sample.Manifest.PieceBytes = manifest.MaxPieceBytes
+	return sample
+}
+
 // TestSentIsNotHeld: a piece counts when the store has all of it, whatever its sender says.
 func TestSentIsNotHeld(t *testing.T) {
 	in, _ := newIncoming(t, storetest.NewSample(1))
@@ -76,7 +83,7 @@ func TestSlowLinkDoesNotGather(t *testing.T) {
 // TestGathered sends chunks without a pause, out of order once, and with a pause once.
 func TestGathered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sample := storetest.NewSample(1)
+		sample := inOnePiece()
 		in, s := newIncoming(t, sample)
 		chunks := sample.Manifest.Chunks
 		last := len(chunks) - 1
@@ -109,14 +116,17 @@ func TestGathered(t *testing.T) {
 	})
 }
 
-// TestWrongChunkInRun finds the liar's chunk among right ones, which are kept.
+// TestWrongChunkInRun finds the liar's chunk among right ones, which are kept. It was read to where
+// others are served from, and is not among what they get.
 func TestWrongChunkInRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sample := storetest.NewSample(1)
+		sample := inOnePiece()
 		in, s := newIncoming(t, sample)
+		in.s.f.h.downloaders["another"] = &server{}
 		const bad = 3
 		for n := range 6 {
-			b := bytes.Clone(sample.Chunk(n))
+			b := in.place(n, len(sample.Chunk(n)))
+			copy(b, sample.Chunk(n))
 			if n == bad {
 				b[0] ^= 1
 			}
@@ -127,6 +137,9 @@ func TestWrongChunkInRun(t *testing.T) {
 		require.Equal(t, bad, wrong.chunk)
 		for n := range 6 {
 			require.Equal(t, n < bad, s.HasChunk(n), "chunk %d", n)
+			data, kept := in.s.f.recentChunks.get(n, nil)
+			require.Equal(t, n < bad, kept, "chunk %d", n)
+			require.True(t, !kept || bytes.Equal(sample.Chunk(n), data), "chunk %d has other bytes", n)
 		}
 		require.NoError(t, in.flush(t.Context()), "it is said once")
 	})
@@ -157,4 +170,20 @@ func TestAFastPieceHasTheNextGathered(t *testing.T) {
 		writes(2, fastPieceTime)
 		require.Equal(t, in.s.f.h.pieces[3].Count, writes(3, batchTime))
 	})
+}
+
+// TestNoLeaseOutlivesItsSession ends one within a chunk, after one that nobody asked for and one that was here.
+func TestNoLeaseOutlivesItsSession(t *testing.T) {
+	sample := inOnePiece()
+	in, s := newIncoming(t, sample)
+	in.s.f.h.downloaders["another"] = &server{}
+	require.Len(t, in.place(len(sample.Manifest.Chunks), 9), 9)
+	require.Len(t, in.place(0, 2*batchBytes), 2*batchBytes)
+	_, err := s.WriteRun(0, sample.Chunk(0))
+	require.NoError(t, err)
+	require.NoError(t, in.data(t.Context(), wire.Data{Chunk: 0, Bytes: sample.Chunk(0)}))
+	in.place(1, 9)
+	require.NoError(t, in.flush(t.Context()))
+	l, _ := in.s.f.recentChunks.lease(int(in.s.f.h.bytes))
+	require.NotNil(t, l)
 }

@@ -57,7 +57,9 @@ func (m meteredReader) Read(b []byte) (int, error) {
 	if n == 0 {
 		return n, err
 	}
-	m.heard()
+	if m.heard(); m.shape.unlimited.Load() {
+		return n, err
+	}
 	if e := m.shape.wait(m.ctx, pace.Bulk, "", n); e != nil {
 		return n, e
 	}

@@ -38,7 +38,7 @@ func TestReadAhead(t *testing.T) {
 	const damaged, fresh, gap = 5, 8, 11
 	require.NoError(t, s.Damage(damaged))
 	h.cacheRecent(newRecentChunks(1 << 20))
-	h.recentChunks.put(fresh, sample.Chunk(fresh))
+	h.recentChunks.put(t, fresh, sample.Chunk(fresh))
 	var asked []int
 	for n := range sample.Manifest.Chunks {
 		if n != gap {

@@ -335,7 +335,7 @@ func (s *session) read(ctx context.Context, stream Stream) error {
 	in := &incoming{s: s, limit: frameLimit{pieces: len(s.f.h.pieces)}, holds: hello.Have.Clone()}
 	r.Place = func(chunk uint32, bytes int) []byte {
 		in.begin(ctx, chunk)
-		return in.place(bytes)
+		return in.place(int(chunk), bytes)
 	}
 	s.f.h.setHolds(peerOf(s.peer), in.holds)
 	defer s.f.h.setHolds(peerOf(s.peer), nil)

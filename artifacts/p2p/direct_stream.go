@@ -65,9 +65,13 @@ func (s directStream) CloseWrite() error {
 // stream has ended nobody waits for it: that may take as long as linger does.
 func (d *direct) acquire(token chan struct{}) error {
 	select {
-	case <-d.ended:
-		return network.ErrReset
-	case token <- struct{}{}:
+	case token <- struct{}{}: // nearly always, and for each record: without a choice it costs less
+	default:
+		select {
+		case <-d.ended:
+			return network.ErrReset
+		case token <- struct{}{}:
+		}
 	}
 	if isDone(d.ended) {
 		<-token
