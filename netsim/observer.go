@@ -200,8 +200,11 @@ func (w *World) onOrder(o *order.Order) {
 	opened := []string(nil)
 	if r := o.Rollout; r != nil {
 		opened = w.members(r.Opened)
-		w.truth.note("swarm", "order", "%s: rollout %d of %s: %s in %s, open %v%s",
-			o.Pointer(), r.ID, w.refOf(r.Component, r.Release.Version), r.Status, stageOf(r), w.members(r.Open), because(w.nameRobots(r.Reason)))
+		stands := standing(r.Status.String(), stageOf(r))
+		if open := w.members(r.Open); len(open) > 0 {
+			stands += fmt.Sprintf(", open %v", open)
+		}
+		w.truth.note("swarm", "order", "%s: rollout %d of %s: %s%s", o.Pointer(), r.ID, w.refOf(r.Component, r.Release.Version), stands, because(w.nameRobots(r.Reason)))
 	}
 	w.observer.take(o, opened)
 	w.record(was, o)

@@ -133,11 +133,7 @@ func (r *Report) textUnmet(b *strings.Builder) {
 // textRollouts is a line for each rollout, and a table of who had what when.
 func (r *Report) textRollouts(b *strings.Builder) {
 	for _, x := range r.Rollouts {
-		stands := x.Status
-		if x.Stage != x.Status {
-			stands += " in " + x.Stage
-		}
-		fmt.Fprintf(b, "  rollout %d of %s: %s, ran on %d of %d robots%s\n", x.ID, x.Release, stands, len(x.Touched), r.Robots, because(x.Reason))
+		fmt.Fprintf(b, "  rollout %d of %s: %s, ran on %d of %d robots%s\n", x.ID, x.Release, standing(x.Status, x.Stage), len(x.Touched), r.Robots, because(x.Reason))
 		if x.Flags != "" {
 			fmt.Fprintf(b, "    unlike the command line's defaults: %s\n", x.Flags)
 		}
@@ -148,6 +144,14 @@ func (r *Report) textRollouts(b *strings.Builder) {
 			clockOf(c.Shipped, nil), clockOf(c.Fetched, c.Shipped), clockOf(c.P50, c.Shipped), clockOf(c.P90, c.Shipped), clockOf(c.Last, c.Shipped), r.SeedSent[c.Release])
 	}
 	b.WriteString("  (fetched: when the last robot had the image; p50, p90, last: when it ran on so many; after shipped, or after the start)\n\n")
+}
+
+// standing is "running in wave 1", or "done".
+func standing(status, stage string) string {
+	if stage == status {
+		return status
+	}
+	return status + " in " + stage
 }
 
 func (r *Report) textTraffic(b *strings.Builder) {
