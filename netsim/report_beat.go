@@ -12,6 +12,9 @@ type Beat struct {
 	For       int     `json:"for"`
 }
 
+// Standing is how far the rollout is, in words: "running in wave 1", or "done".
+func (b Beat) Standing() string { return standing(b.Status, b.Stage) }
+
 func (w *World) beat() Beat {
 	b := Beat{At: time.Since(Start).Seconds()}
 	o := w.observer.order()

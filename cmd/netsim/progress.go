@@ -66,7 +66,7 @@ func (p *progress) beat(b netsim.Beat) {
 	defer p.mu.Unlock()
 	text := "robots join"
 	if b.Release != "" {
-		text = fmt.Sprintf("%s %s in %s, on %d of %d", b.Release, b.Status, b.Stage, b.Committed, b.For)
+		text = fmt.Sprintf("%s %s, on %d of %d", b.Release, b.Standing(), b.Committed, b.For)
 	}
 	p.far = fmt.Sprintf("%s  %s  %.0f x", time.Duration(b.At*1e9).Round(time.Second), text, b.At/max(time.Since(p.began).Seconds(), 0.001))
 	if p.live {

@@ -137,7 +137,7 @@ func TestAStoppedRunLeavesItsRecording(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	code, _, errs := command(t, ctx, func(text string) {
-		if strings.Contains(text, "done in done") {
+		if strings.Contains(text, "of 1.1: done") {
 			stop()
 		}
 	}, "run", path, "-v", "--record", rec)
