@@ -29,7 +29,8 @@ type Bubble struct {
 	// Stall is how long, in real time, virtual time may stand still before the
 	// program dumps all goroutines and exits with ExitStalled. Zero is
 	// DefaultStall. Work is done while virtual time stands still, so it must be
-	// longer than the longest computation at one instant.
+	// longer than the longest computation at one instant. A pause of the process, as by
+	// Ctrl-Z, does not count.
 	Stall time.Duration
 
 	// Start is the virtual date at which body begins; zero is Epoch. Certificates and

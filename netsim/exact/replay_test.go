@@ -1,11 +1,15 @@
 package exact
 
 import (
+	"bytes"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -120,6 +124,31 @@ func TestStall(t *testing.T) {
 			require.Contains(t, c.errs, "main.stuck", "the stack of the one who spins")
 		})
 	}
+}
+
+// TestAPauseIsNoStall: a run that was stopped for longer than its Stall goes on, and is as
+// it is without the wait.
+func TestAPauseIsNoStall(t *testing.T) {
+	pinned, _ := needChild(t)
+	const stall = 2 * time.Second
+	run := func(pause time.Duration) string {
+		var out, errs bytes.Buffer
+		cmd := exec.CommandContext(t.Context(), pinned, "-parts", "paused", "-stall", stall.String())
+		cmd.Env, cmd.Stdout, cmd.Stderr = Env(1), &out, &errs
+		require.NoError(t, cmd.Start())
+		for range 2 {
+			var status syscall.WaitStatus
+			_, err := syscall.Wait4(cmd.Process.Pid, &status, syscall.WUNTRACED, nil)
+			require.NoError(t, err)
+			require.True(t, status.Stopped(), "it ended with %d", status.ExitStatus())
+			time.Sleep(pause)
+			require.NoError(t, cmd.Process.Signal(syscall.SIGCONT))
+		}
+		require.NoError(t, cmd.Wait(), &errs)
+		require.Contains(t, out.String(), "digest: ")
+		return out.String()
+	}
+	require.Equal(t, run(0), run(stall*5/4))
 }
 
 func TestOverrun(t *testing.T) {

@@ -33,14 +33,15 @@ func (h *watchdog) beat(b Bubble) {
 // well: its objects would lie between those of the simulation.
 func (h *watchdog) watch(b Bubble) {
 	room() // before the simulation starts to allocate
-	last, since := h.now.Load(), time.Now()
-	tick := time.NewTicker(max(b.Stall/8, time.Millisecond))
+	last, stood, every := h.now.Load(), time.Duration(0), max(b.Stall/8, time.Millisecond)
+	tick := time.NewTicker(every)
 	for range tick.C {
 		if now := h.now.Load(); now != last {
-			last, since = now, time.Now()
+			last, stood = now, 0
 			continue
 		}
-		if stood := time.Since(since); stood > b.Stall {
+		// By ticks, not by the clock: those that fall while the process is stopped are dropped.
+		if stood += every; stood > b.Stall {
 			dump(fmt.Sprintf("virtual time has stood at %s for %v of real time: a goroutine spins, "+
 				"waits for a mutex, or for something outside the bubble",
 				time.Unix(0, last).UTC().Format(time.RFC3339Nano), stood.Round(time.Millisecond)))

@@ -28,7 +28,8 @@ var loads = []struct {
 }{
 	{"swarm", swarm}, {"select", selects}, {"maps", maps}, {"timers", timers}, {"mutex", mutexes},
 	{"spin", spins}, {"crowd", crowd}, {"files", files}, {"random", randoms}, {"memory", memory},
-	{"pages", pages}, {"types", types}, {"stuck", stuck}, {"forever", forever}, {"garbage", garbage}, {"shortcuts", shortcuts},
+	{"pages", pages}, {"types", types}, {"stuck", stuck}, {"paused", paused},
+	{"forever", forever}, {"garbage", garbage}, {"shortcuts", shortcuts},
 }
 
 func main() {

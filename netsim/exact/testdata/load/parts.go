@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/netsim/exact"
@@ -193,6 +194,16 @@ func randoms(t *exact.Writer) {
 func stuck(*exact.Writer) {
 	for burn(1) != 0 {
 	}
+}
+
+// paused is stopped from outside twice within one instant, as by Ctrl-Z, and works on.
+func paused(t *exact.Writer) {
+	for range 2 {
+		t.Event("stopped: %v", syscall.Kill(os.Getpid(), syscall.SIGSTOP))
+		burn(20_000_000)
+		exact.Quiet()
+	}
+	t.Event("loose: %q", exact.Loose())
 }
 
 // forever waits for what never comes.
