@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"testing"
 	"testing/fstest"
@@ -81,6 +82,21 @@ func TestTracesComeAlong(t *testing.T) {
 	data, err := os.ReadFile(filepath.Join(dir, "ways", "walk.csv"))
 	require.NoError(t, err)
 	require.Equal(t, "0,a,1,2,3\n", string(data))
+}
+
+func TestProgressNamesAFewOfMany(t *testing.T) {
+	for _, c := range []struct{ kind, text, short string }{
+		{"fault", "partition []", "partition"},
+		{"groups", "[[a b c d e f g] [h i]]", "[[a b c d and 3 more] [h i]]"},
+		{"fault-over", "bandwidth [a b c d e f]", "bandwidth [a b c d and 2 more]"},
+		{"fault", "crash [a b c d e]", "crash [a b c d e]"},
+	} {
+		for verbose, want := range map[bool]string{false: c.short, true: c.text} {
+			out := &printer{}
+			newProgress(out, 1, verbose, false).note(netsim.Note{Kind: c.kind, Text: c.text})
+			require.Regexp(t, " "+regexp.QuoteMeta(want)+"\n$", out.String())
+		}
+	}
 }
 
 func TestProgress(t *testing.T) {

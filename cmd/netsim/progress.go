@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,7 +41,7 @@ func newProgress(out io.Writer, runs int, all, quiet bool) *progress {
 }
 
 // shown are the kinds of notes that are worth a line without --verbose.
-var shown = map[string]bool{"order": true, "fault": true, "fault-over": true, "step": true, "step-failed": true, "violation": true, "leader": true, "genesis": true, "start-failed": true}
+var shown = map[string]bool{"order": true, "fault": true, "fault-over": true, "groups": true, "step": true, "step-failed": true, "violation": true, "leader": true, "genesis": true, "start-failed": true}
 
 // note shows what happened in the only run.
 func (p *progress) note(n netsim.Note) {
@@ -53,8 +55,24 @@ func (p *progress) note(n netsim.Note) {
 		return
 	}
 	p.last[key] = n.Text
+	if !p.all && (n.Kind == "fault" || n.Kind == "fault-over" || n.Kind == "groups") {
+		n.Text = nameList.ReplaceAllStringFunc(strings.TrimSuffix(n.Text, " []"), shortList)
+	}
 	p.clear()
 	fmt.Fprintf(p.out, "%9.3fs %-12s %-10s %s\n", n.At.Seconds(), n.Machine, n.Kind, n.Text)
+}
+
+// nameList finds the machines in a note.
+var nameList = regexp.MustCompile(`\[[^][]+]`)
+
+// shortList leaves the first few of such a list.
+func shortList(list string) string {
+	const few = 4
+	names := strings.Fields(strings.Trim(list, "[]"))
+	if len(names) <= few+1 {
+		return list
+	}
+	return fmt.Sprintf("[%s and %d more]", strings.Join(names[:few], " "), len(names)-few)
 }
 
 // beat shows how far the only run is.
