@@ -116,6 +116,28 @@ func TestStreamsGiveUp(t *testing.T) {
 	})
 }
 
+// What reaches an end that is gone is sent again until its reset gets through.
+func TestALostResetComesAgain(t *testing.T) {
+	bubble(t, Config{}, func(t *testing.T, w world) {
+		c, s := w.stream(w.host(plain), w.host(plain))
+		require.NoError(t, s.Close())
+		_, err := io.ReadAll(c)
+		require.NoError(t, err)
+		_, err = c.Write([]byte("anybody there?"))
+		require.NoError(t, err)
+		time.Sleep(plain.Latency / 2) // on its way
+		lift := w.apply(Partition{Groups: [][]string{{"h1"}}, OneWay: true})
+		time.Sleep(time.Minute)
+		lift()
+		time.Sleep(maxRetry + time.Second)
+		_, err = c.Write([]byte("hello?"))
+		require.Error(t, err)
+		for _, h := range w.Traffic().Hosts {
+			require.Zero(t, h.Streams, h.Name)
+		}
+	})
+}
+
 func TestClog(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		a, b := w.host(plain), w.host(plain)

@@ -309,15 +309,15 @@ func (s *segment) run(_ *Net, now time.Duration) {
 	switch p := h.ackPath.now(now); {
 	case !h.to.host.wired:
 		h.lose(now, s)
-	case h.to.gone(s):
-		h.drop(s)
-		if p.ok {
-			h.from.host.net.plan(now+p.oneWay(), &reset{h.from})
-		}
-	default:
+	case !h.to.gone(s):
 		h.deliver(now, s)
 		s.acked = true
 		h.from.host.net.plan(now+p.oneWay(), s)
+	case p.ok:
+		h.drop(s)
+		h.from.host.net.plan(now+p.oneWay(), &reset{h.from})
+	default: // the reset is lost
+		h.lose(now, s)
 	}
 }
 
