@@ -112,7 +112,7 @@ func TestProgress(t *testing.T) {
 	p.beat(netsim.Beat{At: 10})
 	p.beat(netsim.Beat{At: 15})
 	p.stopped()
-	require.Regexp(t, `off\n10s  robots join  0 x\nit had come to 15s  robots join  0 x\n$`, out.String(), "a line a minute, and one at the end")
+	require.Regexp(t, `off\n10s  robots join  0\.\d x\nit had come to 15s  robots join  0\.\d x\n$`, out.String(), "a line a minute, and one at the end")
 
 	out = &printer{}
 	p = newProgress(out, 1, false, false)

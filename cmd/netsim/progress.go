@@ -86,7 +86,7 @@ func (p *progress) beat(b netsim.Beat) {
 	if b.Release != "" {
 		text = fmt.Sprintf("%s %s, on %d of %d", b.Release, b.Standing(), b.Committed, b.For)
 	}
-	p.far = fmt.Sprintf("%s  %s  %.0f x", time.Duration(b.At*1e9).Round(time.Second), text, b.At/max(time.Since(p.began).Seconds(), 0.001))
+	p.far = fmt.Sprintf("%s  %s  %.1f x", time.Duration(b.At*1e9).Round(time.Second), text, b.At/max(time.Since(p.began).Seconds(), 0.001))
 	if p.live {
 		p.replace(p.far)
 	} else if time.Since(p.began) >= statusInterval && time.Since(p.lastLine) >= statusInterval {
