@@ -120,7 +120,7 @@ func TestProgress(t *testing.T) {
 	p.note(netsim.Note{Kind: "order"})
 	p.beat(netsim.Beat{At: 65, Release: "1.1", Status: "running", Stage: "wave 1", Committed: 3, For: 12})
 	p.end()
-	require.Regexp(t, `^\r\x1b\[K1m5s  1\.1 running in wave 1, on 3 of 12  \d+ x\r\x1b\[K$`, out.String())
+	require.Regexp(t, `^\r\x1b\[K1m5s  1\.1 running in wave 1, on 3 of 12  [\d.]+ x\r\x1b\[K$`, out.String())
 	p.beat(netsim.Beat{At: 70, Release: "1.1", Status: "done", Stage: "done", Committed: 12, For: 12})
 	require.Contains(t, out.String(), "1.1 done, on 12 of 12")
 
