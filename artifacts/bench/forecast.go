@@ -9,15 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/sums"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -32,7 +29,7 @@ func (c forecast) name() string {
 const forecastScenario = `name: %[8]s
 about: Robots on a switch, with limited uplinks.
 world: {links: [{from: all, to: all, rate: %[2]dMbit/s, loss: %[4]d%%, latency: 50us}]}
-fleet: [{name: r, count: %[1]d, device: {hash: %[7]dMiB, flash: 1GiB}}]
+fleet: [{name: r, count: %[1]d, device: {hash: %[7]dKiB, flash: 1GiB}}]
 operators: [{name: laptop, start: %[5]dms}]
 releases: [{version: "1.0", size: 1KiB}, {version: "1.1", size: %[3]dMiB}]
 story:
@@ -70,25 +67,27 @@ func (b *bench) forecasts(ctx context.Context) error {
 }
 
 // forecast has netsim compare. All that it is told of this machine is how long it takes to decide on other
-// releases, and how fast it hashes.
+// releases, and how fast it reads an image back.
 func (b *bench) forecast(ctx context.Context, c forecast) error {
 	var runs [][]phase
 	var starts startTimes
+	var rates []float64
 	for range b.rounds {
-		run, took, err := b.phases(ctx, c)
+		r, err := b.round(ctx, c)
 		if err != nil {
 			return err
 		}
-		runs = append(runs, run)
-		starts.decided, starts.fetching = append(starts.decided, took.decided...), append(starts.fetching, took.fetching...)
+		runs, rates = append(runs, r.phases), append(rates, r.readBack)
+		starts.decided, starts.fetching = append(starts.decided, r.decided...), append(starts.fetching, r.fetching...)
 	}
 	data, err := json.Marshal(map[string]any{"schema": "starling.measured/v1", "runs": runs, "starts": starts.fetching})
 	measured, scenario := filepath.Join(b.dir, "real.json"), filepath.Join(b.dir, "forecast.yaml")
-	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*trimmedMean(starts.decided)), beforeStart, hashRate(c.robots)>>20, c.name())
+	start, rate := trimmedMean(starts.decided), median(rates)
+	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*start), beforeStart, int64(rate)>>10, c.name())
 	if err := errors.Join(err, os.WriteFile(measured, data, 0o644), os.WriteFile(scenario, text, 0o644)); err != nil {
 		return err
 	}
-	fmt.Fprintln(b.out)
+	fmt.Fprintf(b.out, "\ntold to netsim: start %.2f s, hash %.0f MiB/s\n", start, rate/(1<<20))
 	beside := exec.CommandContext(ctx, "go", "run", "./cmd/netsim", "beside", measured, "--scenario", scenario)
 	beside.Dir, beside.Stdout, beside.Stderr = filepath.Join("..", ".."), b.out, os.Stderr
 	return beside.Run()
@@ -105,18 +104,6 @@ func trimmedMean(times []float64) (mean float64) {
 	return mean / float64(len(kept))
 }
 
-// hashRate is how many bytes each of so many robots hashes in a second when they share this machine.
-func hashRate(robots int) int64 {
-	const chunks, times = 16, 256
-	parts := slices.Repeat([][]byte{make([]byte, manifest.AverageChunkBytes)}, chunks)
-	began := time.Now()
-	for range times {
-		sums.Of(parts)
-	}
-	alone := chunks * times * manifest.AverageChunkBytes / time.Since(began).Seconds()
-	return int64(alone * min(1, float64(runtime.NumCPU())/float64(robots)))
-}
-
 // startsPerRound is how many starts of each kind are timed beside a rollout: one differs from the next by a fifth.
 const startsPerRound = 8
 
@@ -127,26 +114,33 @@ const beforeStart = 1500 * time.Millisecond
 // startTimes are what timeStarts has measured, in seconds.
 type startTimes struct{ decided, fetching []float64 }
 
-// phases has a new fleet roll a release out, and then time starts.
-func (b *bench) phases(ctx context.Context, c forecast) (run []phase, starts startTimes, err error) {
+// A forecastRound is what one fleet has shown.
+type forecastRound struct {
+	phases   []phase
+	readBack float64 // see readBackRate
+	startTimes
+}
+
+// round has a new fleet roll a release out, and then times the disk and starts.
+func (b *bench) round(ctx context.Context, c forecast) (r forecastRound, err error) {
 	self, unbuilt := b.starling(ctx)
 	im, err := b.image(c.sizeMiB)
 	if err := errors.Join(unbuilt, err); err != nil {
-		return nil, starts, err
+		return r, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
 	f, err := b.newFleet(ctx, self, c.robots, int64(c.mbits)*1e6/8*segment/(segment+headers))
 	if err != nil {
-		return nil, starts, err
+		return r, err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
 	const version = "1.1"
 	if err := errors.Join(f.netns.onePacketEach(), f.netns.lose(c.lossPercent), f.publish(ctx, version, im)); err != nil {
-		return nil, starts, err
+		return r, err
 	}
 	if err := b.settle(); err != nil {
-		return nil, starts, err
+		return r, err
 	}
 	began := time.Now()
 	each := make([][]phase, c.robots)
@@ -162,13 +156,17 @@ func (b *bench) phases(ctx context.Context, c forecast) (run []phase, starts sta
 		return err
 	})
 	if err := g.Wait(); err != nil {
-		return nil, starts, err
+		return r, err
 	}
 	if _, err := f.run(ctx, "rollout", "wait"); err != nil {
-		return nil, starts, err
+		return r, err
 	}
-	starts, err = f.timeStarts(ctx, c.lossPercent)
-	return slices.Concat(each...), starts, err
+	r.phases = slices.Concat(each...)
+	if r.readBack, err = f.readBackRate(ctx, im); err != nil {
+		return r, err
+	}
+	r.startTimes, err = f.timeStarts(ctx, c.lossPercent)
+	return r, err
 }
 
 // timeStarts begins rollouts and takes them back, in turns without loss, to learn what the operator's start takes
