@@ -26,7 +26,7 @@ var (
 const goldenDemo = "../../netsim/testdata/demo.golden"
 
 // howLong is all in a report that is not the scenario's and the seed's.
-var howLong = regexp.MustCompile(` in [0-9.]+ s of real time \([0-9]+ x\)|\n  [0-9.]+ s of a core [^\n]*`)
+var howLong = regexp.MustCompile(` in [0-9.]+ s of real time \([0-9.]+ x\)|\n  [0-9.]+ s of a core [^\n]*`)
 
 // stages finds what becomes of a rollout, in a transcript.
 var stages = regexp.MustCompile(`rollout \d+ of \S+: \w+( in (wave \d+|\w+))?`)

@@ -77,7 +77,7 @@ func (s *sweepSummary) table(out io.Writer) error {
 		if x.Failed > 0 {
 			first = strconv.FormatUint(x.FirstSeed, 10)
 		}
-		fmt.Fprintf(out, "%-22s %6d %6d %13.2f %% %11s %6.0f x\n", x.Scenario, x.Runs, x.Failed, 100*x.UpperBound, first, x.Virtual/max(x.Wall, 0.001))
+		fmt.Fprintf(out, "%-22s %6d %6d %13.2f %% %11s %6.1f x\n", x.Scenario, x.Runs, x.Failed, 100*x.UpperBound, first, x.Virtual/max(x.Wall, 0.001))
 	}
 	_, err := fmt.Fprintf(out, "%-22s %6d %6d\n", "all", s.Runs, s.Failed)
 	return err
