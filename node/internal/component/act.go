@@ -57,13 +57,13 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 		})
 	case update.Switch:
 		r.stopProbes()
-		spawn(func() update.Event { return r.activate(ctx, g, a) })
+		spawn(func() update.Event { return r.activate(ctx, a) })
 	case update.Start:
 		r.stopProbes()
 		spawn(func() update.Event {
 			r.mend(ctx, a.Slot, a.Content)
 			p := r.payload(a.Slot, a.Content)
-			return r.activated(ctx, g, a.Op, r.cfg.Installer.Start(ctx, p))
+			return r.activated(a.Op, r.cfg.Installer.Start(ctx, p))
 		})
 	case update.Stop:
 		r.stopProbes()
@@ -126,7 +126,7 @@ func (r *Runner) askHooks(ctx context.Context) error {
 	switch {
 	case s.Phase != member.Trial:
 		return nil
-	case s.Running != s.Release: // the machine has not heard of its start yet
+	case s.Running != s.Release: // another slot runs, or none
 		return install.ErrLater
 	}
 	return r.hook(ctx, install.Healthy, s.Slot, s.Release)
@@ -259,7 +259,7 @@ func (r *Runner) ask(ctx context.Context, a update.Arm) update.Event {
 }
 
 // activate switches to a slot, and tells the hooks of a revert if it is one.
-func (r *Runner) activate(ctx context.Context, g *errgroup.Group, a update.Switch) update.Event {
+func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 	if a.Back {
 		if err := r.hook(ctx, install.PreRevert, a.To, a.Content.Release); err != nil && later(err) {
 			return update.ActivateFailed{Op: a.Op, Err: err.Error(), Later: true}
@@ -272,7 +272,7 @@ func (r *Runner) activate(ctx context.Context, g *errgroup.Group, a update.Switc
 		e = r.move(ctx, a)
 	} else {
 		r.mend(ctx, a.To, a.Content)
-		e = r.activated(ctx, g, a.Op, r.cfg.Installer.Activate(ctx, r.payload(a.To, a.Content), a.Back))
+		e = r.activated(a.Op, r.cfg.Installer.Activate(ctx, r.payload(a.To, a.Content), a.Back))
 	}
 	if a.Back {
 		if err := r.hook(ctx, install.PostRevert, a.To, a.Content.Release); err != nil {
@@ -294,8 +294,8 @@ func (r *Runner) move(ctx context.Context, a update.Switch) update.Event {
 	return update.Activated{Op: a.Op}
 }
 
-// activated is the answer to a switch or start; a payload that runs is probed.
-func (r *Runner) activated(ctx context.Context, g *errgroup.Group, op uint32, err error) update.Event {
+// activated is the answer to a switch or start.
+func (r *Runner) activated(op uint32, err error) update.Event {
 	if err != nil {
 		if r.unstarted != err.Error() { // it is tried again and again
 			r.log.Warn("payload not started", "err", err)
@@ -307,7 +307,7 @@ func (r *Runner) activated(ctx context.Context, g *errgroup.Group, op uint32, er
 	r.unstarted = ""
 	r.since.Store(time.Now().UnixNano())
 	r.failPoint("activated")
-	r.probe(ctx, g)
+	r.ill.Store(nil)
 	return update.Activated{Op: op}
 }
 
@@ -321,14 +321,14 @@ func (r *Runner) commit(ctx context.Context, a update.Commit) update.Event {
 	return update.CommitDone{Op: a.Op}
 }
 
-// probe runs the probes until stopProbes.
+// probe runs the probes until stopProbes, if none run and the machine knows that the payload is up. Not sooner: it would
+// drop their answer, and the next may be minutes away.
 func (r *Runner) probe(ctx context.Context, g *errgroup.Group) {
+	if r.probing != nil || r.busy || !r.now.Load().Up {
+		return
+	}
 	ctx, cancel := context.WithCancel(ctx)
-	r.stopProbes() // somebody may have started the payload while we did
-	r.ill.Store(nil)
-	r.probeMu.Lock()
 	r.probing = cancel
-	r.probeMu.Unlock()
 	g.Go(func() error {
 		defer cancel()
 		if r.env.Measure == nil || r.IsSelf() {
@@ -341,8 +341,6 @@ func (r *Runner) probe(ctx context.Context, g *errgroup.Group) {
 }
 
 func (r *Runner) stopProbes() {
-	r.probeMu.Lock()
-	defer r.probeMu.Unlock()
 	if r.probing != nil {
 		r.probing()
 		r.probing = nil

@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/statedir"
@@ -24,7 +22,7 @@ func (r *Runner) turns() <-chan install.Turn {
 }
 
 // turned takes in that a person, or the system, has stopped or started the payload.
-func (r *Runner) turned(ctx context.Context, g *errgroup.Group, t install.Turn) update.Event {
+func (r *Runner) turned(t install.Turn) update.Event {
 	r.stopProbes()
 	if !t.On {
 		r.log.Info("payload stopped by somebody else; it stays stopped until it is started", "reason", t.Reason)
@@ -36,7 +34,7 @@ func (r *Runner) turned(ctx context.Context, g *errgroup.Group, t install.Turn) 
 	}
 	r.log.Info("payload started by somebody else", "slot", t.Slot)
 	r.note("payload-started", r.cfg.Name+" was started by hand")
-	r.probe(ctx, g)
+	r.ill.Store(nil)
 	return update.PayloadStarted{Slot: t.Slot}
 }
 

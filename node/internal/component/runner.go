@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -55,6 +54,8 @@ type Runner struct {
 	u     *update.Updater
 	busy  bool               // the program is being started, or stopped
 	fetch context.CancelFunc // of the fetch under way
+	// probing ends the probes that run; nil if none do.
+	probing context.CancelFunc
 	// gathers ends the waiting for others that switch together with this robot; nil before the first.
 	gathers context.CancelFunc
 	phase   update.Phase  // last told to the fail points; at first the record's
@@ -62,9 +63,6 @@ type Runner struct {
 	toldAt  time.Time
 
 	unstarted string // why the payload was not started last time; of the one start or switch under way
-
-	probeMu sync.Mutex
-	probing context.CancelFunc // guarded by probeMu: ends the probes that run
 }
 
 // Standing is what others may know of a component.
@@ -171,9 +169,6 @@ func (r *Runner) own(ctx context.Context, g *errgroup.Group, found install.Found
 	close(r.runs)
 	r.step(ctx, g, r.cfg.Gate.State().Event())
 	r.step(ctx, g, r.rests(found).Event(r.lost || had && blank(r.u.Record())))
-	if found.Running {
-		r.probe(ctx, g)
-	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	bye, turns, served := r.bye, r.turns(), true
@@ -182,6 +177,7 @@ func (r *Runner) own(ctx context.Context, g *errgroup.Group, found install.Found
 			close(began)
 			began = nil
 		}
+		r.probe(ctx, g)
 		timer.Reset(r.sleep())
 		var e update.Event
 		select {
@@ -206,7 +202,7 @@ func (r *Runner) own(ctx context.Context, g *errgroup.Group, found install.Found
 		case x := <-r.cfg.Installer.Exited():
 			e = r.exited(x)
 		case t := <-turns:
-			e = r.turned(ctx, g, t)
+			e = r.turned(t)
 		case <-r.cfg.Gate.Changed():
 			e = r.cfg.Gate.State().Event()
 		case <-timer.C:
