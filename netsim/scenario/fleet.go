@@ -28,7 +28,7 @@ type Group struct {
 // A Device is how fast a robot's computer is, since computing costs no virtual
 // time by itself. The defaults are those of a small ARM board with an SD card.
 type Device struct {
-	Hash  Bytes `yaml:"hash" default:"200MiB" min:"1KiB"` // hashed per second
+	Hash  Bytes `yaml:"hash" default:"200MiB" min:"1KiB"` // read back from flash and hashed per second
 	Flash Bytes `yaml:"flash" default:"20MiB" min:"1KiB"` // written per second
 	// Receive is how much of an image a second of the processor takes in: packets, decryption, hashes.
 	Receive Bytes `yaml:"receive" default:"32MiB" min:"1KiB"`
