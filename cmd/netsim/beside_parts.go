@@ -36,6 +36,8 @@ type part struct {
 	Real      float64 `json:"real"`
 	Simulated float64 `json:"simulated"`
 	Differs   bool    `json:"differs"`
+	// The shortest and the longest real time: no scenario is nearer to real runs than they are to each other.
+	least, most float64
 }
 
 // A forecast is a scenario held against real runs.
@@ -95,17 +97,17 @@ func marksOf(run []phase) (at [marks]float64, whole bool) {
 // partsOf compares runs. starts count beside those of the actual ones.
 func partsOf(actual, simulated [][marks]float64, starts []float64) (all []part) {
 	for _, s := range stretches {
-		took := func(runs [][marks]float64, more []float64) float64 {
-			var times []float64
+		took := func(runs [][marks]float64, more []float64) (times []float64) {
 			if s.to == atFirstFetch {
 				times = slices.Clone(more)
 			}
 			for _, at := range runs {
 				times = append(times, at[s.to]-at[s.from])
 			}
-			return typical(times)
+			return times
 		}
-		p := part{Name: s.name, Real: took(actual, starts), Simulated: took(simulated, nil)}
+		times := took(actual, starts)
+		p := part{Name: s.name, Real: typical(times), Simulated: typical(took(simulated, nil)), least: slices.Min(times), most: slices.Max(times)}
 		p.Differs = math.Abs(p.Simulated-p.Real) > max(tolerance*p.Real, noise)
 		all = append(all, p)
 	}
@@ -259,7 +261,11 @@ func (f *forecast) text(out io.Writer) error {
 		s := stretches[i]
 		fmt.Fprintf(out, "%-9s %-36s %7.2fs %9.2fs %+5.0f %%\n", s.name, s.about, p.Real, p.Simulated, 100*(p.Simulated-p.Real)/max(p.Real, 0.001))
 		if p.Differs && s.check != "" {
-			verdict += fmt.Sprintf("the %s differs, by %.1f s: look at %s\n", s.name, math.Abs(p.Simulated-p.Real), s.check)
+			spread := ""
+			if p.most-p.least > noise {
+				spread = fmt.Sprintf(" (real ones took %.1f to %.1f s)", p.least, p.most)
+			}
+			verdict += fmt.Sprintf("the %s differs, by %.1f s%s: look at %s\n", s.name, math.Abs(p.Simulated-p.Real), spread, s.check)
 		}
 	}
 	_, err := io.WriteString(out, cmp.Or(verdict, fmt.Sprintf("every part is within %.0f %%, or %.1f s\n", 100*tolerance, noise)))

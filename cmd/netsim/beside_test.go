@@ -64,13 +64,15 @@ func TestThePartThatDiffersIsNamed(t *testing.T) {
 	var b strings.Builder
 	f := forecast{Parts: partsOf([][marks]float64{at}, [][marks]float64{{0, 2.5, 10.5, 15.5}}, nil)}
 	require.NoError(t, f.text(&b))
-	require.Regexp(t, `the start differs, by 2.0 s.*\nthe transfer differs, by 2.0 s.*\n$`, b.String(), "though the two cancel")
+	require.Regexp(t, `the start differs, by 2.0 s: .*\nthe transfer differs, by 2.0 s.*\n$`, b.String(), "though the two cancel")
 	f.robots, f.simulatedRobots = robotsIn(run), 12
 	require.NoError(t, f.text(&b))
 	require.Contains(t, b.String(), "the real runs have 2 robots, the scenario has 12\n")
 
 	parts := partsOf([][marks]float64{at}, [][marks]float64{at}, []float64{0.9, 0.7})
-	require.Equal(t, part{Name: "start", Real: 0.7, Simulated: 0.5, Differs: true}, parts[0])
+	require.Equal(t, part{Name: "start", Real: 0.7, Simulated: 0.5, Differs: true, least: 0.5, most: 0.9}, parts[0])
+	require.NoError(t, (&forecast{Parts: parts}).text(&b))
+	require.Contains(t, b.String(), "the start differs, by 0.2 s (real ones took 0.5 to 0.9 s): look at")
 	for _, p := range parts[1:] {
 		require.Equal(t, p.Simulated, p.Real, "further starts are no part of %s", p.Name)
 	}
