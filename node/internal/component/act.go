@@ -322,7 +322,7 @@ func (r *Runner) commit(ctx context.Context, a update.Commit) update.Event {
 }
 
 // probe runs the probes until stopProbes, if none run and the machine knows that the payload is up. Not sooner: it would
-// drop their answer, and the next may be minutes away.
+// drop their answer, and the next may be minutes away. Both belong to the machine's goroutine.
 func (r *Runner) probe(ctx context.Context, g *errgroup.Group) {
 	if r.probing != nil || r.busy || !r.now.Load().Up {
 		return

@@ -45,8 +45,8 @@ type Env struct {
 	// ProgressApart is how long after a report the progress of a fetch is worth another.
 	ProgressApart time.Duration
 	Log           *slog.Logger
-	// Measure is told of each start of the program, with a ctx that ends with it. It returns further probes, and
-	// what is to run meanwhile. Nil is nothing.
+	// Measure is told whenever probes begin, with a ctx that ends with them: after each start of the program, and after
+	// a switch that was put off. It returns further probes, and what is to run meanwhile. Nil is nothing.
 	Measure func(ctx context.Context, component string, d install.Driver) ([]install.Watch, func() error)
 }
 
