@@ -15,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/starling-swarm/starling/node/internal/procgroup"
 	"github.com/starling-swarm/starling/node/internal/systemd"
 )
 
@@ -81,7 +82,7 @@ type job struct {
 	stdout, stderr io.Writer
 }
 
-// run returns when the job has ended. Its process group is killed then, or when ctx ends. An error of the
+// run returns when the job and its process group have ended: that is killed after it, or when ctx ends. An error of the
 // command's own has an exitCode; one of systemd's wraps systemd.ErrManager.
 func (l Launcher) run(ctx context.Context, j job) error {
 	j.env = append(environ(notForPayloads...), j.env...)
@@ -91,11 +92,11 @@ func (l Launcher) run(ctx context.Context, j job) error {
 	cmd := exec.CommandContext(ctx, j.argv[0], j.argv[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = j.dir, j.env, j.stdin, j.stdout, j.stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: j.as.credential()}
-	cmd.Cancel = func() error { return killGroup(cmd.Process.Pid) }
+	cmd.Cancel = func() error { return procgroup.Kill(cmd.Process.Pid) }
 	cmd.WaitDelay = waitDelay
 	err := cmd.Run()
 	if cmd.Process != nil {
-		_ = killGroup(cmd.Process.Pid) // an error says that nothing was left
+		procgroup.End(cmd.Process.Pid)
 	}
 	if errors.Is(err, exec.ErrWaitDelay) && ctx.Err() == nil {
 		return nil
@@ -136,12 +137,4 @@ func exitCode(err error) int {
 		return exit.ExitCode()
 	}
 	return -1
-}
-
-func killGroup(pgid int) error {
-	err := syscall.Kill(-pgid, syscall.SIGKILL)
-	if errors.Is(err, syscall.ESRCH) {
-		return os.ErrProcessDone
-	}
-	return err
 }

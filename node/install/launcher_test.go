@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/node/internal/procgroup"
 	"github.com/starling-swarm/starling/node/internal/systemd"
 )
 
@@ -39,9 +40,7 @@ func calls(t *testing.T, by Launcher) {
 		require.NoError(t, err)
 		return pid
 	}
-	ends := func(pid int) {
-		require.Eventually(t, func() bool { return !running(pid) }, patience, goneEvery)
-	}
+	ends := func(pid int) { require.False(t, running(pid), "the next call would find it") }
 	out, err = shell(t, by, "sleep 600 >/dev/null 2>&1 & echo $!")
 	require.NoError(t, err)
 	ends(number(out))
@@ -50,7 +49,7 @@ func calls(t *testing.T, by Launcher) {
 		out, err = shell(t, by, `echo $(setsid sh -c 'echo $$; exec sleep 600 >/dev/null 2>&1' &)`)
 		require.NoError(t, err)
 		require.True(t, running(number(out)))
-		require.NoError(t, killGroup(number(out)))
+		require.NoError(t, procgroup.Kill(number(out)))
 	}
 
 	file := filepath.Join(t.TempDir(), "pid")

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/godbus/dbus/v5"
+
+	"github.com/starling-swarm/starling/node/internal/procgroup"
 )
 
 const (
@@ -175,7 +177,7 @@ func (m *manager) result(unit string) (over bool, err error) {
 	case state != "exited":
 		return false, nil
 	}
-	killGroup(pid)
+	procgroup.End(int(pid))
 	switch {
 	case code != exited:
 		return true, &ExitError{Code: -1, Signal: syscall.Signal(status)}
@@ -183,13 +185,6 @@ func (m *manager) result(unit string) (over bool, err error) {
 		return true, &ExitError{Code: int(status)}
 	}
 	return true, nil
-}
-
-// killGroup kills the group that the main process of a service leads; 0 is none.
-func killGroup(pid uint32) {
-	if pid > 1 {
-		_ = syscall.Kill(-int(pid), syscall.SIGKILL) // an error says that nothing was left
-	}
 }
 
 // Remove kills a Command if it still runs, and has systemd forget it.
@@ -204,7 +199,7 @@ func Remove(ctx context.Context, unit string) error {
 	defer m.close()
 	var pid uint32
 	if err = m.get(unit, "Service.MainPID", &pid); err == nil {
-		killGroup(pid)
+		procgroup.End(int(pid))
 		err = m.call("StopUnit", unit, "replace").Err
 	}
 	var refusal dbus.Error
