@@ -25,6 +25,7 @@ import (
 // In scripts, what join --service and adopt change is in $WORK/root, and systemctl is a
 // double that runs the services there.
 func TestMain(m *testing.M) {
+	sealCheaply()
 	testscript.Main(m, map[string]func(){"starling": func() {
 		thisMachine = machine{root: os.Getenv("STARLING_TEST_ROOT")}
 		main()
@@ -135,10 +136,8 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	again := time.NewTicker(100 * time.Millisecond)
-	defer again.Stop()
 	var last []byte
-	for {
+	for pause := 100 * time.Millisecond; ; pause = min(pause+pause/8, 400*time.Millisecond) {
 		cmd := exec.CommandContext(ctx, args[1], args[2:]...)
 		cmd.Dir = ts.Getenv("WORK")
 		for _, k := range []string{"HOME", "XDG_CONFIG_HOME", "STARLING_PASSPHRASE", "STARLING_HOME", "PATH"} {
@@ -154,7 +153,7 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 		select {
 		case <-ctx.Done():
 			ts.Fatalf("%s: never matched %q; at last:\n%s", strings.Join(args[1:], " "), args[0], last)
-		case <-again.C:
+		case <-time.After(pause):
 		}
 	}
 }
