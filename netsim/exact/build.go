@@ -19,8 +19,8 @@ type Source struct {
 	// Dir is where the go command runs: inside the package's module. Empty is
 	// the current directory.
 	Dir string
-	// Flags are further flags of go build, such as -tags. -overlay, -o and
-	// -ldflags are Build's own.
+	// Flags are further flags of go build, such as -tags. -overlay, -modfile,
+	// -o and -ldflags are Build's own.
 	Flags []string
 }
 
@@ -55,7 +55,17 @@ func Build(ctx context.Context, src Source, out string) (Built, error) {
 	}
 	var broken error
 	if b.Exact {
-		broken = compile(ctx, src, b.Path, "-overlay", file)
+		cache, err := cacheDir()
+		if err != nil {
+			return Built{}, err
+		}
+		library, err := libraryFlags(ctx, src.Dir, cache)
+		if err != nil {
+			return Built{}, err
+		}
+		if broken = compile(ctx, src, b.Path, append(library, "-overlay", file)...); broken != nil && library != nil {
+			broken = compile(ctx, src, b.Path, "-overlay", file)
+		}
 		b.Exact = broken == nil
 	}
 	if !b.Exact {
@@ -81,9 +91,9 @@ func outPath(src Source, out string) (string, error) {
 	if out != "" {
 		return filepath.Abs(out)
 	}
-	cache, err := os.UserCacheDir()
+	cache, err := cacheDir()
 	if err != nil {
-		return "", fmt.Errorf("find a place for the program: %w", err)
+		return "", err
 	}
 	dir, err := filepath.Abs(src.Dir)
 	if err != nil {
@@ -91,7 +101,16 @@ func outPath(src Source, out string) (string, error) {
 	}
 	// Two checkouts of one module must not overwrite each other's program.
 	name := fmt.Sprintf("%s-%x", filepath.Base(src.Package), hash64(dir, src.Package))
-	return filepath.Join(cache, "starling", "netsim", "bin", name), nil
+	return filepath.Join(cache, "bin", name), nil
+}
+
+// cacheDir holds programs and edited sources.
+func cacheDir() (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("find a place for the exact build: %w", err)
+	}
+	return filepath.Join(cache, "starling", "netsim"), nil
 }
 
 // compile runs go build. cgo is off: its threads are none of the runtime's, and

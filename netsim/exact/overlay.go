@@ -55,11 +55,11 @@ func Overlay(dir string) (file string, applied []Patch, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	cache, err := os.UserCacheDir()
+	cache, err := cacheDir()
 	if err != nil {
-		return "", nil, fmt.Errorf("find a place for the overlay: %w", err)
+		return "", nil, err
 	}
-	return t.overlay(filepath.Join(cache, "starling", "netsim"), patches)
+	return t.overlay(cache, patches)
 }
 
 // overlay is Overlay with the place and the patches given.

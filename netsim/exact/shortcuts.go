@@ -57,7 +57,8 @@ var shortcuts = []Patch{
 		Name: "lzw-table", File: "compress/lzw/writer.go",
 		Why:  "gossip compresses each packet with a new table of 64 KiB: two thirds of all garbage",
 		find: "\ttable [tableSize]uint32\n}\n",
-		with: "\ttable *[tableSize]uint32\n}\n\nvar exactTable atomic.Pointer[[tableSize]uint32]\nvar exactRead atomic.Pointer[exactTables]\n",
+		with: "\t*exactWriting\n}\n\ntype exactWriting struct {\n\ttable [tableSize]uint32\n\tused []uint16\n}\n\n" +
+			"var exactTable atomic.Pointer[exactWriting]\nvar exactRead atomic.Pointer[exactTables]\n",
 	},
 	{
 		Name: "lzw-import", File: "compress/lzw/writer.go",
@@ -69,14 +70,20 @@ var shortcuts = []Patch{
 		Name: "lzw-take", File: "compress/lzw/writer.go",
 		Why:  "the same, where a writer begins",
 		find: "\tbw, ok := dst.(writer)\n\tif !ok && dst != nil {\n\t\tbw = bufio.NewWriter(dst)\n",
-		with: "\tif w.table = exactTable.Swap(nil); w.table == nil {\n\t\tw.table = new([tableSize]uint32)\n\t}\n\tclear(w.table[:])\n" +
+		with: "\tif w.exactWriting = exactTable.Swap(nil); w.exactWriting == nil {\n\t\tw.exactWriting = new(exactWriting)\n\t}\n" +
 			"\tbw, ok := dst.(writer)\n\tif !ok && dst != nil {\n\t\tbw = bufio.NewWriterSize(dst, 256)\n",
+	},
+	{
+		Name: "lzw-used", File: "compress/lzw/writer.go",
+		Why:  "a packet uses little of the table: only that is cleared",
+		find: "\t\t\t\tw.table[hash] = (key << 12) | w.hi\n",
+		with: "\t\t\t\tw.table[hash] = (key << 12) | w.hi\n\t\t\t\tw.used = append(w.used, uint16(hash))\n",
 	},
 	{
 		Name: "lzw-leave", File: "compress/lzw/writer.go",
 		Why:  "the same, where it ends",
 		find: "\treturn w.w.Flush()\n",
-		with: "\texactTable.Store(w.table)\n\treturn w.w.Flush()\n",
+		with: "\tfor _, i := range w.used {\n\t\tw.table[i] = invalidEntry\n\t}\n\tw.used = w.used[:0]\n\texactTable.Store(w.exactWriting)\n\treturn w.w.Flush()\n",
 	},
 	{
 		Name: "lzw-read-tables", File: "compress/lzw/reader.go",
@@ -178,10 +185,18 @@ var shortcuts = []Patch{
 			"\t\texactSecrets.note(out, local.publicKey.publicKey, remote.publicKey)\n\t}\n",
 	},
 	{
+		Name: "public-key-by-table", File: "crypto/ecdh/x25519.go",
+		Why:  "the same point comes from the tables that signatures use, four times as fast",
+		find: "\tx25519Basepoint := [32]byte{9}\n\tx25519ScalarMult(publicKey, key, x25519Basepoint[:])\n",
+		with: "\tscalar, _ := edwards25519.NewScalar().SetBytesWithClamping(key) // of the right length\n" +
+			"\tvar one, y, u field.Element\n\tpoint := new(edwards25519.Point).ScalarBaseMult(scalar).Bytes()\n\ty.SetBytes(point)\n\tone.One()\n" +
+			"\tu.Invert(u.Subtract(&one, &y))\n\tcopy(publicKey, u.Multiply(&u, y.Add(&one, &y)).Bytes())\n",
+	},
+	{
 		Name: "secret-import", File: "crypto/ecdh/x25519.go",
 		Why:  "what the edit above needs",
 		find: "\t\"io\"\n)\n",
-		with: "\t\"io\"\n\t\"sync\"\n)\n\n" + secretsCode,
+		with: "\t\"io\"\n\t\"sync\"\n\t\"crypto/internal/fips140/edwards25519\"\n)\n\n" + secretsCode,
 	},
 	{
 		Name: "capsule-known", File: "crypto/mlkem/mlkem.go",

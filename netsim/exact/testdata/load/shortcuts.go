@@ -36,6 +36,7 @@ func shortcuts(t *exact.Writer) {
 		t.Event("%v %v %v %v", err, ecdsa.VerifyASN1(&one.PublicKey, a, sig), ecdsa.VerifyASN1(&one.PublicKey, b, sig), ecdsa.VerifyASN1(&two.PublicKey, a, sig))
 	}
 	secrets(t, a[32:], b[32:])
+	gossip(t)
 	for n := range 20 {
 		var out bytes.Buffer
 		w := lzw.NewWriter(&out, lzw.LSB, 8)
@@ -78,7 +79,7 @@ func secrets(t *exact.Writer, a, b []byte) {
 		mine, _ := ecdh.X25519().NewPrivateKey(pair[0])
 		other, _ := ecdh.X25519().NewPrivateKey(pair[1])
 		secret, err := mine.ECDH(other.PublicKey())
-		t.Event("%x %v", secret, err)
+		t.Event("%x %x %v", mine.PublicKey().Bytes(), secret, err)
 	}
 	one, _ := mlkem.NewDecapsulationKey768(slices.Concat(a, b))
 	two, _ := mlkem.NewDecapsulationKey768(slices.Concat(b, a))
