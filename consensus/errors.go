@@ -48,6 +48,9 @@ var (
 	// ErrAhead is wrapped by a Checker that refuses an order for its time alone, which
 	// is ahead of its own: a leader that hears it from too many gives up the lead.
 	ErrAhead = errors.New("consensus: the order's time is ahead of this voter's")
+	// ErrNotHere is wrapped by a Checker that waits for a document. That is usual, and
+	// logged only if it lasts.
+	ErrNotHere = errors.New("not here yet")
 	// ErrVow is wrapped when a signature is refused because another one was, or may
 	// have been, given for the same index.
 	ErrVow = errors.New("consensus: may have signed otherwise before")

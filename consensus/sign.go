@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -10,11 +11,15 @@ import (
 // further behind sign the newest ones only, and so meet each other again.
 const signAhead = 16
 
+// documentBeats is for how many heartbeats a document may be on its way before that is worth a warning.
+const documentBeats = 3
+
 // sign signs as this voter what it applied and could check.
 func (r *Replica) sign(ctx context.Context) error {
 	again := time.NewTicker(r.cfg.Heartbeat)
 	defer again.Stop()
-	told := uint64(0) // the last index whose refusal was logged
+	told := uint64(0)   // the last index whose refusal was logged
+	var lacks time.Time // since when every round has lacked a document
 	for {
 		select {
 		case <-ctx.Done():
@@ -23,11 +28,19 @@ func (r *Replica) sign(ctx context.Context) error {
 		case <-again.C: // the Checker may know more by now
 		}
 		todo := r.unsigned()
+		since := cmp.Or(lacks, time.Now())
+		lacks = time.Time{}
 		for _, c := range todo {
 			if ctx.Err() != nil {
 				return nil
 			}
-			if err := r.signOne(c); err != nil && c.order.Index > told {
+			err := r.signOne(c)
+			if errors.Is(err, ErrNotHere) {
+				if lacks = since; time.Since(since) < documentBeats*r.cfg.Heartbeat {
+					continue
+				}
+			}
+			if err != nil && c.order.Index > told {
 				told = c.order.Index
 				r.log.Warn("order not signed", "index", c.order.Index, "err", err)
 			}

@@ -154,6 +154,7 @@ type swarm struct {
 	dir     string        // each seat has its own below
 	moved   chan struct{} // something may have changed somewhere
 	every   uint64        // Config.SnapshotEvery
+	log     slog.Handler
 
 	mu      sync.Mutex
 	running map[envelope.Key]*Replica
@@ -172,6 +173,7 @@ type seat struct {
 func newSwarm(t *testing.T, founders int) *swarm {
 	s := &swarm{
 		t: t, dir: t.TempDir(), hub: newTestNetwork(), genesis: founding(founders), seats: map[int]*seat{}, moved: make(chan struct{}, 1),
+		log:     slog.NewTextHandler(t.Output(), nil),
 		running: map[envelope.Key]*Replica{}, checker: map[int]func(_, _ *rollout.State) error{},
 	}
 	t.Cleanup(func() {
@@ -196,7 +198,7 @@ func (s *swarm) config(i int) Config {
 	}
 	v := s.seats[i].voter
 	return Config{
-		Log: slog.New(slog.NewTextHandler(s.t.Output(), &slog.HandlerOptions{Level: slog.LevelInfo})).With("at", i),
+		Log: slog.New(s.log).With("at", i),
 		Dir: s.seats[i].dir, Key: key(i), Self: v.Member, Server: v.Server, Genesis: s.genesis,
 		GenesisDigest: s.genesis.Seal().Digest(), TrustRoot: manifest.Sum([]byte("root")),
 		Streams: s.hub.port(v.Key), Heartbeat: testH, SnapshotEvery: s.every,

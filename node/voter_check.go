@@ -101,7 +101,7 @@ func (w *voter) trustOf(v *verified.View, d manifest.Digest, stored *trust.Bundl
 	doc, err := w.n.docs.Get(join.TrustDocument, d)
 	if err != nil {
 		w.n.want(join.TrustDocument, d)
-		return nil, fmt.Errorf("the trust metadata is not here yet: %w", err)
+		return nil, fmt.Errorf("the trust metadata is %w: %w", consensus.ErrNotHere, err)
 	}
 	b, err := trust.DecodeBundle(doc)
 	if err != nil {
@@ -119,7 +119,7 @@ func (w *voter) rosterOf(v *verified.View, ref order.RosterRef, sets ...*trust.S
 	doc, err := w.n.docs.Get(join.RosterDocument, ref.Digest)
 	if err != nil {
 		w.n.want(join.RosterDocument, ref.Digest)
-		return nil, fmt.Errorf("the roster is not here yet: %w", err)
+		return nil, fmt.Errorf("the roster is %w: %w", consensus.ErrNotHere, err)
 	}
 	var errs []error
 	for _, s := range sets {
@@ -156,7 +156,7 @@ func (w *voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 	doc, err := w.n.docs.Get(join.ReleaseDocument, r.Plan.Release.Digest)
 	if err != nil {
 		w.n.want(join.ReleaseDocument, r.Plan.Release.Digest)
-		return fmt.Errorf("the release is not here yet: %w", err)
+		return fmt.Errorf("the release is %w: %w", consensus.ErrNotHere, err)
 	}
 	listed, err := w.trustOf(v, r.Extract.Trust, nil)
 	if err != nil {
