@@ -21,7 +21,7 @@
 // They need root and Debian's debootstrap, systemd-container, iproute2 and nftables, and are
 // skipped unless they are asked for:
 //
-//	sudo STARLING_MACHINES=1 go test -v -short ./cmd/internal/machines    # minutes, as .ci/run
+//	sudo STARLING_MACHINES=1 go test -v -short ./cmd/internal/machines    # minutes; .ci/run does most of it
 //	sudo STARLING_MACHINES=1 go test -v -timeout 0 ./cmd/internal/machines # all, as .ci/long
 //
 // The first run makes the Debian tree in the user's cache folder (starling-machines), which may
