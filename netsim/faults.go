@@ -94,7 +94,7 @@ func (w *World) inject(ctx context.Context, o scenario.Occurrence) error {
 	if err != nil {
 		return err
 	}
-	w.countFault(o.Source, w.hasTargets(f, names))
+	w.countFault(o.Source, w.hasTargets(f, names), w.hitEarly(f, names))
 	list := faultParts(f, names)
 	failed := make(chan error, len(list))
 	for _, p := range list {

@@ -81,6 +81,23 @@ expect: {active: "1.1"}
 	require.Equal(t, trial.At, s.first("netsim", "fault", "delay ["+trial.Machine+"]").At)
 }
 
+// cart-1 goes first, so its trial is the first of all, and not that of cart-3.
+func TestAFaultWaitsForThePhaseOfTheRobotThatItNames(t *testing.T) {
+	s := runScenario(t, small+`
+story: [{after: joined, ship: {version: "1.1", install_deadline: 5m, first: cart-1, waves: [100%], soak: 1s, min_healthy: 3s}}]
+faults:
+  - {when: trial 1.1 on cart-3, for: 1s, pick: cart-3, delay: {add: 1ms}}
+  - {when: trial 1.1, for: 1s, pick: cart-3, duplicate: {rate: 1%}}
+  - {when: trial 1.1, for: 1s, pick: cart-1, reorder: {rate: 1%}}
+expect: {active: "1.1"}
+`, nil)
+	require.Empty(t, s.report.Unmet)
+	require.Equal(t, s.first("cart-3", "phase", "trial 1.1").At, s.first("netsim", "fault", "delay").At)
+	require.Equal(t, s.first("cart-1", "phase", "trial 1.1").At, s.first("netsim", "fault", "duplicate").At)
+	require.Equal(t, []string{"faults[1] came with another robot's trial, before that of cart-3; for its own write when: trial 1.1 on cart-3"}, s.earlyFaults())
+	require.Subset(t, s.report.Hints, s.earlyFaults())
+}
+
 // What a robot's software does is changed and changed back.
 func TestBehave(t *testing.T) {
 	s := runScenario(t, small+`

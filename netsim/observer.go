@@ -173,7 +173,9 @@ func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 				}
 			}
 		}
-		w.observer.reachAt(scenario.Condition{Event: e.Phase, Release: w.refOf(e.Component, e.Release)}, l.since.Add(lived).Sub(Start))
+		for _, whose := range []string{"", m.name} {
+			w.observer.reachAt(scenario.Condition{Event: e.Phase, Release: w.refOf(e.Component, e.Release), Robot: whose}, l.since.Add(lived).Sub(Start))
+		}
 	case "leader":
 		w.observer.reach(scenario.Condition{Event: scenario.HasLeader})
 	case "order":

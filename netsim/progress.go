@@ -28,20 +28,49 @@ func (w *World) noteProgress(t storyProgress) {
 
 // A faultCount is what came of one fault of the scenario, with all its repetitions.
 type faultCount struct {
-	came int // how often it came
-	hit  int // how often it found somebody
+	came  int    // how often it came
+	hit   int    // how often it found somebody
+	early string // see hitEarly
 }
 
 // countFault counts an occurrence of a fault.
-func (w *World) countFault(source int, hit bool) {
+func (w *World) countFault(source int, hit bool, early string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	t := w.faultCounts[source]
-	t.came++
+	t.came, t.early = t.came+1, early
 	if hit {
 		t.hit++
 	}
 	w.faultCounts[source] = t
+}
+
+// hitEarly is the one robot that a fault picks, if that waits for anybody's phase and this robot has not
+// reached it: who writes so most often means that robot's own.
+func (w *World) hitEarly(f *scenario.Fault, names []string) string {
+	if f.When == nil || !f.When.IsPhase() || f.When.Robot != "" || len(names) != 1 || w.robotNamed(names[0]) == nil ||
+		f.Pick.String() != names[0] || fallsAt(f) != "" {
+		return ""
+	}
+	own := *f.When
+	if own.Robot = names[0]; w.isSo(own) {
+		return ""
+	}
+	return names[0]
+}
+
+// earlyFaults is a hint for each fault that has hit a robot at another one's phase.
+func (w *World) earlyFaults() (list []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i := range w.scenario.Faults {
+		if robot, f := w.faultCounts[i].early, &w.scenario.Faults[i]; robot != "" {
+			own := *f.When
+			own.Robot = robot
+			list = append(list, fmt.Sprintf("faults[%d] came with another robot's %s, before that of %s; for its own write when: %s", i, own.Event, robot, own))
+		}
+	}
+	return list
 }
 
 // unfinishedSteps is each step of the story that was not done, and why.
@@ -122,5 +151,16 @@ func (w *World) hasTargets(f *scenario.Fault, names []string) bool {
 
 // needsPayload reports whether a fault is about an update, which only robots have.
 func needsPayload(f *scenario.Fault) bool {
-	return f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil || f.Crash != nil && f.Crash.Step != "" || f.PowerCut != nil && f.PowerCut.Step != ""
+	return f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil || fallsAt(f) != ""
+}
+
+// fallsAt is the step of an update that a fault waits for, if it does.
+func fallsAt(f *scenario.Fault) string {
+	switch {
+	case f.Crash != nil:
+		return f.Crash.Step
+	case f.PowerCut != nil:
+		return f.PowerCut.Step
+	}
+	return ""
 }

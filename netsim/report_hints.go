@@ -19,7 +19,7 @@ const (
 
 // hints say what an operator could change, where the run shows that it would help.
 func (w *World) hints(r *Report) []string {
-	list := []string{}
+	list := append([]string{}, w.earlyFaults()...)
 	for i := range r.Rollouts {
 		x := &r.Rollouts[i]
 		p := x.plan

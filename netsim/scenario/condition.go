@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
 // The events that a Condition can wait for, besides the phases of a robot, from
-// fetching to reverted. Those of a release take its name. A phase is reached when any robot reaches it, a stage when the swarm opens it.
+// fetching to reverted. Those of a release take its name. A stage is reached when the swarm opens it, a phase
+// when the first robot reaches it, or the one that is named.
 const (
 	Joined        = "joined"         // every robot that is not late runs the first releases
 	HasLeader     = "leader"         // somebody leads
@@ -45,9 +47,13 @@ type Condition struct {
 	Event   string
 	Release Ref // of an event that takes one
 	Delay   time.Duration
+	Robot   string // whose phase it is; empty is anybody's
 }
 
-// UnmarshalText reads "joined", "done 1.1" or "trial 1.1 + 5s".
+// IsPhase reports whether c is about a phase of a robot.
+func (c Condition) IsPhase() bool { return slices.Contains(robotPhases, c.Event) }
+
+// UnmarshalText reads "joined", "done 1.1", "trial 1.1 + 5s" or "trial 1.1 on cart-2".
 func (c *Condition) UnmarshalText(text []byte) error {
 	*c = Condition{}
 	event, delay, late := strings.Cut(string(text), " + ")
@@ -59,8 +65,11 @@ func (c *Condition) UnmarshalText(text []byte) error {
 		c.Delay = d
 	}
 	words := strings.Fields(event)
+	if n := len(words); n > 2 && human.Word(words[n-2]) == "on" {
+		c.Robot, words = words[n-1], words[:n-2]
+	}
 	if len(words) == 0 || len(words) > 2 {
-		return fmt.Errorf("%q is no condition: write joined, done 1.1 or trial 1.1 + 5s", text)
+		return fmt.Errorf("%q is no condition: write joined, done 1.1, trial 1.1 + 5s or trial 1.1 on cart-2", text)
 	}
 	c.Event = human.Word(words[0])
 	if len(words) == 2 {
@@ -79,6 +88,10 @@ func (c Condition) Check() error {
 		return fmt.Errorf("event %q takes no release", c.Event)
 	case ofRelease && c.Release == "":
 		return fmt.Errorf("event %q of which release? write %s 1.1", c.Event, c.Event)
+	case c.Robot != "" && !c.IsPhase():
+		return fmt.Errorf("event %q is the swarm's; on a robot there is %s", c.Event, strings.Join(robotPhases, ", "))
+	case c.Robot != "" && !manifest.ValidName(c.Robot):
+		return fmt.Errorf("%q is no name of a robot", c.Robot)
 	case c.Delay < 0:
 		return fmt.Errorf("a condition looks forward: delay %s", c.Delay)
 	}
@@ -90,6 +103,9 @@ func (c Condition) String() string {
 	s := c.Event
 	if c.Release != "" {
 		s += " " + string(c.Release)
+	}
+	if c.Robot != "" {
+		s += " on " + c.Robot
 	}
 	if c.Delay != 0 {
 		s += " + " + strict.FormatDuration(c.Delay)

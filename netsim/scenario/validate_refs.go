@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
@@ -74,6 +75,13 @@ func (c *checker) references() {
 		if w.Release != "" && !c.refs[w.Release] {
 			c.fail(path, "no release %s in releases", w.Release)
 		}
+		switch {
+		case w.Robot == "" || c.kinds[w.Robot] == Robots:
+		case c.hasGroup(w.Robot) || c.kinds[w.Robot] != "":
+			c.fail(path, "after on comes one robot, and %s is none", w.Robot)
+		default:
+			c.fail(path, "nobody here is %q%s", w.Robot, c.meant(Term{Key: w.Robot}))
+		}
 	})
 	strict.Each(c.s, func(path string, w *Word) {
 		if w.Release != "" && !c.refs[w.Release] {
@@ -97,7 +105,7 @@ func (c *checker) pick(path string, p *Pick) {
 			}
 		case t.Value == "" && slices.Contains(staticWords, t.Key), t.Value == "" && (c.kinds[t.Key] != "" || c.hasGroup(t.Key)):
 		case t.Value == "", t.Key == keyModel && !c.hasModel(t.Value), t.Key == keyGroup && !c.hasGroup(t.Value):
-			c.fail(path, "nobody here is %q", t)
+			c.fail(path, "nobody here is %q%s", t, c.meant(t))
 			return
 		}
 	}
@@ -112,6 +120,28 @@ func (c *checker) pick(path string, p *Pick) {
 	} else if p.Amount != nil && p.Amount.Count > len(all) {
 		c.fail(path, "%q: there are only %d", p.String(), len(all))
 	}
+}
+
+// meant is the end of a sentence about a term that names nobody: what it may have been meant to be, if anything.
+func (c *checker) meant(t Term) string {
+	words := slices.Concat(staticWords, truthWords)
+	for _, g := range c.s.Fleet {
+		if t.Value == "" && strings.HasPrefix(t.Key, g.Name+"-") && strings.Trim(t.Key[len(g.Name)+1:], "0123456789") == "" {
+			return fmt.Sprintf(": the last of its group is %s-%d", g.Name, g.Count)
+		}
+		words = append(words, g.Name, keyGroup+"="+g.Name, keyModel+"="+g.Model)
+	}
+	for _, m := range c.machines {
+		words = append(words, m.Name)
+	}
+	// With its dash a name is nearer than its group, which is as few letters away.
+	if dashed := strings.TrimRight(t.Key, "0123456789"); c.kinds[dashed+"-"+t.Key[len(dashed):]] != "" {
+		words = []string{dashed + "-" + t.Key[len(dashed):]}
+	}
+	if word := human.Nearest(t.String(), words); word != "" {
+		return fmt.Sprintf(": did you mean %s?", word)
+	}
+	return ""
 }
 
 // labelled reports whether p speaks of a label that the story sets later.
