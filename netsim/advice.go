@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -79,7 +80,16 @@ func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 	for _, prefetch := range []string{"all", "stage"} {
 		try(was.Prefetch != prefetch && !x.cameBack(), "prefetch: "+prefetch, func(_ *scenario.Scenario, p *scenario.Ship) { p.Prefetch = prefetch })
 	}
-	try(!x.cameBack(), "one more base node", func(c *scenario.Scenario, _ *scenario.Ship) { addBase(c) })
+	base := "one more base node"
+	if s.Base.Count == 0 {
+		base = "a base node where the laptop stands"
+	}
+	_, off := r.waitedInVain(x)
+	try(len(off) > 0, "skip: "+strings.Join(off, " "), func(c *scenario.Scenario, p *scenario.Ship) {
+		started := scenario.Condition{Event: scenario.Started, Release: p.Version}
+		c.Story = slices.Insert(c.Story, step+1, scenario.Step{After: &started, By: c.Story[step].By, Skip: new(scenario.Named(off...))})
+	})
+	try(!x.cameBack(), base, func(c *scenario.Scenario, _ *scenario.Ship) { addBase(c) })
 	try(r.OutOfService > 1, fmt.Sprint("batch: ", r.OutOfService/2), func(_ *scenario.Scenario, p *scenario.Ship) { p.Batch = scenario.Amount{Count: r.OutOfService / 2} })
 	try(r.OutOfService > 0 && !x.cameBack(), fmt.Sprint("batch: ", 2*r.OutOfService), func(_ *scenario.Scenario, p *scenario.Ship) { p.Batch = scenario.Amount{Count: 2 * r.OutOfService} })
 	try(len(x.Without) > 0 && x.Status == "running" && !early && was.InstallDeadline > 10*time.Minute, "install_deadline: 10m", func(_ *scenario.Scenario, p *scenario.Ship) { p.InstallDeadline = 10 * time.Minute })
@@ -144,6 +154,10 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 		sooner("the last robot has it", tried.lastCommit(y)-y.began(), r.lastCommit(x)-x.began())
 		say(tried.OutOfService < r.OutOfService, tried.OutOfService > r.OutOfService, "%d out of service at once, not %d", tried.OutOfService, r.OutOfService)
 	}
+	// Where the last robot only catches up when it is back, no plan brings it sooner; the others it may.
+	if x.Status == "done" && y.Status == "done" && (r.lastCommit(x) > x.ended() || tried.lastCommit(y) > y.ended()) {
+		sooner("the rollout is over", y.ended()-y.began(), x.ended()-x.began())
+	}
 	switch old, s := r.seedingOf(x.Release), tried.seedingOf(x.Release); {
 	case old == nil || s == nil:
 	case s.SafeToLeave == nil:
@@ -158,11 +172,36 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 	return t
 }
 
+// Findings is in a few words what a change has done with one seed.
+func (t *Tried) Findings() string {
+	return cmp.Or(strings.Join(slices.Concat(t.Better, t.Worse), "; "), "no effect")
+}
+
+// advice is what all tries come to.
+func (r *Report) advice() string {
+	var helps, trades []string
+	for _, t := range r.Tried {
+		switch {
+		case len(t.Better) > 0 && len(t.Worse) > 0:
+			trades = append(trades, t.Change)
+		case len(t.Better) > 0 && !t.stranded:
+			helps = append(helps, t.Change)
+		}
+	}
+	switch {
+	case len(helps) > 0:
+		return "what helps is " + strings.Join(helps, ", or ")
+	case len(trades) > 0:
+		return "nothing that was tried helps without a price; a trade is " + strings.Join(trades, ", or ")
+	}
+	return "nothing that was tried helps"
+}
+
 func (r *Report) textTried(b *strings.Builder) {
 	if len(r.Tried) == 0 {
 		return
 	}
-	b.WriteString("tried, each by itself; the figures are of this seed:\n")
+	fmt.Fprintf(b, "advice: %s\ntried, each by itself; the figures are of this seed:\n", r.advice())
 	for _, t := range r.Tried {
 		better, worse := strings.Join(t.Better, "; "), strings.Join(t.Worse, "; ")
 		switch {

@@ -20,6 +20,7 @@ func TestAdviceHoldsWithOtherSeeds(t *testing.T) {
 	r.Tried = []Tried{tried}
 	var b strings.Builder
 	r.textTried(&b)
+	require.Contains(t, b.String(), "advice: nothing that was tried helps without a price; a trade is batch: 1\n")
 	require.Regexp(t, `a trade +batch: 1 → 1 out of service at once, not 2; but it .*done-means-done.*
   by chance +batch: 1 → safe to leave after 20.0 s, not 30.0 s, but not with every seed
 `, b.String())
@@ -34,6 +35,7 @@ func TestAChangeThatStillStrandsAllIsTooLittle(t *testing.T) {
 		r.Tried = []Tried{Alternative{Change: "prefetch: stage"}.Compare(r, tried)}
 		var b strings.Builder
 		r.textTried(&b)
+		require.Contains(t, b.String(), map[string]string{"too little": "advice: nothing that was tried helps\n", "helps     ": "advice: what helps is prefetch: stage\n"}[word])
 		require.Contains(t, b.String(), word+" prefetch: stage → a robot gets 60 % of it, not 30 %")
 	}
 }

@@ -74,6 +74,7 @@ type Report struct {
 	Cells    []Cell       `json:"airtime"`
 	Machines []Machine    `json:"machines"`
 	Faults   []Trouble    `json:"faults"`
+	Outages  []Outage     `json:"outages"`
 	Curve    []CurvePoint `json:"curve"` // robots that have committed each release, whenever that changes
 	Switches []Switch     `json:"switches"`
 	Samples  []Sample     `json:"samples"`
@@ -202,7 +203,7 @@ func (w *World) report(behind []Left, waiting map[string][]Left) *Report {
 		r.Cells = append(r.Cells, Cell{c.Radio, c.X, c.Y, c.Busy.Seconds() / max(r.Virtual, 1), x.air.peak[k], x.air.full[k].Seconds()})
 	}
 	x.mu.Unlock()
-	r.Rest = r.stretches(last)
+	r.Rest, r.Outages = r.stretches(last), outages(w.truth.since(0), r.Virtual)
 	for _, v := range w.checks.violations() {
 		r.Violations = append(r.Violations, breach(v))
 	}

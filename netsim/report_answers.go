@@ -31,7 +31,7 @@ func (r *Report) answers() []string {
 		if s == nil || !slices.Contains(s.Stranded, "") {
 			list = append(list, x.missing()...)
 		}
-		list = slices.Concat(list, r.comebacks(x), x.longerInTheField())
+		list = slices.Concat(list, r.comebacks(x), r.delays(x), r.longerInTheField(x))
 	}
 	return list
 }
@@ -49,8 +49,8 @@ func (r *Report) comebacks(x *RolloutResult) []string {
 	return []string{fmt.Sprintf("%s is also on those that were down and came back: %s", x.Release, some(well))}
 }
 
-// longerInTheField says how much later a rollout that is done would be with the command line's watch times.
-func (x *RolloutResult) longerInTheField() []string {
+// longerInTheField says when a rollout that is done would be so with the command line's watch times.
+func (r *Report) longerInTheField(x *RolloutResult) []string {
 	if x.plan == nil || x.Status != "done" {
 		return nil
 	}
@@ -60,9 +60,16 @@ func (x *RolloutResult) longerInTheField() []string {
 	if usualAll-all < time.Hour.Seconds() {
 		return nil
 	}
-	about := func(seconds float64) string { return clock(600 * math.Round(max(seconds, 0)/600)) }
-	return []string{fmt.Sprintf("%s: that is with %s of watching; with the command line's defaults the last robot has it about %s later, and the rollout is over about %s later",
-		x.Release, clock(all), about(usualBefore-before), about(usualAll-all))}
+	last := 0.0
+	for _, s := range r.arrivals(x) {
+		if s.At <= x.ended() { // who catches up does so when it is back, however long others are watched
+			s.At += max(usualBefore-before, 0)
+		}
+		last = max(last, s.At)
+	}
+	about := func(at float64) string { return clock(600 * math.Round(max(at-x.began(), 0)/600)) }
+	return []string{fmt.Sprintf("%s: this plan watches for %s in all; with the command line's watch times the last robot would have it after about %s, and the rollout be over after about %s",
+		x.Release, clock(all), about(last), about(x.ended()+usualAll-all))}
 }
 
 // watched are the seconds for which p watches these canaries and waves: before the last of them opens, and in all.

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -68,37 +67,13 @@ func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole ma
 		x.Release, some(late), strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), strict.FormatDuration(r.enoughTime(x)))
 }
 
-// hintWaitedInVain is about batches that stayed open for robots that are off, when all others in them had committed.
+// hintWaitedInVain is what shortens the time of waitedInVain.
 func hintWaitedInVain(r *Report, x *RolloutResult, p *rollout.Plan) string {
-	var waited float64
-	off := map[string]bool{}
-	for i := 1; i < len(x.Steps); i++ {
-		step, until := x.Steps[i-1], x.Steps[i].At
-		from, absent := step.At, []string(nil)
-		for _, robot := range step.Open {
-			done := slices.IndexFunc(r.Switches, func(s Switch) bool { return s.Robot == robot && s.Release == x.Release && s.Did == Committed })
-			switch {
-			case done >= 0:
-				from = max(from, r.Switches[done].At)
-			case slices.ContainsFunc(x.Without, func(l Left) bool { return l.Robot == robot && l.Why == isOff }):
-				absent = append(absent, robot)
-			default:
-				from = until
-			}
-		}
-		if step.Status != "running" || absent == nil || from >= until {
-			continue
-		}
-		waited += until - from
-		for _, robot := range absent {
-			off[robot] = true
-		}
-	}
-	if waited < max(time.Minute.Seconds(), (x.ended()-x.began())/20) {
+	waited, names := r.waitedInVain(x)
+	if waited == 0 {
 		return ""
 	}
-	names := slices.Sorted(maps.Keys(off))
-	text := fmt.Sprintf("%s waited %s for robots that are off (%s): starling rollout skip goes on at once", x.Release, clock(waited), strings.Join(names, " "))
+	text := fmt.Sprintf("%s need not wait for %s: starling rollout skip goes on at once", x.Release, some(names))
 	enough := r.enoughTime(x)
 	if slices.ContainsFunc(names, func(robot string) bool { from, until := x.turnOf(robot); return until-from > 2*enough.Seconds() }) && enough < time.Duration(p.InstallDeadlineSeconds)*time.Second {
 		text += "; --install-deadline " + strict.FormatDuration(enough) + " is twice what the slowest of the others needed"

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -199,12 +200,12 @@ func TestClock(t *testing.T) {
 
 // A batch that waits for a robot that is off counts from when its last other robot has committed.
 func TestHintOfWaitingInVain(t *testing.T) {
-	r := &Report{Switches: []Switch{{150, "a", "1.1", Activated}, {160, "a", "1.1", Committed}}}
-	x := &RolloutResult{Release: "1.1", Asked: 90, Without: []Left{{Robot: "b", Why: isOff}}, Steps: []Step{
+	r := &Report{Switches: []Switch{{150, "a", "1.1", Activated}, {160, "a", "1.1", Committed}}, Outages: []Outage{{"b", 50, 500}}}
+	x := &RolloutResult{Release: "1.1", Asked: 90, Steps: []Step{
 		{At: 100, Status: "running", Open: []string{"a", "b"}}, {At: 400, Status: "running"}, {At: 410, Status: "done"},
 	}}
 	p := &rollout.Plan{InstallDeadlineSeconds: 300}
-	require.Equal(t, "1.1 waited 4m00s for robots that are off (b): starling rollout skip goes on at once; --install-deadline 2m is twice what the slowest of the others needed", hintWaitedInVain(r, x, p))
+	require.Equal(t, "1.1 need not wait for b: starling rollout skip goes on at once; --install-deadline 2m is twice what the slowest of the others needed", hintWaitedInVain(r, x, p))
 	r.Switches[0].At = 200
 	require.NotContains(t, hintWaitedInVain(r, x, p), "--install-deadline", "one that is safe for the others would save little")
 	r.Switches[1].At = 390
@@ -233,10 +234,17 @@ func TestBriefWatchesAreSaidWithTheAnswer(t *testing.T) {
 	p := rollout.DefaultPlan()
 	x := &RolloutResult{Release: "1.1", Status: "done", Canaries: []string{"a", "b"}, plan: &p, Steps: []Step{
 		{Stage: "canary", Open: []string{"a", "b"}}, {Stage: "wave 1"}, {Stage: "wave 2", Open: []string{"c"}}, {Stage: "wave 3", Open: []string{"d"}}, {Stage: "wave 3", Open: []string{"e"}},
+		{At: 4200, Status: "done"},
 	}}
-	require.Empty(t, x.longerInTheField())
+	r := &Report{Switches: []Switch{{600, "e", "1.1", Committed}}}
+	require.Empty(t, r.longerInTheField(x))
 	p.CanaryGate, p.WaveGate, p.SoakGate = rollout.Gate{}, rollout.Gate{}, rollout.Gate{SoakSeconds: 3600}
-	require.Equal(t, []string{"1.1: that is with 1h00m of watching; with the command line's defaults the last robot has it about 10h30m later, and the rollout is over about 33h30m later"}, x.longerInTheField())
+	const says = "1.1: this plan watches for 1h00m in all; with the command line's watch times the last robot would have it after about %s, and the rollout be over after about 34h40m"
+	require.Equal(t, []string{fmt.Sprintf(says, "10h40m")}, r.longerInTheField(x))
+	r.Switches = append(r.Switches, Switch{4 * 3600, "away", "1.1", Committed})
+	require.Equal(t, []string{fmt.Sprintf(says, "10h40m")}, r.longerInTheField(x), "it is back while others are watched")
+	r.Switches[1].At = 20 * 3600
+	require.Equal(t, []string{fmt.Sprintf(says, "20h00m")}, r.longerInTheField(x))
 }
 
 // A robot that is revoked, or of a model that the release is not for, is not missing; nor does it have the release.

@@ -138,7 +138,7 @@ func (r *Report) textRollouts(b *strings.Builder) {
 			fmt.Fprintf(b, "    unlike the command line's defaults: %s\n", x.Flags)
 		}
 	}
-	b.WriteString("\n  release          robots   shipped   fetched       p50       p90      last   operator sent\n")
+	b.WriteString("\n  release      in the end   shipped   fetched       p50       p90      last   operator sent\n")
 	for _, c := range r.Completion {
 		fmt.Fprintf(b, "  %-14s %8s %9s %9s %9s %9s %9s %9.2f x\n", c.Release, fmt.Sprintf("%d/%d", c.Robots, c.For),
 			clockOf(c.Shipped, nil), clockOf(c.Fetched, c.Shipped), clockOf(c.P50, c.Shipped), clockOf(c.P90, c.Shipped), clockOf(c.Last, c.Shipped), r.SeedSent[c.Release])
@@ -166,28 +166,30 @@ func (r *Report) textTraffic(b *strings.Builder) {
 	for _, c := range cells[:min(3, len(cells))] {
 		fmt.Fprintf(b, "  air: cell %s %d,%d busy %.0f %% of the run, %.0f %% at its fullest\n", c.Radio, c.X, c.Y, 100*c.Busy, 100*c.Peak)
 	}
+	if len(cells) > 0 {
+		b.WriteString("  (a cell is a square of ground in which radios share their rate, counted x,y from [0, 0])\n")
+	}
 	b.WriteString("\n")
 }
 
-// textVerdicts shows what held in a compact table, two in a line.
+// textVerdicts counts the promises that held, and names the others.
 func (r *Report) textVerdicts(b *strings.Builder) {
-	var cells []string
+	held, unchecked := 0, []string(nil)
 	for _, v := range r.Verdicts {
-		word := map[string]string{Held: "ok", Broken: "BROKEN", Unchecked: "-"}[v.Verdict]
-		if v.Verdict == Broken {
-			word = fmt.Sprintf("BROKEN %d x", v.Times)
+		switch v.Verdict {
+		case Held:
+			held++
+		case Unchecked:
+			unchecked = append(unchecked, v.Invariant)
+		default:
+			fmt.Fprintf(b, "  %s BROKEN %d x; the promise: %s\n", v.Invariant, v.Times, v.Means)
 		}
-		cells = append(cells, fmt.Sprintf("  %-27s %-14s", v.Invariant, word))
 	}
-	half := (len(cells) + 1) / 2
-	for i := range half {
-		line := cells[i]
-		if i+half < len(cells) {
-			line += cells[i+half]
-		}
-		b.WriteString(strings.TrimRight(line, " ") + "\n")
+	fmt.Fprintf(b, "  %d of %d promises held (netsim help promises)", held, len(r.Verdicts))
+	if len(unchecked) > 0 {
+		fmt.Fprintf(b, "; not checked: %s", some(unchecked))
 	}
-	b.WriteString("\n")
+	b.WriteString("\n\n")
 }
 
 func (r *Report) textBehind(b *strings.Builder) {

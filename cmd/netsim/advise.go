@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/netsim"
 )
@@ -19,16 +22,27 @@ func (e *engine) advise(ctx context.Context, s source, r *netsim.Report, news io
 		fmt.Fprintln(news, "nothing to advise: no rollout has started, or none that a change could help")
 		return nil
 	}
-	fmt.Fprintf(news, "trying %d changes, %d at once; each takes about as long as the run did, %.0f s\n", len(all), cap(e.slots), r.Wall)
-	tried, err := e.many(len(all), func(i int) (*netsim.Report, error) {
-		return e.run(ctx, s.with(all[i].Scenario), runOptions{seed: r.Seed})
+	takes := func(runs int) time.Duration {
+		return time.Duration(math.Ceil(float64(runs)/float64(cap(e.slots)))*math.Ceil(r.Wall)) * time.Second
+	}
+	fmt.Fprintf(news, "trying %d changes, %d at once: about %s, and up to %s more to try with other seeds those that make a difference\n",
+		len(all), cap(e.slots), takes(len(all)), moreSeeds*takes(len(all)+1))
+	tried := make([]netsim.Tried, len(all))
+	var saying sync.Mutex
+	_, err := e.many(len(all), func(i int) (*netsim.Report, error) {
+		other, err := e.run(ctx, s.with(all[i].Scenario), runOptions{seed: r.Seed})
+		if err == nil {
+			saying.Lock()
+			defer saying.Unlock()
+			tried[i] = all[i].Compare(r, other)
+			fmt.Fprintf(news, "  with seed %d, %s → %s\n", r.Seed, tried[i].Change, tried[i].Findings())
+		}
+		return other, err
 	})
 	if err != nil {
 		return err
 	}
-	for i := range tried {
-		r.Tried = append(r.Tried, all[i].Compare(r, tried[i]))
-	}
+	r.Tried = tried
 	for more := range uint64(moreSeeds) {
 		if err := e.confirm(ctx, s, r, all, r.Seed+1+more, news); err != nil {
 			return err
@@ -49,7 +63,7 @@ func (e *engine) confirm(ctx context.Context, s source, r *netsim.Report, all []
 	if len(differ) == 0 {
 		return nil
 	}
-	fmt.Fprintf(news, "%d of them made a difference: trying whether they do with seed %d\n", len(differ), seed)
+	fmt.Fprintf(news, "%d of them differ so far, perhaps by chance: trying whether they do with seed %d\n", len(differ), seed)
 	again, err := e.many(len(runs), func(i int) (*netsim.Report, error) { return e.run(ctx, runs[i], runOptions{seed: seed}) })
 	if err != nil {
 		return err

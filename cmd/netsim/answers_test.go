@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -87,17 +88,28 @@ func TestALaptopThatLeavesTooSoon(t *testing.T) {
 	var b strings.Builder
 	require.NoError(t, netsim.Text(&b, []*netsim.Report{r}))
 	require.Regexp(t, `helps +the laptop stays until it is safe to leave → 4 of 4 robots have it when the run ends, not 0; safe to leave after (1[6-9]|2\d)\.`, b.String())
-	require.Contains(t, b.String(), "no effect  one more base node")
+	require.Contains(t, b.String(), "no effect  a base node where the laptop stands")
 	require.Contains(t, news.String(), fmt.Sprintf("trying whether they do with seed %d\n", r.Seed+2))
 	require.Contains(t, b.String(), "but b is on 0 of 4 robots\n")
 	require.NotContains(t, b.String(), "raise duration")
+}
+
+func TestWaitingForARobotThatIsOffIsAdvisedAgainst(t *testing.T) {
+	r, s := played(t, "fleet: [{name: r, count: 5}]", "releases: [{version: a, size: 1KiB}, {version: b, size: 1KiB}]", "duration: 12m",
+		"story: [{at: 1m, ship: {version: b, soak: 1s, min_healthy: 1s, waves: [100%]}}]", "faults: [{at: 30s, for: 8m, pick: r-5, switch_off: {}}]")
+	require.Regexp(t, `b: for [45]m\d\ds it waited for robots that were off: r-5`, strings.Join(r.Answers, "\n"))
+	all := netsim.Alternatives(s.Scenario, r)
+	skip := all[slices.IndexFunc(all, func(a netsim.Alternative) bool { return a.Change == "skip: r-5" })]
+	without, err := exactEngine(t).run(t.Context(), s.with(skip.Scenario), runOptions{seed: r.Seed})
+	require.NoError(t, err)
+	require.Regexp(t, `the rollout is over after \d+\.\d s, not 5m`, strings.Join(skip.Compare(r, without).Better, "\n"))
 }
 
 func TestTheExampleOfTheHelp(t *testing.T) {
 	example := strings.Split(strings.ReplaceAll(strings.Split(scenarioHelp, "\n\n")[1], "\n  ", "\n"), "\n")
 	r, _ := played(t, example[2:]...)
 	require.Empty(t, r.Unmet)
-	require.Regexp(t, `^1.1 is on 5 of 6 robots after .*\n1.1: safe to leave after .*\n1.1 is not on lift-2: it is off\n1.1: that is with .* of watching; .*$`, strings.Join(r.Answers, "\n"))
+	require.Regexp(t, `^1.1 is on 5 of 6 robots after .*\n1.1: safe to leave after .*\n1.1 is not on lift-2: it is off\n1.1: for .* it waited for robots that were off: lift-2\n1.1: this plan watches for .*$`, strings.Join(r.Answers, "\n"))
 	require.InDelta(t, 1.2, r.SeedSent["1.1"], 0.21, "though the laptop has left")
 	require.InDelta(t, 0.95, r.Cells[0].Peak, 0.0501)
 }

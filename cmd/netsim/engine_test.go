@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"strings"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -99,6 +100,18 @@ func TestProgressNamesAFewOfMany(t *testing.T) {
 	}
 }
 
+func TestAfterAFaultAFewMachinesAreShownToStartAgain(t *testing.T) {
+	out := &printer{}
+	p := newProgress(out, 1, false, false)
+	for range 2 {
+		p.note(netsim.Note{Machine: "netsim", Kind: "fault", Text: "power_cut"})
+		for range 100 {
+			p.note(netsim.Note{Machine: "cart", Kind: "boot", Text: "starts again"})
+		}
+	}
+	require.Equal(t, 2*shownBoots, strings.Count(out.String(), "starts again"))
+}
+
 func TestProgress(t *testing.T) {
 	out := &printer{}
 	p := newProgress(out, 1, false, false)
@@ -107,7 +120,7 @@ func TestProgress(t *testing.T) {
 	p.note(netsim.Note{At: 3 * time.Second, Machine: "operator", Kind: "step-failed", Text: "ship: off"})
 	p.note(netsim.Note{At: 4 * time.Second, Machine: "cart-1", Kind: "phase", Text: "trial"})
 	p.beat(netsim.Beat{At: 5})
-	require.Equal(t, "    1.000s operator     step-failed ship: off\n", out.String())
+	require.Equal(t, "        1s operator     step-failed ship: off\n", out.String())
 	p.began = p.began.Add(-statusInterval)
 	p.beat(netsim.Beat{At: 10})
 	p.beat(netsim.Beat{At: 15})

@@ -54,10 +54,22 @@ not come; 2 a bad command line or scenario; 1 the simulation did not work; 130 C
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage{err} })
 	root.AddCommand(&cobra.Command{Use: "scenario", Short: "How to write a scenario: every key", Long: scenarioHelp})
+	root.AddCommand(&cobra.Command{Use: "promises", Short: "What every run is held against", Long: promisesHelp()})
 	root.AddCommand(initCommand(), runCommand(), sweepCommand(), shrinkCommand(), replayCommand(), rehearseCommand(), besideCommand(), lsCommand(), childCommand())
 	root.Args, root.RunE = noArgs, func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	root.CompletionOptions.DisableDefaultCmd = true
 	return root
+}
+
+// promisesHelp is every promise with its meaning.
+func promisesHelp() string {
+	text := map[bool]string{}
+	for _, i := range scenario.Invariants() {
+		text[i.Live] += fmt.Sprintf("  %-28s %s\n", i.Name, i.Means)
+	}
+	return "Every run is held against these promises, from what really happened and not from what nodes say.\n" +
+		"A broken one makes the exit code 10; expect: {except: NAME} in a scenario leaves one out.\n\nAt every step:\n" + text[false] +
+		"\nAt last, among robots that reach each other, after the faults:\n" + text[true]
 }
 
 // run is one command line; it returns the exit code.

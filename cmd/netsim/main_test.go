@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -125,10 +126,18 @@ func TestRun(t *testing.T) {
 	require.Contains(t, out, "every promise held")
 	require.Regexp(t, `1\.1 +3/3`, out)
 	require.Contains(t, errs, "runs are not exact: this is a test")
-	require.Regexp(t, `swarm +order +g1/\d+: rollout 1 of 1\.1: done`, errs)
+	require.Regexp(t, `swarm +order +rollout 1 of 1\.1: done`, errs)
 	data, err := os.ReadFile(page)
 	require.NoError(t, err)
 	require.Contains(t, string(data), "Every promise held")
+}
+
+func TestTheHelpHasEveryPromise(t *testing.T) {
+	code, out, _ := play(t, "help", "promises")
+	require.Zero(t, code)
+	for _, i := range scenario.Invariants() {
+		require.Regexp(t, i.Name+" +"+regexp.QuoteMeta(i.Means), out)
+	}
 }
 
 func TestRunJSON(t *testing.T) {

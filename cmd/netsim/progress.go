@@ -27,6 +27,7 @@ type progress struct {
 	over     int               // guarded by mu, like all below: runs that have ended
 	bad      int               // that went wrong
 	last     map[string]string // by machine and kind: what was shown of it
+	boots    int               // since the last fault came or went
 	far      string            // how far the only run is
 	lastLine time.Time         // when a line last said how far runs are
 	open     bool              // the live line is on the screen
@@ -41,7 +42,10 @@ func newProgress(out io.Writer, runs int, all, quiet bool) *progress {
 }
 
 // shown are the kinds of notes that are worth a line without --verbose.
-var shown = map[string]bool{"order": true, "fault": true, "fault-over": true, "groups": true, "step": true, "step-failed": true, "violation": true, "leader": true, "genesis": true, "start-failed": true}
+var shown = map[string]bool{"order": true, "fault": true, "fault-over": true, "groups": true, "step": true, "step-failed": true, "violation": true, "leader": true, "genesis": true, "start-failed": true, "boot": true}
+
+// shownBoots is how many machines are said to start again after one fault, without --verbose.
+const shownBoots = 4
 
 // note shows what happened in the only run.
 func (p *progress) note(n netsim.Note) {
@@ -55,12 +59,26 @@ func (p *progress) note(n netsim.Note) {
 		return
 	}
 	p.last[key] = n.Text
-	if !p.all && (n.Kind == "fault" || n.Kind == "fault-over" || n.Kind == "groups") {
-		n.Text = nameList.ReplaceAllStringFunc(strings.TrimSuffix(n.Text, " []"), shortList)
+	when := fmt.Sprintf("%9.3fs", n.At.Seconds())
+	if !p.all {
+		when = fmt.Sprintf("%10s", n.At.Round(time.Second))
+		switch n.Kind {
+		case "fault", "fault-over", "groups":
+			p.boots, n.Text = 0, nameList.ReplaceAllStringFunc(strings.TrimSuffix(n.Text, " []"), shortList)
+		case "order":
+			n.Text = strings.Replace(orderPointer.ReplaceAllString(n.Text, ""), ", open [", ", the turn of [", 1)
+		case "boot":
+			if p.boots++; p.boots > shownBoots {
+				return
+			}
+		}
 	}
 	p.clear()
-	fmt.Fprintf(p.out, "%9.3fs %-12s %-10s %s\n", n.At.Seconds(), n.Machine, n.Kind, n.Text)
+	fmt.Fprintf(p.out, "%s %-12s %-10s %s\n", when, n.Machine, n.Kind, n.Text)
 }
+
+// orderPointer is the generation and index with which a note about an order begins.
+var orderPointer = regexp.MustCompile(`^g\d+/\d+: `)
 
 // nameList finds the machines in a note.
 var nameList = regexp.MustCompile(`\[[^][]+]`)
