@@ -85,30 +85,45 @@ func (n *Net) plan(at time.Duration, t task) {
 	n.events.push(at, t)
 	if at < n.next {
 		n.next = at
-		select {
-		case n.wake <- struct{}{}:
-		default: // Run is about to look anyway
-		}
+		n.nudge()
+	}
+}
+
+// nudge wakes Run.
+func (n *Net) nudge() {
+	select {
+	case n.wake <- struct{}{}:
+	default: // it is about to look anyway
 	}
 }
 
 // Run moves the network until ctx ends, and returns nil. It is called once. After
 // it every socket fails, so that whoever waits for one goes on.
 func (n *Net) Run(ctx context.Context) error {
-	for {
-		// A new timer each time: for one that is brought forward the runtime looks at all that there are.
-		var due <-chan time.Time
-		if wait, timed := n.advance(); timed {
-			due = time.After(wait)
+	defer context.AfterFunc(ctx, n.nudge)()
+	// A timer that has not fired is left to itself: for one that is brought forward the runtime looks at all that there are.
+	var spent *time.Timer
+	for ctx.Err() == nil {
+		wait, timed := n.advance()
+		if !timed {
+			<-n.wake
+			continue
+		}
+		timer := spent
+		if timer == nil {
+			timer = time.NewTimer(wait)
+		} else {
+			timer.Reset(wait)
 		}
 		select {
-		case <-ctx.Done():
-			n.end()
-			return nil
 		case <-n.wake:
-		case <-due:
+			spent = nil
+		case <-timer.C:
+			spent = timer
 		}
 	}
+	n.end()
+	return nil
 }
 
 // advance runs what is due and returns how long there is nothing to do; timed is
