@@ -30,14 +30,8 @@ var gossipShortcuts = []Patch{
 		Name: "encoder-known", File: "util.go",
 		Why:  "the same for encoders",
 		find: "\tbuf := bytes.NewBuffer(nil)\n\tbuf.WriteByte(uint8(msgType))\n",
-		with: "\tif buf := exactEncode(msgType, in, msgpackUseNewTimeFormat); buf != nil {\n\t\treturn buf, nil\n\t}\n" +
+		with: "\tif buf := exactEncode(msgType, in); buf != nil {\n\t\treturn buf, nil\n\t}\n" +
 			"\tbuf := bytes.NewBuffer(nil)\n\tbuf.WriteByte(uint8(msgType))\n",
-	},
-	{
-		Name: "codec-import", File: "util.go",
-		Why:  "what the edits above need",
-		find: "\t\"strings\"\n",
-		with: "\t\"strings\"\n\t\"sync/atomic\"\n",
 	},
 	{
 		Name: "nonce-in-place", File: "security.go",

@@ -35,4 +35,4 @@ var filePatches = []Patch{
 }
 
 // patches are all edits.
-var patches = slices.Concat(pins, clockPatches, filePatches, shortcuts)
+var patches = slices.Concat(pins, clockPatches, filePatches, runtimeShortcuts, shortcuts)

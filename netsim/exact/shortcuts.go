@@ -8,51 +8,12 @@ var factsCode string
 //go:embed secrets.go.txt
 var secretsCode string
 
+//go:embed exchange.go.txt
+var exchangeCode string
+
 // shortcuts spare a process with many nodes work, and change no result: the same bytes come out, the same
-// signatures hold, timers fire at the same times.
+// signatures hold, timers fire at the same times. Only the key shares of TLS, which would be random, repeat.
 var shortcuts = []Patch{
-	{
-		Name: "huge-pages", File: "runtime/mem_linux.go",
-		Why:  "each node touches a little of a large heap in turn, which small pages make slow",
-		find: "\tif debug.disablethp != 0 {\n\t\tsysNoHugePageOS(v, n)\n\t}\n",
-		with: "\tif debug.disablethp != 0 {\n\t\tsysNoHugePageOS(v, n)\n\t} else {\n\t\tsysHugePageOS(v, n)\n\t}\n",
-	},
-	{
-		Name: "keep-pages", File: "runtime/mgcscavenge.go",
-		Why:  "memory that goes back to the kernel after a collection is needed again at once",
-		find: "func gcPaceScavenger(memoryLimit int64, heapGoal, lastHeapGoal uint64) {\n",
-		with: "func gcPaceScavenger(memoryLimit int64, heapGoal, lastHeapGoal uint64) {\n\tlastHeapGoal = 0\n",
-	},
-	{
-		Name: "timer-later", File: "runtime/time.go",
-		Why:  "a timer that is set anew has all timers of all nodes looked at; one that is put off can wait for its old turn",
-		find: "\t\tif min := t.ts.minWhenModified.Load(); min == 0 || when < min {\n",
-		with: "\t\tif min := t.ts.minWhenModified.Load(); (min == 0 || when < min) && !(t.isFake && when >= t.exactTurn) {\n",
-	},
-	{
-		Name: "timer-turn", File: "runtime/time.go",
-		Why:  "the time by which a timer stands in the heap",
-		find: "\tperiod int64\n",
-		with: "\tperiod int64\n\texactTurn int64\n",
-	},
-	{
-		Name: "timer-turn-add", File: "runtime/time.go",
-		Why:  "where it gets it",
-		find: "\tts.heap = append(ts.heap, timerWhen{t, t.when})\n",
-		with: "\tts.heap, t.exactTurn = append(ts.heap, timerWhen{t, t.when}), t.when\n",
-	},
-	{
-		Name: "timer-turn-top", File: "runtime/time.go",
-		Why:  "the same, when its turn has come",
-		find: "\t\tts.heap[0].when = t.when\n",
-		with: "\t\tts.heap[0].when, t.exactTurn = t.when, t.when\n",
-	},
-	{
-		Name: "timer-turn-all", File: "runtime/time.go",
-		Why:  "the same, when all are looked at",
-		find: "\t\t\ttw.when = t.when\n",
-		with: "\t\t\ttw.when, t.exactTurn = t.when, t.when\n",
-	},
 	{
 		Name: "lzw-table", File: "compress/lzw/writer.go",
 		Why:  "gossip compresses each packet with a new table of 64 KiB: two thirds of all garbage",
@@ -199,22 +160,15 @@ var shortcuts = []Patch{
 		with: "\t\"io\"\n\t\"sync\"\n\t\"crypto/internal/fips140/edwards25519\"\n)\n\n" + secretsCode,
 	},
 	{
-		Name: "capsule-known", File: "crypto/mlkem/mlkem.go",
-		Why:  "one end of a handshake unpacks the secret that the other has just packed for it",
-		find: "func (dk *DecapsulationKey768) Decapsulate(ciphertext []byte) (sharedKey []byte, err error) {\n",
-		with: "func (dk *DecapsulationKey768) Decapsulate(ciphertext []byte) (sharedKey []byte, err error) {\n" +
-			"\tif sharedKey = make([]byte, SharedKeySize); exactSecrets.recall(sharedKey, ciphertext, dk.key.EncapsulationKey().Bytes()) {\n\t\treturn sharedKey, nil\n\t}\n",
+		Name: "exchange-known", File: "crypto/tls/key_schedule.go",
+		Why:  "new keys are half of a handshake's work, and nobody listens in on a simulation",
+		find: "func keyExchangeForCurveID(id CurveID) (keyExchange, error) {\n",
+		with: exchangeCode + "\nfunc usualKeyExchange(id CurveID) (keyExchange, error) {\n",
 	},
 	{
-		Name: "capsule-made", File: "crypto/mlkem/mlkem.go",
-		Why:  "the same, where it is packed",
-		find: "func (ek *EncapsulationKey768) Encapsulate() (sharedKey, ciphertext []byte) {\n",
-		with: "func (ek *EncapsulationKey768) Encapsulate() (sharedKey, ciphertext []byte) {\n\tdefer func() { exactSecrets.note(sharedKey, ciphertext, ek.key.Bytes()) }()\n",
-	},
-	{
-		Name: "capsule-import", File: "crypto/mlkem/mlkem.go",
-		Why:  "what the edits above need",
-		find: "\t\"crypto/internal/fips140/mlkem\"\n)\n",
-		with: "\t\"crypto/internal/fips140/mlkem\"\n\t\"sync\"\n)\n\n" + secretsCode,
+		Name: "exchange-import", File: "crypto/tls/key_schedule.go",
+		Why:  "what the edit above needs",
+		find: "\t\"io\"\n",
+		with: "\t\"io\"\n\t\"internal/synctest\"\n\t\"slices\"\n\t\"sync\"\n",
 	},
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"compress/lzw"
 	"errors"
 	"log"
 	"net"
@@ -27,7 +29,8 @@ func gossip(t *exact.Writer) {
 		return "\x04\x86\xabIncarnation\x01\xa4Node\xa1" + name + "\xa4Addr\xa4\x0a\x00\x00\x02\xa4Port\x07\xa4Meta\xa4" + meta + "\xa3Vsn\xa6\x01\x05\x02\x00\x00\x00"
 	}
 	const ping = "\x00\x82\xa5SeqNo\x07\xa4Node\xa1a"
-	for _, packet := range []string{ping, ping[:9], ping[:1], alive("b", "near"), alive("c", "lost")[:30], alive("d", "away"), ping, strings.Replace(ping, "\x07", "\xa1x", 1), ping} {
+	packets := []string{ping, ping[:9], ping[:1], alive("b", "near"), alive("c", "lost")[:30], alive("d", "away"), ping, strings.Replace(ping, "\x07", "\xa1x", 1), ping}
+	for _, packet := range append(packets, usualPackets()...) {
 		buf := []byte(packet)
 		w.packets <- &memberlist.Packet{Buf: buf, From: &net.UDPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 7}}
 		synctest.Wait()
@@ -41,6 +44,40 @@ func gossip(t *exact.Writer) {
 		panic(metas)
 	}
 	t.Event("%q %v", metas, list.Shutdown())
+}
+
+// usualPackets are messages in the form in which the library writes them, with numbers and lengths of each
+// size; and each cut short at every byte, and with other bytes in its place.
+func usualPackets() (list []string) {
+	ping := func(number string) string {
+		return "\x00\x85\xa4Node\xa1a\xa5SeqNo" + number + "\xaaSourceAddr\xa4\x0a\x00\x00\x09\xaaSourceNode\xa1z\xaaSourcePort\xcd\x1f\x0a"
+	}
+	alive := func(name, meta string) string {
+		return "\x04\x86\xa4Addr\xa4\x0a\x00\x00\x03\xabIncarnation\xcc\x80\xa4Meta" + meta + "\xa4Node\xa1" + name + "\xa4Port\x07\xa3Vsn\xa6\x01\x05\x02\x00\x00\x00"
+	}
+	var packed bytes.Buffer
+	w := lzw.NewWriter(&packed, lzw.LSB, 8)
+	if _, err := w.Write([]byte(ping("\x09"))); err != nil || w.Close() != nil {
+		panic(err)
+	}
+	const forward = "\x01\x84\xa4Node\xa1b\xa4Port\x07\xa5SeqNo\x01\xa6Target\xa4\x0a\x00\x00\x02"
+	list = []string{forward, alive("e", "\xc0"), alive("f", "\xa0"), alive("g", "\xbf"+strings.Repeat("m", 31)), alive("h", "\xda\x00\x20"+strings.Repeat("m", 32))}
+	for _, number := range []string{"\x00", "\x7f", "\xcc\x80", "\xcc\xff", "\xcd\x01\x00", "\xcd\xff\xff", "\xce\x00\x01\x00\x00", "\xce\xff\xff\xff\xff"} {
+		list = append(list, ping(number))
+	}
+	for _, whole := range []string{
+		ping("\x08"), alive("i", "\xa2hi"), "\x02\x82\xa7Payload\xa1p\xa5SeqNo\x01",
+		"\x09\x82\xa4Algo\x00\xa3Buf\xda\x00" + string([]byte{byte(packed.Len())}) + packed.String(),
+	} {
+		list = append(list, whole)
+		for i := 1; i < len(whole); i++ {
+			list = append(list, whole[:i])
+			for _, other := range []string{"\x00", "\xa0", "\xc0", "\xce", "\xff"} {
+				list = append(list, whole[:i]+other+whole[i+1:])
+			}
+		}
+	}
+	return list
 }
 
 // A wire is a member's network and its log.

@@ -60,11 +60,24 @@ func run() int {
 		for i := range 3 {
 			go disturb(time.Duration(i+1) * *noise)
 		}
+		stir()
 	}
 	exact.InBubble(exact.Bubble{Seed: seed, Stall: *stall, Limit: *limit}, func(context.Context) int {
 		return body(strings.Split(*parts, ","), *record, *quiet)
 	})
 	return 0
+}
+
+// stir draws from the thread's generator, more often in one run than in another, as a busy machine makes the runtime do.
+func stir() {
+	a, b := make(chan int), make(chan int)
+	for range os.Getpid() % 64 * 1000 {
+		select {
+		case <-a:
+		case <-b:
+		default:
+		}
+	}
 }
 
 // body runs the parts. It keeps the record in memory: files are one of the parts.

@@ -92,7 +92,7 @@ func types(t *exact.Writer) {
 		}()
 		places := map[any]int{<-done: 0}
 		for j := range 40 {
-			places[new([12]*int)] = j
+			places[&make([]byte, 24+8*j)[0]] = j // beside the caches: of their sizes, and without pointers
 		}
 		for _, j := range places {
 			t.Event("type %d %d", i, j)

@@ -9,7 +9,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
-	"crypto/mlkem"
 	crand "crypto/rand"
 	"io"
 	"math/rand/v2"
@@ -36,6 +35,7 @@ func shortcuts(t *exact.Writer) {
 		t.Event("%v %v %v %v", err, ecdsa.VerifyASN1(&one.PublicKey, a, sig), ecdsa.VerifyASN1(&one.PublicKey, b, sig), ecdsa.VerifyASN1(&two.PublicKey, a, sig))
 	}
 	secrets(t, a[32:], b[32:])
+	handshakes(t, a)
 	gossip(t)
 	for n := range 20 {
 		var out bytes.Buffer
@@ -80,14 +80,5 @@ func secrets(t *exact.Writer, a, b []byte) {
 		other, _ := ecdh.X25519().NewPrivateKey(pair[1])
 		secret, err := mine.ECDH(other.PublicKey())
 		t.Event("%x %x %v", mine.PublicKey().Bytes(), secret, err)
-	}
-	one, _ := mlkem.NewDecapsulationKey768(slices.Concat(a, b))
-	two, _ := mlkem.NewDecapsulationKey768(slices.Concat(b, a))
-	packed, capsule := one.EncapsulationKey().Encapsulate()
-	for _, key := range []*mlkem.DecapsulationKey768{one, two} {
-		for _, c := range [][]byte{capsule, capsule[:9], nil} {
-			secret, err := key.Decapsulate(c)
-			t.Event("%v %v", bytes.Equal(secret, packed), err)
-		}
 	}
 }
