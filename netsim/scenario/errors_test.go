@@ -166,6 +166,17 @@ func TestEmptyFileSaysWhatIsMissing(t *testing.T) {
 	}
 }
 
+func TestASizeWithoutItsUnitIsToldSo(t *testing.T) {
+	const hint = "a number without a unit counts bytes"
+	sized := func(size string) error {
+		_, err := Parse("x.yaml", []byte(strings.Replace(base, `"1.1"}`, `"1.1", size: `+size+"}", 1)+invited))
+		return err
+	}
+	require.ErrorContains(t, sized("20"), "20B is out of bounds: want 1KiB to 4GiB; "+hint)
+	require.ErrorContains(t, sized("5GiB"), "out of bounds")
+	require.NotContains(t, sized("5GiB").Error(), hint)
+}
+
 func TestComplaintsAboutAWholeFile(t *testing.T) {
 	in, err := os.ReadFile("testdata/bad.yaml")
 	require.NoError(t, err)

@@ -26,7 +26,7 @@ type Release struct {
 	Version   string `yaml:"version"`
 	Component string `yaml:"component" default:"app"`
 	// Size is that of each variant's image.
-	Size Bytes `yaml:"size" default:"1MiB" min:"1KiB" max:"4GiB"`
+	Size Bytes `yaml:"size" default:"1MiB" min:"1KiB" max:"4GiB" below:"a number without a unit counts bytes"`
 	// Shared is how much of the image is that of the component's release before.
 	Shared Share `yaml:"shared"`
 	// Installed, of a component's first release, says that robots have it at the start: no link carries it.
@@ -51,7 +51,7 @@ func (r *Release) Ref() Ref {
 // release's.
 type Variant struct {
 	Model     string     `yaml:"model"`
-	Size      *Bytes     `yaml:"size" min:"1KiB" max:"4GiB"`
+	Size      *Bytes     `yaml:"size" min:"1KiB" max:"4GiB" below:"a number without a unit counts bytes"`
 	Behaviour *Behaviour `yaml:"behaviour"`
 }
 

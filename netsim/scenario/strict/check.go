@@ -79,7 +79,11 @@ func bounds(v reflect.Value, path string, tag reflect.StructTag, bad func(path, 
 	bound(low, tag.Get("min"))
 	bound(high, tag.Get("max"))
 	if less(v, low) || less(high, v) {
-		bad(path, fmt.Sprintf("%s is out of bounds: want %s to %s", show(v), show(low), show(high)))
+		message := fmt.Sprintf("%s is out of bounds: want %s to %s", show(v), show(low), show(high))
+		if hint := tag.Get("below"); hint != "" && less(v, low) {
+			message += "; " + hint
+		}
+		bad(path, message)
 	}
 }
 

@@ -14,6 +14,7 @@
 //	also:"watch"       another key for it
 //	oneof:"lan mesh"   the words a string may be
 //	min:"1" max:"64"   bounds, in the field's own notation
+//	below:"advice"     what to say besides of a value under min
 //
 // Without bounds a number or time is at least 0 and at most a generous maximum.
 // Types with a notation of their own implement encoding.TextMarshaler and
