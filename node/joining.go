@@ -138,7 +138,7 @@ func (n *Node) newHost(l net.Listener, class pace.Class, port func(join.Address)
 	return p2p.New(p2p.Config{
 		Key: n.priv, Listener: l, Dial: dialer(n.cfg.Network, class),
 		Resolve: func(k envelope.Key) []string { return n.resolve(k, port) },
-		Admit:   n.admit, Known: n.known, Log: n.log, DialTimeout: n.time.dial, IdleTimeout: n.time.idle, MaxPeers: maxPeers,
+		Admit:   n.admit, Known: n.known, Log: n.log, DialTimeout: n.time.dial, IdleTimeout: n.time.idleOf(class), MaxPeers: maxPeers,
 		Wrote: wrote, Refused: n.turnedAway,
 	})
 }

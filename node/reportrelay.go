@@ -29,8 +29,8 @@ const (
 	largeSwarm = 64
 	// listenerRounds is after how many rounds of reports a robot tells another voter, and
 	// openListenerRounds the same while a rollout is open: two voters of seven in the wrong hands
-	// keep it silent for four rounds, minutes on the slowest links. A new voter costs a
-	// handshake, which is little beside the images.
+	// keep it silent for four rounds, minutes on the slowest links. Its connections to
+	// the others stand meanwhile: see idleOf.
 	listenerRounds     = 16
 	openListenerRounds = 2
 	// relayShare of the time between two reports a voter waits for more to pass on, unless

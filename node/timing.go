@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/pace"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 )
 
@@ -24,7 +26,7 @@ type timing struct {
 	dead      time.Duration // a voter not heard for so long may lose its seat
 	up        time.Duration // a member must be there for so long to get one
 	steady    time.Duration // and so long to be a founder: one that has gone would have been found dead
-	idle      time.Duration // connections of which nobody has need are kept for so long
+	idle      time.Duration // connections of which nobody has need are kept for so long; see idleOf
 	direct    bool          // images have connections of their own: each costs 4 KB and four round trips
 }
 
@@ -65,6 +67,15 @@ func timingOf(profile string) (timing, error) {
 		return timing{}, fmt.Errorf("node: profile %q: want lan, mesh, narrow or local", profile)
 	}
 	return t, nil
+}
+
+// idleOf is how long connections of a class are kept without need. Those for control outlast a robot's turn
+// through all voters, or every second report of a large swarm would cost a handshake while a rollout is open.
+func (t timing) idleOf(class pace.Class) time.Duration {
+	if class != pace.Control {
+		return t.idle
+	}
+	return max(t.idle, (order.MaxVoters+1)*openListenerRounds*t.report)
 }
 
 // jitter spreads d by ± 50 %, so that robots that started together do not act
