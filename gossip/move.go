@@ -130,8 +130,9 @@ func (s boundTransport) Shutdown() error { return s.closeStreams() }
 // listed are the members that list holds alive, self included: after a move it knows
 // nobody yet, whatever the table says.
 func listed(list *memberlist.Memberlist) map[member.Index]bool {
-	out := map[member.Index]bool{}
-	for _, n := range list.Members() {
+	members := list.Members()
+	out := make(map[member.Index]bool, len(members))
+	for _, n := range members {
 		if i, err := indexOf(n.Name); err == nil {
 			out[i] = true
 		}

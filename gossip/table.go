@@ -86,6 +86,9 @@ func (t *table) all() []Member {
 
 // What follows needs mu. find returns where a member's row is, or belongs.
 func (t *table) find(i member.Index) (at int, known bool) {
+	if int(i) < len(t.rows) && t.rows[i].Index == i { // mostly all are known
+		return int(i), true
+	}
 	at = sort.Search(len(t.rows), func(k int) bool { return t.rows[k].Index >= i })
 	return at, at < len(t.rows) && t.rows[at].Index == i
 }

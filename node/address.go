@@ -131,7 +131,7 @@ const maxRoutes = 32
 // address of this machine from which the way leads there.
 func (n *Node) routedBy() map[netip.Addr]int {
 	to := slices.Clone(n.member.Addrs)
-	for _, a := range n.addressBook.all() {
+	for _, a := range n.addressBook.upTo(maxRoutes) {
 		to = append(to, net.JoinHostPort(a.Host, itoa(int(a.Bulk))))
 	}
 	out := map[netip.Addr]int{}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -20,17 +21,17 @@ import (
 type addressBook struct {
 	path string
 
-	mu    sync.Mutex // guards what is below; never held across I/O
-	addrs map[member.Index]join.Address
+	mu    sync.Mutex     // guards what is below; never held across I/O
+	addrs []join.Address // ordered by member
 	dirty bool
 }
 
 // openAddressBook returns a book also with an error: then it is empty.
 func openAddressBook(path string) (*addressBook, error) {
 	list, _, err := statedir.Load[[]join.Address](path)
-	b := &addressBook{path: path, addrs: map[member.Index]join.Address{}}
+	b := &addressBook{path: path}
 	for _, a := range list {
-		b.addrs[a.Member] = a
+		b.put(a)
 	}
 	return b, err
 }
@@ -39,31 +40,45 @@ func openAddressBook(path string) (*addressBook, error) {
 func (b *addressBook) learn(a join.Address, first bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	old, ok := b.addrs[a.Member]
-	if old == a || (ok && first) || net.ParseIP(a.Host) == nil || a.Bulk == 0 || a.Member >= member.MaxMembers {
+	at, known := b.find(a.Member)
+	if known && (first || b.addrs[at] == a) || net.ParseIP(a.Host) == nil || a.Bulk == 0 || a.Member >= member.MaxMembers {
 		return
 	}
-	b.addrs[a.Member], b.dirty = a, true
+	b.put(a)
+	b.dirty = true
+}
+
+// find returns where a member's address is, or belongs. It needs mu, and so does put.
+func (b *addressBook) find(i member.Index) (at int, known bool) {
+	return sort.Find(len(b.addrs), func(k int) int { return int(i) - int(b.addrs[k].Member) })
+}
+
+func (b *addressBook) put(a join.Address) {
+	at, known := b.find(a.Member)
+	if !known {
+		b.addrs = append(b.addrs, a)
+		copy(b.addrs[at+1:], b.addrs[at:])
+	}
+	b.addrs[at] = a
 }
 
 func (b *addressBook) at(i member.Index) (join.Address, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	a, ok := b.addrs[i]
-	return a, ok
+	if at, known := b.find(i); known {
+		return b.addrs[at], true
+	}
+	return join.Address{}, false
 }
 
 // all lists the addresses by member.
-func (b *addressBook) all() []join.Address {
+func (b *addressBook) all() []join.Address { return b.upTo(member.MaxMembers) }
+
+// upTo lists the first n of all.
+func (b *addressBook) upTo(n int) []join.Address {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	out := make([]join.Address, 0, len(b.addrs))
-	for i := 0; len(out) < len(b.addrs); i++ { // indexes are dense: this is cheaper than sorting
-		if a, ok := b.addrs[member.Index(i)]; ok {
-			out = append(out, a)
-		}
-	}
-	return out
+	return append([]join.Address{}, b.addrs[:min(n, len(b.addrs))]...)
 }
 
 // save writes the book down if it changed.

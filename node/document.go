@@ -212,7 +212,9 @@ func (n *Node) operatorsThere(v *verified.View) []envelope.Key {
 
 // alive lists the other members that are alive.
 func (n *Node) alive(v *verified.View) (operators []envelope.Key, others []distance) {
-	for _, m := range n.gossip.Members() {
+	members := n.gossip.Members()
+	others = make([]distance, 0, len(members))
+	for _, m := range members {
 		key := v.KeyOf(m.Index)
 		if m.Index == v.Self || m.State != gossip.Alive || key.IsZero() {
 			continue

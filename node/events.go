@@ -215,12 +215,11 @@ func (e *events) turn() error {
 func (e *events) since(n uint64) []Event {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for i, ev := range e.recent {
-		if ev.Number > n {
-			return append([]Event(nil), e.recent[i:]...)
-		}
+	from := len(e.recent)
+	for from > 0 && e.recent[from-1].Number > n { // who asks mostly lacks none
+		from--
 	}
-	return nil
+	return append([]Event(nil), e.recent[from:]...)
 }
 
 // last is the number of the newest event.

@@ -193,6 +193,7 @@ type Node struct {
 	releases    *verified.Releases
 	cache       *images.Cache
 	clones      clones
+	lastView    atomic.Pointer[View] // what View returned last
 	lastPhase   atomic.Pointer[Event]
 
 	ready  chan struct{} // closed when the node has joined and takes part

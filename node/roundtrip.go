@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"math/rand/v2"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 )
 
-// A near is a member and how long a packet to it and back takes; zero is unknown.
+// A distance is a member and how long a packet to it and back takes; zero is unknown.
 type distance struct {
 	key  envelope.Key
 	trip time.Duration
@@ -24,7 +24,7 @@ const farEvery = 4
 // the air of a hop, but robots that all choose alike would crowd a few. Who is not
 // known is taken to be as far as most.
 func byRoundTrip(all []distance) []envelope.Key {
-	var known []time.Duration
+	known := make([]time.Duration, 0, len(all))
 	for _, m := range all {
 		if m.trip > 0 {
 			known = append(known, m.trip)
@@ -39,7 +39,7 @@ func byRoundTrip(all []distance) []envelope.Key {
 		trip := float64(cmp.Or(all[i].trip, middle))
 		all[i].trip = time.Duration(trip * (0.5 + rand.Float64()))
 	}
-	ordered.Stable(all, func(a, b distance) int { return cmp.Compare(a.trip, b.trip) })
+	sort.Slice(all, func(i, j int) bool { return all[i].trip < all[j].trip })
 	keys := make([]envelope.Key, len(all))
 	for i := range all {
 		if i%farEvery == farEvery-1 {

@@ -39,13 +39,18 @@ func (n *Node) View() *View {
 	if v == nil {
 		return nil
 	}
-	return &View{
+	if last := n.lastView.Load(); last != nil && last.known == v {
+		return last
+	}
+	out := &View{
 		Swarm: v.Swarm, Root: v.Root, Self: v.Self, ID: v.ID,
 		Trust: v.Trust, Roster: v.Roster, RosterRef: v.RosterRef,
 		Genesis: v.Genesis, GenesisRef: v.GenesisRef, Order: v.Order, Electorate: v.Electorate,
 		Halted: v.Halted, HaltReason: v.HaltReason, Alarm: v.Alarm,
 		known: v,
 	}
+	n.lastView.Store(out)
+	return out
 }
 
 // Pointer is where the newest verified order stands; zero before the first.

@@ -164,11 +164,16 @@ func OpenHealth(data []byte, swarm string, keyOf func(Index) envelope.Key) (*Hea
 type Table struct {
 	newest, failed map[row]Report
 	components     map[Index]int // rows in newest of each member, at most MaxComponents
+	rows           []row         // those of newest, ordered by member and component
 }
 
 type row struct {
 	robot     Index
 	component string
+}
+
+func (a row) before(b row) bool {
+	return a.robot < b.robot || a.robot == b.robot && a.component < b.component
 }
 
 // A Report is a verified Health with the encoded envelope that proves it.
@@ -196,6 +201,10 @@ func (t *Table) Merge(h *Health, sealed []byte) bool {
 			return false
 		}
 		t.components[h.Robot]++
+		at := sort.Search(len(t.rows), func(i int) bool { return k.before(t.rows[i]) })
+		t.rows = append(t.rows, k)
+		copy(t.rows[at+1:], t.rows[at:])
+		t.rows[at] = k
 	}
 	r := Report{Health: *h, Sealed: sealed}
 	t.newest[k] = r
@@ -220,16 +229,8 @@ func (t *Table) Failure(i Index, component string) (Report, bool) {
 
 // All returns the newest reports, ordered by member and component.
 func (t *Table) All() []Report {
-	rows := make([]row, 0, len(t.newest)) // reports are too large to be moved about
-	for at := range t.newest {
-		rows = append(rows, at)
-	}
-	sort.Slice(rows, func(i, j int) bool {
-		a, b := rows[i], rows[j]
-		return a.robot < b.robot || a.robot == b.robot && a.component < b.component
-	})
-	out := make([]Report, len(rows))
-	for i, at := range rows {
+	out := make([]Report, len(t.rows))
+	for i, at := range t.rows {
 		out[i] = t.newest[at]
 	}
 	return out

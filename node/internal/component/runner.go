@@ -255,7 +255,9 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 			}
 		}
 		r.failPoints()
-		r.publish() // hooks say how things stand
+		if len(actions) > 0 || len(queue) > 0 {
+			r.publish() // hooks say how things stand
+		}
 		for _, a := range actions {
 			r.execute(ctx, g, a)
 		}
