@@ -34,6 +34,12 @@ var gossipShortcuts = []Patch{
 			"\tbuf := bytes.NewBuffer(nil)\n\tbuf.WriteByte(uint8(msgType))\n",
 	},
 	{
+		Name: "packed-in-vain", File: "net.go",
+		Why:  "each probe is compressed, comes out longer, and is sent as it was",
+		find: "\tif m.config.EnableCompression {\n\t\tbuf, err := compressPayload(msg, ",
+		with: "\tif m.config.EnableCompression && exactMayShrink(msg) {\n\t\tbuf, err := compressPayload(msg, ",
+	},
+	{
 		Name: "nonce-in-place", File: "security.go",
 		Why:  "copying a nonce makes room for half a kilobyte more",
 		find: "\t_, err = io.CopyN(dst, rand.Reader, nonceSize)\n",

@@ -18,7 +18,7 @@ var shortcuts = []Patch{
 		Name: "lzw-table", File: "compress/lzw/writer.go",
 		Why:  "gossip compresses each packet with a new table of 64 KiB: two thirds of all garbage",
 		find: "\ttable [tableSize]uint32\n}\n",
-		with: "\t*exactWriting\n}\n\ntype exactWriting struct {\n\ttable [tableSize]uint32\n\tused []uint16\n}\n\n" +
+		with: "\t*exactWriting\n}\n\ntype exactWriting struct {\n\ttable [tableSize]uint32\n\tused []uint16\n\tmask uint32\n}\n\n" +
 			"var exactTable atomic.Pointer[exactWriting]\nvar exactRead atomic.Pointer[exactTables]\n",
 	},
 	{
@@ -39,6 +39,18 @@ var shortcuts = []Patch{
 		Why:  "a packet uses little of the table: only that is cleared",
 		find: "\t\t\t\tw.table[hash] = (key << 12) | w.hi\n",
 		with: "\t\t\t\tw.table[hash] = (key << 12) | w.hi\n\t\t\t\tw.used = append(w.used, uint16(hash))\n",
+	},
+	{
+		Name: "lzw-near", File: "compress/lzw/writer.go",
+		Why:  "and what it uses lies close together, where the processor's cache keeps it",
+		find: "\t\thash := (key>>12 ^ key) & tableMask\n",
+		with: "\t\thash := key * 0x9e3779b1 >> 18 & w.mask\n",
+	},
+	{
+		Name: "lzw-near-size", File: "compress/lzw/writer.go",
+		Why:  "how close, the first write says; further ones spill over into the rest",
+		find: "\t\tcode, p = uint32(p[0]), p[1:]\n",
+		with: "\t\tcode, p = uint32(p[0]), p[1:]\n\t\tw.mask = 255\n\t\tfor w.mask < tableMask && int(w.mask) < 4*n {\n\t\t\tw.mask = w.mask<<1 | 1\n\t\t}\n",
 	},
 	{
 		Name: "lzw-leave", File: "compress/lzw/writer.go",

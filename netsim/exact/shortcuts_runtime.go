@@ -9,6 +9,36 @@ var runtimeShortcuts = []Patch{
 		with: "\tif debug.disablethp != 0 {\n\t\tsysNoHugePageOS(v, n)\n\t} else {\n\t\tsysHugePageOS(v, n)\n\t}\n",
 	},
 	{
+		Name: "huge-spans", File: "runtime/malloc.go",
+		Why:  "the same for what the runtime knows of the heap, which each allocation reads",
+		find: "\t\t// Add the new chunk to the persistentChunks list.\n",
+		with: "\t\tsysHugePage(unsafe.Pointer(persistent.base), persistentChunkSize)\n",
+	},
+	{
+		Name: "huge-spans-size", File: "runtime/malloc.go",
+		Why:  "what the edit above needs",
+		find: "const persistentChunkSize = 256 << 10\n",
+		with: "const persistentChunkSize = 8 << 20\n",
+	},
+	{
+		Name: "prefetch-object", File: "runtime/malloc.go",
+		Why:  "with collections so rare, every new object lies in memory that no cache has",
+		find: "\t\t\treturn gclinkptr(uintptr(result)*s.elemsize + s.base())\n",
+		with: "\t\t\tx := uintptr(result)*s.elemsize + s.startAddr\n\t\t\tsys.Prefetch(x + s.elemsize + 64)\n\t\t\treturn gclinkptr(x)\n",
+	},
+	{
+		Name: "prefetch-goroutine", File: "runtime/proc.go",
+		Why:  "so does the stack of a goroutine that wakes, after all other nodes have had their turn",
+		find: "func ready(gp *g, traceskip int, next bool) {\n",
+		with: "func ready(gp *g, traceskip int, next bool) {\n\texactPrefetch(gp)\n",
+	},
+	{
+		Name: "prefetch-select", File: "runtime/select.go",
+		Why:  "and so do the channels that it has waited for, which it would fetch one after the other",
+		find: "\tgp.activeStackChans = false\n",
+		with: "\tgp.activeStackChans = false\n\texactPrefetchCases(scases)\n",
+	},
+	{
 		Name: "keep-pages", File: "runtime/mgcscavenge.go",
 		Why:  "memory that goes back to the kernel after a collection is needed again at once",
 		find: "func gcPaceScavenger(memoryLimit int64, heapGoal, lastHeapGoal uint64) {\n",

@@ -36,6 +36,11 @@ func gossip(t *exact.Writer) {
 		synctest.Wait()
 		clear(buf) // nothing that was decoded may lie in it
 	}
+	for n := range 120 { // from what compression makes longer to what it makes shorter
+		for _, part := range []string{"a", "abc", "the quick brown fox"} {
+			t.Event("%v", list.SendBestEffort(list.LocalNode(), []byte(strings.Repeat(part, n)[:n])))
+		}
+	}
 	metas := map[string]string{}
 	for _, m := range list.Members() {
 		metas[m.Name] = string(m.Meta)

@@ -40,7 +40,9 @@ func shortcuts(t *exact.Writer) {
 	for n := range 20 {
 		var out bytes.Buffer
 		w := lzw.NewWriter(&out, lzw.LSB, 8)
-		_, err := w.Write(bytes.Repeat(a[n:], n*n))
+		_, err := w.Write(a[:n%2]) // a short write first, or none
+		t.Event("%v", err)
+		_, err = w.Write(bytes.Repeat(a[n:], n*n))
 		t.Event("%v %v %x", err, w.Close(), out.Bytes())
 		r := lzw.NewReader(&out, lzw.LSB, 8)
 		back, err := io.ReadAll(r)
