@@ -14,7 +14,7 @@ const (
 	// A collection looks at all that is alive, so a large swarm waits for more: much more for each of
 	// its first robots, little for those of a swarm that fills the machine.
 	collectAfter, collectAfterEach   = 100 << 20, 3 << 18
-	firstRobots, afterEachOfTheFirst = 100, 7 << 20
+	firstRobots, afterEachOfTheFirst = 100, 10 << 20
 	collectEvery                     = 10 * time.Minute
 	// garbageLook is short, for a crowd that joins makes gigabytes in a second.
 	garbageLook = 50 * time.Millisecond

@@ -166,6 +166,11 @@ func (n *Net) open(a, b *Host, hops []*Host) bool {
 	if !a.wired || !b.wired || a != b && len(hops) == 0 {
 		return false
 	}
+	if a != b { // in a field most pairs are too far apart for a path to be worth making
+		if _, heard := signal(a, hops[1]); !heard {
+			return false
+		}
+	}
 	p := n.sketch(a, b, hops)
 	return p.ok && p.clog == nil && p.meanLoss() < 1
 }
