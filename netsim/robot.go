@@ -63,18 +63,21 @@ func (p *payload) Install(ctx context.Context, what install.Payload) error {
 // Activate is the moment of truth: what is in the slot will run. The truth has the right
 // time, whatever the robot's clock shows.
 func (p *payload) Activate(ctx context.Context, to install.Payload, back bool) error {
+	p.r.exitIfDead()
 	exact.As(0, func() { p.w.truth.activates(p, to, back) })
 	return p.Driver.Activate(ctx, to, back)
 }
 
 // Start is the same after a restart.
 func (p *payload) Start(ctx context.Context, what install.Payload) error {
+	p.r.exitIfDead()
 	exact.As(0, func() { p.w.truth.starts(p, what) })
 	return p.Driver.Start(ctx, what)
 }
 
 // Commit ends a trial.
 func (p *payload) Commit(ctx context.Context, what install.Payload) error {
+	p.r.exitIfDead()
 	exact.As(0, func() { p.w.truth.commits(p, what) })
 	return p.Driver.Commit(ctx, what)
 }
@@ -121,6 +124,13 @@ func (r *robot) failPoint(step string) {
 	if die != nil {
 		exact.As(0, die)
 		runtime.Goexit() // a dead process does nothing more here
+	}
+}
+
+// exitIfDead ends a goroutine that has outlived its node by an instant, before it touches a payload.
+func (r *robot) exitIfDead() {
+	if r.running() == nil {
+		runtime.Goexit()
 	}
 }
 
