@@ -43,6 +43,9 @@ func (d *decoder) want(n *node, what string) {
 	if n.kind == quoted && (strings.Contains(what, "number") || strings.Contains(what, "true")) {
 		hint = " in quotes: leave them out"
 	}
+	if n.kind == null && what == kindNames[mapping] {
+		hint = ": write {} if there are none"
+	}
 	d.bad(n, "want %s, got %s%s", what, n.describe(), hint)
 }
 

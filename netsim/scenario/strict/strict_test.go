@@ -71,7 +71,7 @@ func TestErrorsShowThePlace(t *testing.T) {
 			"a.yaml:1:18: key \"name\" stands here twice\n    1 | front: {name: a, name: b}\n      |                  ^"},
 		{"list wanted", "lamps: 3\n", "a.yaml:1:8: want a list, got \"3\"\n    1 | lamps: 3\n      |        ^"},
 		{"list wanted, lines given", "lamps:\n  a: 1\n", "a.yaml:2:3: want a list, got keys and values\n    2 |   a: 1\n      |   ^"},
-		{"nothing", "front:\nlamps: []\n", "a.yaml:1:1: want keys and values, got nothing\n    1 | front:\n      | ^"},
+		{"nothing", "front:\nlamps: []\n", "a.yaml:1:1: want keys and values, got nothing: write {} if there are none\n    1 | front:\n      | ^"},
 		{"number wanted", "front: {watts: many}\n", "a.yaml:1:16: want a whole number, got \"many\"\n    1 | front: {watts: many}\n      |                ^"},
 		{"number in quotes", "front: {watts: \"3\"}\n", "a.yaml:1:16: want a whole number, got \"3\" in quotes: leave them out\n    1 | front: {watts: \"3\"}\n      |                ^"},
 		{"text wanted", "front: {name: true}\n", "a.yaml:1:15: want text, got \"true\"\n    1 | front: {name: true}\n      |               ^"},
