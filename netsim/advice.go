@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -84,7 +85,7 @@ func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 	if s.Base.Count == 0 {
 		base = "a base node where the laptop stands"
 	}
-	_, off := r.waitedInVain(x)
+	off, _ := r.waitedFor(x)
 	try(len(off) > 0, "skip: "+strings.Join(off, " "), func(c *scenario.Scenario, p *scenario.Ship) {
 		started := scenario.Condition{Event: scenario.Started, Release: p.Version}
 		c.Story = slices.Insert(c.Story, step+1, scenario.Step{After: &started, By: c.Story[step].By, Skip: new(scenario.Named(off...))})
@@ -92,7 +93,11 @@ func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 	try(!x.cameBack(), base, func(c *scenario.Scenario, _ *scenario.Ship) { addBase(c) })
 	try(r.OutOfService > 1, fmt.Sprint("batch: ", r.OutOfService/2), func(_ *scenario.Scenario, p *scenario.Ship) { p.Batch = scenario.Amount{Count: r.OutOfService / 2} })
 	try(r.OutOfService > 0 && !x.cameBack(), fmt.Sprint("batch: ", 2*r.OutOfService), func(_ *scenario.Scenario, p *scenario.Ship) { p.Batch = scenario.Amount{Count: 2 * r.OutOfService} })
-	try(len(x.Without) > 0 && x.Status == "running" && !early && was.InstallDeadline > 10*time.Minute, "install_deadline: 10m", func(_ *scenario.Scenario, p *scenario.Ship) { p.InstallDeadline = 10 * time.Minute })
+	deadline := r.shorterDeadline(x, off, was.InstallDeadline)
+	if deadline == 0 && len(x.Without) > 0 && x.Status == "running" && was.InstallDeadline > 10*time.Minute {
+		deadline = 10 * time.Minute
+	}
+	try(deadline > 0 && !early, "install_deadline: "+strict.FormatDuration(deadline), func(_ *scenario.Scenario, p *scenario.Ship) { p.InstallDeadline = deadline })
 	// What failed after the canaries had passed it took at most so long to show.
 	late, soak := failedIn(x) != "" && failedIn(x) != "canary" && len(x.Touched) > len(x.Canaries), time.Duration(x.ended()-x.began()+60)*time.Second
 	soak = soak.Truncate(time.Minute)
@@ -128,6 +133,13 @@ func addBase(c *scenario.Scenario) {
 // noticeable is by how much two times must differ: any change draws other canaries and losses, too.
 const noticeable = 0.1
 
+// keepsBelow reports whether the change is a batch of fewer robots than so many. With any other, fewer are
+// out of service at once only where their switches happen not to overlap.
+func (a Alternative) keepsBelow(robots int) bool {
+	batch, err := strconv.Atoi(strings.TrimPrefix(a.Change, "batch: "))
+	return err == nil && batch < robots
+}
+
 // Compare says what the run of an alternative has done better and worse than r, for which it was made.
 func (a Alternative) Compare(r, tried *Report) Tried {
 	t := Tried{Change: a.Change, Better: []string{}, Worse: []string{}, subjects: map[string]string{}}
@@ -152,7 +164,7 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 	say(now.Robots > was.Robots, now.Robots < was.Robots, "%d of %d robots have it when the run ends, not %d", now.Robots, now.For, was.Robots)
 	if now.Robots == was.Robots && now.Robots > 0 {
 		sooner("the last robot has it", tried.lastCommit(y)-y.began(), r.lastCommit(x)-x.began())
-		say(tried.OutOfService < r.OutOfService, tried.OutOfService > r.OutOfService, "%d out of service at once, not %d", tried.OutOfService, r.OutOfService)
+		say(tried.OutOfService < r.OutOfService && a.keepsBelow(r.OutOfService), tried.OutOfService > r.OutOfService, "%d out of service at once, not %d", tried.OutOfService, r.OutOfService)
 	}
 	// Where the last robot only catches up when it is back, no plan brings it sooner; the others it may.
 	if x.Status == "done" && y.Status == "done" && (r.lastCommit(x) > x.ended() || tried.lastCommit(y) > y.ended()) {

@@ -48,3 +48,12 @@ func TestOnlyRobotsThatAreOffAreExcused(t *testing.T) {
 		require.Equal(t, excused, strings.Contains(b.String(), "left_behind: 1\n"), why)
 	}
 }
+
+func TestOnlyASmallerBatchIsCreditedWithFewerRobotsOutOfService(t *testing.T) {
+	run := func(out int) *Report {
+		return &Report{Rollouts: []RolloutResult{{Release: "1.1"}}, Completion: []Completion{{Release: "1.1", Robots: 4}}, OutOfService: out}
+	}
+	for change, findings := range map[string]int{"batch: 1": 1, "batch: 4": 0, "one more base node": 0} {
+		require.Len(t, Alternative{Change: change}.Compare(run(2), run(1)).Better, findings, change)
+	}
+}

@@ -207,7 +207,7 @@ func (c *checks) step() {
 	c.noteReachable(now)
 	c.report(c.leaders())
 	c.report(c.checkStuck(now))
-	c.report(c.atLast(now))
+	c.report(c.withWeakLink(c.atLast(now)))
 	c.report(c.finishedClaims(now))
 	c.report(c.leftApart(now))
 	c.outcomes.observe(c.w, now)

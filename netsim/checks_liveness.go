@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
@@ -84,8 +85,14 @@ func outdated(core []coreMember) (newest order.Pointer, list []string) {
 func membershipProblem(core []coreMember, want []string) string {
 	for _, m := range core {
 		if m.alive != nil && !slices.Equal(m.alive, want) {
-			missing, extra := difference(want, m.alive), difference(m.alive, want)
-			return fmt.Sprintf("%s does not see %v, and sees %v", m.name, missing, extra)
+			var wrong []string
+			if missing := difference(want, m.alive); len(missing) > 0 {
+				wrong = append(wrong, fmt.Sprintf("does not see %v", missing))
+			}
+			if extra := difference(m.alive, want); len(extra) > 0 {
+				wrong = append(wrong, fmt.Sprintf("sees %v", extra))
+			}
+			return m.name + " " + strings.Join(wrong, ", and ")
 		}
 	}
 	return ""

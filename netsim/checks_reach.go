@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/starling-swarm/starling/gossip/member"
@@ -61,4 +62,20 @@ func (w *World) awaitsPermission(r *robot) bool {
 		}
 	}
 	return false
+}
+
+// weakLoss is from which share of lost packets on a link may well be why something did not come about.
+const weakLoss = 0.2
+
+// withWeakLink adds to what did not come about at last that the core hangs together by a weak link, if it does.
+func (c *checks) withWeakLink(list []finding) []finding {
+	if len(list) == 0 {
+		return nil
+	}
+	if near, far, loss := c.w.net.Weakest(c.live.core[0].host.Index()); loss >= weakLoss {
+		for i := range list {
+			list[i].detail += fmt.Sprintf("; the best way to %s is from %s and loses %.0f %% of its packets: bring them closer, or put a base node between them", far, near, 100*loss)
+		}
+	}
+	return list
 }

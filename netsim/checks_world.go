@@ -226,7 +226,7 @@ func (c *checks) knownAtLast(now time.Duration, within limits) []finding {
 		c.live.newest, c.live.moved = newest, now
 	}
 	if c.live.late.overdue("order", len(late) == 0, now, max(c.live.since, c.live.moved), within.order) {
-		return []finding{newFinding("newest-order-at-last", "%v do not have %s after %s", late, newest, within.order)}
+		return []finding{newFinding("newest-order-at-last", "%v do not have the newest decision, %s, after %s", late, newest, within.order)}
 	}
 	return nil
 }

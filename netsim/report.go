@@ -196,7 +196,7 @@ func (w *World) report(behind []Left, waiting map[string][]Left) *Report {
 		Rollouts: w.results(), Switches: w.truth.switches(), Cells: []Cell{}, Machines: w.sent(traffic),
 	}
 	x.mu.Lock()
-	last := x.last
+	last, reached := x.last, maps.Clone(x.reached)
 	r.Leaders, r.Voters, r.Samples = append([]Leadership{}, x.leaders...), append([]Electorate{}, x.voting...), append([]Sample{}, x.samples...)
 	for _, c := range traffic.Cells {
 		k := cell{c.Radio, c.X, c.Y}
@@ -212,6 +212,7 @@ func (w *World) report(behind []Left, waiting map[string][]Left) *Report {
 	for i := range r.Rollouts {
 		r.Rollouts[i].Without = append([]Left{}, waiting[r.Rollouts[i].Release]...)
 		r.Rollouts[i].Restarted = w.restarted(r, &r.Rollouts[i])
+		r.Rollouts[i].Armed = r.Rollouts[i].armed(reached)
 	}
 	r.Seeding = w.seedings(waiting)
 	r.Hints, r.Untold = w.hints(r), w.unfinishedSteps()

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
@@ -40,11 +42,11 @@ func (r *Report) switchedAt(x *RolloutResult) map[string]float64 {
 	return at
 }
 
-// enoughTime is twice the longest that a robot took from its turn to its switch, in whole minutes.
-func (r *Report) enoughTime(x *RolloutResult) time.Duration {
+// enoughTime is twice the longest that a robot, but for some, took from its turn to its switch, in whole minutes.
+func (r *Report) enoughTime(x *RolloutResult, but ...string) time.Duration {
 	longest := 1.0
 	for robot, at := range r.switchedAt(x) {
-		if from, _ := x.turnOf(robot); from > 0 {
+		if from, _ := x.turnOf(robot); from > 0 && !slices.Contains(but, robot) {
 			longest = max(longest, at-from)
 		}
 	}
@@ -67,16 +69,65 @@ func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole ma
 		x.Release, some(late), strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), strict.FormatDuration(r.enoughTime(x)))
 }
 
-// hintWaitedInVain is what shortens the time of waitedInVain.
+// shorterDeadline is an install deadline that would end the wait for these robots much sooner, and leave all
+// others their time; 0 if there is none.
+func (r *Report) shorterDeadline(x *RolloutResult, off []string, deadline time.Duration) time.Duration {
+	enough := r.enoughTime(x, off...)
+	for _, robot := range off {
+		if from, until := x.turnOf(robot); enough < deadline && until-from > 2*enough.Seconds() {
+			return enough
+		}
+	}
+	return 0
+}
+
+// armed lists RolloutResult.Armed, from when each condition came true.
+func (x *RolloutResult) armed(reached map[scenario.Condition]time.Duration) (robots []string) {
+	for c, at := range reached {
+		if c.Event != member.Armed.String() || string(c.Release) != x.Release {
+			continue
+		}
+		if _, until := x.turnOf(c.Robot); at.Seconds() < until {
+			robots = append(robots, c.Robot)
+		}
+	}
+	slices.Sort(robots)
+	return robots
+}
+
+// waitedFor parts the robots of waitedInVain: those that are absent can be skipped, those that fell silent
+// while they were switching cannot.
+func (r *Report) waitedFor(x *RolloutResult) (absent, silent []string) {
+	_, names := r.waitedInVain(x)
+	for _, robot := range names {
+		if slices.Contains(x.Armed, robot) {
+			silent = append(silent, robot)
+		} else {
+			absent = append(absent, robot)
+		}
+	}
+	return absent, silent
+}
+
+// hintWaitedInVain is what shortens the wait for absent robots.
 func hintWaitedInVain(r *Report, x *RolloutResult, p *rollout.Plan) string {
-	waited, names := r.waitedInVain(x)
-	if waited == 0 {
+	absent, _ := r.waitedFor(x)
+	if len(absent) == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%s need not wait for %s: starling rollout skip goes on at once", x.Release, some(names))
-	enough := r.enoughTime(x)
-	if slices.ContainsFunc(names, func(robot string) bool { from, until := x.turnOf(robot); return until-from > 2*enough.Seconds() }) && enough < time.Duration(p.InstallDeadlineSeconds)*time.Second {
+	text := fmt.Sprintf("%s need not wait for %s: starling rollout skip goes on at once", x.Release, some(absent))
+	if enough := r.shorterDeadline(x, absent, time.Duration(p.InstallDeadlineSeconds)*time.Second); enough > 0 {
 		text += "; --install-deadline " + strict.FormatDuration(enough) + " is twice what the slowest of the others needed"
 	}
 	return text
+}
+
+// hintFellSilent names the deadline that the wait for silent robots goes by.
+func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
+	_, silent := r.waitedFor(x)
+	if len(silent) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s fell silent while switching to %s: the swarm cannot tell why, waits for --silence-deadline %s, and then counts it as a failure",
+		some(silent), x.Release, strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }

@@ -23,6 +23,8 @@ type RolloutResult struct {
 	Without []Left `json:"without"`
 	// Restarted are the robots whose node was started again between the command and their commit: they had crashed, or were off.
 	Restarted []string `json:"restarted,omitempty"`
+	// Armed are the robots that were ready to switch before their turn had ended: from then on the silence deadline counts.
+	Armed []string `json:"armed,omitempty"`
 	// Unwanted says that the scenario expects the release to come back.
 	Unwanted bool `json:"unwanted,omitempty"`
 	// Asked is when the operator gave the command, and Flags are the times in which its plan differs from

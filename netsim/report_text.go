@@ -64,12 +64,7 @@ func (r *Report) text(b *strings.Builder) {
 	r.textTraffic(b)
 	r.textVerdicts(b)
 	r.textBehind(b)
-	for _, v := range r.Violations {
-		fmt.Fprintf(b, "BROKEN %s at %s: %s\n", v.Invariant, clock(v.At), v.Detail)
-		for _, n := range v.Trace {
-			fmt.Fprintf(b, "    %9.3f s %-12s %-10s %s\n", n.At, n.Machine, n.Kind, n.Text)
-		}
-	}
+	r.textBroken(b)
 	r.textUnmet(b)
 	for _, n := range slices.Concat(r.Untold, r.Idle) {
 		fmt.Fprintf(b, "did not happen: %s\n", n)
@@ -86,6 +81,25 @@ func (r *Report) text(b *strings.Builder) {
 		b.WriteString("every promise held, and everything expected came; but not all that should have happened did\n")
 	default:
 		b.WriteString("every promise held, and everything expected came\n")
+	}
+}
+
+// textBroken says each breach once, and what led to the first of each promise. textVerdicts has counted them.
+func (r *Report) textBroken(b *strings.Builder) {
+	said := map[string][]string{}
+	for _, v := range r.Violations {
+		before := said[v.Invariant]
+		if slices.Contains(before, v.Detail) {
+			continue
+		}
+		said[v.Invariant] = append(before, v.Detail)
+		fmt.Fprintf(b, "BROKEN %s at %s: %s\n", v.Invariant, clock(v.At), v.Detail)
+		if len(before) > 0 {
+			continue
+		}
+		for _, n := range v.Trace {
+			fmt.Fprintf(b, "    %9.3f s %-12s %-10s %s\n", n.At, n.Machine, n.Kind, n.Text)
+		}
 	}
 }
 
@@ -143,7 +157,8 @@ func (r *Report) textRollouts(b *strings.Builder) {
 		fmt.Fprintf(b, "  %-14s %8s %9s %9s %9s %9s %9s %9.2f x\n", c.Release, fmt.Sprintf("%d/%d", c.Robots, c.For),
 			clockOf(c.Shipped, nil), clockOf(c.Fetched, c.Shipped), clockOf(c.P50, c.Shipped), clockOf(c.P90, c.Shipped), clockOf(c.Last, c.Shipped), r.SeedSent[c.Release])
 	}
-	b.WriteString("  (fetched: when the last robot had the image; p50, p90, last: when it ran on so many; after shipped, or after the start)\n\n")
+	b.WriteString("  (fetched: when the last robot had the image; p50, p90, last: when it ran on so many; after shipped, or after the start;\n" +
+		"  -: never so many. Robots that are off count, with what they have; operator sent: of the variant that it sent most)\n\n")
 }
 
 // standing is "running in wave 1", or "done".

@@ -21,6 +21,14 @@ const (
 // played is the exact run of a scenario of these lines, which breaks no promise.
 func played(t *testing.T, lines ...string) (*netsim.Report, source) {
 	t.Helper()
+	r, s := playedAnyhow(t, lines...)
+	require.Empty(t, r.Violations)
+	return r, s
+}
+
+// playedAnyhow is the same, whatever it breaks.
+func playedAnyhow(t *testing.T, lines ...string) (*netsim.Report, source) {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")
 	}
@@ -28,7 +36,6 @@ func played(t *testing.T, lines ...string) (*netsim.Report, source) {
 	require.NoError(t, err)
 	r, err := exactEngine(t).run(t.Context(), source{Scenario: s}, runOptions{seed: s.Seed})
 	require.NoError(t, err)
-	require.Empty(t, r.Violations)
 	return r, source{Scenario: s}
 }
 
@@ -99,6 +106,7 @@ func TestWaitingForARobotThatIsOffIsAdvisedAgainst(t *testing.T) {
 		"story: [{at: 1m, ship: {version: b, soak: 1s, min_healthy: 1s, waves: [100%]}}]", "faults: [{at: 30s, for: 8m, pick: r-5, switch_off: {}}]")
 	require.Regexp(t, `b: for [45]m\d\ds it waited for robots that were off: r-5`, strings.Join(r.Answers, "\n"))
 	all := netsim.Alternatives(s.Scenario, r)
+	require.True(t, slices.ContainsFunc(all, func(a netsim.Alternative) bool { return a.Change == "install_deadline: 1m" }), "what the hint says is tried")
 	skip := all[slices.IndexFunc(all, func(a netsim.Alternative) bool { return a.Change == "skip: r-5" })]
 	without, err := exactEngine(t).run(t.Context(), s.with(skip.Scenario), runOptions{seed: r.Seed})
 	require.NoError(t, err)

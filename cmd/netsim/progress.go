@@ -67,6 +67,7 @@ func (p *progress) note(n netsim.Note) {
 			p.boots, n.Text = 0, nameList.ReplaceAllStringFunc(strings.TrimSuffix(n.Text, " []"), shortList)
 		case "order":
 			n.Text = strings.Replace(orderPointer.ReplaceAllString(n.Text, ""), ", open [", ", the turn of [", 1)
+			n.Text = nameList.ReplaceAllStringFunc(n.Text, shortList)
 		case "boot":
 			if p.boots++; p.boots > shownBoots {
 				return

@@ -162,17 +162,23 @@ func (n *Net) reaches(a, b *Host) bool {
 }
 
 // open reports whether anything gets from a to b over these hops.
-func (n *Net) open(a, b *Host, hops []*Host) bool {
+func (n *Net) open(a, b *Host, hops []*Host) bool { return n.passes(a, b, hops) > 0 }
+
+// passes is the share of packets that do.
+func (n *Net) passes(a, b *Host, hops []*Host) float64 {
 	if !a.wired || !b.wired || a != b && len(hops) == 0 {
-		return false
+		return 0
 	}
 	if a != b { // in a field most pairs are too far apart for a path to be worth making
 		if _, heard := signal(a, hops[1]); !heard {
-			return false
+			return 0
 		}
 	}
 	p := n.sketch(a, b, hops)
-	return p.ok && p.clog == nil && p.meanLoss() < 1
+	if !p.ok || p.clog != nil {
+		return 0
+	}
+	return 1 - p.meanLoss()
 }
 
 // Islands lists the groups of hosts that reach each other in both directions,

@@ -77,7 +77,7 @@ func Invariants() []Invariant {
 		{"waits-for-nobody", "nobody waits for a robot that is gone", true},
 		{"done-means-done", "a finished rollout is done when every robot runs it, and names those that do not", false},
 		{"sick-is-noticed", "a robot whose committed program fails its probes for good is named, or the rollout stops", true},
-		{"nobody-waits-for-the-absent", "a rollout goes on without robots that were off when it was planned, or are revoked", true},
+		{"nobody-waits-for-the-absent", "within its deadlines a rollout goes on without robots that were off when it was planned, or are revoked", true},
 		{"blamed-for-its-own", "no robot fails a release for a reboot, a person, a clock or the network", false},
 		{"canaries-are-present", "no robot that has been off for long is drawn as canary while one like it is on", false},
 	}

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/netsim"
+)
+
+const tinyReleases = "releases: [{version: a, size: 1KiB}, {version: b, size: 1KiB}]"
+
+func TestARobotWithoutPowerDoesNotSwitch(t *testing.T) {
+	r, _ := played(t, "fleet: [{name: r, count: 6}]", tinyReleases, "story: [{after: joined, ship: {version: b, first: r-6}}]",
+		"faults: [{when: trial b, pick: r-6, power_cut: {}}]")
+	require.False(t, slices.ContainsFunc(r.Switches, func(s netsim.Switch) bool { return s.Release == "b" }), "%v", r.Switches)
+	hints := strings.Join(r.Hints, "\n")
+	require.Contains(t, hints, "r-6 fell silent while switching to b: the swarm cannot tell why, waits for --silence-deadline 2m")
+	require.NotRegexp(t, "--install-deadline|skip", hints, "neither helps")
+}
+
+func TestAPromiseThatBreaksOverAWeakLinkNamesIt(t *testing.T) {
+	r, _ := playedAnyhow(t, "duration: 30m\nto_the_end: true\nworld: {profile: mesh}\noperators: [{name: o, radio: wifi-mesh}]", tinyReleases,
+		"fleet: [{name: r, count: 3, radio: wifi-mesh}, {name: relay, radio: wifi-mesh, place: {at: [2, 0]}}, {name: far, radio: wifi-mesh}]",
+		"faults: [{when: joined, pick: far, move: {to: [147, 0], speed: 100}}]")
+	require.Greater(t, len(r.Violations), 1)
+	var b strings.Builder
+	require.NoError(t, netsim.Text(&b, []*netsim.Report{r}))
+	require.Contains(t, b.String(), "does not see [far-1]; the best way to far-1 is from relay-1 and loses 93 % of its packets")
+	require.Less(t, strings.Count(b.String(), "\nBROKEN "), len(r.Violations), "what repeats is said once")
+}
+
+// A handshake for every second report makes it 320 bytes.
+func TestWatchingALargeMeshCostsNoHandshakes(t *testing.T) {
+	const robots, settled = 64, 420
+	r, _ := played(t, "world: {profile: mesh}\nfleet: [{name: r, count: 64}]", tinyReleases, "story: [{after: joined, ship: {version: b, soak: 1h}}]")
+	from, to := r.Samples[slices.IndexFunc(r.Samples, func(s netsim.Sample) bool { return s.At >= settled })], r.Samples[len(r.Samples)-1]
+	require.InDelta(t, 240, float64(to.Bytes["control"]-from.Bytes["control"])/(to.At-from.At)/robots, 40, "bytes of control, by robot and second")
+}
