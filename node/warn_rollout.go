@@ -2,14 +2,12 @@ package node
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -40,9 +38,7 @@ func (n *Node) warnRollout(v *verified.View, all func() *Nodes, warn func(on boo
 	still, of := v.Now().Sub(n.moved(v.Order, p)), r.Open
 	if still < waitOf(r, p)+standsAfter {
 		n.warnAway(v, r, p, all, warn)
-		if slices.ContainsFunc(n.gossip.Members(), func(m gossip.Member) bool { return m.State == gossip.Dead }) { // all is dear
-			warnUnwatched(r, p, all, warn)
-		}
+		warnUnwatched(r, p, all, warn)
 		return
 	}
 	if of.Count() == 0 {
