@@ -72,6 +72,7 @@ type Controller struct {
 	inbox       inbox
 	proposedAt  map[Kind]time.Time // when the open proposal of a kind was made
 	since       time.Time          // when the first report worth observing came; zero is none
+	emptyAt     int64              // the clock at the last selection of reports, if that found none
 	lastAdvance time.Time          // when an advance was last tried
 	lastChange  time.Time          // when the state last changed
 	due         bool               // a checkpoint is wanted: for a snapshot, or as voters may not sign the order
@@ -104,7 +105,7 @@ func (c *Controller) Step(now time.Time, e Event) []Decision {
 		return nil
 	}
 	var out []Decision
-	if d, ok := c.observe(now); ok {
+	if d, ok := c.observe(now, e); ok {
 		out = append(out, d)
 	}
 	_, isChange := e.(StateChanged)
@@ -176,15 +177,20 @@ func (s *State) batches() uint64 {
 
 // observe proposes the reports worth observing, once the first has waited a moment
 // for others.
-func (c *Controller) observe(now time.Time) (Decision, bool) {
+func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 	if !c.live() {
 		c.since = time.Time{}
 		return Decision{}, false
 	}
-	worth := c.inbox.selectReports(c.state, c.clock(now))
+	t := c.clock(now)
+	if e, is := e.(Reported); is && c.emptyAt == t && !c.inbox.mayMatter(c.state, e.Health.Robot, t) {
+		return Decision{}, false // they come by the dozen, and each selection looks at all robots
+	}
+	worth := c.inbox.selectReports(c.state, t)
+	c.emptyAt = 0
 	switch {
 	case len(worth) == 0:
-		c.since = time.Time{}
+		c.since, c.emptyAt = time.Time{}, t
 		return Decision{}, false
 	case c.since.IsZero():
 		c.since = now

@@ -41,10 +41,7 @@ func (b *inbox) selectReports(s *State, t int64) [][]byte {
 		s := s.seen(r)
 		exposed := b.exposed(s)
 		for _, i := range members(r.Opened) {
-			k := source{i, r.Plan.Component}
-			if e, found := b.failed[k]; found && s.lacks(e.Health) {
-				picked = append(picked, e)
-			} else if e, found := b.newest[k]; found && s.concerns(e.Health) == nil && !b.outdated(s, e.Health) && s.matters(e.Health, t, exposed) {
+			if e, found := b.worthOf(s, i, t, exposed); found {
 				picked = append(picked, e)
 			}
 		}
@@ -59,6 +56,30 @@ func (b *inbox) selectReports(s *State, t int64) [][]byte {
 		out = append(out, e.Sealed)
 	}
 	return out
+}
+
+// worthOf is the report of a robot that would tell the rollout that s shows something, if there is one.
+func (b *inbox) worthOf(s *State, i member.Index, t int64, exposed bool) (Reported, bool) {
+	k := source{i, s.Rollout.Plan.Component}
+	if e, found := b.failed[k]; found && s.lacks(e.Health) {
+		return e, true
+	}
+	e, found := b.newest[k]
+	return e, found && s.concerns(e.Health) == nil && !b.outdated(s, e.Health) && s.matters(e.Health, t, exposed)
+}
+
+// mayMatter is false if selectReports, having found nothing at t, finds nothing after a report of this robot's.
+func (b *inbox) mayMatter(s *State, i member.Index, t int64) bool {
+	for _, r := range s.unfinishedRollouts() {
+		if !r.Opened.Has(int(i)) {
+			continue
+		}
+		s := s.seen(r)
+		if _, found := b.worthOf(s, i, t, false); found || b.exposed(s) {
+			return true
+		}
+	}
+	return false
 }
 
 // outdated reports whether h defers a try that is over: its robot has not seen yet that its
