@@ -221,6 +221,9 @@ func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.received(b, kindState)
 // NodeMeta is what this node says of itself.
 func (d *delegate) NodeMeta(int) []byte { return d.m.meta.Load().Encode() }
 
+// NumQueued is how many broadcasts wait. The simulator's memberlist asks, to skip rounds without news.
+func (d *delegate) NumQueued() int { return d.m.queue.NumQueued() }
+
 // GetBroadcasts gives what fits beside memberlist's own messages.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return d.m.queue.GetBroadcasts(overhead, limit)

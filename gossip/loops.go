@@ -68,6 +68,9 @@ func (m *Membership) sendMeta(ctx context.Context, list *memberlist.Memberlist) 
 	var last time.Time
 	timer := time.NewTimer(0)
 	timer.Stop()
+	if *m.meta.Load() != m.cfg.Meta { // as after a move
+		notify(m.metaNews)
+	}
 	for waiting := false; ; {
 		select {
 		case <-ctx.Done():

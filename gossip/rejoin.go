@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/gossip/member"
 )
 
 const (
@@ -37,7 +38,7 @@ func (m *Membership) rejoin(ctx context.Context, list *memberlist.Memberlist) er
 	for round := 1; ; round++ {
 		if !m.left.Load() && !(planted.Is("no-rejoin") && m.table.alive() > 1) {
 			m.sweep()
-			m.join(ctx, list, tried)
+			m.join(ctx, list, tried, round > 2)
 			if round == 2 { // alone, a node tries everybody in two
 				m.dropUnreachable(list)
 			}
@@ -90,8 +91,8 @@ func (m *Membership) dropUnreachable(list *memberlist.Memberlist) {
 // join makes one round. A round with an exchange of states is enough for both
 // sides: each tells its own part of the swarm. Whom the first ones bring is not tried
 // any more: a robot that is switched on knows dozens of addresses.
-func (m *Membership) join(ctx context.Context, list *memberlist.Memberlist, tried map[string]bool) {
-	candidates := m.candidates(ctx, list)
+func (m *Membership) join(ctx context.Context, list *memberlist.Memberlist, tried map[string]bool, settled bool) {
+	candidates := m.candidates(ctx, list, settled)
 	picked := pick(candidates, joinShare(len(candidates), list.NumMembers()), tried)
 	var g errgroup.Group // errors are answers here: nobody at that address
 	g.SetLimit(joinsAtOnce)
@@ -150,10 +151,14 @@ func pick(candidates []string, n int, tried map[string]bool) []string {
 }
 
 // candidates are the addresses of members that are not alive, and seeds at
-// which nobody alive is.
-func (m *Membership) candidates(ctx context.Context, list *memberlist.Memberlist) []string {
-	members, there := m.table.all(), listed(list)
-	present := func(row Member) bool { return row.State <= Suspect && there[row.Index] }
+// which nobody alive is. settled says that dropUnreachable has made the table agree with list.
+func (m *Membership) candidates(ctx context.Context, list *memberlist.Memberlist, settled bool) []string {
+	members := m.table.all()
+	var there map[member.Index]bool
+	if !settled {
+		there = listed(list)
+	}
+	present := func(row Member) bool { return row.State <= Suspect && (settled || there[row.Index]) }
 	var all []string
 	for _, row := range members {
 		if !present(row) {
