@@ -44,8 +44,9 @@ func (n *Node) report(ctx context.Context) error {
 		deferPinned(v, h)
 		n.deferUnable(v, h)
 		sealed := h.Seal(v.Swarm).Sign(n.priv).Encode()
+		routine := v.Votes() && n.large(v) && n.routine(v, h)
 		n.heard(h, sealed, false)
-		n.tellSwarm(ctx, g, h, sealed)
+		n.tellSwarm(ctx, g, h, sealed, routine)
 	}
 	for {
 		select {
@@ -86,13 +87,13 @@ func randomUint64() uint64 {
 }
 
 // tellSwarm sends a report of this robot's to those who are to hear it.
-func (n *Node) tellSwarm(ctx context.Context, g *errgroup.Group, h *member.Health, sealed []byte) {
+func (n *Node) tellSwarm(ctx context.Context, g *errgroup.Group, h *member.Health, sealed []byte, routine bool) {
 	v := n.keeper.View()
 	switch {
 	case !n.large(v) || h.Result == member.Failed || h.Leaving:
 		n.push(ctx, g, reportProtocol, sealed)
 	case v.Votes():
-		n.relay.Add(h, sealed)
+		n.relay.Add(h, sealed, routine)
 	case v.Electorate != nil: // before that nobody decides
 		g.TryGo(func() error {
 			n.tellOne(ctx, g, v, sealed)

@@ -34,7 +34,7 @@ const (
 	listenerRounds     = 16
 	openListenerRounds = 2
 	// relayShare of the time between two reports a voter waits for more to pass on, unless
-	// nothing goes on.
+	// nothing goes on or all that it has is routine.
 	relayShare = 16
 	// maxPeers is how many connections each of the two hosts holds: one voter of four
 	// hears a quarter of the largest swarm, and those that told it before.
@@ -63,8 +63,10 @@ func (n *Node) answerReports(_ context.Context, peer envelope.Key, request []byt
 		}
 		// What is no news is not passed on: old reports, however often they are said
 		// again, and components beyond those that a robot can have.
-		if n.heard(h, sealed, false) && v.KeyOf(h.Robot) == peer {
-			n.relay.Add(h, sealed)
+		own := v.KeyOf(h.Robot) == peer
+		routine := own && n.routine(v, h)
+		if n.heard(h, sealed, false) && own {
+			n.relay.Add(h, sealed, routine)
 		}
 	}
 	if len(errs) == len(r.Sealed) {

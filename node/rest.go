@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -13,6 +14,13 @@ const sayAgain = 3
 
 // restRelayShare of the time between two reports at rest a voter waits for more to pass on.
 const restRelayShare = 6
+
+const (
+	// routineRelayShare of the time between two reports a voter waits while it has only routine ones to pass on.
+	routineRelayShare = 2
+	// patientRounds of reports must fit into a plan's silence deadline for any to be routine.
+	patientRounds = 16
+)
 
 // atRest reports whether nothing goes on: no rollout is open, as far as this node has heard, and
 // its own components have what they should. Then reports only say that all is as it was, and come
@@ -43,10 +51,28 @@ func (n *Node) gatherReports(ctx context.Context) {
 		case <-v.Superseded:
 		}
 	}
-	soon := time.NewTimer(n.time.report / relayShare)
-	defer soon.Stop()
 	select {
 	case <-ctx.Done():
-	case <-soon.C:
+	case <-time.After(n.time.report / routineRelayShare):
+	case <-n.relay.Urgent:
+		select {
+		case <-ctx.Done():
+		case <-time.After(n.time.report / relayShare):
+		}
 	}
+}
+
+// routine reports whether nobody waits for h, which is not in the table yet.
+func (n *Node) routine(v *verified.View, h *member.Health) bool {
+	before, _, heard := n.health.Newest(h.Robot, h.Component)
+	if !heard || v.Order == nil || !reports.Repeats(before.Health, *h) || len(n.viewsBeside(v)) > 0 {
+		return false
+	}
+	r := v.Order.Rollout
+	if r == nil || r.Status.Final() || !r.Opened.Has(int(h.Robot)) {
+		return true
+	}
+	p := n.planOf(v, r)
+	return p != nil && time.Duration(p.SilenceDeadlineSeconds)*time.Second >= patientRounds*n.time.report &&
+		!completes(gateNow(p, r.Stage), r.Opened.Count(), before.Healthy, h.Healthy)
 }

@@ -32,10 +32,10 @@ func TestAPromiseThatBreaksOverAWeakLinkNamesIt(t *testing.T) {
 	require.Less(t, strings.Count(b.String(), "\nBROKEN "), len(r.Violations), "what repeats is said once")
 }
 
-// A handshake for every second report makes it 320 bytes.
+// A handshake for every second report adds 80 bytes, and passing on each repeat at once 50.
 func TestWatchingALargeMeshCostsNoHandshakes(t *testing.T) {
 	const robots, settled = 64, 420
 	r, _ := played(t, "world: {profile: mesh}\nfleet: [{name: r, count: 64}]", tinyReleases, "story: [{after: joined, ship: {version: b, soak: 1h}}]")
 	from, to := r.Samples[slices.IndexFunc(r.Samples, func(s netsim.Sample) bool { return s.At >= settled })], r.Samples[len(r.Samples)-1]
-	require.InDelta(t, 240, float64(to.Bytes["control"]-from.Bytes["control"])/(to.At-from.At)/robots, 40, "bytes of control, by robot and second")
+	require.InDelta(t, 190, float64(to.Bytes["control"]-from.Bytes["control"])/(to.At-from.At)/robots, 25, "bytes of control, by robot and second")
 }

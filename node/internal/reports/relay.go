@@ -2,6 +2,7 @@ package reports
 
 import (
 	"fmt"
+	"reflect"
 	"sync"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
@@ -44,6 +45,7 @@ func DecodeMessage(data []byte) (*Message, error) {
 // Only news of members gets here, so the roster and member.MaxComponents bound it.
 type Relay struct {
 	Waiting chan struct{} // of depth 1: there is something
+	Urgent  chan struct{} // of depth 1: some of it is more than routine
 
 	mu     sync.Mutex   // guards what is below
 	sealed [][]byte     // as they came
@@ -58,13 +60,19 @@ type part struct {
 
 // NewRelay has nothing to pass on.
 func NewRelay() *Relay {
-	return &Relay{Waiting: make(chan struct{}, 1), at: map[part]int{}}
+	return &Relay{Waiting: make(chan struct{}, 1), Urgent: make(chan struct{}, 1), at: map[part]int{}}
 }
 
 // Add takes a report in the place of the one before.
-func (p *Relay) Add(h *member.Health, sealed []byte) {
+func (p *Relay) Add(h *member.Health, sealed []byte, routine bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if !routine {
+		select {
+		case p.Urgent <- struct{}{}:
+		default:
+		}
+	}
 	of := part{h.Robot, h.Component}
 	if i, has := p.at[of]; has {
 		p.sealed[i] = sealed
@@ -89,5 +97,18 @@ func (p *Relay) Take() []*Message {
 		all = all[n:]
 	}
 	p.sealed, p.at = nil, map[part]int{}
+	select {
+	case <-p.Urgent:
+	default:
+	}
 	return out
+}
+
+// Repeats reports whether h only says that a robot with nothing to do is as it was, for longer.
+func Repeats(before, h member.Health) bool {
+	if h.Phase != member.Committed && h.Phase != member.Idle || h.Healthy < before.Healthy {
+		return false
+	}
+	h.Sequence, h.Healthy, h.Metrics = before.Sequence, before.Healthy, before.Metrics
+	return reflect.DeepEqual(before, h)
 }

@@ -14,7 +14,7 @@ import (
 func TestTheNewestOfEachRobotIsPassedOn(t *testing.T) {
 	p := NewRelay()
 	add := func(robot, sequence int) {
-		p.Add(&member.Health{Robot: member.Index(robot), Component: "app"}, fmt.Appendf(nil, "%d of %d", sequence, robot))
+		p.Add(&member.Health{Robot: member.Index(robot), Component: "app"}, fmt.Appendf(nil, "%d of %d", sequence, robot), sequence != 1)
 	}
 	const robots = MaxTogether + 1
 	for sequence := range 3 {
@@ -24,6 +24,7 @@ func TestTheNewestOfEachRobotIsPassedOn(t *testing.T) {
 	}
 	<-p.Waiting
 	require.Empty(t, p.Waiting, "one nudge is enough")
+	require.Len(t, p.Urgent, 1, "also when a routine one has taken its place")
 	messages := p.Take()
 	require.Len(t, messages, 2)
 	require.Len(t, messages[0].Sealed, MaxTogether)
@@ -31,6 +32,7 @@ func TestTheNewestOfEachRobotIsPassedOn(t *testing.T) {
 	require.Empty(t, p.Take())
 
 	add(7, 3)
+	require.Empty(t, p.Urgent)
 	<-p.Waiting
 	require.Equal(t, [][]byte{[]byte("3 of 7")}, p.Take()[0].Sealed)
 }

@@ -17,9 +17,10 @@ const (
 
 // Table is member.Table for several goroutines.
 type Table struct {
-	mu sync.Mutex // guards t and at; never held across I/O
-	t  *member.Table
-	at map[member.Index]time.Time // when each member was last heard
+	mu  sync.Mutex // guards all below; never held across I/O
+	t   *member.Table
+	at  map[member.Index]time.Time // when each member was last heard
+	all []member.Report            // as All has returned them since the last news; a status asks a dozen times
 }
 
 // NewTable has heard nobody yet.
@@ -33,16 +34,19 @@ func (h *Table) Merge(r *member.Health, sealed []byte) bool {
 	defer h.mu.Unlock()
 	news := h.t.Merge(r, sealed)
 	if news {
-		h.at[r.Robot] = time.Now()
+		h.at[r.Robot], h.all = time.Now(), nil
 	}
 	return news
 }
 
-// All are the newest reports.
+// All are the newest reports. Callers share them, and must not change them.
 func (h *Table) All() []member.Report {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.t.All()
+	if h.all == nil {
+		h.all = h.t.All()
+	}
+	return h.all
 }
 
 // Newest is the newest report of a robot and component, and when that robot was last heard.
