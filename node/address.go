@@ -52,7 +52,11 @@ func (n *Node) locate() bool {
 	host := n.fixedHost()
 	if host == "" {
 		old, _ := netip.ParseAddr(n.lastHost())
-		if at := chooseAddress(old, n.ownAddresses(), n.seenAt(), n.routedBy()); at.IsValid() {
+		own, seen := n.ownAddresses(), n.seenAt()
+		if seen[old] > 0 && slices.Contains(own, old) { // routes need not be asked, a socket for each
+			return false
+		}
+		if at := chooseAddress(old, own, seen, n.routedBy()); at.IsValid() {
 			host = at.String()
 		}
 	}

@@ -41,7 +41,11 @@ func (b *addressBook) learn(a join.Address, first bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	at, known := b.find(a.Member)
-	if known && (first || b.addrs[at] == a) || net.ParseIP(a.Host) == nil || a.Bulk == 0 || a.Member >= member.MaxMembers {
+	if known && !first && b.addrs[at] == a {
+		b.addrs[at] = a // now the very string that gossip has, which compares without being read
+		return
+	}
+	if known && first || net.ParseIP(a.Host) == nil || a.Bulk == 0 || a.Member >= member.MaxMembers {
 		return
 	}
 	b.put(a)

@@ -43,9 +43,13 @@ func (n *Node) meta(v *verified.View) gossip.Meta {
 
 // advertise keeps the gossip metadata up to date.
 func (n *Node) advertise(ctx context.Context) error {
+	var said gossip.Meta
 	for {
 		next := n.wake.next()
-		n.gossip.SetMeta(n.meta(n.keeper.View()))
+		if m := n.meta(n.keeper.View()); m != said {
+			n.gossip.SetMeta(m)
+			said = m
+		}
 		select {
 		case <-ctx.Done():
 			return nil

@@ -90,6 +90,9 @@ func closeAll(ls ...net.Listener) error {
 }
 
 func portOf(a net.Addr) int {
+	if tcp, ok := a.(*net.TCPAddr); ok {
+		return tcp.Port
+	}
 	_, port, err := net.SplitHostPort(a.String())
 	if err != nil {
 		return 0

@@ -142,6 +142,7 @@ func (n *Node) follow(ctx context.Context) error {
 	var announced order.Pointer
 	var genesis manifest.Digest // of announced
 	var ring [][]byte
+	var informed time.Time // when an announcer last had a new order
 	newcomer := n.newcomer // nil while the timer is set for one
 	for {
 		v := n.keeper.View()
@@ -169,7 +170,9 @@ func (n *Node) follow(ctx context.Context) error {
 				since = order.Pointer{} // two truths for one place? let it prove its own
 			}
 			if key := v.KeyOf(h.From); !key.IsZero() && since.Before(h.Pointer.Pointer) {
-				if err := n.pullSince(ctx, key, "", since); err != nil && ctx.Err() == nil {
+				if err := n.pullSince(ctx, key, "", since); err == nil && v.Pointer().Before(n.keeper.View().Pointer()) {
+					informed = time.Now()
+				} else if err != nil && ctx.Err() == nil {
 					n.log.Debug("order not pulled", "peer", v.NameOf(h.From), "err", err)
 				}
 			}
@@ -178,7 +181,7 @@ func (n *Node) follow(ctx context.Context) error {
 			timer.Reset(jitter(n.time.retry))
 		case <-timer.C:
 			newcomer = n.newcomer
-			n.catchUp(ctx)
+			n.catchUp(ctx, informed)
 			n.askMissing(ctx)
 			timer.Reset(jitter(n.time.meta))
 		}
@@ -200,12 +203,12 @@ func (n *Node) wantNamed(v *verified.View) {
 
 // catchUp pulls from one member: one that gossip holds alive, or else one from
 // memory or from the invite.
-func (n *Node) catchUp(ctx context.Context) {
+func (n *Node) catchUp(ctx context.Context, informed time.Time) {
 	v := n.keeper.View()
 	if v.Roster != nil && v.Roster.GossipKey > v.GossipKey && n.findKey(ctx, v) {
 		return
 	}
-	for i, key := range n.catchUpFrom(v) {
+	for i, key := range n.catchUpFrom(v, informed) {
 		if i == 2 {
 			return
 		}
@@ -234,8 +237,8 @@ const otherEvery = 5
 // catchUpFrom lists whom to ask what was missed. A small swarm asks its operators first,
 // who have it first; so does a large swarm before the first order, which has all from them.
 // Later that would take all their air: each robot asks somebody near, and mostly the
-// same one again, to whom a connection stands.
-func (n *Node) catchUpFrom(v *verified.View) []envelope.Key {
+// same one again, to whom a connection stands. Who was informed by an announcer lately has just asked another.
+func (n *Node) catchUpFrom(v *verified.View, informed time.Time) []envelope.Key {
 	all := n.candidates()
 	if !n.large(v) || v.Order == nil {
 		return all
@@ -247,7 +250,7 @@ func (n *Node) catchUpFrom(v *verified.View) []envelope.Key {
 	for len(all) > 1 && isOperator(all[0]) { // they come first
 		all = all[1:]
 	}
-	if rand.IntN(otherEvery) == 0 {
+	if time.Since(informed) >= otherEvery*n.time.meta && rand.IntN(otherEvery) == 0 {
 		return all
 	}
 	connected := n.bulk.Connected()

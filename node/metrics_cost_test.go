@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"math"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -54,15 +55,19 @@ func TestWhatAQuestionCosts(t *testing.T) {
 	require.NoError(t, asked.Record(values))
 	var bytes atomic.Int64
 	asker.cfg.Network = meteredNetwork{OSNetwork{}, asked.control.Addr().String(), &bytes}
-	asker.stop()
-	<-asker.gone
-	asker = s.restart(asker)
 	ask := func() bool {
 		m, err := asker.Metrics(t.Context(), "r01", false)
 		return err == nil && len(m.Metrics) == len(values)
 	}
-	s.wait("it answers", ask)
-	first := bytes.Swap(0)
+	first := int64(math.MaxInt64)
+	for range 3 { // the least counts: the two may have something else to say meanwhile
+		asker.stop()
+		<-asker.gone
+		bytes.Store(0)
+		asker = s.restart(asker)
+		s.wait("it answers", ask)
+		first = min(first, bytes.Swap(0))
+	}
 	for range 10 {
 		require.True(t, ask())
 	}

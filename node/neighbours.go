@@ -103,7 +103,7 @@ func (s *seeds) next() []string {
 // hear somebody of the roster.
 func (n *Node) misses(v *verified.View, any bool) bool {
 	alive := 0
-	for _, m := range n.heardOf() {
+	for _, m := range n.gossip.Members() {
 		if m.State <= gossip.Suspect && m.Index != v.Self {
 			alive++
 		}

@@ -93,6 +93,7 @@ func (n *Node) Nodes() *Nodes {
 	for _, r := range agents { // last: who looks at a robot's first report means its own software
 		reports[r.Robot] = append(reports[r.Robot], r)
 	}
+	out.Nodes = make([]NodeView, 0, len(v.Roster.Members))
 	for i := range v.Roster.Members {
 		m := &v.Roster.Members[i]
 		w := n.viewNode(v, m, there)

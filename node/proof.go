@@ -22,3 +22,19 @@ func (n *Node) Longest() (report, meta int) {
 	}
 	return report, meta
 }
+
+// MemberCounts are those of Status, for who asks often and needs no more.
+func (n *Node) MemberCounts() MemberCounts {
+	if v := n.view(); v != nil {
+		return counts(v, n.heardOf())
+	}
+	return MemberCounts{}
+}
+
+// Seeds are those of Status, for who asks often and needs no more.
+func (n *Node) Seeds() []Seed {
+	if v := n.view(); v != nil {
+		return n.seeds(v)
+	}
+	return []Seed{}
+}

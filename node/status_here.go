@@ -77,9 +77,9 @@ func (n *Node) seeds(v *verified.View) []Seed {
 // which all that run it have changed the image.
 func (n *Node) runElsewhere(v *verified.View, rel *manifest.Release) map[string]bool {
 	out := map[string]bool{}
-	there, digest := n.heardOf(), rel.Digest()
+	digest := rel.Digest()
 	for _, r := range n.health.All() {
-		g, heard := there[r.Robot]
+		g, heard := n.gossip.Lookup(r.Robot)
 		m := v.Roster.At(r.Robot)
 		if r.Running != digest || r.Robot == v.Self || !heard || g.State > gossip.Suspect || m == nil || m.Revoked {
 			continue

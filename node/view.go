@@ -31,6 +31,8 @@ type View struct {
 	Alarm      string
 
 	known *verified.View
+	me    *member.Member
+	votes bool
 }
 
 // View is what the node has verified of its swarm; nil before it has joined.
@@ -47,7 +49,7 @@ func (n *Node) View() *View {
 		Trust: v.Trust, Roster: v.Roster, RosterRef: v.RosterRef,
 		Genesis: v.Genesis, GenesisRef: v.GenesisRef, Order: v.Order, Electorate: v.Electorate,
 		Halted: v.Halted, HaltReason: v.HaltReason, Alarm: v.Alarm,
-		known: v,
+		known: v, me: v.Me(), votes: v.Votes(),
 	}
 	n.lastView.Store(out)
 	return out
@@ -57,13 +59,13 @@ func (n *Node) View() *View {
 func (v *View) Pointer() order.Pointer { return v.known.Pointer() }
 
 // Me is this node's entry in the roster, or nil if it has none (any more).
-func (v *View) Me() *member.Member { return v.known.Me() }
+func (v *View) Me() *member.Member { return v.me }
 
 // Member returns the member with key k, or nil.
 func (v *View) Member(k envelope.Key) *member.Member { return v.known.Member(k) }
 
 // Votes reports whether this node is a voter.
-func (v *View) Votes() bool { return v.known.Votes() }
+func (v *View) Votes() bool { return v.votes }
 
 // Proof is what shows that the view's order is the swarm's: the genesis envelope, the
 // orders that changed the electorate since, oldest first, and the order with its

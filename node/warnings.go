@@ -160,8 +160,8 @@ func (n *Node) warnIdle(v *verified.View, warn func(on bool, code, next, format 
 		says[r.Robot] = says[r.Robot] || r.Component != levelComponent
 	}
 	var silent []string
-	for i, g := range n.heardOf() {
-		if m := v.Roster.At(i); m != nil && m.Role == member.Robot && i != v.Self && g.State == gossip.Alive && time.Since(g.Since) > idleAfter && !says[i] {
+	for _, g := range n.gossip.Members() {
+		if m := v.Roster.At(g.Index); m != nil && m.Role == member.Robot && g.Index != v.Self && g.State == gossip.Alive && time.Since(g.Since) > idleAfter && !says[g.Index] {
 			silent = append(silent, string(m.ID))
 		}
 	}

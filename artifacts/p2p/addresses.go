@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"net"
 	"net/netip"
 	"slices"
 
@@ -66,6 +67,10 @@ func (h *Host) allConns() []*conn {
 // localAddr is where c ends on this machine.
 func (c *conn) localAddr() (netip.Addr, bool) {
 	local := c.raw.LocalAddr()
+	if tcp, ok := local.(*net.TCPAddr); ok {
+		at := tcp.AddrPort().Addr()
+		return at.Unmap().WithZone(""), at.IsValid()
+	}
 	if local == nil {
 		return netip.Addr{}, false
 	}

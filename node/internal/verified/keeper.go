@@ -210,6 +210,11 @@ func (k *Keeper) publish() {
 // Show makes v the newest view, and wakes those who wait for one after the last.
 func (k *Keeper) Show(v View) {
 	v.Superseded = make(chan struct{})
+	if old := k.view.Load(); old != nil && old.Roster == v.Roster {
+		v.byKey = old.byKey
+	} else {
+		v.byKey = indexKeys(v.Roster)
+	}
 	if old := k.view.Swap(&v); old != nil {
 		close(old.Superseded)
 	}

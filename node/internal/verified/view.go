@@ -44,6 +44,7 @@ type View struct {
 	// would replace, or zero if none was decided before.
 	undecided bool
 	base      manifest.Digest
+	byKey     keyIndex
 
 	HaltCounter uint64
 	GossipKeys  [][]byte // of gossip, newest first
@@ -77,7 +78,10 @@ func (v *View) Member(k envelope.Key) *member.Member {
 	if v.Roster == nil {
 		return nil
 	}
-	return v.Roster.ByKey(k)
+	if v.byKey.roster != v.Roster {
+		return v.Roster.ByKey(k)
+	}
+	return v.byKey.find(k)
 }
 
 // KeyOf returns a member's key, or zero.
