@@ -13,7 +13,7 @@
 //	b, err := n.AddHost("rover-2", fabric.WiFiMesh, fabric.Point{X: 80})
 //	lift, err := n.Apply(fabric.Loss{Share: 0.2})
 //
-// Guarantees. One goroutine, Run, moves everything, from one heap of events ordered
+// Guarantees. While Run runs everything moves under one lock, from one heap of events ordered
 // by time and then by the order in which they were made. Every random draw is a
 // hash of (seed, directed link, n-th packet on it, purpose), so a fault or a packet
 // more on one link changes no draw elsewhere. Digest is a hash over everything that
@@ -116,13 +116,15 @@ func (c Config) Validate() error {
 type Net struct {
 	cfg   Config
 	start time.Time
-	wake  chan struct{} // one deep: an event became due before the one that Run waits for
 
 	mu       sync.Mutex // guards all that follows, and the fields of hosts and sockets
 	events   events
-	next     time.Duration // when Run wakes up by itself; lowest while it works
-	ended    bool          // Run has ended: nothing moves any more
-	hosts    []*Host       // by index
+	alarms   []*alarm       // those that are set, the earliest last
+	rung     []*alarm       // to be set again
+	ringers  sync.WaitGroup // a goroutine for each alarm
+	resting  bool           // Run goes on, and no event is being run
+	ended    bool           // Run has ended: nothing moves any more
+	hosts    []*Host        // by index
 	named    map[string]*Host
 	byIP     map[[4]byte]*Host
 	cells    map[cellKey]*cell
@@ -130,6 +132,7 @@ type Net struct {
 	faults   []*activeFault
 	version  uint64        // counts changes of anything that a path depends on
 	graph    *graph        // a mesh's routes, perhaps old; nil until needed
+	islands  [][]int       // nil until somebody asks
 	changed  time.Duration // when the graph grew old, if it has
 	truth    *graph        // routes as they should be, perhaps of an older version; nil until needed
 	eventLog eventLog
@@ -146,7 +149,7 @@ func New(cfg Config) (*Net, error) {
 	cfg.RouteLag = cmp.Or(cfg.RouteLag, DefaultRouteLag)
 	cfg.Window = cmp.Or(cfg.Window, DefaultWindow)
 	return &Net{
-		cfg: cfg, start: time.Now(), wake: make(chan struct{}, 1), next: never,
+		cfg: cfg, start: time.Now(),
 		named: map[string]*Host{}, byIP: map[[4]byte]*Host{}, cells: map[cellKey]*cell{},
 		eventLog: newEventLog(cfg.Trace),
 	}, nil
@@ -194,6 +197,7 @@ func (n *Net) invalidatePaths() {
 		n.changed = n.now()
 	}
 	n.version++
+	n.islands = nil
 }
 
 // now is the time since the network was made.

@@ -187,7 +187,17 @@ func (n *Net) passes(a, b *Host, hops []*Host) float64 {
 func (n *Net) Islands() [][]int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var out [][]int
+	if n.islands == nil {
+		n.islands = n.findIslands()
+	}
+	out := slices.Clone(n.islands)
+	for i := range out {
+		out[i] = slices.Clone(out[i])
+	}
+	return out
+}
+
+func (n *Net) findIslands() (out [][]int) {
 	seen := make([]bool, len(n.hosts))
 	for i, h := range n.hosts {
 		if seen[i] || !h.wired {

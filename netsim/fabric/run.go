@@ -3,6 +3,8 @@ package fabric
 import (
 	"context"
 	"math"
+	"slices"
+	"sync"
 	"time"
 )
 
@@ -80,88 +82,105 @@ func (e *events) pop() event {
 	return top
 }
 
-// plan makes t happen at a time, and sees to it that Run is awake then. The lock is held.
+// plan makes t happen at a time. The lock is held.
 func (n *Net) plan(at time.Duration, t task) {
 	n.events.push(at, t)
-	if at < n.next {
-		n.next = at
-		n.nudge()
+	if n.resting {
+		n.wakeAt(at)
 	}
 }
 
-// nudge wakes Run.
-func (n *Net) nudge() {
-	select {
-	case n.wake <- struct{}{}:
-	default: // it is about to look anyway
+// An alarm lets the network advance. One that is set is never brought forward, for which the runtime
+// would look at all timers that there are: an earlier event gets another.
+type alarm struct {
+	at    time.Duration
+	timer *time.Timer
+}
+
+// wakeAt sees to it that an alarm rings by then.
+func (n *Net) wakeAt(at time.Duration) {
+	if len(n.alarms) > 0 && n.alarms[len(n.alarms)-1].at <= at {
+		return
 	}
+	if last := len(n.rung) - 1; last >= 0 {
+		a := n.rung[last]
+		a.at, n.rung, n.alarms = at, n.rung[:last], append(n.alarms, a)
+		a.timer.Reset(at - n.now())
+		return
+	}
+	a := &alarm{at, time.NewTimer(at - n.now())}
+	n.alarms = append(n.alarms, a)
+	n.ringers.Go(func() {
+		for n.ring(a) {
+		}
+	})
+}
+
+// ring waits for a, and reports whether the network has advanced and not ended.
+func (n *Net) ring(a *alarm) bool {
+	<-a.timer.C
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.ended {
+		return false
+	}
+	i := slices.Index(n.alarms, a) // the last, unless in real time one has overtaken another
+	n.alarms, n.rung = slices.Delete(n.alarms, i, i+1), append(n.rung, a)
+	n.advance()
+	return true
 }
 
 // Run moves the network until ctx ends, and returns nil. It is called once. After
 // it every socket fails, so that whoever waits for one goes on.
 func (n *Net) Run(ctx context.Context) error {
-	defer context.AfterFunc(ctx, n.nudge)()
-	// A timer that has not fired is left to itself: for one that is brought forward the runtime looks at all that there are.
-	var spent *time.Timer
-	for ctx.Err() == nil {
-		wait, timed := n.advance()
-		if !timed {
-			<-n.wake
-			continue
-		}
-		timer := spent
-		if timer == nil {
-			timer = time.NewTimer(wait)
-		} else {
-			timer.Reset(wait)
-		}
-		select {
-		case <-n.wake:
-			spent = nil
-		case <-timer.C:
-			spent = timer
-		}
+	if ctx.Err() == nil {
+		n.mu.Lock()
+		n.advance()
+		n.mu.Unlock()
+		<-ctx.Done()
 	}
 	n.end()
+	n.ringers.Wait()
 	return nil
 }
 
-// advance runs what is due and returns how long there is nothing to do; timed is
-// false if nothing is planned.
-func (n *Net) advance() (wait time.Duration, timed bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.next = -1 // nobody needs to wake Run: it is awake
+// advance runs what is due, and sets an alarm for what comes next. The lock is held.
+func (n *Net) advance() {
+	n.resting = false
 	now := n.now()
 	for len(n.events.heap) > 0 && n.events.heap[0].at <= now {
 		e := n.events.pop()
 		e.task.run(n, now)
 	}
-	if n.next = never; len(n.events.heap) == 0 {
-		return 0, false
+	if n.resting = true; len(n.events.heap) > 0 {
+		n.wakeAt(n.events.heap[0].at)
 	}
-	n.next = n.events.heap[0].at
-	return n.next - now, true
 }
 
 // end fails all sockets.
 func (n *Net) end() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.ended = true
+	n.ended, n.resting = true, false
 	for _, h := range n.hosts {
 		h.fail(errEnded)
 	}
 	n.events = events{}
-	n.next = -1 // nobody is there to be woken
+	for _, a := range slices.Concat(n.alarms, n.rung) {
+		a.timer.Reset(0)
+	}
 }
 
 // A condition lets goroutines wait for a change. Its fields are guarded by the
 // network's lock.
-type condition struct{ ch chan struct{} } // closed at the next change; nil while nobody waits
+type condition struct {
+	patient sync.Cond     // for those without a deadline: waiting allocates nothing
+	ch      chan struct{} // for the others: closed at the next change; nil while none waits
+}
 
 // open wakes everybody who waits.
 func (g *condition) open() {
+	g.patient.Broadcast()
 	if g.ch != nil {
 		close(g.ch)
 		g.ch = nil
@@ -171,16 +190,19 @@ func (g *condition) open() {
 // wait blocks until g opens or the deadline passes; the zero deadline never does.
 // The lock is held before and after, not while it waits.
 func (n *Net) wait(g *condition, deadline time.Time) {
+	if deadline.IsZero() {
+		if g.patient.L == nil {
+			g.patient.L = &n.mu
+		}
+		g.patient.Wait()
+		return
+	}
 	if g.ch == nil {
 		g.ch = make(chan struct{})
 	}
 	ch := g.ch
 	n.mu.Unlock()
 	defer n.mu.Lock()
-	if deadline.IsZero() {
-		<-ch
-		return
-	}
 	t := time.NewTimer(time.Until(deadline))
 	defer t.Stop()
 	select {

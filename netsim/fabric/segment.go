@@ -43,6 +43,7 @@ type halfStream struct {
 	clogged    bool           // in a clog's line
 	backingOff bool           // waits before it tries again
 	busy       bool           // waits until the servers have its last segment behind them
+	served     time.Duration  // when they have
 	tries      int            // in vain, one after the other
 	since      time.Duration  // of the first of tries
 	last       time.Duration  // when the last segment arrives; none overtakes it
@@ -104,6 +105,11 @@ func (h *halfStream) ready(now time.Duration) {
 		return
 	}
 	host := h.from.host
+	if h.served > now+ring {
+		h.busy = true
+		host.net.plan(h.served-ring, (*serversFree)(h))
+		return
+	}
 	if h.dataPath.from == h.dataPath.to { // it does not go through the radio
 		h.send(now)
 		return
@@ -175,13 +181,8 @@ func (h *halfStream) send(now time.Duration) {
 	done := p.serve(now, packets, bytes, s.acks(), h.from.urgent)
 	h.from.host.air.free = max(h.from.host.air.free, done.mine)
 	h.inFlight += s.size
-	n := h.from.host.net
 	h.arrive(s, done.through+p.delay(h.dataPath.nextSegment()), wait, rtt(p, q), unnoticed)
-	if done.served > now+ring {
-		h.busy = true
-		n.plan(done.served-ring, (*serversFree)(h))
-		return
-	}
+	h.served = done.served
 	h.ready(now)
 }
 
