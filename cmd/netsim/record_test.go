@@ -112,21 +112,24 @@ func TestARecordingIsOpenedAndSearched(t *testing.T) {
 	require.Less(t, resting, 3, "frames in a minute in which nothing happens")
 }
 
-// A look that leaves a trace fails this with every seed. If only this seed fails, the run has come to
+// A look that leaves a trace fails this with every seed. If only some fail, the run has come to
 // depend on where its objects lie in memory: see exact.Aside.
 func TestARecordedRunIsTheSameRun(t *testing.T) {
 	e := exactEngine(t)
 	path, file := morningFiles(t)
 	s, err := open(path)
 	require.NoError(t, err)
-	plain, err := e.run(t.Context(), s, runOptions{seed: s.Seed})
-	require.NoError(t, err)
-	rec, err := newRecording(file, s.Scenario)
-	require.NoError(t, err)
-	recorded, err := e.run(t.Context(), s, runOptions{seed: s.Seed, record: rec})
-	require.NoError(t, rec.end(&printer{}, err))
-	require.True(t, recorded.Exact, recorded.Loose)
-	require.Equal(t, plain.Digest, recorded.Digest)
+	for seed := s.Seed; seed < s.Seed+4; seed++ {
+		plain, err := e.run(t.Context(), s, runOptions{seed: seed})
+		require.NoError(t, err)
+		require.NoError(t, os.RemoveAll(file))
+		rec, err := newRecording(file, s.Scenario)
+		require.NoError(t, err)
+		recorded, err := e.run(t.Context(), s, runOptions{seed: seed, record: rec})
+		require.NoError(t, rec.end(&printer{}, err))
+		require.True(t, recorded.Exact, recorded.Loose)
+		require.Equal(t, plain.Digest, recorded.Digest, "seed %d", seed)
+	}
 	last, _ := readBack(t, file).Now()
 	require.Len(t, last.Members, 5)
 }

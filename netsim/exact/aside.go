@@ -11,7 +11,7 @@ const drawingPins = 0x7
 // others read.
 //
 // What f allocates still moves later objects, and with them the order of large maps whose keys are
-// pointers. Most runs come out the same in any such order, but not all.
+// pointers. Those of package context are pinned; a library may have others.
 func Aside(f func()) {
 	was := rtPins
 	if was == 0 { // other goroutines may run meanwhile, and nothing replays

@@ -18,13 +18,16 @@ const gossipModule = "github.com/hashicorp/memberlist"
 //go:embed codec.go.txt
 var codecCode string
 
+//go:embed packets.go.txt
+var packetsCode string
+
 // gossipShortcuts are as shortcuts, for files of gossipModule. A program is exact without them.
 var gossipShortcuts = []Patch{
 	{
 		Name: "decoder-known", File: "util.go",
 		Why:  "each message gets a new decoder, which studies its type anew",
 		find: "func decode(buf []byte, out any) error {\n",
-		with: codecCode + "\nfunc decode(buf []byte, out any) error {\n\tif exactDecode(buf, out) {\n\t\treturn nil\n\t}\n",
+		with: codecCode + packetsCode + "\nfunc decode(buf []byte, out any) error {\n\tif exactDecode(buf, out) {\n\t\treturn nil\n\t}\n",
 	},
 	{
 		Name: "encoder-known", File: "util.go",
@@ -38,6 +41,60 @@ var gossipShortcuts = []Patch{
 		Why:  "each probe is compressed, comes out longer, and is sent as it was",
 		find: "\tif m.config.EnableCompression {\n\t\tbuf, err := compressPayload(msg, ",
 		with: "\tif m.config.EnableCompression && exactMayShrink(msg) {\n\t\tbuf, err := compressPayload(msg, ",
+	},
+	{
+		Name: "packed-known", File: "util.go",
+		Why:  "the same news go to several members",
+		find: "\tvar buf bytes.Buffer\n\tcompressor := ",
+		with: "\tif kept := exactPacked.recall(inp); kept != nil {\n\t\treturn encode(compressMsg, &compress{Algo: lzwAlgo, Buf: kept.bytes}, msgpackUseNewTimeFormat)\n\t}\n\tvar buf bytes.Buffer\n\tcompressor := ",
+	},
+	{
+		Name: "packed-made", File: "util.go",
+		Why:  "where they are compressed for the first",
+		find: "\t// Create a compressed message\n",
+		with: "\texactNotePacked(inp, buf.Bytes())\n",
+	},
+	{
+		Name: "unpacked-known", File: "util.go",
+		Why:  "each unpacks what another has just packed",
+		find: "\t// Create a uncompressor\n",
+		with: "\tif kept := exactUnpacked.recall(c.Buf); kept != nil {\n\t\treturn kept.bytes, nil\n\t}\n",
+	},
+	{
+		Name: "packed-import", File: "util.go",
+		Why:  "what the edits above need",
+		find: "\t\"io\"\n",
+		with: "\t\"io\"\n\t\"hash/crc32\"\n\t\"sync/atomic\"\n",
+	},
+	{
+		Name: "name-shared", File: "state.go",
+		Why:  "each member has its own copy of everybody's name and address",
+		find: "\t\tstate = &nodeState{\n",
+		with: "\t\ta.Node, a.Addr = exactShared([]byte(a.Node)).text, exactShared(a.Addr).bytes\n\t\tstate = &nodeState{\n",
+	},
+	{
+		Name: "nothing-to-tell", File: "state.go",
+		Why:  "members are drawn before it turns out that there is nothing to tell them",
+		find: "func (m *Memberlist) gossip() {\n",
+		with: "func (m *Memberlist) gossip() {\n\tif d, ok := m.config.Delegate.(interface{ NumQueued() int }); ok && d.NumQueued()+m.broadcasts.NumQueued() == 0 {\n\t\treturn\n\t}\n",
+	},
+	{
+		Name: "bounds-once", File: "queue.go",
+		Why:  "each look into the queue allocates its two bounds",
+		find: "\tminTr, maxTr := q.getTransmitRange()\n",
+		with: "\tminTr, maxTr := q.getTransmitRange()\n\tbounds := new([2]limitedBroadcast)\n\tgreaterOrEqual, lessThan := &bounds[0], &bounds[1]\n",
+	},
+	{
+		Name: "bounds-lower", File: "queue.go",
+		Why:  "the first of them",
+		find: "greaterOrEqual := &limitedBroadcast{",
+		with: "*greaterOrEqual = limitedBroadcast{",
+	},
+	{
+		Name: "bounds-upper", File: "queue.go",
+		Why:  "the second",
+		find: "lessThan := &limitedBroadcast{",
+		with: "*lessThan = limitedBroadcast{",
 	},
 	{
 		Name: "nonce-in-place", File: "security.go",

@@ -11,8 +11,11 @@ var secretsCode string
 //go:embed exchange.go.txt
 var exchangeCode string
 
+//go:embed nonce.go.txt
+var nonceCode string
+
 // shortcuts spare a process with many nodes work, and change no result: the same bytes come out, the same
-// signatures hold, timers fire at the same times. Only the key shares of TLS, which would be random, repeat.
+// signatures hold, timers fire at the same times. Only the key shares and signing nonces of TLS, which would be random, repeat.
 var shortcuts = []Patch{
 	{
 		Name: "lzw-table", File: "compress/lzw/writer.go",
@@ -101,7 +104,19 @@ var shortcuts = []Patch{
 		Name: "handshake-import", File: "crypto/ecdsa/ecdsa.go",
 		Why:  "what the edits above need",
 		find: "\t\"math/big\"\n",
-		with: "\t\"math/big\"\n\t\"sync\"\n\t\"crypto/sha256\"\n",
+		with: "\t\"math/big\"\n\t\"internal/synctest\"\n\t\"sync\"\n\t\"crypto/sha256\"\n",
+	},
+	{
+		Name: "handshake-nonce", File: "crypto/ecdsa/ecdsa.go",
+		Why:  "a new nonce is most of what signing costs, and nobody listens in on a simulation",
+		find: "\tsig, err := ecdsa.Sign(c, sha512.New, k, rand, hash)\n",
+		with: "\tvar sig *ecdsa.Signature\n\tif priv.Curve == elliptic.P256() && synctest.IsInBubble() {\n\t\tsig, err = ecdsa.ExactSign(c, k, hash)\n\t} else {\n\t\tsig, err = ecdsa.Sign(c, sha512.New, k, rand, hash)\n\t}\n",
+	},
+	{
+		Name: "handshake-nonce-sign", File: "crypto/internal/fips140/ecdsa/ecdsa.go",
+		Why:  "what the edit above needs",
+		find: "\t\"sync\"\n)\n",
+		with: "\t\"sync\"\n)\n\n" + nonceCode,
 	},
 	{
 		Name: "signature-known", File: "crypto/ed25519/ed25519.go",
@@ -121,6 +136,12 @@ var shortcuts = []Patch{
 		Why:  "what the edits above need",
 		find: "\t\"strconv\"\n",
 		with: "\t\"strconv\"\n\t\"sync\"\n\t\"crypto/sha256\"\n",
+	},
+	{
+		Name: "signature-table", File: "crypto/internal/fips140/edwards25519/tables.go",
+		Why:  "signing reads eight points to hide which one it needs",
+		find: "func (v *affineLookupTable) SelectInto(dest *affineCached, x int8) {\n",
+		with: "func (v *affineLookupTable) SelectInto(dest *affineCached, x int8) {\n\tif x != 0 {\n\t\tif *dest = v.points[max(x, -x)-1]; x < 0 {\n\t\t\tdest.CondNeg(1)\n\t\t}\n\t\treturn\n\t}\n",
 	},
 	{
 		Name: "cipher-known", File: "crypto/aes/aes.go",

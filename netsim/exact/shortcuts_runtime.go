@@ -78,7 +78,7 @@ var runtimeShortcuts = []Patch{
 		Name: "stack-known", File: "runtime/stack.go",
 		Why:  "a goroutine that answers a call copies its stack four times, as every one before it did",
 		find: "\tif stackguard0 == stackForceMove {\n",
-		with: "\tnewsize = exactStackSize(gp, newsize)\n\tif stackguard0 == stackForceMove {\n",
+		with: "\texactStackGrows(gp, newsize)\n\tif stackguard0 == stackForceMove {\n",
 	},
 	{
 		Name: "stack-kind", File: "runtime/runtime2.go",
@@ -88,9 +88,33 @@ var runtimeShortcuts = []Patch{
 	},
 	{
 		Name: "stack-kind-new", File: "runtime/proc.go",
-		Why:  "a new one has not",
-		find: "\tnewg.startpc = fn.fn\n",
-		with: "\tnewg.startpc, newg.exactStack = fn.fn, 0\n",
+		Why:  "a new one begins with the stack that its like have needed",
+		find: "\tif newg.stack.hi == 0 {\n\t\tthrow(\"newproc1: newg missing stack\")\n",
+		with: "\texactFitStack(newg, callergp, fn)\n\tif newg.stack.hi == 0 {\n\t\tthrow(\"newproc1: newg missing stack\")\n",
+	},
+	{
+		Name: "stack-kind-caller", File: "runtime/proc.go",
+		Why:  "groups of goroutines begin all at one place: who has asked tells them apart",
+		find: "func newproc(fn *funcval) {\n",
+		with: "func newproc(fn *funcval) {\n\texactNoteCallers()\n",
+	},
+	{
+		Name: "stack-stock", File: "runtime/malloc.go",
+		Why:  "with two such stacks in stock, most come from memory that no cache has",
+		find: "\t_StackCacheSize = 32 * 1024\n",
+		with: "\t_StackCacheSize = 256 * 1024\n",
+	},
+	{
+		Name: "real-timers-rarely", File: "runtime/proc.go",
+		Why:  "the real clock is read for each goroutine that gets its turn",
+		find: "\tnow, pollUntil, _ := pp.timers.check(0, nil)\n",
+		with: "\tvar now, pollUntil int64\n\tif exactTimersDue(pp) {\n\t\tnow, pollUntil, _ = pp.timers.check(0, nil)\n\t}\n",
+	},
+	{
+		Name: "no-latencies", File: "runtime/proc.go",
+		Why:  "and again for statistics of the scheduler",
+		find: "\tif !gp.tracking {\n",
+		with: "\tif !gp.tracking || gp.bubble != nil {\n",
 	},
 	{
 		Name: "lock-alone", File: "runtime/lock_spinbit.go",

@@ -17,9 +17,10 @@ import (
 
 // gossip hands a member packets, whole and broken, and records what it answers and logs.
 func gossip(t *exact.Writer) {
-	w := wire{t, make(chan *memberlist.Packet)}
+	w := wire{t, make(chan *memberlist.Packet), new([]byte)}
 	c := memberlist.DefaultLANConfig()
 	c.Name, c.Transport, c.Logger = "a", w, log.New(w, "", 0)
+	c.Delegate = w
 	c.ProbeInterval, c.GossipInterval, c.PushPullInterval = 0, 0, 0
 	list, err := memberlist.Create(c)
 	if err != nil {
@@ -40,6 +41,11 @@ func gossip(t *exact.Writer) {
 		for _, part := range []string{"a", "abc", "the quick brown fox"} {
 			t.Event("%v", list.SendBestEffort(list.LocalNode(), []byte(strings.Repeat(part, n)[:n])))
 		}
+	}
+	for range 2 { // a packet is packed again, and comes back
+		t.Event("%v", list.SendBestEffort(list.LocalNode(), bytes.Repeat([]byte("echo"), 50)))
+		w.packets <- &memberlist.Packet{Buf: *w.last, From: &net.UDPAddr{}}
+		synctest.Wait()
 	}
 	metas := map[string]string{}
 	for _, m := range list.Members() {
@@ -72,6 +78,8 @@ func usualPackets() (list []string) {
 	}
 	for _, whole := range []string{
 		ping("\x08"), alive("i", "\xa2hi"), "\x02\x82\xa7Payload\xa1p\xa5SeqNo\x01",
+		"\x01\x88\xa4Nack\xc2\xa4Node\xa1b\xa4Port\x07" + ping("\x05")[9:] + "\xa6Target\xa4\x0a\x00\x00\x02",
+		"\x03\x83\xa4From\xa1b\xabIncarnation\x09\xa4Node\xa1a", "\x0b\x81\xa5SeqNo\x01",
 		"\x09\x82\xa4Algo\x00\xa3Buf\xda\x00" + string([]byte{byte(packed.Len())}) + packed.String(),
 	} {
 		list = append(list, whole)
@@ -85,10 +93,11 @@ func usualPackets() (list []string) {
 	return list
 }
 
-// A wire is a member's network and its log.
+// A wire is a member's network, its log and its delegate.
 type wire struct {
 	t       *exact.Writer
 	packets chan *memberlist.Packet
+	last    *[]byte // that was sent
 }
 
 func (w wire) Write(line []byte) (int, error) {
@@ -98,6 +107,7 @@ func (w wire) Write(line []byte) (int, error) {
 
 func (w wire) WriteTo(b []byte, to string) (time.Time, error) {
 	w.t.Event("%s %x", to, b)
+	*w.last = bytes.Clone(b)
 	return time.Now(), nil
 }
 
@@ -110,3 +120,9 @@ func (wire) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 }
 
 func (wire) DialTimeout(string, time.Duration) (net.Conn, error) { return nil, errors.ErrUnsupported }
+
+func (w wire) NotifyMsg(b []byte)            { w.t.Event("heard %q", b) }
+func (wire) NodeMeta(int) []byte             { return nil }
+func (wire) GetBroadcasts(int, int) [][]byte { return nil }
+func (wire) LocalState(bool) []byte          { return nil }
+func (wire) MergeRemoteState([]byte, bool)   {}

@@ -24,6 +24,7 @@ func shortcuts(t *exact.Writer) {
 	a, b := ed25519.NewKeyFromSeed(make([]byte, 32)), ed25519.NewKeyFromSeed(bytes.Repeat([]byte{1}, 32))
 	for _, by := range []ed25519.PrivateKey{a, b, slices.Concat(a[:32], b[32:]), a} {
 		sig := ed25519.Sign(by, []byte("go"))
+		t.Event("%x", sig)
 		for _, key := range []ed25519.PublicKey{[]byte(a[32:]), []byte(b[32:])} {
 			t.Event("%v %v %v", ed25519.Verify(key, []byte("go"), sig), ed25519.Verify(key, []byte("no"), sig), ed25519.Verify(key, []byte("o"), append(sig, 'g')))
 		}
