@@ -74,7 +74,7 @@ func (c *checks) withWeakLink(list []finding) []finding {
 	}
 	if near, far, loss := c.w.net.Weakest(c.live.core[0].host.Index()); loss >= weakLoss {
 		for i := range list {
-			list[i].detail += fmt.Sprintf("; the best way to %s is from %s and loses %.0f %% of its packets: bring them closer, or put a base node between them", far, near, 100*loss)
+			list[i].detail += fmt.Sprintf("; the best way to %s is from %s and loses %.0f %% of its packets: if distance is why, bring them closer, or put a base node between them", far, near, 100*loss)
 		}
 	}
 	return list

@@ -22,14 +22,18 @@ const (
 
 // A collector knows when garbage was collected last, and how much had been made by then.
 type collector struct {
-	last time.Time
-	made uint64
+	last  time.Time
+	made  uint64
+	exact bool // the build
 }
 
 // sleep collects garbage meanwhile, and lets the machines be watched.
 func (c *collector) sleep(w *World, d time.Duration) {
 	robots := uint64(len(w.allRobots()))
-	enough := collectAfter + collectAfterEach*robots + afterEachOfTheFirst*min(robots, firstRobots)
+	enough := collectAfter + collectAfterEach*robots
+	if c.exact { // without its shortcuts there is several times as much
+		enough += afterEachOfTheFirst * min(robots, firstRobots)
+	}
 	for i := range d / garbageLook {
 		if i*garbageLook%watchEvery == 0 {
 			w.showMachines()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -64,7 +65,7 @@ func (t *groundTruth) stateOf(p *payload) payloadState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := *t.of(p)
-	s.ran = slices.Clone(s.ran)
+	s.ran = slices.Clip(s.ran) // it only grows
 	return s
 }
 
@@ -176,6 +177,25 @@ func (t *groundTruth) powerOff(p *payload) {
 // errNotAgreed is wrapped when a release is none that the owner signed for a robot.
 var errNotAgreed = errors.New("not agreed")
 
+// fileHolds compares a file with want, a piece at a time.
+func fileHolds(path string, want []byte) (bool, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	for piece := make([]byte, min(len(want)+1, 64<<10)); ; {
+		n, err := f.Read(piece)
+		if errors.Is(err, io.EOF) {
+			return len(want) == 0, nil
+		}
+		if err != nil || !bytes.HasPrefix(want, piece[:n]) {
+			return false, err
+		}
+		want = want[n:]
+	}
+}
+
 // wrongBytes compares a slot with what was built, byte for byte.
 func (t *groundTruth) wrongBytes(p *payload, what install.Payload) error {
 	rel := t.w.release(what.Release.Digest)
@@ -189,11 +209,11 @@ func (t *groundTruth) wrongBytes(p *payload, what install.Payload) error {
 		}
 	}
 	for name, want := range files {
-		got, err := os.ReadFile(filepath.Join(p.SlotDir(what.Slot), name))
+		same, err := fileHolds(filepath.Join(p.SlotDir(what.Slot), name), want)
 		if err != nil {
 			return err
 		}
-		if !bytes.Equal(got, want) {
+		if !same {
 			return fmt.Errorf("%s of %s differs from what was built", name, what.Release)
 		}
 	}

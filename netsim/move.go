@@ -73,13 +73,16 @@ func (v *moves) recall(name string) {
 	}
 }
 
-// step goes on by d, and reports whether the machine can be elsewhere than before.
+// step goes on by d, and says where the machine is if that can be elsewhere than before.
 func (v *moves) step(name string, d time.Duration) (fabric.Point, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	t := v.trips[name]
 	if t == nil {
-		return point(v.spot(name)), !v.tracks[name].Still()
+		if track := v.tracks[name]; !track.Still() {
+			return point(track.At(time.Since(Start))), true
+		}
+		return fabric.Point{}, false
 	}
 	if t.home {
 		t.to = v.tracks[name].At(time.Since(Start))

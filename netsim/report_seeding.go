@@ -54,7 +54,7 @@ func (s *shippedRelease) observe(w *World, now time.Duration) {
 		}
 		s.sent = slices.DeleteFunc(s.sent, func(x sentImage) bool { return x.by == l })
 		safe := 0
-		for _, seed := range l.node.Status().Seeds {
+		for _, seed := range l.node.Seeds() {
 			if seed.Release.Digest != s.digest {
 				continue
 			}

@@ -83,7 +83,7 @@ func (w *World) sentNow() map[*nodeRun]map[string]float64 {
 			continue
 		}
 		out[l] = map[string]float64{}
-		for _, s := range l.node.Status().Seeds {
+		for _, s := range l.node.Seeds() {
 			if r := w.release(s.Release.Digest); r != nil && s.Bytes > 0 {
 				name := string(r.spec.Ref())
 				out[l][name] = max(out[l][name], float64(s.SentBytes)/float64(s.Bytes))

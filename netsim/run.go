@@ -157,7 +157,7 @@ func (w *World) play(ctx context.Context, o Options) error {
 	}()
 	go w.drive(ctx)
 	said, stirred := 0, time.Now()
-	for garbage := (collector{last: Start}); ; {
+	for garbage := (collector{last: Start, exact: exact.Pinned()}); ; {
 		w.observe()
 		for _, n := range w.truth.since(said) {
 			said++

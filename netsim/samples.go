@@ -75,7 +75,7 @@ func (w *World) snapshot(now time.Duration, traffic fabric.Traffic, places bool)
 	s := Sample{At: now.Seconds(), Out: out, Islands: len(islands), Largest: w.largestCrowd(islands), Bytes: byClass(traffic), Seen: map[string]int{}}
 	for _, name := range w.voters() {
 		if m := w.machineNamed(name); m != nil && m.view() != nil {
-			s.Seen[name] = m.running().node.Status().Members.Alive
+			s.Seen[name] = m.running().node.MemberCounts().Alive
 		}
 	}
 	if places {

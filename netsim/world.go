@@ -159,9 +159,9 @@ func (w *World) machine(m *machine, name string, a attachment) error {
 
 // machines are all machines, in the scenario's order.
 func (w *World) machines() []*machine {
-	var list []*machine
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	list := make([]*machine, 0, len(w.operators)+len(w.bases)+len(w.robots))
 	for _, o := range w.operators {
 		list = append(list, &o.machine)
 	}
