@@ -11,7 +11,7 @@ import (
 // concurrent use.
 type roundTrips struct {
 	mu     sync.Mutex
-	of     map[member.Index]time.Duration // bounded by the members in the table
+	of     [member.MaxMembers]time.Duration // zero is unknown
 	newest Probe
 }
 
@@ -36,11 +36,8 @@ func (t *roundTrips) note(i member.Index, rtt time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.newest = Probe{t.newest.Count + 1, rtt, t.of[i]}
-	if old, ok := t.of[i]; ok {
+	if old := t.of[i]; old > 0 {
 		rtt = min(rtt, old+old/8)
-	}
-	if t.of == nil {
-		t.of = map[member.Index]time.Duration{}
 	}
 	t.of[i] = max(rtt, time.Nanosecond)
 }
@@ -49,6 +46,9 @@ func (t *roundTrips) note(i member.Index, rtt time.Duration) {
 // over a radio mesh a measure of the hops to it. Zero is unknown; each member
 // probes one other at a time, and so knows few of them at first.
 func (m *Membership) RoundTrip(i member.Index) time.Duration {
+	if i >= member.MaxMembers {
+		return 0
+	}
 	m.roundTrips.mu.Lock()
 	defer m.roundTrips.mu.Unlock()
 	return m.roundTrips.of[i]

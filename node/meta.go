@@ -44,10 +44,11 @@ func (n *Node) answerMeta(_ context.Context, peer envelope.Key, request []byte) 
 	if v.GossipKey > q.Gossip {
 		r.GossipKeys, r.GossipKey = v.KeysFor(q.Gossip), v.GossipKey
 	}
-	r.Addresses = n.addresses(v)
+	most := join.MaxAddresses
 	if r.Roster == nil && r.Order == nil { // who keeps up hears of moves by gossip
-		r.Addresses = r.Addresses[:min(len(r.Addresses), fewAddresses)]
+		most = fewAddresses
 	}
+	r.Addresses = n.addresses(v, most)
 	return canonical.Encode(r), nil
 }
 
@@ -69,16 +70,17 @@ func (n *Node) answerOrders(v *verified.View, q *join.MetaRequest, r *join.MetaR
 	}
 }
 
-// addresses is where members are, this node first.
-func (n *Node) addresses(v *verified.View) []join.Address {
+// addresses is where members are, so many at most, this node first.
+func (n *Node) addresses(v *verified.View, most int) []join.Address {
 	out := []join.Address{}
 	if self, ok := n.self(v); ok {
 		out = append(out, self)
 	}
 	all := n.addressBook.all()
-	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	for _, a := range all {
-		if len(out) < join.MaxAddresses && v.Roster != nil && v.Roster.At(a.Member) != nil {
+	for ; len(all) > 0 && len(out) < most; all = all[1:] {
+		i := rand.IntN(len(all))
+		all[0], all[i] = all[i], all[0]
+		if a := all[0]; v.Roster != nil && v.Roster.At(a.Member) != nil {
 			out = append(out, a)
 		}
 	}
@@ -208,11 +210,15 @@ func (n *Node) catchUp(ctx context.Context, informed time.Time) {
 	if v.Roster != nil && v.Roster.GossipKey > v.GossipKey && n.findKey(ctx, v) {
 		return
 	}
-	for i, key := range n.catchUpFrom(v, informed) {
+	usual := n.usualSource(v, informed)
+	if !usual.IsZero() && (n.pull(ctx, usual, "") == nil || ctx.Err() != nil) {
+		return
+	}
+	for i, key := range n.catchUpFrom(v) {
 		if i == 2 {
 			return
 		}
-		if err := n.pull(ctx, key, ""); err == nil || ctx.Err() != nil {
+		if key != usual && (n.pull(ctx, key, "") == nil || ctx.Err() != nil) {
 			return
 		}
 	}
@@ -236,9 +242,8 @@ const otherEvery = 5
 
 // catchUpFrom lists whom to ask what was missed. A small swarm asks its operators first,
 // who have it first; so does a large swarm before the first order, which has all from them.
-// Later that would take all their air: each robot asks somebody near, and mostly the
-// same one again, to whom a connection stands. Who was informed by an announcer lately has just asked another.
-func (n *Node) catchUpFrom(v *verified.View, informed time.Time) []envelope.Key {
+// Later that would take all their air: each robot asks somebody near.
+func (n *Node) catchUpFrom(v *verified.View) []envelope.Key {
 	all := n.candidates()
 	if !n.large(v) || v.Order == nil {
 		return all
@@ -250,12 +255,27 @@ func (n *Node) catchUpFrom(v *verified.View, informed time.Time) []envelope.Key 
 	for len(all) > 1 && isOperator(all[0]) { // they come first
 		all = all[1:]
 	}
-	if time.Since(informed) >= otherEvery*n.time.meta && rand.IntN(otherEvery) == 0 {
-		return all
-	}
-	connected := n.bulk.Connected()
-	if i := slices.IndexFunc(all, func(k envelope.Key) bool { return slices.Contains(connected, k) }); i > 0 {
-		all[0], all[i] = all[i], all[0]
-	}
 	return all
+}
+
+// usualSource is whom a robot of a large swarm mostly asks before those: a near robot to which a connection
+// stands. Who was informed by an announcer lately has just asked another. The zero key is nobody.
+func (n *Node) usualSource(v *verified.View, informed time.Time) envelope.Key {
+	if !n.large(v) || v.Order == nil || time.Since(informed) >= otherEvery*n.time.meta && rand.IntN(otherEvery) == 0 {
+		return envelope.Key{}
+	}
+	var connected []distance
+	for _, key := range n.bulk.Connected() {
+		m := v.Member(key)
+		if m == nil || m.Role == member.Operator {
+			continue
+		}
+		if g, heard := n.gossip.Lookup(m.Index); heard && g.State == gossip.Alive {
+			connected = append(connected, distance{key, n.gossip.RoundTrip(m.Index)})
+		}
+	}
+	if len(connected) == 0 {
+		return envelope.Key{}
+	}
+	return byRoundTrip(connected)[0]
 }

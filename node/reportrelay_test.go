@@ -58,11 +58,12 @@ func TestACrowdTellsOneVoter(t *testing.T) {
 		return to.Key == teller.documentFrom(teller.view())[0]
 	}), "for documents it asks a voter first")
 	s.wait("then all others", func() bool { return len(teller.documentFrom(teller.view())) == 7 }) // a busy machine has some take others for dead
-	asks := teller.catchUpFrom(teller.view(), time.Time{})[0]
+	asks := teller.catchUpFrom(teller.view())[0]
 	require.NoError(t, teller.pull(s.ctx, asks, ""))
+	require.NotEqual(t, s.op.key(), asks)
 	again := 0
 	for range 40 {
-		whom := teller.catchUpFrom(teller.view(), time.Time{})[0]
+		whom := teller.usualSource(teller.view(), time.Time{})
 		require.NotEqual(t, s.op.key(), whom, "what a robot missed it asks of other robots")
 		if slices.Contains(teller.bulk.Connected(), whom) {
 			again++

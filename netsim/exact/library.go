@@ -97,6 +97,12 @@ var gossipShortcuts = []Patch{
 		with: "*lessThan = limitedBroadcast{",
 	},
 	{
+		Name: "sealed-in-place", File: "security.go",
+		Why:  "a packet is sealed into new memory, and then copied to where there is room for it",
+		find: "gcm.Seal(nil, nonce, src, data)",
+		with: "gcm.Seal(dst.AvailableBuffer(), nonce, src, data)",
+	},
+	{
 		Name: "nonce-in-place", File: "security.go",
 		Why:  "copying a nonce makes room for half a kilobyte more",
 		find: "\t_, err = io.CopyN(dst, rand.Reader, nonceSize)\n",
