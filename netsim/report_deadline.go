@@ -131,3 +131,22 @@ func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	return fmt.Sprintf("%s fell silent while switching to %s: the swarm cannot tell why, waits for --silence-deadline %s, and then counts it as a failure",
 		some(silent), x.Release, strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
+
+// hintSecondTurn explains the first pause of a stage before it asks again robots that let their turn pass.
+func hintSecondTurn(x *RolloutResult) string {
+	for i := 1; i < len(x.Steps); i++ {
+		idle, next := x.Steps[i-1], x.Steps[i]
+		if len(idle.Open) > 0 || idle.Status != next.Status || idle.Stage != next.Stage || next.At-idle.At < 60 {
+			continue
+		}
+		again := slices.DeleteFunc(slices.Clone(next.Open), func(robot string) bool {
+			from, _ := x.turnOf(robot)
+			return from == next.At
+		})
+		if len(again) > 0 {
+			return fmt.Sprintf("%s stood for %s in %s, which needs %s: who restarts, is busy or is not ready in its turn is asked again %s after that began, at the earliest; starling rollout skip goes on without",
+				x.Release, strict.FormatDuration(time.Duration(next.At-idle.At)*time.Second), next.Stage, some(again), strict.FormatDuration(rollout.RetrySeconds*time.Second))
+		}
+	}
+	return ""
+}

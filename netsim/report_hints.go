@@ -30,7 +30,7 @@ func (w *World) hints(r *Report) []string {
 		maps.DeleteFunc(whole, func(robot string, _ float64) bool { return slices.Contains(x.Restarted, robot) })
 		for _, h := range []string{
 			hintCutShort(r, x, p, w.scenario.Duration), hintWideFailure(r, x, p), hintBriefCanary(r, x, p),
-			hintWaitedInVain(r, x, p), hintFellSilent(r, x, p), hintDeadlineTooShort(r, x, p, whole),
+			hintWaitedInVain(r, x, p), hintFellSilent(r, x, p), hintSecondTurn(x), hintDeadlineTooShort(r, x, p, whole),
 		} {
 			if h != "" {
 				list = append(list, h)

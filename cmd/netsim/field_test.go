@@ -21,6 +21,18 @@ func TestARobotWithoutPowerDoesNotSwitch(t *testing.T) {
 	require.NotRegexp(t, "--install-deadline|skip", hints, "neither helps")
 }
 
+func TestThePauseAfterARestartedCanaryIsExplained(t *testing.T) {
+	play := func(then string) *netsim.Report {
+		r, _ := played(t, "duration: 40m\nfleet: [{name: r, count: 6}]", tinyReleases, "story: [{after: joined, ship: {version: b, first: r-6}}"+then+"]",
+			"faults: [{when: armed b, pick: r-6, restart: {down: 20s}}]")
+		return r
+	}
+	require.Regexp(t, `b stood for (9|10)m\w* in canary, which needs r-6: .* asked again 10m after`, strings.Join(play("").Hints, "\n"))
+	steps := play(", {at: 3m, skip: r-6}").Rollouts[0].Steps
+	require.Equal(t, "done", steps[len(steps)-1].Status)
+	require.Less(t, steps[len(steps)-1].At, 400.0, "skip helps")
+}
+
 func TestAPromiseThatBreaksOverAWeakLinkNamesIt(t *testing.T) {
 	r, _ := playedAnyhow(t, "duration: 30m\nto_the_end: true\nworld: {profile: mesh}\noperators: [{name: o, radio: wifi-mesh}]", tinyReleases,
 		"fleet: [{name: r, count: 3, radio: wifi-mesh}, {name: relay, radio: wifi-mesh, place: {at: [2, 0]}}, {name: far, radio: wifi-mesh}]",
