@@ -43,3 +43,9 @@ var (
 	// ErrFull is a table at its bound; the text says which, and what to remove.
 	ErrFull = errors.New("rollout: no room")
 )
+
+// busyRobot is an ErrBusy whose cause is a robot that switches, not another rollout.
+type busyRobot string
+
+func (e busyRobot) Error() string { return "rollout: " + string(e) }
+func (busyRobot) Unwrap() error   { return ErrBusy }

@@ -21,7 +21,7 @@ func (s *State) skip(set member.Set) error {
 		return fmt.Errorf("%w: to skip takes robots that the rollout knows", ErrDecision)
 	}
 	if switching := intersect(set, s.switching()); len(switching) > 0 {
-		return fmt.Errorf("%w: %s is switching now: it cannot be skipped before it is through", ErrBusy, robots(switching))
+		return busyRobot(robots(switching) + " is switching now: it cannot be skipped before it is through")
 	}
 	if left := minus(union(r.all(), r.Bench), set); len(left) == 0 {
 		return fmt.Errorf("%w: nobody would be left; take the rollout back instead", ErrImpossible)
