@@ -32,8 +32,8 @@ func shortcuts(t *exact.Writer) {
 	one, _ := ecdsa.ParseRawPrivateKey(elliptic.P256(), b[:32]) // both are below the order
 	two, _ := ecdsa.ParseRawPrivateKey(elliptic.P256(), a[32:])
 	for range 2 {
-		sig, err := ecdsa.SignASN1(crand.Reader, one, a)
-		t.Event("%v %v %v %v", err, ecdsa.VerifyASN1(&one.PublicKey, a, sig), ecdsa.VerifyASN1(&one.PublicKey, b, sig), ecdsa.VerifyASN1(&two.PublicKey, a, sig))
+		sig, err := ecdsa.SignASN1(crand.Reader, one, b)
+		t.Event("%v %v %v %v", err, ecdsa.VerifyASN1(&one.PublicKey, a, sig), ecdsa.VerifyASN1(&one.PublicKey, b, sig), ecdsa.VerifyASN1(&two.PublicKey, b, sig))
 	}
 	secrets(t, a[32:], b[32:])
 	handshakes(t, a)
