@@ -59,6 +59,20 @@ func (w *World) hitEarly(f *scenario.Fault, names []string) string {
 	return names[0]
 }
 
+// lateFaults is a hint for each fault that waited for a stage which its rollout did not have.
+func (w *World) lateFaults() (list []string) {
+	for i, f := range w.scenario.Faults {
+		if f.When == nil || f.When.Event != scenario.Soak && f.When.Event != scenario.Wave {
+			continue
+		}
+		began, _ := w.observer.when(scenario.Condition{Event: f.When.Event, Release: f.When.Release})
+		if done, is := w.observer.when(scenario.Condition{Event: scenario.Done, Release: f.When.Release}); is && done == began {
+			list = append(list, fmt.Sprintf("faults[%d] came only when the rollout was done, which spent no time in the stage %s; see EVENT in netsim help scenario", i, f.When.Event))
+		}
+	}
+	return list
+}
+
 // earlyFaults is a hint for each fault that has hit a robot at another one's phase.
 func (w *World) earlyFaults() (list []string) {
 	w.mu.Lock()

@@ -33,6 +33,14 @@ func TestThePauseAfterARestartedCanaryIsExplained(t *testing.T) {
 	require.Less(t, steps[len(steps)-1].At, 400.0, "skip helps")
 }
 
+func TestAFaultThatMissesItsStageIsToldSo(t *testing.T) {
+	for watch, missed := range map[string]bool{"10s": true, "2m": false} {
+		r, _ := played(t, "fleet: [{name: r, count: 6}]", tinyReleases, "story: [{after: joined, ship: {version: b, final_watch: "+watch+"}}]",
+			"faults: [{when: soak b + 1s, pick: r-6, new_address: {}}]")
+		require.Equal(t, missed, strings.Contains(strings.Join(r.Hints, "\n"), "faults[0] came only when the rollout was done"), watch)
+	}
+}
+
 func TestAPromiseThatBreaksOverAWeakLinkNamesIt(t *testing.T) {
 	r, _ := playedAnyhow(t, "duration: 30m\nto_the_end: true\nworld: {profile: mesh}\noperators: [{name: o, radio: wifi-mesh}]", tinyReleases,
 		"fleet: [{name: r, count: 3, radio: wifi-mesh}, {name: relay, radio: wifi-mesh, place: {at: [2, 0]}}, {name: far, radio: wifi-mesh}]",
