@@ -214,11 +214,11 @@ func (n *Node) catchUp(ctx context.Context, informed time.Time) {
 	if !usual.IsZero() && (n.pull(ctx, usual, "") == nil || ctx.Err() != nil) {
 		return
 	}
-	for i, key := range n.catchUpFrom(v) {
-		if i == 2 {
+	for i, key := range slices.DeleteFunc(n.catchUpFrom(v), func(k envelope.Key) bool { return k == usual }) {
+		if i == 2 || i == 1 && !usual.IsZero() { // two in all
 			return
 		}
-		if key != usual && (n.pull(ctx, key, "") == nil || ctx.Err() != nil) {
+		if n.pull(ctx, key, "") == nil || ctx.Err() != nil {
 			return
 		}
 	}

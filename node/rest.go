@@ -62,7 +62,8 @@ func (n *Node) gatherReports(ctx context.Context) {
 	}
 }
 
-// routine reports whether nobody waits for h, which is not in the table yet.
+// routine reports whether h, which is not in the table yet, may wait. Where robots have unequal shares
+// of a gate's robot-hours, the gate may then pass that much later.
 func (n *Node) routine(v *verified.View, h *member.Health) bool {
 	before, _, heard := n.health.Newest(h.Robot, h.Component)
 	if !heard || v.Order == nil || !reports.Repeats(before.Health, *h) || len(n.viewsBeside(v)) > 0 {
