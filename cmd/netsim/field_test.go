@@ -12,10 +12,11 @@ import (
 
 const tinyReleases = "releases: [{version: a, size: 1KiB}, {version: b, size: 1KiB}]"
 
-func TestARobotWithoutPowerDoesNotSwitch(t *testing.T) {
+// The cut comes in the instant of the switch, before or after it.
+func TestACanaryThatLosesPowerWhileSwitchingIsNamed(t *testing.T) {
 	r, _ := played(t, "fleet: [{name: r, count: 6}]", tinyReleases, "story: [{after: joined, ship: {version: b, first: r-6}}]",
 		"faults: [{when: trial b, pick: r-6, power_cut: {}}]")
-	require.False(t, slices.ContainsFunc(r.Switches, func(s netsim.Switch) bool { return s.Release == "b" }), "%v", r.Switches)
+	require.False(t, slices.ContainsFunc(r.Switches, func(s netsim.Switch) bool { return s.Release == "b" && s.Did == netsim.Committed }), "%v", r.Switches)
 	hints := strings.Join(r.Hints, "\n")
 	require.Contains(t, hints, "r-6 fell silent while switching to b: the swarm cannot tell why, waits for --silence-deadline 2m")
 	require.NotRegexp(t, "--install-deadline|skip", hints, "neither helps")

@@ -1,0 +1,26 @@
+package netsim
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/install"
+)
+
+func TestARobotWithoutPowerDoesNotSwitch(t *testing.T) {
+	p := &payload{r: &robot{}} // without a world or a driver: who touches one panics
+	for name, call := range map[string]func() error{
+		"activate": func() error { return p.Activate(t.Context(), install.Payload{}, false) },
+		"start":    func() error { return p.Start(t.Context(), install.Payload{}) },
+		"commit":   func() error { return p.Commit(t.Context(), install.Payload{}) },
+	} {
+		results := make(chan error)
+		go func() {
+			defer close(results)
+			results <- call()
+		}()
+		_, returned := <-results
+		require.False(t, returned, name)
+	}
+}
