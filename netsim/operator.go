@@ -31,6 +31,8 @@ type operator struct {
 	key      ed25519.PrivateKey
 	starting time.Duration // from the command to the signed plan
 	intents  uint64        // guarded by World.mu: the counter of this key's intents
+
+	unanswered unansweredStarts
 }
 
 // A release is what was built.
@@ -239,6 +241,10 @@ func (o *operator) publish(ctx context.Context, r *release) error {
 
 // ship publishes a release and brings a plan for it to the swarm.
 func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship) error {
+	if v := o.view(); v != nil && !o.w.isRehearsed(r) && o.unanswered.began(s, v.Order) {
+		o.w.started.Add(1)
+		return nil
+	}
 	if err := o.publish(ctx, r); err != nil {
 		return err
 	}
@@ -297,6 +303,7 @@ func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship) error
 	}
 	err = n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: start})
 	if err != nil {
+		o.unanswered.note(s, sealed.Digest(), v.Order)
 		return err
 	}
 	if o.w.started.Add(1); o.w.isRehearsed(r) {
