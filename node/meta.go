@@ -144,7 +144,6 @@ func (n *Node) follow(ctx context.Context) error {
 	var announced order.Pointer
 	var genesis manifest.Digest // of announced
 	var ring [][]byte
-	var informed time.Time // when an announcer last had a new order
 	newcomer := n.newcomer // nil while the timer is set for one
 	for {
 		v := n.keeper.View()
@@ -172,9 +171,7 @@ func (n *Node) follow(ctx context.Context) error {
 				since = order.Pointer{} // two truths for one place? let it prove its own
 			}
 			if key := v.KeyOf(h.From); !key.IsZero() && since.Before(h.Pointer.Pointer) {
-				if err := n.pullSince(ctx, key, "", since); err == nil && v.Pointer().Before(n.keeper.View().Pointer()) {
-					informed = time.Now()
-				} else if err != nil && ctx.Err() == nil {
+				if err := n.pullSince(ctx, key, "", since); err != nil && ctx.Err() == nil {
 					n.log.Debug("order not pulled", "peer", v.NameOf(h.From), "err", err)
 				}
 			}
@@ -183,7 +180,7 @@ func (n *Node) follow(ctx context.Context) error {
 			timer.Reset(jitter(n.time.retry))
 		case <-timer.C:
 			newcomer = n.newcomer
-			n.catchUp(ctx, informed)
+			n.catchUp(ctx)
 			n.askMissing(ctx)
 			timer.Reset(jitter(n.time.meta))
 		}
@@ -205,12 +202,12 @@ func (n *Node) wantNamed(v *verified.View) {
 
 // catchUp pulls from one member: one that gossip holds alive, or else one from
 // memory or from the invite.
-func (n *Node) catchUp(ctx context.Context, informed time.Time) {
+func (n *Node) catchUp(ctx context.Context) {
 	v := n.keeper.View()
 	if v.Roster != nil && v.Roster.GossipKey > v.GossipKey && n.findKey(ctx, v) {
 		return
 	}
-	usual := n.usualSource(v, informed)
+	usual := n.usualSource(v)
 	if !usual.IsZero() && (n.pull(ctx, usual, "") == nil || ctx.Err() != nil) {
 		return
 	}
@@ -259,9 +256,9 @@ func (n *Node) catchUpFrom(v *verified.View) []envelope.Key {
 }
 
 // usualSource is whom a robot of a large swarm mostly asks before those: a near robot to which a connection
-// stands. Who was informed by an announcer lately has just asked another. The zero key is nobody.
-func (n *Node) usualSource(v *verified.View, informed time.Time) envelope.Key {
-	if !n.large(v) || v.Order == nil || time.Since(informed) >= otherEvery*n.time.meta && rand.IntN(otherEvery) == 0 {
+// stands. The zero key is nobody.
+func (n *Node) usualSource(v *verified.View) envelope.Key {
+	if !n.large(v) || v.Order == nil || rand.IntN(otherEvery) == 0 {
 		return envelope.Key{}
 	}
 	var connected []distance

@@ -63,7 +63,7 @@ func TestACrowdTellsOneVoter(t *testing.T) {
 	require.NotEqual(t, s.op.key(), asks)
 	again := 0
 	for range 40 {
-		whom := teller.usualSource(teller.view(), time.Time{})
+		whom := teller.usualSource(teller.view())
 		require.NotEqual(t, s.op.key(), whom, "what a robot missed it asks of other robots")
 		if slices.Contains(teller.bulk.Connected(), whom) {
 			again++
