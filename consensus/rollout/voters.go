@@ -160,7 +160,7 @@ func (s *State) mayVote(v *order.Voter, old, voters []order.Voter) error {
 	}
 	for _, r := range s.unfinishedRollouts() {
 		if !s.Electorate.Has(v.Member) && union(r.Open, s.seen(r).switching()).Has(int(v.Member)) {
-			return fmt.Errorf("%w: member %d is switching releases and cannot become a voter now; take another", ErrBusy, v.Member)
+			return busyRobot(fmt.Sprintf("member %d is switching releases and cannot become a voter now; take another", v.Member))
 		}
 	}
 	return nil
