@@ -22,7 +22,8 @@ import (
 // Propose brings a decision that proves itself (a start, an intent, a publish, a
 // report) to the swarm, and returns once it is applied. It returns ErrProposal with
 // the voters' reason if it does not hold, ErrNoQuorum if ctx ends before a leader
-// was found: then it may still be applied.
+// was found: then it may still be applied, and proposing the same start or intent again
+// tells: the refusal of what the key has said last also wraps rollout.ErrSeen.
 func (n *Node) Propose(ctx context.Context, d *rollout.Decision) error {
 	if !n.taking() {
 		return ErrNotReady

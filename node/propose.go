@@ -21,7 +21,12 @@ import (
 const maxProposeBytes = rollout.MaxDecisionBytes + 64
 
 // errRepeated says that the swarm has applied this very intent before.
-var errRepeated = errors.New("said before")
+var errRepeated error = repeatedError{}
+
+type repeatedError struct{}
+
+func (repeatedError) Error() string { return "said before" }
+func (repeatedError) Unwrap() error { return rollout.ErrSeen }
 
 // proposal is a request of proposeProtocol.
 type proposal struct {

@@ -125,6 +125,7 @@ func TestAnAnswerThatWasLostIsNotARefusal(t *testing.T) {
 	err := s.op.propose(s.ctx, d)
 	require.ErrorIs(t, err, ErrProposal)
 	require.ErrorIs(t, err, errRepeated)
+	require.ErrorIs(t, err, rollout.ErrSeen)
 
 	in.Counter = 10
 	d.Intent = in.Seal().Sign(s.operator).Encode()
