@@ -56,7 +56,7 @@ func (c Condition) IsPhase() bool { return slices.Contains(robotPhases, c.Event)
 // UnmarshalText reads "joined", "done 1.1", "trial 1.1 + 5s" or "trial 1.1 on cart-2".
 func (c *Condition) UnmarshalText(text []byte) error {
 	*c = Condition{}
-	event, delay, late := strings.Cut(string(text), " + ")
+	event, delay, late := cutDelay(string(text))
 	if late {
 		d, err := strict.ParseDuration(strings.TrimSpace(delay))
 		if err != nil || d < 0 {
@@ -76,6 +76,19 @@ func (c *Condition) UnmarshalText(text []byte) error {
 		c.Release = Ref(words[1])
 	}
 	return c.Check()
+}
+
+// cutDelay cuts at a plus that cannot be part of a version, as that of 1.1+b is.
+func cutDelay(text string) (event, delay string, found bool) {
+	for _, plus := range []string{" +", "+ "} {
+		if event, delay, found = strings.Cut(text, plus); found {
+			return event, delay, true
+		}
+	}
+	if event, delay, found = strings.Cut(text, "+"); len(strings.Fields(event)) == 1 {
+		return event, delay, found
+	}
+	return text, "", false
 }
 
 // Check reports a condition that can never come true.

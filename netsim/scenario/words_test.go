@@ -28,6 +28,7 @@ func TestNotations(t *testing.T) {
 		{new(Behaviour), map[string]string{"ok": "ok", "crash-after 90s": "crash-after 1m30s", "Crash-after 2 min": "crash-after 2m", "fails-on quad": "fails-on quad"},
 			[]string{"", "ok 3s", "crash-after", "crash-after -3s", "crash-after soon", "fails-on", "explodes", "crash-after 3s 4s"}},
 		{new(Condition), map[string]string{"joined": "joined", "Joined": "joined", "done  1.1": "done 1.1", "done 1.1 + 90 s": "done 1.1 + 1m30s", "trial nav/1.1 + 90s": "trial nav/1.1 + 1m30s", "done 1.1+b": "done 1.1+b",
+			"joined +1m": "joined + 1m", "joined+1m": "joined + 1m", "done 1.1+b +5s": "done 1.1+b + 5s", "done 1.1+ 5s": "done 1.1 + 5s",
 			"trial 1.1 On cart-2 + 5s": "trial 1.1 on cart-2 + 5s"},
 			[]string{"", "joined 1.1", "done", "done 1.1 + -5s", "lunch", "done 1.1 1.2", " + 5s"}},
 		{new(Word), map[string]string{"ship 1.1": "ship 1.1"}, []string{"", "ship", "jump 1.1", "ship 1.1 1.2"}},
