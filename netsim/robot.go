@@ -53,6 +53,7 @@ var _ install.Driver = (*payload)(nil)
 
 // Install takes as long as the robot's computer needs to read the image again.
 func (p *payload) Install(ctx context.Context, what install.Payload) error {
+	p.r.exitIfDead()
 	err := p.Driver.Install(ctx, what)
 	if err == nil {
 		p.w.checks.onInstall(p, what.Release)
@@ -84,6 +85,7 @@ func (p *payload) Commit(ctx context.Context, what install.Payload) error {
 
 // Stop ends the payload.
 func (p *payload) Stop(ctx context.Context) error {
+	p.r.exitIfDead()
 	exact.As(0, func() { p.w.truth.stops(p) })
 	return p.Driver.Stop(ctx)
 }

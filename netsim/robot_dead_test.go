@@ -12,6 +12,8 @@ func TestARobotWithoutPowerDoesNotSwitch(t *testing.T) {
 	p := &payload{r: &robot{}} // without a world or a driver: who touches one panics
 	for name, call := range map[string]func() error{
 		"activate": func() error { return p.Activate(t.Context(), install.Payload{}, false) },
+		"install":  func() error { return p.Install(t.Context(), install.Payload{}) },
+		"stop":     func() error { return p.Stop(t.Context()) },
 		"start":    func() error { return p.Start(t.Context(), install.Payload{}) },
 		"commit":   func() error { return p.Commit(t.Context(), install.Payload{}) },
 	} {
