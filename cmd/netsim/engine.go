@@ -187,11 +187,11 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 		ctx, cancel = context.WithTimeout(ctx, o.budget)
 		defer cancel()
 	}
-	dir, err := tempDir()
+	dir, remove, err := tempDir()
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(dir)
+	defer remove()
 	if err := s.traces(filepath.Join(dir, tracesDir)); err != nil {
 		return nil, err
 	}

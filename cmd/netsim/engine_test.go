@@ -65,13 +65,32 @@ func TestWhereRunsKeepTheirState(t *testing.T) {
 	ramDisk = t.TempDir()
 	t.Setenv("TMPDIR", t.TempDir())
 	roomyFree = 1
-	dir, err := tempDir()
+	dir, remove, err := tempDir()
 	require.NoError(t, err)
+	remove()
 	require.Equal(t, ramDisk, filepath.Dir(dir))
 	roomyFree = 1 << 62
-	dir, err = tempDir()
+	dir, remove, err = tempDir()
 	require.NoError(t, err)
+	remove()
 	require.Equal(t, os.TempDir(), filepath.Dir(dir))
+}
+
+func TestTheStateOfAKilledRunGoesWithTheNext(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	living, remove, err := ownedDir(os.TempDir())
+	require.NoError(t, err)
+	defer remove()
+	killed, foreign := filepath.Join(os.TempDir(), dirPrefix+"1"), filepath.Join(os.TempDir(), dirPrefix+"notes")
+	require.NoError(t, os.CopyFS(killed, os.DirFS(living)), "the same files, without the lock")
+	require.NoError(t, os.Mkdir(foreign, 0o700))
+
+	_, removeNext, err := tempDir()
+	require.NoError(t, err)
+	removeNext()
+	require.NoDirExists(t, killed)
+	require.DirExists(t, living)
+	require.DirExists(t, foreign)
 }
 
 func TestTracesComeAlong(t *testing.T) {

@@ -90,12 +90,13 @@ func (p *printer) String() string {
 // afterwards.
 func command(t *testing.T, ctx context.Context, told func(string), args ...string) (code int, stdout, stderr string) {
 	was := ramDisk
-	state, err := tempDir() // on the RAM disk, for nodes sync a lot
+	state, remove, err := tempDir() // on the RAM disk, for nodes sync a lot
 	require.NoError(t, err)
-	ramDisk = state
+	ramDisk = filepath.Join(state, "runs")
+	require.NoError(t, os.Mkdir(ramDisk, 0o700))
 	defer func() {
 		ramDisk = was
-		require.NoError(t, os.RemoveAll(state))
+		remove()
 	}()
 	out, errs := &printer{}, &printer{told: told}
 	code = run(ctx, args, out, errs)

@@ -63,11 +63,11 @@ type replayResult struct {
 // replay compares runs; the traces of the first and of those that differ from it are
 // looked at.
 func (e *engine) replay(cmd *cobra.Command, s source, seed uint64, times int, asJSON bool) error {
-	dir, err := tempDir()
+	dir, remove, err := tempDir()
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer remove()
 	trace := func(i int) string { return filepath.Join(dir, fmt.Sprintf("trace.%04d", i)) }
 	reports, err := e.many(times, func(i int) (*netsim.Report, error) {
 		return e.run(cmd.Context(), s, runOptions{seed: seed, trace: trace(i)})
