@@ -104,27 +104,22 @@ func (o *operator) replace(n *node.Node, p *rollout.Plan, c *rollout.Choice) err
 }
 
 // skip has all rollouts that are open go on without some robots.
-func (o *operator) skip(ctx context.Context, who *scenario.Pick) error {
-	n, err := o.on()
-	if err != nil {
-		return err
-	}
-	set := o.w.membersOf(n.View(), who)
-	if len(set) == 0 {
-		return errors.New("nobody is there to skip")
-	}
-	open := n.Status().Open()
-	if len(open) == 0 {
-		return errors.New("no rollout is open")
-	}
-	for _, r := range open {
-		o.w.checks.onSkip(r.ID, set)
-		in := rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: &set, Reason: "in repair"}
-		if err := n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: o.signIntent(in)}); err != nil {
-			return err
+func (o *operator) skip(ctx context.Context, who *scenario.Pick, a *attempt) error {
+	return a.deliver(ctx, o, func(n *node.Node) (intents [][]byte, err error) {
+		set := o.w.membersOf(n.View(), who)
+		if len(set) == 0 {
+			return nil, errors.New("nobody is there to skip")
 		}
-	}
-	return nil
+		open := n.Status().Open()
+		if len(open) == 0 {
+			return nil, errors.New("no rollout is open")
+		}
+		for _, r := range open {
+			o.w.checks.onSkip(r.ID, set)
+			intents = append(intents, o.signIntent(rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: &set, Reason: "in repair"}))
+		}
+		return intents, nil
+	})
 }
 
 // membersOf are the places in the roster of the robots that p means now.

@@ -26,8 +26,8 @@ func (w *World) race(ctx context.Context, f *scenario.Fault, _ []string) (func()
 	for i, word := range f.Race {
 		s := stepOf(word, all[i].name)
 		told.Go(func() {
-			if err := w.doStep(ctx, s); err != nil {
-				w.truth.note(s.By, "step-failed", "%s %s: %v", word.Verb, word.Release, err)
+			if err := w.doStep(ctx, s, &attempt{}); err != nil {
+				w.truth.note(s.By, "step-failed", "%s %s: %s", word.Verb, word.Release, oneLine(err))
 			} else {
 				w.truth.note(s.By, "step", "%s %s", word.Verb, word.Release)
 			}

@@ -51,6 +51,11 @@ type runResult struct {
 
 // runScenario runs a scenario; seen is called with each note while the world stands.
 func runScenario(t *testing.T, text string, seen func(w *World, n Note)) *runResult {
+	return runPrepared(t, text, seen, func(*World) {})
+}
+
+// runPrepared is runScenario in a world that prepare has changed first.
+func runPrepared(t *testing.T, text string, seen func(w *World, n Note), prepare func(*World)) *runResult {
 	s, dir := parse(t, text), onRAM(t)
 	out := &runResult{t: t}
 	t.Cleanup(func() { // a test's run is not exact, so a seed does not bring it back
@@ -70,6 +75,7 @@ func runScenario(t *testing.T, text string, seen func(w *World, n Note)) *runRes
 				seen(w, n)
 			}
 		}
+		prepare(w)
 		out.World = w
 		out.report, err = w.run(t.Context(), o)
 		require.NoError(t, err)

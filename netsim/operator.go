@@ -31,8 +31,6 @@ type operator struct {
 	key      ed25519.PrivateKey
 	starting time.Duration // from the command to the signed plan
 	intents  uint64        // guarded by World.mu: the counter of this key's intents
-
-	unanswered unansweredStarts
 }
 
 // A release is what was built.
@@ -239,12 +237,25 @@ func (o *operator) publish(ctx context.Context, r *release) error {
 	return nil
 }
 
-// ship publishes a release and brings a plan for it to the swarm.
-func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship) error {
-	if v := o.view(); v != nil && !o.w.isRehearsed(r) && o.unanswered.began(s, v.Order) {
+// ship has the swarm begin a rollout of a release.
+func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship, a *attempt) error {
+	if !a.started {
+		if v := o.view(); v == nil || !a.began(v.Order) {
+			if err := o.proposeStart(ctx, r, s, a); err != nil {
+				return err
+			}
+		}
+		a.started = true
 		o.w.started.Add(1)
-		return nil
 	}
+	if o.w.isRehearsed(r) {
+		return o.openGates(ctx, r)
+	}
+	return nil
+}
+
+// proposeStart publishes a release and brings a plan for it to the swarm.
+func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Ship, a *attempt) error {
 	if err := o.publish(ctx, r); err != nil {
 		return err
 	}
@@ -264,8 +275,8 @@ func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship) error
 	if v.Order == nil {
 		return errors.New("the swarm has not started yet")
 	}
-	if x := v.Order.Rollout; o.w.isRehearsed(r) && x != nil && x.Release == r.Ref() { // a try before has brought it
-		return o.openGates(ctx, r)
+	if a.began(v.Order) {
+		return nil
 	}
 	var p *rollout.Plan
 	exact.As(o.number, func() { p, err = o.w.plan(r, s) })
@@ -301,15 +312,8 @@ func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship) error
 			}
 		}
 	}
-	err = n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: start})
-	if err != nil {
-		o.unanswered.note(s, sealed.Digest(), v.Order)
-		return err
-	}
-	if o.w.started.Add(1); o.w.isRehearsed(r) {
-		return o.openGates(ctx, r)
-	}
-	return nil
+	a.proposes(sealed.Digest(), v.Order)
+	return n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: start})
 }
 
 // signIntent signs an intent.
@@ -319,21 +323,19 @@ func (o *operator) signIntent(in rollout.Intent) []byte {
 }
 
 // submitIntent brings an operator's signed intent for the last rollout to the swarm.
-func (o *operator) submitIntent(ctx context.Context, in rollout.Intent) error {
-	n, err := o.on()
-	if err != nil {
-		return err
-	}
-	if v := n.View(); v.Order != nil && v.Order.Rollout != nil {
-		in.Rollout = v.Order.Rollout.ID
-	}
-	switch in.Verb {
-	case rollout.VerbResume:
-		o.w.checks.onResume(in.Rollout)
-	case rollout.VerbPause:
-		o.w.checks.onPause(in.Rollout)
-	}
-	return n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: o.signIntent(in)})
+func (o *operator) submitIntent(ctx context.Context, in rollout.Intent, a *attempt) error {
+	return a.deliver(ctx, o, func(n *node.Node) ([][]byte, error) {
+		if v := n.View(); v.Order != nil && v.Order.Rollout != nil {
+			in.Rollout = v.Order.Rollout.ID
+		}
+		switch in.Verb {
+		case rollout.VerbResume:
+			o.w.checks.onResume(in.Rollout)
+		case rollout.VerbPause:
+			o.w.checks.onPause(in.Rollout)
+		}
+		return [][]byte{o.signIntent(in)}, nil
+	})
 }
 
 // halt freezes the swarm, or ends that.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
@@ -24,6 +25,24 @@ func (w *World) noteProgress(t storyProgress) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.progress = t
+}
+
+const afterTheStepAbove = "it comes after the step above"
+
+// giveUp notes that the story goes on without step i.
+func (w *World) giveUp(i int, why string) {
+	s := &w.scenario.Story[i]
+	key, _ := s.Action()
+	w.truth.note(w.actor(s).name, "gave-up", "%s", key)
+	add(w, &w.givenUp, fmt.Sprintf("story[%d], %s, was given up: %s", i, key, why))
+}
+
+// noteIfLate keeps a hint if step i, which has a time, begins later than one try of the step before explains.
+func (w *World) noteIfLate(i int) {
+	s, now := &w.scenario.Story[i], time.Since(Start)
+	if key, _ := s.Action(); i > 0 && now-*s.At > patience+retryPause {
+		add(w, &w.lateSteps, fmt.Sprintf("story[%d], %s, came at %s instead of %s: steps keep their order, and the one above was not done before", i, key, clock(now.Seconds()), clock(s.At.Seconds())))
+	}
 }
 
 // A faultCount is what came of one fault of the scenario, with all its repetitions.
@@ -92,11 +111,11 @@ func (w *World) unfinishedSteps() []string {
 	w.mu.Lock()
 	t := w.progress
 	w.mu.Unlock()
-	list := []string{}
+	list := append([]string{}, clone(w, &w.givenUp)...)
 	for i := t.done; i < len(w.scenario.Story); i++ {
 		s := &w.scenario.Story[i]
 		key, _ := s.Action()
-		why := "it comes after the step above"
+		why := afterTheStepAbove
 		switch {
 		case i > t.done:
 		case t.trying:

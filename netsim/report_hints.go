@@ -19,7 +19,7 @@ const (
 
 // hints say what an operator could change, where the run shows that it would help.
 func (w *World) hints(r *Report) []string {
-	list := append(append([]string{}, w.earlyFaults()...), w.lateFaults()...)
+	list := append([]string{}, slices.Concat(clone(w, &w.lateSteps), w.earlyFaults(), w.lateFaults())...)
 	for i := range r.Rollouts {
 		x := &r.Rollouts[i]
 		p := x.plan

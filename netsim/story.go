@@ -2,12 +2,11 @@ package netsim
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
@@ -18,15 +17,15 @@ const (
 	patience, retryPause = 30 * time.Second, 2 * time.Second
 )
 
-// story does what the operators do, one step after the other. A step that fails for
-// want of a quorum is tried again, as people do, until the run ends.
+// story does what the operators do, one step after the other.
 func (w *World) story(ctx context.Context) error {
-	for i := range w.scenario.Story {
+	for i := 0; i < len(w.scenario.Story); {
 		s := &w.scenario.Story[i]
 		if s.At != nil {
 			if err := sleepUntil(ctx, Start.Add(*s.At)); err != nil {
 				return err
 			}
+			w.noteIfLate(i)
 		}
 		if s.After != nil {
 			if err := w.until(ctx, *s.After); err != nil {
@@ -34,25 +33,61 @@ func (w *World) story(ctx context.Context) error {
 			}
 		}
 		w.noteProgress(storyProgress{i, true})
-		key, _ := s.Action()
-		for {
-			err := w.doStep(ctx, s)
-			if err == nil {
-				w.truth.note(w.actor(s).name, "step", "%s", key)
-				w.noteProgress(storyProgress{i + 1, false})
-				break
-			}
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			w.truth.note(w.actor(s).name, "step-failed", "%s: %v", key, err)
-			if err := sleepUntil(ctx, time.Now().Add(retryPause)); err != nil {
-				return err
-			}
+		var err error
+		if i, err = w.insist(ctx, i); err != nil {
+			return err
 		}
+		w.noteProgress(storyProgress{i, false})
 	}
 	return nil
 }
+
+// insist tries step i again and again, as people do, until it is done or its operator has to leave.
+// It returns the step that comes next.
+func (w *World) insist(ctx context.Context, i int) (next int, err error) {
+	s := &w.scenario.Story[i]
+	key, _ := s.Action()
+	for a := new(attempt); ; {
+		err, by := w.doStep(ctx, s, a), w.actor(s).name
+		if err == nil {
+			w.truth.note(by, "step", "%s", key)
+			return i + 1, nil
+		}
+		if ctx.Err() != nil {
+			return i, ctx.Err()
+		}
+		w.truth.note(by, "step-failed", "%s: %s", key, oneLine(err))
+		if leave, due := w.departure(by, i); due {
+			w.giveUp(i, fmt.Sprintf("%s had to leave, and its last try ended with: %s", by, oneLine(err)))
+			for i++; i < leave; i++ {
+				w.giveUp(i, afterTheStepAbove)
+			}
+			return leave, nil
+		}
+		if err := sleepUntil(ctx, time.Now().Add(retryPause)); err != nil {
+			return i, err
+		}
+	}
+}
+
+// departure is the first step after step i at which an operator leaves by the clock, if its time has come.
+func (w *World) departure(operator string, i int) (step int, due bool) {
+	for step = i + 1; step < len(w.scenario.Story); step++ {
+		s := &w.scenario.Story[step]
+		if s.At != nil && *s.At <= time.Since(Start) && slices.Contains(w.leavers(s), operator) {
+			return step, true
+		}
+	}
+	return 0, false
+}
+
+// leavers are those whom a step would switch off now.
+func (w *World) leavers(s *scenario.Step) []string {
+	return w.pick(s.Leave, w.random("leave").number())
+}
+
+// oneLine is the text of an error that may join several.
+func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
 func sleepUntil(ctx context.Context, at time.Time) error {
 	select {
@@ -90,142 +125,4 @@ func (w *World) actor(s *scenario.Step) *operator {
 		}
 	}
 	return clone(w, &w.operators)[0]
-}
-
-// doStep does one step once.
-func (w *World) doStep(ctx context.Context, s *scenario.Step) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	o := w.actor(s)
-	switch {
-	case s.Ship != nil:
-		r, err := w.named(s.Ship.Version)
-		if err != nil {
-			return err
-		}
-		return o.ship(ctx, r, s.Ship)
-	case s.Publish != nil:
-		r, err := w.named(*s.Publish)
-		if err != nil {
-			return err
-		}
-		return o.publish(ctx, r)
-	case s.Pause != nil:
-		return o.submitIntent(ctx, rollout.Intent{Verb: rollout.VerbPause, Reason: *s.Pause})
-	case s.Resume != nil:
-		return o.submitIntent(ctx, rollout.Intent{Verb: rollout.VerbResume, Reason: *s.Resume})
-	case s.Renew != nil:
-		return o.submitIntent(ctx, rollout.Intent{Verb: rollout.VerbRenew, Reason: *s.Renew})
-	case s.Rollback != nil:
-		return w.rollback(ctx, o, s.Rollback)
-	case s.Halt != nil:
-		return o.halt(ctx, true, *s.Halt)
-	case s.Clear != nil:
-		return o.halt(ctx, false, *s.Clear)
-	case s.Leave != nil:
-		w.noteSent()
-		for _, name := range w.pick(s.Leave, w.random("leave").number()) {
-			m := w.machineNamed(name)
-			if m == nil {
-				continue
-			}
-			if err := m.off(ctx); err != nil {
-				return err
-			}
-		}
-		return nil
-	case s.Return != nil:
-		for _, name := range w.pick(s.Return, w.random("return").number()) {
-			if m := w.machineNamed(name); m != nil && m.running() == nil {
-				if err := m.start(context.WithoutCancel(ctx)); err != nil {
-					return err
-				}
-			}
-		}
-		return nil
-	case s.Revoke != nil:
-		n, err := o.on()
-		if err != nil {
-			return err
-		}
-		for _, name := range w.pick(s.Revoke, w.random("revoke").number()) {
-			if _, err := n.Revoke(ctx, member.ID(name)); err != nil {
-				return err
-			}
-			w.observer.revoke(name)
-		}
-		return nil
-	case s.Skip != nil:
-		return o.skip(ctx, s.Skip)
-	case s.Label != nil:
-		n, err := o.on()
-		if err != nil {
-			return err
-		}
-		for _, name := range w.pick(&s.Label.Pick, w.random("label").number()) {
-			if err := n.SetLabels(ctx, member.ID(name), s.Label.Set); err != nil {
-				return err
-			}
-		}
-		return nil
-	case s.Invite != nil:
-		return w.inviteLate(context.WithoutCancel(ctx), s.Invite)
-	case s.Rotate != nil:
-		return o.rotate(ctx, *s.Rotate)
-	case s.Genesis != nil:
-		return w.beginAnew(ctx, o, s.Genesis)
-	}
-	key, _ := s.Action()
-	return fmt.Errorf("the simulator cannot do %q yet", key)
-}
-
-func (w *World) rollback(ctx context.Context, o *operator, s *scenario.Rollback) error {
-	in := rollout.Intent{Verb: rollout.VerbRollback, Reason: s.Reason}
-	if s.To != "" {
-		r, err := w.named(s.To)
-		if err != nil {
-			return err
-		}
-		in.To = r.Ref()
-	}
-	return o.submitIntent(ctx, in)
-}
-
-// beginAnew starts the next generation, once however often it is tried.
-func (w *World) beginAnew(ctx context.Context, o *operator, s *scenario.Genesis) error {
-	n, err := o.on()
-	if err != nil {
-		return err
-	}
-	v := n.View()
-	if v.Order == nil {
-		return errors.New("no generation has started")
-	}
-	voters := s.Voters
-	if voters == 0 {
-		voters = w.scenario.World.Voters.Count
-	}
-	return n.BeginAnew(ctx, v.Order.Generation, voters)
-}
-
-// inviteLate switches late groups on.
-func (w *World) inviteLate(ctx context.Context, s *scenario.Invite) error {
-	for _, name := range s.Groups {
-		for g := range w.scenario.Fleet {
-			group := &w.scenario.Fleet[g]
-			if group.Name != name {
-				continue
-			}
-			for i := range group.Count {
-				if w.machineNamed(group.Robot(i)) != nil {
-					continue // a try before has brought it
-				}
-				if err := w.addRobot(ctx, group, i); err != nil {
-					return err
-				}
-				time.Sleep(s.Over / time.Duration(group.Count))
-			}
-		}
-	}
-	return nil
 }

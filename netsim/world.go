@@ -62,6 +62,8 @@ type World struct {
 	halts       uint64              // the counter of halt tokens
 	pending     int                 // faults that are still to come or to be lifted
 	progress    storyProgress       // how far the story is
+	givenUp     []string            // see giveUp
+	lateSteps   []string            // see noteIfLate
 	faultCounts map[int]faultCount  // by index in the scenario's faults
 }
 

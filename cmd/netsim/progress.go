@@ -42,7 +42,7 @@ func newProgress(out io.Writer, runs int, all, quiet bool) *progress {
 }
 
 // shown are the kinds of notes that are worth a line without --verbose.
-var shown = map[string]bool{"order": true, "fault": true, "fault-over": true, "groups": true, "step": true, "step-failed": true, "violation": true, "leader": true, "genesis": true, "start-failed": true, "boot": true}
+var shown = map[string]bool{"order": true, "fault": true, "fault-over": true, "groups": true, "step": true, "step-failed": true, "gave-up": true, "violation": true, "leader": true, "genesis": true, "start-failed": true, "boot": true}
 
 // shownBoots is how many machines are said to start again after one fault, without --verbose.
 const shownBoots = 4

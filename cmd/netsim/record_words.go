@@ -40,6 +40,8 @@ func (t *teller) events(notes []netsim.Note) (out []sight.Event) {
 			e.Kind, e.Text = kindPromise, "a promise is broken: "+n.Text
 		case "step":
 			e.Kind, e.Member, e.Mark, e.Text = kindStory, n.Machine, "", n.Machine+": "+t.step(n.Text)
+		case "gave-up":
+			e.Kind, e.Member, e.Text = kindStory, n.Machine, n.Machine+" gives up: "+t.step(n.Text)
 		case "step-failed":
 			if n.Text == t.failed {
 				continue

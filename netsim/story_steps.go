@@ -1,0 +1,143 @@
+package netsim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+// doStep is one try of a step.
+func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	o := w.actor(s)
+	switch {
+	case s.Ship != nil:
+		r, err := w.named(s.Ship.Version)
+		if err != nil {
+			return err
+		}
+		return o.ship(ctx, r, s.Ship, a)
+	case s.Publish != nil:
+		r, err := w.named(*s.Publish)
+		if err != nil {
+			return err
+		}
+		return o.publish(ctx, r)
+	case s.Pause != nil:
+		return o.submitIntent(ctx, rollout.Intent{Verb: rollout.VerbPause, Reason: *s.Pause}, a)
+	case s.Resume != nil:
+		return o.submitIntent(ctx, rollout.Intent{Verb: rollout.VerbResume, Reason: *s.Resume}, a)
+	case s.Renew != nil:
+		return o.submitIntent(ctx, rollout.Intent{Verb: rollout.VerbRenew, Reason: *s.Renew}, a)
+	case s.Rollback != nil:
+		return w.rollback(ctx, o, s.Rollback, a)
+	case s.Halt != nil:
+		return o.halt(ctx, true, *s.Halt)
+	case s.Clear != nil:
+		return o.halt(ctx, false, *s.Clear)
+	case s.Leave != nil:
+		w.noteSent()
+		return a.each(w.leavers(s), func(name string) error {
+			if m := w.machineNamed(name); m != nil {
+				return m.off(ctx)
+			}
+			return nil
+		})
+	case s.Return != nil:
+		for _, name := range w.pick(s.Return, w.random("return").number()) {
+			if m := w.machineNamed(name); m != nil && m.running() == nil {
+				if err := m.start(context.WithoutCancel(ctx)); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	case s.Revoke != nil:
+		n, err := o.on()
+		if err != nil {
+			return err
+		}
+		return a.each(w.pick(s.Revoke, w.random("revoke").number()), func(name string) error {
+			_, err := n.Revoke(ctx, member.ID(name))
+			if err == nil {
+				w.observer.revoke(name)
+			}
+			return err
+		})
+	case s.Skip != nil:
+		return o.skip(ctx, s.Skip, a)
+	case s.Label != nil:
+		n, err := o.on()
+		if err != nil {
+			return err
+		}
+		return a.each(w.pick(&s.Label.Pick, w.random("label").number()), func(name string) error {
+			return n.SetLabels(ctx, member.ID(name), s.Label.Set)
+		})
+	case s.Invite != nil:
+		return w.inviteLate(context.WithoutCancel(ctx), s.Invite)
+	case s.Rotate != nil:
+		return o.rotate(ctx, *s.Rotate)
+	case s.Genesis != nil:
+		return w.beginAnew(ctx, o, s.Genesis)
+	}
+	key, _ := s.Action()
+	return fmt.Errorf("the simulator cannot do %q yet", key)
+}
+
+func (w *World) rollback(ctx context.Context, o *operator, s *scenario.Rollback, a *attempt) error {
+	in := rollout.Intent{Verb: rollout.VerbRollback, Reason: s.Reason}
+	if s.To != "" {
+		r, err := w.named(s.To)
+		if err != nil {
+			return err
+		}
+		in.To = r.Ref()
+	}
+	return o.submitIntent(ctx, in, a)
+}
+
+// beginAnew starts the next generation.
+func (w *World) beginAnew(ctx context.Context, o *operator, s *scenario.Genesis) error {
+	n, err := o.on()
+	if err != nil {
+		return err
+	}
+	v := n.View()
+	if v.Order == nil {
+		return errors.New("no generation has started")
+	}
+	voters := s.Voters
+	if voters == 0 {
+		voters = w.scenario.World.Voters.Count
+	}
+	return n.BeginAnew(ctx, v.Order.Generation, voters)
+}
+
+// inviteLate switches late groups on.
+func (w *World) inviteLate(ctx context.Context, s *scenario.Invite) error {
+	for _, name := range s.Groups {
+		for g := range w.scenario.Fleet {
+			group := &w.scenario.Fleet[g]
+			if group.Name != name {
+				continue
+			}
+			for i := range group.Count {
+				if w.machineNamed(group.Robot(i)) != nil {
+					continue // a try before has brought it
+				}
+				if err := w.addRobot(ctx, group, i); err != nil {
+					return err
+				}
+				time.Sleep(s.Over / time.Duration(group.Count))
+			}
+		}
+	}
+	return nil
+}
