@@ -176,10 +176,22 @@ func (p *draftPlan) warnings(v *view) []string {
 	if w := transferWarning(p.plan); w != "" {
 		out = append(out, w)
 	}
+	if w := deadlineWarning(p.plan); w != "" {
+		out = append(out, w)
+	}
 	if w := endsBefore(p.plan, p.preview); w != "" {
 		out = append(out, w)
 	}
 	return out
+}
+
+// deadlineWarning is about a robot whose last word is that it has armed: the shorter deadline says what it is taken for.
+func deadlineWarning(p *rollout.Plan) string {
+	if p.InstallDeadlineSeconds >= p.SilenceDeadlineSeconds {
+		return ""
+	}
+	return fmt.Sprintf("a robot that dies in its switch may be passed by after %s (--install-deadline), and counts as failed only after %s (--silence-deadline): to stop there, make the first no shorter",
+		span(time.Duration(p.InstallDeadlineSeconds)*time.Second), span(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
 // taking are the robots that take part in a plan.
