@@ -32,7 +32,10 @@ func (w *World) atStep(m *machine, step string, f func()) {
 		return
 	}
 	if r := w.robotNamed(m.name); r != nil {
-		r.crashAt(step, f)
+		r.crashAt(step, func() {
+			w.truth.note(m.name, "fault-hits", "at %s", step)
+			f()
+		})
 	}
 }
 

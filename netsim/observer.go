@@ -36,6 +36,7 @@ type lastSeen struct {
 	run    *nodeRun
 	events uint64 // number of the last event read
 	view   *node.View
+	ended  bool // see readEnded
 }
 
 func newObserver() *observer {
@@ -132,11 +133,13 @@ func (w *World) observe() {
 
 func (w *World) readNodes() {
 	for _, m := range w.machines() {
-		l := m.running()
+		l, s := m.running(), w.observer.seen[m]
+		if s.run != nil && s.run != l && !s.ended {
+			w.readEnded(m, s)
+		}
 		if l == nil {
 			continue
 		}
-		s := w.observer.seen[m]
 		if s.run != l {
 			s = lastSeen{run: l}
 		}
@@ -154,6 +157,18 @@ func (w *World) readNodes() {
 		}
 		w.observer.seen[m] = s
 	}
+}
+
+// readEnded notes if a node has armed between the last look and its end: the swarm then waits for it
+// as for one that switches. What else it says may be from after its death.
+func (w *World) readEnded(m *machine, s lastSeen) {
+	for _, e := range s.run.node.Events(s.events) {
+		if e.Number > s.events && e.Kind == "phase" && e.Phase == member.Armed.String() {
+			w.observer.reach(scenario.Condition{Event: e.Phase, Release: w.refOf(e.Component, e.Release), Robot: m.name})
+		}
+	}
+	s.ended = true
+	w.observer.seen[m] = s
 }
 
 // onEvent takes what a node says of itself. Events of an earlier run, which it read

@@ -207,8 +207,8 @@ func (o *operator) invite(ctx context.Context, r node.InviteRequest) (*join.Invi
 	return n.Invite(ctx, r)
 }
 
-// publish lists a release under the owner's key and seeds it; a second time, it does
-// nothing.
+// publish lists a release under the owner's key and seeds it; a second time, it only
+// waits for the voters.
 func (o *operator) publish(ctx context.Context, r *release) error {
 	n, err := o.on()
 	if err != nil {
@@ -222,17 +222,26 @@ func (o *operator) publish(ctx context.Context, r *release) error {
 	}
 	have := n.View().Trust
 	if l, ok := have.Release(r.Component, r.Version); ok && l.Ref == r.Ref() {
-		return nil
+		return awaitTrust(ctx, n, r)
 	}
 	b, err := trust.Publish(have.Bundle(), []*manifest.Release{r.Release}, o.signers(), o.clock())
 	if err != nil {
 		return fmt.Errorf("publish %s: %w", r.Version, err)
 	}
-	switch done, err := n.TakeTrust(ctx, b.Encode()); {
-	case err != nil:
+	if done, err := n.TakeTrust(ctx, b.Encode()); err != nil {
 		return fmt.Errorf("publish %s: %w", r.Version, err)
-	case !done:
-		return fmt.Errorf("publish %s: the voters have not taken it yet: %w", r.Version, context.Cause(ctx))
+	} else if done {
+		return nil
+	}
+	return awaitTrust(ctx, n, r)
+}
+
+// awaitTrust waits until the swarm goes by the trust metadata of n, which lists r.
+func awaitTrust(ctx context.Context, n *node.Node, r *release) error {
+	for v := n.View(); v.Order == nil || v.Order.Trust != v.Trust.Ref(); v = n.View() {
+		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
+			return fmt.Errorf("publish %s: the voters have not taken it yet: %w", r.Version, err)
+		}
 	}
 	return nil
 }
@@ -349,8 +358,13 @@ func (o *operator) halt(ctx context.Context, halted bool, reason string) error {
 	for _, k := range o.w.operatorKeys() { // of two operators both must sign the end of a halt
 		e = e.Sign(k)
 	}
-	if _, err = n.Halt(ctx, e.Encode()); err == nil {
-		o.w.observer.halt(halted)
+	out, err := n.Halt(ctx, e.Encode())
+	if err != nil {
+		return err
 	}
-	return err
+	o.w.observer.halt(halted)
+	if !slices.ContainsFunc(out.Told, func(name string) bool { return o.w.robotNamed(name) != nil }) {
+		return errors.New("no robot has heard it; the laptop passes it on if it meets one")
+	}
+	return nil
 }

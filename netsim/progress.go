@@ -4,46 +4,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// What a scenario asks for and did not get: a run in which the story stopped half way, or
-// a fault hit nobody, can go well and prove nothing.
-
-// A storyProgress is how far the story came: how many steps are done, and whether the one
-// after them has been tried.
-type storyProgress struct {
-	done   int
-	trying bool
-}
-
-// noteProgress notes how far the story is.
-func (w *World) noteProgress(t storyProgress) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.progress = t
-}
-
-const afterTheStepAbove = "it comes after the step above"
-
-// giveUp notes that the story goes on without step i.
-func (w *World) giveUp(i int, why string) {
-	s := &w.scenario.Story[i]
-	key, _ := s.Action()
-	w.truth.note(w.actor(s).name, "gave-up", "%s", key)
-	add(w, &w.givenUp, fmt.Sprintf("story[%d], %s, was given up: %s", i, key, why))
-}
-
-// noteIfLate keeps a hint if step i, which has a time, begins later than one try of the step before explains.
-func (w *World) noteIfLate(i int) {
-	s, now := &w.scenario.Story[i], time.Since(Start)
-	if key, _ := s.Action(); i > 0 && now-*s.At > patience+retryPause {
-		add(w, &w.lateSteps, fmt.Sprintf("story[%d], %s, came at %s instead of %s: steps keep their order, and the one above was not done before", i, key, clock(now.Seconds()), clock(s.At.Seconds())))
-	}
-}
+// What a scenario asks for and did not get: a run in which a fault hit nobody
+// can go well and prove nothing.
 
 // A faultCount is what came of one fault of the scenario, with all its repetitions.
 type faultCount struct {
@@ -102,32 +69,6 @@ func (w *World) earlyFaults() (list []string) {
 			own.Robot = robot
 			list = append(list, fmt.Sprintf("faults[%d] came with another robot's %s, before that of %s; for its own write when: %s", i, own.Event, robot, own))
 		}
-	}
-	return list
-}
-
-// unfinishedSteps is each step of the story that was not done, and why.
-func (w *World) unfinishedSteps() []string {
-	w.mu.Lock()
-	t := w.progress
-	w.mu.Unlock()
-	list := append([]string{}, clone(w, &w.givenUp)...)
-	for i := t.done; i < len(w.scenario.Story); i++ {
-		s := &w.scenario.Story[i]
-		key, _ := s.Action()
-		why := afterTheStepAbove
-		switch {
-		case i > t.done:
-		case t.trying:
-			why = "it was tried until the end, in vain"
-		case s.After != nil:
-			why = fmt.Sprintf("it waited for %q", s.After)
-		case s.At != nil:
-			why = "its time had not come"
-		default:
-			why = "the swarm was not there yet"
-		}
-		list = append(list, fmt.Sprintf("story[%d], %s, was not done: %s", i, key, why))
 	}
 	return list
 }

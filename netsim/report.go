@@ -217,7 +217,7 @@ func (w *World) report(behind []Left, waiting map[string][]Left) *Report {
 	r.Seeding = w.seedings(waiting)
 	r.Hints, r.Untold = w.hints(r), w.unfinishedSteps()
 	r.Idle = append(append(w.idleFaults(), w.links.idle()...), w.otherVoters(r.Voters)...)
-	r.Answers = append(w.neverJoined(), r.answers()...)
+	r.Answers = append(slices.Concat(w.neverJoined(), w.neverShipped(r)), r.answers()...)
 	return r
 }
 

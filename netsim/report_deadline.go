@@ -118,8 +118,16 @@ func hintWaitedInVain(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	text := fmt.Sprintf("%s need not wait for %s: starling rollout skip goes on at once", x.Release, some(absent))
 	if enough := r.shorterDeadline(x, absent, time.Duration(p.InstallDeadlineSeconds)*time.Second); enough > 0 {
 		text += "; --install-deadline " + strict.FormatDuration(enough) + " is twice what the slowest of the others needed"
+		if enough < time.Duration(p.SilenceDeadlineSeconds)*time.Second {
+			text += ", but " + passesTheDead(p)
+		}
 	}
 	return text
+}
+
+// passesTheDead is the price of an install deadline that is shorter than the silence deadline of p.
+func passesTheDead(p *rollout.Plan) string {
+	return fmt.Sprintf("a rollout then goes on past a robot that dies in its switch, until --silence-deadline %s is over", strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
 // hintFellSilent names the deadline that the wait for silent robots goes by.
@@ -127,6 +135,10 @@ func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	_, silent := r.waitedFor(x)
 	if len(silent) == 0 {
 		return ""
+	}
+	if p.InstallDeadlineSeconds < p.SilenceDeadlineSeconds {
+		return fmt.Sprintf("%s fell silent while switching to %s, and --install-deadline is only %s: %s",
+			some(silent), x.Release, strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), passesTheDead(p))
 	}
 	return fmt.Sprintf("%s fell silent while switching to %s: the swarm cannot tell why, waits for --silence-deadline %s, and then counts it as a failure",
 		some(silent), x.Release, strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))

@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -29,7 +30,7 @@ func (w *World) hints(r *Report) []string {
 		whole := maps.Clone(w.observer.whole[x.Release])
 		maps.DeleteFunc(whole, func(robot string, _ float64) bool { return slices.Contains(x.Restarted, robot) })
 		for _, h := range []string{
-			hintCutShort(r, x, p, w.scenario.Duration), hintWideFailure(r, x, p), hintBriefCanary(r, x, p),
+			cmp.Or(w.hintFrozen(x), hintCutShort(r, x, p, w.scenario.Duration)), hintWideFailure(r, x, p), hintBriefCanary(r, x, p),
 			hintWaitedInVain(r, x, p), hintFellSilent(r, x, p), hintSecondTurn(x), hintDeadlineTooShort(r, x, p, whole),
 		} {
 			if h != "" {
@@ -61,12 +62,23 @@ func hintStuckStep(notes []Note) []string {
 	return list
 }
 
+// hintFrozen is about a rollout that no duration would see end.
+func (w *World) hintFrozen(x *RolloutResult) string {
+	frozen := func(r *robot) bool { v := w.observer.seen[&r.machine].view; return v != nil && v.Halted }
+	if x.Status != "running" || !slices.ContainsFunc(w.allRobots(), frozen) {
+		return ""
+	}
+	return x.Release + " cannot go on while updates are frozen: clear in the story ends a halt"
+}
+
 // hintCutShort is about a run that ended while its rollout still had to wait.
 func hintCutShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Duration) string {
 	if x.Status != "running" || r.Virtual < lasts.Seconds()-1 || len(x.Steps) == 0 {
 		return ""
 	}
-	if s := r.seedingOf(x.Release); s != nil && len(s.Stranded) > 0 {
+	if s := r.seedingOf(x.Release); s != nil && s.CutOff != nil && (s.Most < 1 || len(s.Stranded) > 0) {
+		return fmt.Sprintf("the laptop must stay within reach of a robot until %s is safe to leave: see its place, and the faults at %s", x.Release, clock(*s.CutOff))
+	} else if s != nil && len(s.Stranded) > 0 {
 		return fmt.Sprintf("the laptop must stay longer for %s, or come back: {after: safe-to-leave %[1]s, leave: operator} in the story shows how long", x.Release)
 	}
 	if len(x.Without) > 0 && !slices.ContainsFunc(x.Without, func(l Left) bool { return l.Why != isOff }) {

@@ -3,6 +3,7 @@ package netsim
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -47,6 +48,16 @@ func (w *World) nearestMember(r *robot) float64 {
 		}
 	}
 	return nearest
+}
+
+// isCutOff reports whether the laptop reaches no robot, not even over others.
+func (o *operator) isCutOff() bool {
+	for _, island := range o.w.net.Islands() {
+		if slices.Contains(island, o.host.Index()) {
+			return !slices.ContainsFunc(o.w.allRobots(), func(r *robot) bool { return slices.Contains(island, r.host.Index()) })
+		}
+	}
+	return true
 }
 
 // narrowBelow is the rate, in bits per second, below which the timers of other profiles run out on a busy link.

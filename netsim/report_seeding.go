@@ -16,6 +16,8 @@ type Seeding struct {
 	// SafeToLeave is when the operator's node said so, Left when the last laptop went off for good; nil is never.
 	SafeToLeave *float64 `json:"safe_to_leave"`
 	Left        *float64 `json:"left"`
+	// CutOff is since when no laptop that was needed reached a robot, if that lasted until Left or the end.
+	CutOff *float64 `json:"cut_off,omitempty"`
 	// Sent is the share of what is new in it that had left the laptops by either, or by the end.
 	Sent float64 `json:"sent"`
 	// Most is the largest share of its image that any robot has in the end: what is sent may be lost, or sent twice.
@@ -28,10 +30,14 @@ type Seeding struct {
 type shippedRelease struct {
 	ref    scenario.Ref
 	digest manifest.Digest
-	at     time.Duration
+	at     time.Duration // of the try that began its first rollout; until then of the first try
+	begun  bool
 	safe   time.Duration // when the operator was not needed any more; 0 is not yet
 	left   time.Duration // since when no laptop is on; 0 while one is
 	sent   []sentImage
+
+	// While it is needed: when a laptop was last on, and when one last reached a robot.
+	lastOn, lastInReach time.Duration
 }
 
 // A sentImage is how much of a variant one run of an operator's node has sent.
@@ -46,11 +52,19 @@ func (s *shippedRelease) observe(w *World, now time.Duration) {
 	if at, ok := w.observer.when(scenario.Condition{Event: scenario.SafeToLeave, Release: s.ref}); ok && s.safe == 0 {
 		s.safe = at // who has waited for it may be gone already
 	}
+	if !s.begun {
+		if at, ok := w.observer.askedFor(s.digest); ok {
+			s.at, s.begun = at, true
+		}
+	}
 	on := false
 	for _, o := range clone(w, &w.operators) {
 		l := o.running()
 		if on = on || l != nil; l == nil || s.safe != 0 || l.node.View() == nil {
 			continue
+		}
+		if s.lastOn = now; s.lastInReach == 0 || !o.isCutOff() {
+			s.lastInReach = now
 		}
 		s.sent = slices.DeleteFunc(s.sent, func(x sentImage) bool { return x.by == l })
 		safe := 0
@@ -77,6 +91,9 @@ func (w *World) seedings(without map[string][]Left) []Seeding {
 	list := []Seeding{}
 	for _, s := range w.checks.outcomes.ships {
 		x := Seeding{Release: string(s.ref), Shipped: s.at.Seconds(), SafeToLeave: ever(s.safe), Left: ever(s.left), Sent: 1, Stranded: []string{}}
+		if s.safe == 0 && s.lastOn-s.lastInReach >= time.Minute {
+			x.CutOff = ever(max(s.lastInReach, s.at))
+		}
 		rel := w.release(s.digest)
 		for _, l := range without[x.Release] {
 			x.Most = max(x.Most, l.Fetched)
@@ -131,6 +148,13 @@ func (r *Report) seedingOf(release string) *Seeding {
 
 // sentence says how long the laptop is needed.
 func (s *Seeding) sentence() string {
+	if s.CutOff != nil {
+		return s.need() + "; it reached no robot after " + clockOf(s.CutOff, &s.Shipped)
+	}
+	return s.need()
+}
+
+func (s *Seeding) need() string {
 	switch {
 	case s.SafeToLeave != nil && s.Left != nil:
 		return fmt.Sprintf("safe to leave after %s; the laptop left after %s", clockOf(s.SafeToLeave, &s.Shipped), clockOf(s.Left, &s.Shipped))
@@ -152,7 +176,7 @@ func (s *Seeding) sentence() string {
 	}
 	if s.Most < s.Sent/2 {
 		text += fmt.Sprintf("; no robot has more than %d %%", int(100*s.Most))
-	} else if s.Sent >= 0.05 {
+	} else if s.Sent >= 0.05 && s.CutOff == nil {
 		text += "; at that pace all would be out after about " + clock((*s.Left-s.Shipped)/min(s.Sent, s.Most))
 	}
 	return text

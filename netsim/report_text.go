@@ -170,7 +170,7 @@ func standing(status, stage string) string {
 }
 
 func (r *Report) textTraffic(b *strings.Builder) {
-	fmt.Fprintf(b, "  at most %d of %d robots out of service at once\n  sent:", r.OutOfService, r.Robots)
+	fmt.Fprintf(b, "  at most %d of %d robots out of service at once for an update\n  sent:", r.OutOfService, r.Robots)
 	for _, c := range slices.Sorted(maps.Keys(r.Bytes)) {
 		fmt.Fprintf(b, " %s %.1f MiB", c, float64(r.Bytes[c])/(1<<20))
 	}

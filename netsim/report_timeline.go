@@ -31,6 +31,19 @@ func newTimeline() timeline {
 		plans: map[manifest.Digest]*rollout.Plan{}, asked: map[manifest.Digest]time.Duration{}, air: newAirtime()}
 }
 
+// askedFor is when the command was given that began the first rollout of a release.
+func (x *observer) askedFor(release manifest.Digest) (time.Duration, bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(x.rollouts)) {
+		if r := x.rollouts[id]; r.Release.Digest == release {
+			at, ok := x.asked[r.Plan]
+			return at, ok
+		}
+	}
+	return 0, false
+}
+
 // shipped keeps the plan that an operator signed.
 func (x *observer) shipped(p *rollout.Plan, digest manifest.Digest, asked time.Duration) {
 	x.mu.Lock()

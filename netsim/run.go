@@ -86,6 +86,7 @@ func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 	w := &World{
 		scenario: s, expect: &s.Expect, clocks: clocks, seed: o.Seed, swarm: "netsim", dir: o.Dir, log: o.Log, trace: exact.NewWriter(nil), events: o.Trace, watch: o.Watch,
 		byName: map[string]*machine{}, discoverable: discoverable{by: map[int]node.Neighbour{}}, counters: map[string]uint64{}, observer: newObserver(), rehearsed: o.Plan, populated: make(chan struct{}), faultCounts: map[int]faultCount{},
+		steps: make([]stepProgress, len(s.Story)),
 	}
 	w.truth, w.checks = newGroundTruth(w), newChecks(w)
 	w.owner = w.random("owner").key()

@@ -1,13 +1,17 @@
 package netsim
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/node"
 )
 
 const (
@@ -17,64 +21,96 @@ const (
 	patience, retryPause = 30 * time.Second, 2 * time.Second
 )
 
-// story does what the operators do, one step after the other.
+// story does what the operators do: each one's steps in their order, and see hasTurn.
 func (w *World) story(ctx context.Context) error {
-	for i := 0; i < len(w.scenario.Story); {
-		s := &w.scenario.Story[i]
-		if s.At != nil {
-			if err := sleepUntil(ctx, Start.Add(*s.At)); err != nil {
-				return err
+	var all errgroup.Group
+	for _, o := range clone(w, &w.operators) {
+		all.Go(func() error {
+			for i := range w.scenario.Story {
+				if w.actor(&w.scenario.Story[i]) != o || w.stepProgress(i).over() {
+					continue
+				}
+				if err := w.awaitStep(ctx, i); err != nil {
+					return err
+				}
+				if err := w.insist(ctx, o, i); err != nil {
+					return err
+				}
 			}
-			w.noteIfLate(i)
-		}
-		if s.After != nil {
-			if err := w.until(ctx, *s.After); err != nil {
-				return err
-			}
-		}
-		w.noteProgress(storyProgress{i, true})
-		var err error
-		if i, err = w.insist(ctx, i); err != nil {
+			return nil
+		})
+	}
+	return all.Wait()
+}
+
+// awaitStep waits for the turn of step i, and then for its time or event.
+func (w *World) awaitStep(ctx context.Context, i int) error {
+	for !w.hasTurn(i) {
+		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
 			return err
 		}
-		w.noteProgress(storyProgress{i, false})
+	}
+	w.noteStep(i, stepProgress{state: stepWaits})
+	switch s := &w.scenario.Story[i]; {
+	case s.At != nil:
+		w.noteIfLate(i)
+		return sleepUntil(ctx, Start.Add(*s.At))
+	case s.After != nil:
+		return w.until(ctx, *s.After)
 	}
 	return nil
 }
 
+// hasTurn reports whether the steps above step i let it begin. One that has a time or an event of
+// its own does not wait for a colleague whose command fails.
+func (w *World) hasTurn(i int) bool {
+	if s := &w.scenario.Story[i]; s.At == nil && s.After == nil {
+		return i == 0 || w.stepProgress(i-1).over()
+	}
+	stuck := map[*operator]bool{}
+	for above := range i {
+		if p, o := w.stepProgress(above), w.actor(&w.scenario.Story[above]); p.state == stepFails {
+			stuck[o] = true
+		} else if !p.over() && !stuck[o] {
+			return false
+		}
+	}
+	return true
+}
+
 // insist tries step i again and again, as people do, until it is done or its operator has to leave.
-// It returns the step that comes next.
-func (w *World) insist(ctx context.Context, i int) (next int, err error) {
+func (w *World) insist(ctx context.Context, o *operator, i int) error {
 	s := &w.scenario.Story[i]
 	key, _ := s.Action()
+	w.noteStep(i, stepProgress{state: stepTried})
 	for a := new(attempt); ; {
-		err, by := w.doStep(ctx, s, a), w.actor(s).name
+		err := w.doStep(ctx, s, a)
 		if err == nil {
-			w.truth.note(by, "step", "%s", key)
-			return i + 1, nil
+			w.truth.note(o.name, "step", "%s", key)
+			w.noteStep(i, stepProgress{state: stepDone})
+			return nil
 		}
 		if ctx.Err() != nil {
-			return i, ctx.Err()
+			return ctx.Err()
 		}
-		w.truth.note(by, "step-failed", "%s: %s", key, oneLine(err))
-		if leave, due := w.departure(by, i); due {
-			w.giveUp(i, fmt.Sprintf("%s had to leave, and its last try ended with: %s", by, oneLine(err)))
-			for i++; i < leave; i++ {
-				w.giveUp(i, afterTheStepAbove)
-			}
-			return leave, nil
+		why := o.failure(err)
+		w.truth.note(o.name, "step-failed", "%s: %s", key, why)
+		w.noteStep(i, stepProgress{state: stepFails})
+		if leave, due := w.departure(o, i); due {
+			w.giveUp(i, leave, why)
+			return nil
 		}
 		if err := sleepUntil(ctx, time.Now().Add(retryPause)); err != nil {
-			return i, err
+			return err
 		}
 	}
 }
 
 // departure is the first step after step i at which an operator leaves by the clock, if its time has come.
-func (w *World) departure(operator string, i int) (step int, due bool) {
+func (w *World) departure(o *operator, i int) (step int, due bool) {
 	for step = i + 1; step < len(w.scenario.Story); step++ {
 		s := &w.scenario.Story[step]
-		if s.At != nil && *s.At <= time.Since(Start) && slices.Contains(w.leavers(s), operator) {
+		if s.At != nil && *s.At <= time.Since(Start) && slices.Contains(w.leavers(s), o.name) {
 			return step, true
 		}
 	}
@@ -86,8 +122,13 @@ func (w *World) leavers(s *scenario.Step) []string {
 	return w.pick(s.Leave, w.random("leave").number())
 }
 
-// oneLine is the text of an error that may join several.
-func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
+// failure says in one line why a try has failed.
+func (o *operator) failure(err error) string {
+	if unanswered := errors.Is(err, node.ErrNoQuorum) || errors.Is(err, context.DeadlineExceeded); unanswered && o.isCutOff() {
+		return "no robot is within reach"
+	}
+	return strings.ReplaceAll(err.Error(), "\n", "; ")
+}
 
 func sleepUntil(ctx context.Context, at time.Time) error {
 	select {
@@ -117,10 +158,14 @@ func (w *World) delayOf(ctx context.Context, c scenario.Condition, began time.Du
 	return sleepUntil(ctx, time.Now().Add(c.Delay))
 }
 
-// actor is the operator who acts.
+// actor is the operator who acts. Each closes and opens its own laptop.
 func (w *World) actor(s *scenario.Step) *operator {
+	by := s.By
+	if who := cmp.Or(s.Leave, s.Return); by == "" && who != nil {
+		by = who.String()
+	}
 	for _, o := range clone(w, &w.operators) {
-		if o.name == s.By {
+		if o.name == by {
 			return o
 		}
 	}

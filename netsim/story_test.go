@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/fabric"
-	"github.com/starling-swarm/starling/node"
 )
 
 // beforeAnswer is a log that calls do when a leader has applied a proposal of a kind, and not yet answered.
@@ -61,12 +60,9 @@ func TestAStepWhoseAnswerIsLostCountsOnceAndEnds(t *testing.T) {
 				})
 				w.log = slog.New(beforeAnswer{c.kind, func() { applied <- struct{}{}; cutOff() }})
 			})
-			s.first("operator", "step-failed", c.step+": "+node.ErrNoQuorum.Error())
+			s.first("operator", "step-failed", c.step+": no robot is within reach")
 			require.Empty(t, s.report.Untold)
 			require.Len(t, applied, 1)
-			for _, n := range s.notes("operator", "step-failed") {
-				require.NotContains(t, n.Text, "\n")
-			}
 		})
 	}
 }
@@ -82,8 +78,53 @@ story:
 	require.InDelta(t, time.Minute, s.first("operator", "step", "leave").At, float64(retryPause+stopping))
 	require.Equal(t, []string{
 		"story[0], skip, was given up: operator had to leave, and its last try ended with: no rollout is open",
-		"story[1], halt, was given up: it comes after the step above",
+		"story[1], halt, was given up: it comes after story[0]",
 	}, s.report.Untold)
+}
+
+func TestAColleagueStepsIn(t *testing.T) {
+	s := runScenario(t, small+`
+operators: [{name: north}, {name: south}]
+story:
+  - {at: 25s, halt: wind}
+  - {ship: {version: "1.1"}}
+  - {at: 30s, by: south, publish: "1.1"}
+  - {leave: south}
+  - {at: 80s, leave: north}
+faults: [{from: 20s, partition: {groups: [north]}}]
+`, nil)
+	require.Less(t, s.first("south", "step", "leave").At, 80*time.Second)
+	require.Equal(t, []string{
+		"story[0], halt, was given up: north had to leave, and its last try ended with: no robot has heard it; the laptop passes it on if it meets one",
+		"story[1], ship, was given up: it comes after story[0]",
+	}, s.report.Untold)
+	require.Equal(t, []string{`1.1 was never shipped: see "did not happen" below`}, s.report.Answers)
+}
+
+func TestAllTimesCountFromTheTryThatShipped(t *testing.T) {
+	r := runScenario(t, small+`
+story: [{after: joined, publish: "1.1"}, {at: 25s, ship: {version: "1.1", soak: 2s, waves: [100%]}}]
+faults: [{at: 20s, for: 50s, partition: {groups: [operator]}}]
+`, nil).report
+	require.Greater(t, r.Rollouts[0].Asked, 50.0)
+	require.Equal(t, r.Rollouts[0].Asked, r.Seeding[0].Shipped)
+}
+
+func TestHintsNameTheCause(t *testing.T) {
+	const ship = `story: [{after: joined, ship: {version: "1.1", soak: 2s, waves: [100%]`
+	for name, c := range map[string]struct{ text, hint string }{
+		"frozen":  {ship + `}}, {halt: wind}]`, "1.1 cannot go on while updates are frozen"},
+		"cut off": {ship + "}}]\nfaults: [{at: 1s, for: 2m, pick: operator, bandwidth: {factor: 1%}}, {when: canary 1.1, for: 1h, partition: {groups: [operator]}}]", "the laptop must stay within reach"},
+		"died": {ship + ", first: cart-1, install_deadline: 70s}}]\nfaults: [{when: joined, pick: cart-2, power_cut: {step: app/trial}}]",
+			"cart-2 fell silent while switching to 1.1, and --install-deadline is only 1m10s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			swarm := strings.Replace(small, "64KiB, shared: 50%", "8MiB", 1)
+			hints := strings.Join(runScenario(t, swarm+c.text, nil).report.Hints, "\n")
+			require.Contains(t, hints, c.hint)
+			require.NotContains(t, hints, "need not wait")
+		})
+	}
 }
 
 func TestAStepThatComesLateIsNamed(t *testing.T) {

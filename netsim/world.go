@@ -61,8 +61,7 @@ type World struct {
 	counters    map[string]uint64   // of releases, by component
 	halts       uint64              // the counter of halt tokens
 	pending     int                 // faults that are still to come or to be lifted
-	progress    storyProgress       // how far the story is
-	givenUp     []string            // see giveUp
+	steps       []stepProgress      // of the story
 	lateSteps   []string            // see noteIfLate
 	faultCounts map[int]faultCount  // by index in the scenario's faults
 }

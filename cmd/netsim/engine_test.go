@@ -129,6 +129,7 @@ func TestAfterAFaultAFewMachinesAreShownToStartAgain(t *testing.T) {
 		}
 	}
 	require.Equal(t, 2*shownBoots, strings.Count(out.String(), "starts again"))
+	require.Equal(t, 2, strings.Count(out.String(), "--verbose"))
 }
 
 func TestProgress(t *testing.T) {

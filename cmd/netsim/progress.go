@@ -42,7 +42,7 @@ func newProgress(out io.Writer, runs int, all, quiet bool) *progress {
 }
 
 // shown are the kinds of notes that are worth a line without --verbose.
-var shown = map[string]bool{"order": true, "fault": true, "fault-over": true, "groups": true, "step": true, "step-failed": true, "gave-up": true, "violation": true, "leader": true, "genesis": true, "start-failed": true, "boot": true}
+var shown = map[string]bool{"order": true, "fault": true, "fault-hits": true, "fault-over": true, "groups": true, "step": true, "step-failed": true, "gave-up": true, "violation": true, "leader": true, "genesis": true, "start-failed": true, "boot": true}
 
 // shownBoots is how many machines are said to start again after one fault, without --verbose.
 const shownBoots = 4
@@ -63,14 +63,16 @@ func (p *progress) note(n netsim.Note) {
 	if !p.all {
 		when = fmt.Sprintf("%10s", n.At.Round(time.Second))
 		switch n.Kind {
-		case "fault", "fault-over", "groups":
+		case "fault", "fault-hits", "fault-over", "groups":
 			p.boots, n.Text = 0, nameList.ReplaceAllStringFunc(strings.TrimSuffix(n.Text, " []"), shortList)
 		case "order":
 			n.Text = strings.Replace(orderPointer.ReplaceAllString(n.Text, ""), ", open [", ", the turn of [", 1)
 			n.Text = nameList.ReplaceAllStringFunc(n.Text, shortList)
 		case "boot":
-			if p.boots++; p.boots > shownBoots {
+			if p.boots++; p.boots > shownBoots+1 {
 				return
+			} else if p.boots > shownBoots {
+				n.Text = "too; --verbose shows any others"
 			}
 		}
 	}

@@ -40,7 +40,7 @@ func newRecording(path string, s *scenario.Scenario) (*recording, error) {
 		return nil, usagef("%s cannot be written: %w", path, err)
 	}
 	r := &recording{
-		file: f, teller: teller{story: s.Story},
+		file: f, teller: teller{story: s.Story, firstOperator: s.Operators[0].Name},
 		own: map[string]*node.OwnView{}, unsaid: map[string]string{}, courses: map[uint64]*node.Course{}, started: map[uint64]time.Time{},
 	}
 	if r.recorder, err = sight.NewRecorder(f); err == nil {

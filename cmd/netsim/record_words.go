@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,8 +20,9 @@ const (
 
 // A teller makes lines of the time line of what the simulator notes.
 type teller struct {
-	story  []scenario.Step // that are yet to be done
-	failed string          // why the last try of a step failed: it is told once
+	firstOperator string
+	story         []scenario.Step // that are yet to be done
+	failed        string          // why the last try of a step failed: it is told once
 }
 
 func (t *teller) events(notes []netsim.Note) (out []sight.Event) {
@@ -29,6 +31,8 @@ func (t *teller) events(notes []netsim.Note) (out []sight.Event) {
 		switch n.Kind {
 		case "fault":
 			e.Text, e.Member = faultWords(n.Text)
+		case "fault-hits":
+			e.Text, e.Member = n.Machine+" falls "+n.Text, n.Machine
 		case "fault-over":
 			e.Text, e.Member = faultWords(n.Text)
 			e.Text, e.Mark = e.Text+" is over", sight.Done
@@ -39,9 +43,9 @@ func (t *teller) events(notes []netsim.Note) (out []sight.Event) {
 		case "violation":
 			e.Kind, e.Text = kindPromise, "a promise is broken: "+n.Text
 		case "step":
-			e.Kind, e.Member, e.Mark, e.Text = kindStory, n.Machine, "", n.Machine+": "+t.step(n.Text)
+			e.Kind, e.Member, e.Mark, e.Text = kindStory, n.Machine, "", n.Machine+": "+t.step(n.Machine, n.Text)
 		case "gave-up":
-			e.Kind, e.Member, e.Text = kindStory, n.Machine, n.Machine+" gives up: "+t.step(n.Text)
+			e.Kind, e.Member, e.Text = kindStory, n.Machine, n.Machine+" gives up: "+t.step(n.Machine, n.Text)
 		case "step-failed":
 			if n.Text == t.failed {
 				continue
@@ -68,16 +72,18 @@ func faultWords(note string) (text, only string) {
 	return text + " of " + strings.Join(names, ", "), only
 }
 
-// step adds to the key of the story's next step what it is about. Other steps, those of a race, say that themselves.
-func (t *teller) step(note string) string {
-	if t.failed = ""; len(t.story) == 0 {
+// step adds to the key of an operator's next step what it is about. Other steps, those of a race, say that themselves.
+func (t *teller) step(by, note string) string {
+	t.failed = ""
+	i := slices.IndexFunc(t.story, func(s scenario.Step) bool {
+		key, _ := s.Action()
+		return key == note && cmp.Or(s.By, t.firstOperator) == by
+	})
+	if i < 0 {
 		return note
 	}
-	s := &t.story[0]
-	if key, _ := s.Action(); key != note {
-		return note
-	}
-	t.story = t.story[1:]
+	s := t.story[i]
+	t.story = slices.Concat(t.story[:i], t.story[i+1:])
 	switch reason := cmp.Or(s.Pause, s.Resume, s.Renew, s.Halt, s.Clear, s.Rotate); {
 	case s.Ship != nil:
 		return note + " " + string(s.Ship.Version)

@@ -1,0 +1,101 @@
+package netsim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+type stepState uint8
+
+const (
+	stepQueued stepState = iota // behind the steps above it
+	stepWaits                   // for its time or event
+	stepTried                   // for the first time
+	stepFails
+	stepGivenUp
+	stepDone
+)
+
+// A stepProgress is how far a step of the story has come.
+type stepProgress struct {
+	state stepState
+	why   string // it was given up
+}
+
+func (p stepProgress) over() bool { return p.state >= stepGivenUp }
+
+func (w *World) noteStep(i int, p stepProgress) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.steps[i] = p
+}
+
+func (w *World) stepProgress(i int) stepProgress {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.steps[i]
+}
+
+// giveUp has the operator of a step that has failed drop it, and its others before the one at which it leaves.
+func (w *World) giveUp(failed, leave int, failure string) {
+	o := w.actor(&w.scenario.Story[failed])
+	why := fmt.Sprintf("%s had to leave, and its last try ended with: %s", o.name, failure)
+	for i := failed; i < leave; i++ {
+		if s := &w.scenario.Story[i]; w.actor(s) == o {
+			key, _ := s.Action()
+			w.truth.note(o.name, "gave-up", "%s", key)
+			w.noteStep(i, stepProgress{stepGivenUp, why})
+			why = fmt.Sprintf("it comes after story[%d]", failed)
+		}
+	}
+}
+
+// noteIfLate keeps a hint if step i, which has a time, begins later than one try of the step before explains.
+func (w *World) noteIfLate(i int) {
+	s, now := &w.scenario.Story[i], time.Since(Start)
+	if key, _ := s.Action(); i > 0 && now-*s.At > patience+retryPause {
+		add(w, &w.lateSteps, fmt.Sprintf("story[%d], %s, came at %s instead of %s: steps keep their order, and the one above was not done before", i, key, clock(now.Seconds()), clock(s.At.Seconds())))
+	}
+}
+
+// unfinishedSteps is each step of the story that was not done, and why: such a run can go well and prove nothing.
+func (w *World) unfinishedSteps() []string {
+	list := []string{}
+	for i := range w.scenario.Story {
+		s := &w.scenario.Story[i]
+		key, _ := s.Action()
+		end, why := "not done", ""
+		switch p := w.stepProgress(i); {
+		case p.state == stepDone:
+			continue
+		case p.state == stepGivenUp:
+			end, why = "given up", p.why
+		case p.state >= stepTried:
+			why = "it was tried until the end, in vain"
+		case p.state == stepQueued && i > 0:
+			why = "it comes after the step above"
+		case s.After != nil:
+			why = fmt.Sprintf("it waited for %q", s.After)
+		case p.state == stepWaits:
+			why = "its time had not come"
+		default:
+			why = "the swarm was not there yet"
+		}
+		list = append(list, fmt.Sprintf("story[%d], %s, was %s: %s", i, key, end, why))
+	}
+	return list
+}
+
+// neverShipped names the releases that the story would have shipped, and of which r has no rollout.
+func (w *World) neverShipped(r *Report) (list []string) {
+	for i, s := range w.scenario.Story {
+		if s.Ship == nil || w.stepProgress(i).state == stepDone {
+			continue
+		}
+		if rel, err := w.named(s.Ship.Version); err == nil && r.rolloutOf(string(w.refOf(rel.Component, rel.Version))) == nil {
+			list = append(list, fmt.Sprintf(`%s was never shipped: see "did not happen" below`, s.Ship.Version))
+		}
+	}
+	return slices.Compact(list)
+}
