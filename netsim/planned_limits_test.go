@@ -20,7 +20,7 @@ func TestAPlansRate(t *testing.T) {
 name: slow
 about: A release goes out at a tenth of what the links carry, the next one as it may.
 seed: 5
-duration: 5m
+duration: 15m
 world: {profile: local}
 fleet: [{name: cart, count: 5, device: {boot: 1s}}]
 base: {count: 1}
