@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -118,6 +119,11 @@ func (o *operator) revoke(ctx context.Context, v *verified.View, i member.Index)
 	}
 	next := nextRoster(v.Roster)
 	next.Members[i].Revoked = true
+	// In the same roster: a laptop that is lost between two would pass for a backup, and its heir would leave it in.
+	if me := next.At(v.Self); isSpare(me) {
+		me.Labels = maps.Clone(me.Labels)
+		delete(me.Labels, SpareLabel)
+	}
 	next.GossipKey, next.GossipProof = max(v.GossipKey, v.Roster.GossipKey)+1, manifest.Sum(key) // the roster's may be lost with who made it
 	if next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest; next.Epoch == 0 || next.GossipKey == 0 {
 		return errLastNumber

@@ -126,30 +126,26 @@ func inherit(d statedir.Dir, m statedir.Membership, h *Heir, docs *join.MetaRepl
 	return d.SaveMembership(m)
 }
 
-// replace revokes the member whose place this node took, once it is among the others and
-// knows what they know: a roster made from an older one would give way.
+// replace has a restored node take its place: it revokes the member that is lost, if one is,
+// and is no spare any more. It ends when the swarm has decided on both.
 func (o *operator) replace(ctx context.Context) error {
 	path := o.n.dir.Path("replaces")
-	lost, ok, err := statedir.Load[member.ID](path)
+	lost, _, err := statedir.Load[member.ID](path)
 	if err != nil {
 		o.n.log.Error("whom this node replaces is not known any more: starling node revoke NAME", "err", err)
+		lost = ""
 	}
-	if !ok || err != nil {
+	if lost == "" && !isSpare(o.n.keeper.View().Me()) {
 		return statedir.Remove(path)
 	}
 	for {
 		v := o.n.keeper.View()
-		me := v.Me()
-		switch gone := v.Roster.ByID(lost) == nil; {
-		case gone && me != nil && me.Labels[SpareLabel] != "":
-			err = o.n.SetLabels(ctx, me.ID, map[string]string{SpareLabel: ""})
-		case gone && (v.Order == nil || v.Order.Roster == v.RosterRef):
+		if v.Roster.ByID(lost) != nil || isSpare(v.Me()) {
+			if err := o.takeOver(ctx, lost); err != nil && ctx.Err() == nil {
+				o.n.log.Warn("this node has not taken the place of the lost one yet, trying again", "member", lost, "err", err)
+			}
+		} else if v.Order == nil || v.Order.Roster == v.RosterRef {
 			return statedir.Remove(path)
-		case !gone && o.amongOthers(ctx):
-			_, err = o.n.Revoke(ctx, lost)
-		}
-		if err != nil && ctx.Err() == nil {
-			o.n.log.Warn("this node has not taken the place of the lost one yet, trying again", "member", lost, "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -157,6 +153,21 @@ func (o *operator) replace(ctx context.Context) error {
 		case <-time.After(jitter(o.n.time.retry)):
 		}
 	}
+}
+
+// takeOver signs the roster for that, if this node is among the others and knows what they
+// know: a roster made from an older one would give way.
+func (o *operator) takeOver(ctx context.Context, lost member.ID) (err error) {
+	if !o.amongOthers(ctx) {
+		return nil
+	}
+	switch v := o.n.keeper.View(); {
+	case v.Roster.ByID(lost) != nil:
+		_, err = o.n.Revoke(ctx, lost)
+	case isSpare(v.Me()):
+		err = o.n.SetLabels(ctx, v.Me().ID, map[string]string{SpareLabel: ""})
+	}
+	return err
 }
 
 // amongOthers reports whether a member has just told this node what it missed. Gossip may hear
@@ -178,6 +189,8 @@ func (o *operator) amongOthers(ctx context.Context) bool {
 
 // SpareLabel marks an operator's node that waits in a backup. Nobody waits for its word.
 const SpareLabel = "spare"
+
+func isSpare(m *member.Member) bool { return m != nil && m.Labels[SpareLabel] != "" }
 
 // WithOperator is the roster after r, whose envelope has the digest previous, with one more
 // operator's node, called operator-2 after operator. A spare one is not switched on until

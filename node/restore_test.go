@@ -1,0 +1,98 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/verified"
+)
+
+// backedUp is a swarm that decides, and the spare node of its operator's backup.
+func backedUp(t *testing.T) (*swarm, *Heir) {
+	s, key := newSwarmFor(t, 2*time.Minute, 4), newKey(t)
+	s.wait("the swarm decides", s.rosterDecided)
+	require.NoError(t, s.op.asOperator(s.ctx, func(ctx context.Context, v *verified.View) error {
+		next, err := WithOperator(v.Roster, v.RosterRef.Digest, envelope.KeyOf(key), true)
+		if err != nil {
+			return err
+		}
+		return s.op.operator.signRoster(ctx, v, next)
+	}))
+	s.wait("the spare is a member", s.rosterDecided)
+	hand, err := s.op.Handover(s.ctx)
+	require.NoError(t, err)
+	return s, &Heir{Swarm: s.op.view().Swarm, Root: s.op.view().Root, Key: key, Documents: hand.Documents}
+}
+
+// rosterDecided reports whether every node's order names the operator's roster, and has it. Revoked ones hear nothing.
+func (s *swarm) rosterDecided() bool {
+	want := s.op.view()
+	for _, m := range append([]*member0{s.op}, s.robots...) {
+		if !m.taking() {
+			return false
+		}
+		v := m.view()
+		if want.Roster.ByID(v.ID) != nil && (v.Order == nil || v.Order.Roster != want.RosterRef || v.RosterRef != want.RosterRef) {
+			return false
+		}
+	}
+	return true
+}
+
+// restore loses the operator's laptop, and returns the swarm's roster when the heir has taken its place.
+func (s *swarm) restore(h *Heir) *member.Roster {
+	s.op.stop()
+	<-s.op.gone
+	cfg := loopback(filepath.Join(s.dir, "heir"))
+	cfg.OperatorKey = s.operator
+	_, err := Restore(cfg.Dir, h)
+	require.NoError(s.t, err)
+	s.op = s.start(cfg)
+	s.wait("the heir is no spare any more", func() bool {
+		_, err := os.Stat(s.op.dir.Path("replaces"))
+		return errors.Is(err, fs.ErrNotExist) && s.op.taking() && s.op.view().Me().Labels[SpareLabel] == "" && s.rosterDecided()
+	})
+	return s.op.view().Roster
+}
+
+// Whenever the heir is lost in its turn, the roster says which laptop was in use.
+func TestAHeirTakesItsPlaceInOneRoster(t *testing.T) {
+	t.Parallel()
+	s, h := backedUp(t)
+	before := s.op.view().Roster.Epoch
+	h.Replaces = "op"
+	r := s.restore(h)
+	require.Nil(t, r.ByID("op"))
+	require.Equal(t, before+1, r.Epoch)
+}
+
+func TestAHeirThatReplacesNobodyIsNoSpare(t *testing.T) {
+	t.Parallel()
+	s, h := backedUp(t)
+	require.NoError(t, s.op.SetLabels(s.ctx, "r01", map[string]string{"site": "north"}))
+	s.wait("the backup is behind", s.rosterDecided)
+	r := s.restore(h)
+	require.NotNil(t, r.ByID("op"))
+	require.Equal(t, "north", r.ByID("r01").Labels["site"])
+}
+
+func TestAHeirReplacesAMemberYoungerThanItsBackup(t *testing.T) {
+	t.Parallel()
+	s, h := backedUp(t)
+	s.addRobot("r05")
+	s.wait("the backup is behind", func() bool { return s.op.view().Roster.ByID("r05") != nil && s.rosterDecided() })
+	before := s.op.view().Roster.Epoch
+	h.Replaces = "r05"
+	r := s.restore(h)
+	require.True(t, entryOf(r, "r05").Revoked)
+	require.Equal(t, before+1, r.Epoch)
+}
