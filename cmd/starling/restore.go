@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -105,6 +106,7 @@ func (c *cli) restoreFile(file string, o *restoreOptions) error {
 	if err != nil {
 		return err
 	}
+	c.warnUnknownLost(h, out)
 	return c.answer(out, func() {
 		c.sayRestored(out, h)
 		c.say("The keys here have the backup's passphrase.")
@@ -169,6 +171,20 @@ var (
 	// anyHost is a section listen that names ports and no address.
 	anyHost = regexp.MustCompile(`(?m)^listen:(?:.*\n[ \t]+)?.*"(?:0\.0\.0\.0|\[::\])?:[0-9]+"`)
 )
+
+// warnUnknownLost tells of a name that may be mistyped. It is not refused: the member may be younger than the backup.
+func (c *cli) warnUnknownLost(h home, out *restored) {
+	if out.Replaces == "" {
+		return
+	}
+	const check = "the lost laptop stays a member: when the agent runs, see starling node ls, then starling node revoke NAME"
+	r, err := node.RosterOf(h.path("node"))
+	if err != nil {
+		c.note("warning: %v; if %s is mistyped, %s", err, out.Replaces, check)
+	} else if !slices.ContainsFunc(r.Members, func(m member.Member) bool { return string(m.ID) == out.Replaces }) {
+		c.note("warning: no member known here is called %s; if that is mistyped, %s", out.Replaces, check)
+	}
+}
 
 func (c *cli) sayRestored(out *restored, h home) {
 	c.say("this machine is %s of swarm %s now: %s", out.Operator, out.Swarm, out.Dir)
@@ -239,6 +255,7 @@ func (c *cli) restoreKeys(ctx context.Context, args []string, o *restoreOptions)
 	if err := v.bringIn(ctx, h, operator, key, o, out); err != nil {
 		return err
 	}
+	c.warnUnknownLost(h, out)
 	return c.answer(out, func() { c.sayRestored(out, h) })
 }
 
