@@ -67,9 +67,17 @@ func (r *Report) longerInTheField(x *RolloutResult) []string {
 		}
 		last = max(last, s.At)
 	}
-	about := func(at float64) string { return clock(600 * math.Round(max(at-x.began(), 0)/600)) }
+	about := func(at float64) string { return roughly(max(at-x.began(), 0)) }
 	return []string{fmt.Sprintf("%s: this plan watches for %s in all; with the command line's watch times the last robot would have it after about %s, and the rollout be over after about %s",
 		x.Release, clock(all), about(last), about(x.ended()+usualAll-all))}
+}
+
+// roughly is clock for an estimate: from an hour on, to ten minutes.
+func roughly(seconds float64) string {
+	if seconds >= time.Hour.Seconds() {
+		seconds = 600 * math.Round(seconds/600)
+	}
+	return clock(seconds)
 }
 
 // watched are the seconds for which p watches these canaries and waves: before the last of them opens, and in all.

@@ -275,3 +275,11 @@ func TestWhoComesBackToAReleaseWasNotLateForIt(t *testing.T) {
 	require.Contains(t, r.fate(x), "without away, which caught up later")
 	require.Equal(t, 90.0, r.lastCommit(x))
 }
+
+func TestAnEstimateOfMinutesIsNotRoundedAway(t *testing.T) {
+	x := &RolloutResult{Release: "1.1", Status: "done", plan: &rollout.Plan{}, Steps: []Step{{Stage: "wave 1", Open: []string{"a"}}, {At: 4000, Status: "done"}}}
+	for at, want := range map[float64]string{12: "12.0 s", 236: "3m56s", 840: "14m00s", 3700: "1h00m"} {
+		r := &Report{Switches: []Switch{{at, "a", "1.1", Committed}}}
+		require.Contains(t, r.longerInTheField(x)[0], "would have it after about "+want+",")
+	}
+}
