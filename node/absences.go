@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/statedir"
@@ -117,7 +116,7 @@ func (a *absences) save() error {
 	dirty := a.dirty
 	a.dirty = false
 	list := slices.Collect(maps.Values(a.of))
-	ordered.Stable(list, func(x, y absence) int { return cmp.Compare(x.Member, y.Member) })
+	slices.SortStableFunc(list, func(x, y absence) int { return cmp.Compare(x.Member, y.Member) })
 	a.mu.Unlock()
 	if !dirty || a.path == "" {
 		return nil

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -54,7 +54,7 @@ func (s *Status) Open() []*RolloutView {
 	if s.Rollout != nil && !s.Rollout.Final {
 		out = append(out, s.Rollout)
 	}
-	ordered.Stable(out, func(a, b *RolloutView) int { return cmp.Compare(b.ID, a.ID) })
+	slices.SortStableFunc(out, func(a, b *RolloutView) int { return cmp.Compare(b.ID, a.ID) })
 	return out
 }
 
@@ -82,7 +82,7 @@ func (n *Node) viewsBeside(v *verified.View) []*verified.View {
 		}
 	}
 	n.planLimits.mu.Unlock()
-	ordered.Stable(open, func(a, b *order.Rollout) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(open, func(a, b *order.Rollout) int { return cmp.Compare(a.ID, b.ID) })
 	var out []*verified.View
 	for _, r := range open {
 		was, o, w := *r, *v.Order, *v
@@ -148,7 +148,7 @@ func (n *Node) runOthers(v *verified.View, c *order.Component) []RunsOn {
 	for d, robots := range count {
 		out = append(out, RunsOn{c.Name, *releaseOf(v, d), robots})
 	}
-	ordered.Stable(out, func(a, b RunsOn) int {
+	slices.SortStableFunc(out, func(a, b RunsOn) int {
 		return cmp.Or(cmp.Compare(b.Robots, a.Robots), cmp.Compare(b.Release.Counter, a.Release.Counter), bytes.Compare(a.Release.Digest[:], b.Release.Digest[:]))
 	})
 	return out[:min(len(out), maxNamed)]

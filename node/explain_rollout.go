@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -138,7 +137,7 @@ func (n *Node) soakWords(v *verified.View, r *order.Rollout, p *rollout.Plan) st
 	if len(run) == 0 {
 		return ""
 	}
-	ordered.Stable(short, func(a, b robot) int { return cmp.Compare(a.healthy, b.healthy) })
+	slices.SortStableFunc(short, func(a, b robot) int { return cmp.Compare(a.healthy, b.healthy) })
 	var names []string
 	for _, s := range short[:min(len(short), maxNamed)] {
 		names = append(names, fmt.Sprintf("%s for %s", s.name, seconds(int64(s.healthy))))

@@ -3,8 +3,8 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/electorate"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -50,6 +50,6 @@ func (n *Node) seats(v *verified.View, voters int) ([]order.Voter, error) {
 	if len(seats) < voters {
 		return nil, fmt.Errorf("%w: %d deciding robots asked for and only %d can be found, this node among them; %s", ErrRequest, voters, len(seats), beforeVoters(v, there))
 	}
-	ordered.Stable(seats, func(a, b order.Voter) int { return int(a.Member) - int(b.Member) })
+	slices.SortStableFunc(seats, func(a, b order.Voter) int { return int(a.Member) - int(b.Member) })
 	return seats, nil
 }

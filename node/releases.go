@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -117,7 +116,7 @@ func (n *Node) Rollouts() *Rollouts {
 			out.Rollouts = append(out.Rollouts, r)
 		}
 	}
-	ordered.Stable(out.Rollouts, func(a, b RolloutView) int { return int(b.ID) - int(a.ID) })
+	slices.SortStableFunc(out.Rollouts, func(a, b RolloutView) int { return int(b.ID) - int(a.ID) })
 	return out
 }
 

@@ -3,10 +3,10 @@ package node
 import (
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
@@ -66,7 +66,7 @@ func (n *Node) Stored() (*StoreView, error) {
 		}
 		out.Images = append(out.Images, s)
 	}
-	ordered.Stable(out.Images, func(a, b StoredImage) int { return a.Since.Compare(b.Since) })
+	slices.SortStableFunc(out.Images, func(a, b StoredImage) int { return a.Since.Compare(b.Since) })
 	return out, nil
 }
 

@@ -1,10 +1,13 @@
-// Package ordered sorts short lists with little code: slices.SortStableFunc is compiled anew for
-// each type of element, which costs a robot's daemon 3 to 8 KB each time.
+// Package ordered sorts slices.
+//
+// Deprecated: Use the standard package slices.
 package ordered
 
-import "sort"
+import "slices"
 
-// Stable sorts list by compare, and leaves equal elements in their order.
+// Stable sorts list by compare and keeps equal elements in their original order.
+//
+// Deprecated: Use [slices.SortStableFunc].
 func Stable[T any](list []T, compare func(a, b T) int) {
-	sort.SliceStable(list, func(i, j int) bool { return compare(list[i], list[j]) < 0 })
+	slices.SortStableFunc(list, compare)
 }

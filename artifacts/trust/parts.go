@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,7 +14,6 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 )
 
 type (
@@ -291,7 +291,7 @@ func listed(t *targetsMeta) ([]Listed, error) {
 		ref := manifest.Ref{Version: version, Counter: c.Counter, Digest: manifest.Digest(f.Hashes["sha256"])}
 		out = append(out, Listed{Ref: ref, Component: component, Bytes: f.Length})
 	}
-	ordered.Stable(out, byCounter)
+	slices.SortStableFunc(out, byCounter)
 	for i := 1; i < len(out); i++ {
 		if byCounter(out[i-1], out[i]) == 0 {
 			return nil, fmt.Errorf("%w: %s %s and %s have one counter", ErrMalformed, out[i].Component, out[i-1].Ref.Version, out[i].Ref.Version)

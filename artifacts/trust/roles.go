@@ -12,7 +12,6 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
@@ -89,7 +88,7 @@ func keysOf(held map[envelope.Key]string, threshold int) envelope.Keys {
 }
 
 func sorted(keys []envelope.Key) []envelope.Key {
-	ordered.Stable(keys, func(a, b envelope.Key) int { return bytes.Compare(a[:], b[:]) })
+	slices.SortStableFunc(keys, func(a, b envelope.Key) int { return bytes.Compare(a[:], b[:]) })
 	return keys
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 )
 
 // Signers are the private keys at hand. A key without the role for what is to
@@ -54,7 +53,7 @@ func sign[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]strin
 		m.Signatures = append(m.Signatures, metadata.Signature{KeyID: id, Signature: sig})
 		n++
 	}
-	ordered.Stable(m.Signatures, func(a, b metadata.Signature) int { return cmp.Compare(a.KeyID, b.KeyID) })
+	slices.SortStableFunc(m.Signatures, func(a, b metadata.Signature) int { return cmp.Compare(a.KeyID, b.KeyID) })
 	return n, nil
 }
 

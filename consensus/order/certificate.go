@@ -8,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/artifacts/planted"
 )
 
@@ -75,7 +74,7 @@ func DecodeCertificate(data []byte) (*Certificate, error) {
 // NewCertificate puts signatures that are known to be right on a statement.
 func NewCertificate(s Statement, sigs []envelope.Signature) *Certificate {
 	sigs = slices.Clone(sigs)
-	ordered.Stable(sigs, func(a, b envelope.Signature) int { return slices.Compare(a.Key[:], b.Key[:]) })
+	slices.SortStableFunc(sigs, func(a, b envelope.Signature) int { return slices.Compare(a.Key[:], b.Key[:]) })
 	return &Certificate{Format: CertificateFormat, Statement: s, Signatures: sigs}
 }
 

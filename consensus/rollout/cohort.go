@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -43,7 +42,7 @@ func cohorts(p *Plan, plan manifest.Digest, x *Extract, e *order.Electorate) (se
 			field = append(field, c)
 		}
 	}
-	ordered.Stable(field, func(a, b candidate) int {
+	slices.SortStableFunc(field, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(a.late, b.late), bytes.Compare(a.rank[:], b.rank[:]), cmp.Compare(a.robot, b.robot))
 	})
 	canaries := pickCanaries(p, field)
@@ -141,7 +140,7 @@ func quotas(p *Plan, field []candidate) []quota {
 	for i := range byRest {
 		byRest[i] = i
 	}
-	ordered.Stable(byRest, func(a, b int) int { return cmp.Compare(out[b].rest, out[a].rest) })
+	slices.SortStableFunc(byRest, func(a, b int) int { return cmp.Compare(out[b].rest, out[a].rest) })
 	for _, i := range byRest[:left] {
 		out[i].seats++
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/consensus/internal/stats"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -180,12 +179,12 @@ func (r *Rollout) share(set member.Set) member.Set {
 		for _, i := range members(kind) {
 			all = append(all, drawn{robot: i, rank: rank(r.PlanDigest, r.Plan.Seed, r.Extract.Key(i))})
 		}
-		ordered.Stable(all[from:], func(a, b drawn) int { return bytes.Compare(a.rank[:], b.rank[:]) })
+		slices.SortStableFunc(all[from:], func(a, b drawn) int { return bytes.Compare(a.rank[:], b.rank[:]) })
 		for turn := range all[from:] {
 			all[from+turn].turn = turn
 		}
 	}
-	ordered.Stable(all, func(a, b drawn) int { return cmp.Compare(a.turn, b.turn) })
+	slices.SortStableFunc(all, func(a, b drawn) int { return cmp.Compare(a.turn, b.turn) })
 	var out member.Set
 	for _, d := range all[:min(len(all), MaxCompared)] {
 		out = out.With(int(d.robot))

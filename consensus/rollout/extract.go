@@ -6,7 +6,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -57,7 +56,7 @@ func (x *Extract) stratify(rel *manifest.Release, robots []member.Member) error 
 			coarsen(&all[i])
 		}
 		table := slices.Clone(all)
-		ordered.Stable(table, compareStrata)
+		slices.SortStableFunc(table, compareStrata)
 		table = slices.Compact(table)
 		if len(table) > MaxStrata {
 			continue

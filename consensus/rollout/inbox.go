@@ -2,8 +2,8 @@ package rollout
 
 import (
 	"cmp"
+	"slices"
 
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -46,7 +46,7 @@ func (b *inbox) selectReports(s *State, t int64) [][]byte {
 			}
 		}
 	}
-	ordered.Stable(picked, func(a, b Reported) int { return cmp.Compare(b.Health.Result, a.Health.Result) })
+	slices.SortStableFunc(picked, func(a, b Reported) int { return cmp.Compare(b.Health.Result, a.Health.Result) })
 	var out [][]byte
 	size := 0
 	for _, e := range picked {

@@ -3,10 +3,10 @@ package rollout
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -139,7 +139,7 @@ func (s *State) open(p *Plan, plan manifest.Digest, rel *manifest.Release, x Ext
 	}
 	if s.component(p.Component) == nil {
 		s.Components = append(s.Components, order.Component{Name: p.Component})
-		ordered.Stable(s.Components, func(a, b order.Component) int { return strings.Compare(a.Name, b.Name) })
+		slices.SortStableFunc(s.Components, func(a, b order.Component) int { return strings.Compare(a.Name, b.Name) })
 	}
 	s.unblock(p.Release.Digest)
 	s.supersede(p)

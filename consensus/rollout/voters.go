@@ -9,7 +9,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -134,7 +133,7 @@ func (s *State) changeSeat(d *SetVoters) error {
 			return err
 		}
 		voters = append(voters, *d.Add)
-		ordered.Stable(voters, func(a, b order.Voter) int { return cmp.Compare(a.Member, b.Member) })
+		slices.SortStableFunc(voters, func(a, b order.Voter) int { return cmp.Compare(a.Member, b.Member) })
 	}
 	if len(voters) > order.MaxVoters || len(voters) < min(minVoters, len(old)) {
 		return fmt.Errorf("%w: from %d voters to %d; the bounds are %d and %d, and smaller ones only swap", ErrElectorate, len(old), len(voters), minVoters, order.MaxVoters)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -103,7 +102,7 @@ func (b *Book) trim(now time.Time) error {
 			over = append(over, past{b.file(id), e.Invite.Expires})
 		}
 	}
-	ordered.Stable(over, func(x, y past) int { return x.at.Compare(y.at) })
+	slices.SortStableFunc(over, func(x, y past) int { return x.at.Compare(y.at) })
 	var errs []error
 	for _, p := range over[:min(len(over), len(files)-keptInvites)] {
 		errs = append(errs, os.Remove(p.path))

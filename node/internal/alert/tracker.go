@@ -2,9 +2,8 @@ package alert
 
 import (
 	"cmp"
+	"slices"
 	"time"
-
-	"github.com/starling-swarm/starling/artifacts/ordered"
 )
 
 const (
@@ -165,7 +164,7 @@ func (t *Tracker) tell(now time.Time) (out []Notice) {
 		t.said[about] = now
 		out = append(out, n)
 	}
-	ordered.Stable(out, func(a, b Notice) int { return cmp.Or(cmp.Compare(a.Rule, b.Rule), cmp.Compare(a.State, b.State)) })
+	slices.SortStableFunc(out, func(a, b Notice) int { return cmp.Or(cmp.Compare(a.Rule, b.Rule), cmp.Compare(a.State, b.State)) })
 	return out
 }
 
@@ -175,7 +174,7 @@ func (t *Tracker) list(such func(*entry) bool) (out []Alert) {
 			out = append(out, e.Alert)
 		}
 	}
-	ordered.Stable(out, func(a, b Alert) int { return a.compare(b.Key) })
+	slices.SortStableFunc(out, func(a, b Alert) int { return a.compare(b.Key) })
 	return out
 }
 

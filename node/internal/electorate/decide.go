@@ -27,7 +27,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -131,7 +130,7 @@ func (s *Snapshot) Decide() (Change, bool) {
 			wishes = append(wishes, wish{&v.Member, why})
 		}
 	}
-	ordered.Stable(wishes, func(a, b wish) int { return int(a.why) - int(b.why) })
+	slices.SortStableFunc(wishes, func(a, b wish) int { return int(a.why) - int(b.why) })
 	for _, w := range wishes {
 		if s.Changes <= spareChanges && w.why > becauseLost {
 			continue
@@ -236,7 +235,7 @@ func (s *Snapshot) takers(remove *member.Index, why Cause) []*member.Member {
 			out = append(out, m)
 		}
 	}
-	ordered.Stable(out, func(a, b *member.Member) int {
+	slices.SortStableFunc(out, func(a, b *member.Member) int {
 		switch {
 		case why == becauseLost && a.Index == *remove:
 			return -1 // back to its own seat

@@ -18,7 +18,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -200,7 +199,7 @@ func (s *Cache) List() (images []manifest.Digest, unfinished []string, err error
 			images = append(images, d)
 		}
 	}
-	ordered.Stable(images, func(a, b manifest.Digest) int { return strings.Compare(a.String(), b.String()) })
+	slices.SortStableFunc(images, func(a, b manifest.Digest) int { return strings.Compare(a.String(), b.String()) })
 	return images, unfinished, nil
 }
 

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/starling-swarm/starling/artifacts/ordered"
 )
 
 // An Address is one of this machine's.
@@ -70,7 +68,7 @@ func order(list []Address, gateways []string) {
 		}
 		return r
 	}
-	ordered.Stable(list, func(a, b Address) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(list, func(a, b Address) int { return rank(a) - rank(b) })
 }
 
 // inner reports whether an interface, by its usual name, leads only to containers or

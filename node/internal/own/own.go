@@ -11,7 +11,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/text"
 )
@@ -158,7 +157,7 @@ func (v *View) boundLinks() {
 		l := &v.Links[i]
 		l.Up, l.Down = min(l.Up, most), min(l.Down, most)
 	}
-	ordered.Stable(v.Links, func(a, b Link) int {
+	slices.SortStableFunc(v.Links, func(a, b Link) int {
 		return cmp.Or(cmp.Compare(b.Up+b.Down, a.Up+a.Down), int(a.RoundTripMicros/2)-int(b.RoundTripMicros/2), int(a.Member)-int(b.Member))
 	})
 	var seen []member.Index
@@ -177,7 +176,7 @@ func (p *Program) bound() {
 	}
 	p.Lock = text.Plain(p.Lock, maxText)
 	if len(p.Probes) > maxProbes { // those that fail stay
-		ordered.Stable(p.Probes, func(a, b Probe) int { return int(a.Result) - int(b.Result) })
+		slices.SortStableFunc(p.Probes, func(a, b Probe) int { return int(a.Result) - int(b.Result) })
 		p.Probes = p.Probes[:maxProbes]
 	}
 	for i := range p.Probes {

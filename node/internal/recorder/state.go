@@ -3,11 +3,11 @@ package recorder
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
@@ -114,7 +114,7 @@ func (s *state) carried(v *verified.View) (out []audit.Record) {
 			all = append(all, h)
 		}
 	}
-	ordered.Stable(all, func(a, b held) int { return cmp.Compare(a.count, b.count) })
+	slices.SortStableFunc(all, func(a, b held) int { return cmp.Compare(a.count, b.count) })
 	var rest []audit.Record
 	for _, h := range all {
 		if h.Kind != audit.Trust {

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"time"
-
-	"github.com/starling-swarm/starling/artifacts/ordered"
 )
 
 const (
@@ -74,7 +72,7 @@ func Median(points []Point) (float64, bool) {
 		return 0, false
 	}
 	points = slices.Clone(points)
-	ordered.Stable(points, func(a, b Point) int { return cmp.Compare(a.Median, b.Median) })
+	slices.SortStableFunc(points, func(a, b Point) int { return cmp.Compare(a.Median, b.Median) })
 	var all, below uint64
 	for _, p := range points {
 		all += uint64(p.Count)

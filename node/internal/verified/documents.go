@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -153,7 +153,7 @@ func (d Documents) trim(k join.DocumentKind) error {
 		}
 		all = append(all, aged{filepath.Join(d.dir, string(k), e.Name()), at})
 	}
-	ordered.Stable(all, func(a, b aged) int { return a.at.Compare(b.at) })
+	slices.SortStableFunc(all, func(a, b aged) int { return a.at.Compare(b.at) })
 	var errs []error
 	for left := len(all); left > maxDocs(k); left-- {
 		oldest := all[len(all)-left]

@@ -2,9 +2,9 @@ package verified
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -46,7 +46,7 @@ func (r *Releases) All() []*manifest.Release {
 			out = append(out, rel)
 		}
 	}
-	ordered.Stable(out, func(a, b *manifest.Release) int {
+	slices.SortStableFunc(out, func(a, b *manifest.Release) int {
 		return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Counter, b.Counter), cmp.Compare(a.Digest().String(), b.Digest().String()))
 	})
 	return out
