@@ -38,6 +38,7 @@ var layers = map[string]int{
 	"cmd/internal/locks": room, "cmd/internal/phrase": room, "cmd/internal/plain": leaf, "cmd/internal/unlocked": adapter,
 	"node/evidence": adapter, "node/internal/logs": room, "node/internal/spool": room, "cmd/internal/preserved": composition,
 	"node": composition, "node/api": composition, "node/daemon": composition,
+	"cmd/internal/eta":  machine,
 	"node/internal/own": machine,
 	"node/audit":        adapter, "node/internal/recorder": room, "cmd/internal/audited": composition,
 	"node/internal/alert": machine, "node/internal/alerting": composition, "node/internal/exposition": composition,

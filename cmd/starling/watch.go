@@ -9,9 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/join"
 )
 
 // codeOf is how a rollout with this status lets a wait end.
@@ -84,9 +86,11 @@ Leaving the watch changes nothing. The exit code is that of rollout wait.`,
 // in stop, and returns it. An id of 0 is the last rollout.
 func (c *cli) follow(ctx context.Context, cl *api.Client, id uint64, stop []string) (*node.RolloutView, error) {
 	var w *watcher
+	bar := &downloadBar{out: c.out}
+	defer bar.erase()
 	return followWith(ctx, cl, id, stop, func(s *node.Status, r *node.RolloutView) error {
 		if w == nil || r.ID != id {
-			w, id = &watcher{c: c, cl: cl}, r.ID
+			w, id = &watcher{c: c, cl: cl, bar: bar}, r.ID
 		}
 		return w.show(ctx, s, r)
 	})
@@ -133,18 +137,65 @@ func followWith(ctx context.Context, cl *api.Client, id uint64, stop []string, s
 
 // A watcher prints what is new.
 type watcher struct {
-	c        *cli
-	cl       *api.Client
-	line     string
-	robots   map[string]string // what was last said of each
-	transfer transferLines
+	c         *cli
+	cl        *api.Client
+	line      string
+	robots    map[string]string // what was last said of each
+	bar       *downloadBar
+	downloads *downloads // nil until a robot downloads
 }
 
 func (w *watcher) show(ctx context.Context, s *node.Status, r *node.RolloutView) error {
 	at := s.Time.Local().Format("15:04:05")
-	if err := w.showRobots(ctx, at, r); err != nil {
+	all, err := w.cl.Nodes(ctx)
+	if err != nil {
 		return err
 	}
+	w.showRobots(at, all, r)
+	w.showRollout(at, s, r)
+	if !w.c.json && !w.c.quiet {
+		w.showDownloads(ctx, at, all, r)
+	}
+	return nil
+}
+
+// say prints a line above the progress bar.
+func (w *watcher) say(format string, args ...any) {
+	w.bar.erase()
+	w.c.say(format, args...)
+}
+
+// showDownloads updates the progress bar.
+func (w *watcher) showDownloads(ctx context.Context, at string, all *node.Nodes, r *node.RolloutView) {
+	if w.downloads == nil {
+		if !slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool { return downloading(&n, r) }) {
+			return
+		}
+		release, err := fetchRelease(ctx, w.cl, r.Release.Digest)
+		if err != nil && ctx.Err() == nil {
+			w.c.note("progress is shown without sizes and rate: %v", err)
+		}
+		w.downloads = &downloads{release: release}
+	}
+	w.bar.show(all.Time, fmt.Sprintf("%s  #%d   ", at, r.ID), w.downloads.update(all, r))
+}
+
+// releaseTimeout bounds the wait for a release that the agent must request from another member.
+const releaseTimeout = 3 * time.Second
+
+// fetchRelease returns a release for display. It does not verify the owner's signature.
+func fetchRelease(ctx context.Context, cl *api.Client, d manifest.Digest) (*manifest.Release, error) {
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	data, err := cl.Document(ctx, join.ReleaseDocument, d.String())
+	if err != nil {
+		return nil, fmt.Errorf("read release %s: %w", d.Short(), err)
+	}
+	return manifest.DecodeRelease(data)
+}
+
+// showRollout prints the state of the rollout if it has changed.
+func (w *watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 	line := r.Text
 	if s.Halted {
 		line = "UPDATES FROZEN: " + s.Halt + "; " + line
@@ -157,16 +208,15 @@ func (w *watcher) show(ctx context.Context, s *node.Status, r *node.RolloutView)
 		}
 	}
 	if line == w.line {
-		return nil
+		return
 	}
 	w.line = line
 	if w.c.json {
 		w.c.printLine(schemaed(r))
-		return nil
+		return
 	}
 	colour := map[string]string{"done": green, "held": yellow, "reverting": red, "reverted": red}[r.Status]
-	w.c.say("%s  #%d %s", at, r.ID, w.c.paint(colour, line))
-	return nil
+	w.say("%s  #%d %s", at, r.ID, w.c.paint(colour, line))
 }
 
 // stuck says why a rollout does not go on though nothing is wrong with it: the swarm cannot decide, or
@@ -190,11 +240,7 @@ type robotStep struct {
 }
 
 // showRobots prints the robots that have moved.
-func (w *watcher) showRobots(ctx context.Context, at string, r *node.RolloutView) error {
-	all, err := w.cl.Nodes(ctx)
-	if err != nil {
-		return err
-	}
+func (w *watcher) showRobots(at string, all *node.Nodes, r *node.RolloutView) {
 	first := w.robots == nil
 	if first {
 		w.robots = map[string]string{}
@@ -212,13 +258,9 @@ func (w *watcher) showRobots(ctx context.Context, at string, r *node.RolloutView
 		if w.c.json {
 			w.c.printLine(robotStep{"starling.step/v1", all.Time, r.ID, string(n.ID), text})
 		} else {
-			w.c.say("%s  #%d   %s %s", at, r.ID, n.ID, text)
+			w.say("%s  #%d   %s %s", at, r.ID, n.ID, text)
 		}
 	}
-	if text := w.transfer.next(all, r); text != "" && !w.c.json {
-		w.c.say("%s  #%d   %s", at, r.ID, text)
-	}
-	return nil
 }
 
 // robotText is how far a robot is with the rollout's release; empty if it has

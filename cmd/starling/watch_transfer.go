@@ -4,63 +4,147 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/eta"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
 
-// transferEvery is the least time between two lines on a transfer.
-const transferEvery = 9 * time.Second
+// wholeImage is the progress of a complete download. Robots report progress in per mille.
+const wholeImage = 1000
 
-// transferLines say how far the robots are that fetch: a large image takes long, and nobody moves meanwhile.
-type transferLines struct {
-	at   time.Time // of the last line, or when the transfer was first seen; zero while there is none
-	said string
+// downloads follows the robots that download a rollout's release. A robot that has finished still
+// counts until all have, so that the total does not move backwards.
+type downloads struct {
+	release *manifest.Release // gives the image sizes; nil if the agent does not have it
+	robots  map[member.ID]*eta.Estimator
 }
 
-// next is the line that is due, if any.
-func (t *transferLines) next(all *node.Nodes, r *node.RolloutView) string {
-	text := transferWords(all.Nodes, r)
-	switch {
-	case text == "":
-		*t = transferLines{}
-	case t.at.IsZero():
-		t.at = all.Time
-	case text != t.said && all.Time.Sub(t.at) >= transferEvery:
-		*t = transferLines{all.Time, text}
-		return text
+// downloadProgress is the combined progress of the robots that download.
+type downloadProgress struct {
+	robots      []member.ID // reachable, and still downloading
+	unreachable int
+	permille    int
+	done, total int64         // bytes; 0 if the image sizes are unknown
+	rate        float64       // bytes per second, of all robots together; 0 is unknown
+	left        time.Duration // until the slowest robot has finished; 0 is unknown
+	stalled     []member.ID
+	stalledFor  time.Duration // the shortest of the stalls
+}
+
+// downloading reports whether a robot downloads the rollout's release, according to its last report.
+func downloading(n *node.NodeView, r *node.RolloutView) bool {
+	rep := reportOn(n, r)
+	return rep != nil && rep.Phase == "fetching"
+}
+
+// update takes the newest reports. It returns nil if no robot downloads.
+func (d *downloads) update(all *node.Nodes, r *node.RolloutView) *downloadProgress {
+	if d.robots == nil {
+		d.robots = map[member.ID]*eta.Estimator{}
 	}
-	return ""
+	p := &downloadProgress{}
+	counted, allKnown := 0, true
+	for i := range all.Nodes {
+		n := &all.Nodes[i]
+		rep, size := reportOn(n, r), d.imageSize(n)
+		permille := wholeImage
+		switch {
+		case downloading(n, r) && !withinReach(n):
+			p.unreachable++
+			continue
+		case downloading(n, r):
+			e := d.estimate(n.ID, rep, all.Time)
+			p.add(n.ID, e, size)
+			permille, allKnown = int(rep.Progress), allKnown && e.Left > 0
+		case rep == nil || d.robots[n.ID] == nil || rep.Phase == "idle": // idle: it gave up
+			continue
+		}
+		counted++
+		p.permille += permille
+		p.done += size * int64(permille) / wholeImage
+		p.total += size
+	}
+	if len(p.robots)+p.unreachable == 0 {
+		clear(d.robots)
+		return nil
+	}
+	p.permille /= max(counted, 1)
+	if !allKnown {
+		p.left = 0
+	}
+	return p
 }
 
-// transferWords are empty if nobody fetches the rollout's release.
-func transferWords(all []node.NodeView, r *node.RolloutView) string {
-	var last *node.NodeView
-	var fetching, away, sum, least int
-	for i := range all {
-		n := &all[i]
-		rep := reportOn(n, r)
-		switch {
-		case rep == nil || rep.Phase != "fetching":
-		case !withinReach(n):
-			away++
-		default:
-			fetching, sum = fetching+1, sum+int(rep.Progress)
-			if last == nil || int(rep.Progress) < least {
-				last, least = n, int(rep.Progress)
-			}
+func (d *downloads) estimate(id member.ID, rep *node.ReportView, now time.Time) eta.Estimate {
+	e := d.robots[id]
+	if e == nil {
+		e = &eta.Estimator{}
+		d.robots[id] = e
+	}
+	e.Observe(now.Add(-time.Duration(rep.AgeSeconds)*time.Second), int64(rep.Progress))
+	return e.Estimate(now, wholeImage)
+}
+
+// imageSize returns the size in bytes of a robot's image, or 0 if it is unknown.
+func (d *downloads) imageSize(n *node.NodeView) int64 {
+	if d.release == nil {
+		return 0
+	}
+	if v := d.release.For(n.Labels); v != nil {
+		return int64(v.Bytes)
+	}
+	return 0
+}
+
+func (p *downloadProgress) add(id member.ID, e eta.Estimate, size int64) {
+	p.robots = append(p.robots, id)
+	p.rate += e.Rate * float64(size) / wholeImage
+	p.left = max(p.left, e.Left)
+	if e.Stalled > 0 {
+		if p.stalled = append(p.stalled, id); len(p.stalled) == 1 || e.Stalled < p.stalledFor {
+			p.stalledFor = e.Stalled
 		}
 	}
-	switch {
-	case fetching+away == 0:
-		return ""
-	case fetching == 0:
-		return fmt.Sprintf("the transfer has lost sight of %s", count(away, "robot"))
+}
+
+// String returns, for example, "42 %  410.0 KiB/s, 12s left, 3.4 MiB of 8.0 MiB, r1 downloading".
+// The most useful figures come first, because a narrow terminal cuts off the end.
+func (p *downloadProgress) String() string {
+	if len(p.robots) == 0 {
+		return fmt.Sprintf("waiting for %s (unreachable)", count(p.unreachable, "robot"))
 	}
-	text := fmt.Sprintf("%s has %d %% of %s", last.ID, least/10, &r.Release)
-	if fetching > 1 {
-		text = fmt.Sprintf("%d robots have %d %% of %s on average, %s has the least: %d %%", fetching, sum/fetching/10, &r.Release, last.ID, least/10)
+	text := fmt.Sprintf("%3d %%  ", p.permille/10)
+	if p.rate >= 1 {
+		text += bytesWords(int64(p.rate)) + "/s, "
 	}
-	if away > 0 {
-		text += fmt.Sprintf("; %d more out of reach", away)
+	if p.left > 0 {
+		text += roughly(p.left) + " left, "
+	}
+	if len(p.stalled) > 0 {
+		text += fmt.Sprintf("%s stalled for %s, ", nameOrCount(p.stalled), roughly(p.stalledFor))
+	}
+	if p.total > 0 {
+		text += fmt.Sprintf("%s of %s, ", bytesWords(p.done), bytesWords(p.total))
+	}
+	text += nameOrCount(p.robots) + " downloading"
+	if p.unreachable > 0 {
+		text += fmt.Sprintf(", %d unreachable", p.unreachable)
 	}
 	return text
+}
+
+func nameOrCount(robots []member.ID) string {
+	if len(robots) == 1 {
+		return string(robots[0])
+	}
+	return count(len(robots), "robot")
+}
+
+// roughly formats an estimated duration. From ten minutes on it omits the seconds.
+func roughly(d time.Duration) string {
+	if d >= 10*time.Minute {
+		return span(d.Round(time.Minute))
+	}
+	return span(d.Round(time.Second))
 }

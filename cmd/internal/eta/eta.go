@@ -1,0 +1,97 @@
+// Package eta estimates the rate and the remaining time of a transfer from progress reports that
+// arrive at irregular intervals. It reads no clock: the caller supplies all times.
+package eta
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// window is the period over which the rate is averaged. The last two samples always count,
+	// even if they are further apart.
+	window = 30 * time.Second
+	// resolution is the accuracy of a report's time. It also bounds the number of samples, to
+	// window/resolution + 2.
+	resolution = time.Second
+
+	// A transfer has stalled when it has not advanced for stallIntervals times its average
+	// interval between advances, and for at least minStall. On a LAN, reports are up to 7.5 s apart.
+	stallIntervals = 3
+	minStall       = 15 * time.Second
+	// firstStall applies until that interval is known. On a narrow radio, reports are up to
+	// 90 s apart.
+	firstStall = 100 * time.Second
+)
+
+// An Estimator follows one transfer. The unit of progress is the caller's choice. The zero value is
+// ready to use.
+type Estimator struct {
+	samples  []sample  // reports in which the transfer advanced, oldest first
+	done     int64     // progress in the newest report
+	advanced time.Time // when done last changed
+	reported time.Time // time of the newest report
+}
+
+type sample struct {
+	at   time.Time
+	done int64
+}
+
+// An Estimate describes a transfer at one moment.
+type Estimate struct {
+	// Rate is in units of progress per second; 0 if it is unknown or the transfer has stalled.
+	Rate float64
+	// Left is the remaining time in whole seconds; 0 if Rate is 0 or the transfer is overdue.
+	Left time.Duration
+	// Stalled is how long a stalled transfer has not advanced; 0 if it has not stalled.
+	Stalled time.Duration
+}
+
+// Observe records that the transfer had reached done at the given time. The same report may be
+// observed repeatedly.
+func (e *Estimator) Observe(at time.Time, done int64) {
+	if done == e.done && !e.reported.IsZero() {
+		if at.Sub(e.reported) > resolution {
+			e.reported = at
+		}
+		return
+	}
+	if done < e.done || at.Sub(e.advanced) > e.stallAfter() {
+		e.samples = nil // the rate before a restart or a stall does not predict the rate after it
+	}
+	e.done, e.advanced, e.reported = done, at, at
+	// Zero is no sample: the step from zero includes the data that the receiver already had.
+	if n := len(e.samples); done > 0 && (n == 0 || at.Sub(e.samples[n-1].at) >= resolution) {
+		e.samples = append(e.samples, sample{at, done})
+	}
+	for len(e.samples) > 2 && at.Sub(e.samples[1].at) >= window {
+		e.samples = e.samples[1:]
+	}
+}
+
+// Estimate returns the state at now of a transfer that is complete when it reaches total.
+func (e *Estimator) Estimate(now time.Time, total int64) Estimate {
+	if e.reported.IsZero() {
+		return Estimate{}
+	}
+	if idle := now.Sub(e.advanced); idle > e.stallAfter() {
+		return Estimate{Stalled: idle}
+	}
+	if len(e.samples) < 2 || !e.reported.After(e.samples[0].at) {
+		return Estimate{}
+	}
+	first := e.samples[0]
+	rate := float64(e.done-first.done) / e.reported.Sub(first.at).Seconds()
+	left := float64(total-e.done)/rate - now.Sub(e.reported).Seconds()
+	return Estimate{Rate: rate, Left: time.Duration(math.Ceil(max(left, 0))) * time.Second}
+}
+
+func (e *Estimator) stallAfter() time.Duration {
+	n := len(e.samples)
+	if n < 2 {
+		return firstStall
+	}
+	interval := e.samples[n-1].at.Sub(e.samples[0].at) / time.Duration(n-1)
+	return max(minStall, stallIntervals*interval)
+}
