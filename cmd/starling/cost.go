@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,13 +19,9 @@ const (
 	// what a person needs for each robot besides.
 	stickRate  = 20e6
 	stickVisit = 2 * time.Minute
-	// worthPermille is what a swarm takes of the least time that is possible (README).
-	worthPermille = 1100
+	// overheadPermille adds a tenth to the transfer time, for forwarding between robots.
+	overheadPermille = 1100
 )
-
-// assumed is what a link gives while nothing is measured, in bytes per second, by the
-// profile that the operator chose for it.
-var assumed = map[string]int64{"lan": 2_500_000, "mesh": 125_000, "narrow": 8_000, "local": 50_000_000}
 
 // A cost is what a rollout puts on the links, before anything is compressed or packed.
 type cost struct {
@@ -34,22 +31,27 @@ type cost struct {
 	Total int64 `json:"total_bytes"`
 	// Whole says that the older images are not known here, and count as nothing.
 	Whole bool `json:"whole_images"`
-	// Rate of one link, in bytes per second; Links is how many were measured for it, 0
-	// if it is only assumed. Shared says that all robots share one radio.
-	Rate   int64 `json:"rate"`
-	Links  int   `json:"measured_links"`
-	Shared bool  `json:"shared_radio"`
-	// Limit is what the plan lets one machine send or take in, the lower of both; 0 is
-	// none.
-	Limit int64 `json:"plan_rate"`
-	// Seconds is how long all of it takes; on a shared radio that is its airtime.
+	// Rate is the median measured throughput of a link in bytes per second, and Links the number
+	// of links that were measured. Both are 0 if none was.
+	Rate  int64 `json:"rate"`
+	Links int   `json:"measured_links"`
+	// Shared is true if all robots share one radio channel.
+	Shared bool `json:"shared_radio"`
+	// PlanLimit is the lower of the plan's upload and download limits. Limit is the lower of
+	// PlanLimit and this machine's upload limit. Both are in bytes per second; 0 is no limit.
+	PlanLimit int64 `json:"plan_rate"`
+	Limit     int64 `json:"rate_limit"`
+	// Seconds is the estimated transfer time, or airtime on a shared radio. It is 0 if no link
+	// was measured: a link speed is never assumed.
 	Seconds int64 `json:"seconds"`
+	// MinSeconds is the time that Most takes at Limit, however fast the links are; 0 without a limit.
+	MinSeconds int64 `json:"min_seconds"`
 	// StickSeconds is how long a person with a USB stick takes.
 	StickSeconds int64 `json:"stick_seconds"`
 }
 
-// estimate makes a cost of what each robot lacks, of the links, and of what the plan lets
-// them carry.
+// estimate computes the cost from the bytes that each robot lacks, this machine's measurements and
+// limits, and the plan's limits.
 func estimate(lacks []int64, t *node.Transfer, by rollout.Transfer) cost {
 	c := cost{Shared: t.Profile == "mesh" || t.Profile == "narrow"}
 	for _, n := range lacks {
@@ -58,44 +60,55 @@ func estimate(lacks []int64, t *node.Transfer, by rollout.Transfer) cost {
 		}
 		c.Most, c.Total = max(c.Most, n), c.Total+n
 	}
-	c.Rate, c.Links = rateOf(t)
+	c.Rate, c.Links = medianRate(t.Measured)
 	if c.Total == 0 {
 		return c
 	}
-	up, down := lowerRate(c.Rate, by.UpBytesPerSec), lowerRate(c.Rate, by.DownBytesPerSec)
-	c.Limit = lowerRate(by.UpBytesPerSec, by.DownBytesPerSec)
-	// Kumar and Ross 2006: robots that have it pass it on.
-	seconds := max(float64(c.Most)/float64(min(up, down)), float64(c.Total)/(float64(up)*float64(c.Robots+1)))
-	if c.Shared { // whoever sends, the others wait
-		seconds = max(seconds, float64(c.Total)/float64(c.Rate))
+	c.PlanLimit = lowerRate(by.UpBytesPerSec, by.DownBytesPerSec)
+	c.Limit = c.PlanLimit
+	if t.Plan == nil || t.Plan.MaxUp != t.MaxUp { // the open plan's limit ends before this plan starts
+		c.Limit = lowerRate(c.Limit, t.MaxUp)
 	}
-	c.Seconds = int64(seconds*worthPermille/1000) + 1
+	if c.Limit > 0 {
+		c.MinSeconds = c.Most / c.Limit
+	}
+	if c.Links > 0 {
+		// Robots upload to each other while they download, so the largest download sets the
+		// time (Kumar and Ross 2006). On a shared radio only one machine sends at a time.
+		seconds := float64(c.Most) / float64(lowerRate(c.Rate, c.Limit))
+		if c.Shared {
+			seconds = max(seconds, float64(c.Total)/float64(c.Rate))
+		}
+		c.Seconds = int64(seconds*overheadPermille/1000) + 1
+	}
 	copying := time.Duration(float64(c.Most) / stickRate * float64(time.Second))
 	c.StickSeconds = int64((copying + time.Duration(c.Robots)*(stickVisit+copying)).Seconds())
 	return c
 }
 
-// rateOf is what a link gives: the middle of what was measured from here, or what is
-// assumed, and never more than this machine may send.
-func rateOf(t *node.Transfer) (rate int64, links int) {
-	var seen []int64
-	for _, m := range t.Measured {
-		if r := max(m.Up, m.Down); r > 0 {
-			seen = append(seen, r)
+// medianRate returns the median throughput of the measured links, the lower one if there are two,
+// and their number. A link's download rate counts only if its upload rate is unknown.
+func medianRate(measured []node.LinkRate) (rate int64, links int) {
+	var rates []int64
+	for _, m := range measured {
+		if r := cmp.Or(m.Up, m.Down); r > 0 {
+			rates = append(rates, r)
 		}
 	}
-	rate = assumed[t.Profile]
-	if rate == 0 {
-		rate = assumed[node.DefaultProfile]
+	if len(rates) == 0 {
+		return 0, 0
 	}
-	if len(seen) > 0 {
-		slices.Sort(seen)
-		rate = seen[len(seen)/2]
+	slices.Sort(rates)
+	return rates[(len(rates)-1)/2], len(rates)
+}
+
+// duration returns the estimated transfer time, or else its lower bound, with the words that
+// distinguish the two. It returns 0 if neither is known.
+func (c *cost) duration() (d time.Duration, qualifier string) {
+	if c.Links > 0 {
+		return time.Duration(c.Seconds) * time.Second, "about"
 	}
-	if t.MaxUp > 0 && (t.Plan == nil || t.Plan.MaxUp != t.MaxUp) { // the open plan's is over before this one starts
-		rate = min(rate, t.MaxUp)
-	}
-	return rate, len(seen)
+	return time.Duration(c.MinSeconds) * time.Second, "at least"
 }
 
 // lowerRate is the lower of two rates, of which 0 is none.
@@ -188,8 +201,8 @@ func (c *cli) sayCost(x *cost, star string) {
 		return
 	}
 	c.say("to send: %s, before it is compressed and packed: %d robots lack up to %s each%s", bytesWords(x.Total), x.Robots, bytesWords(x.Most), wholeWords(x))
-	c.say("about %s %s", span(time.Duration(x.Seconds)*time.Second), rateWords(x))
-	if x.StickSeconds < x.Seconds {
+	c.say("transfer time: %s", transferTimeWords(x))
+	if d, _ := x.duration(); time.Duration(x.StickSeconds)*time.Second < d {
 		c.say("%s a USB stick is faster: about %s for a person who goes to %d robots with %s", c.paint(yellow, "!"),
 			span(time.Duration(x.StickSeconds)*time.Second), x.Robots, star)
 		c.next("on each robot: starling release import %s; then it copies from there what it would fetch", star)
@@ -203,16 +216,22 @@ func wholeWords(x *cost) string {
 	return ""
 }
 
-func rateWords(x *cost) string {
-	way := fmt.Sprintf("from robot to robot at %s/s a link", bytesWords(x.Rate))
-	if x.Shared {
-		way = fmt.Sprintf("of airtime on one shared radio at %s/s", bytesWords(x.Rate))
-	}
-	if x.Limit > 0 && x.Limit < x.Rate {
-		way += fmt.Sprintf(", of which the plan lets a machine use %s/s", bytesWords(x.Limit))
-	}
+func transferTimeWords(x *cost) string {
+	d, qualifier := x.duration()
 	if x.Links == 0 {
-		return way + " (assumed: nothing is measured from here yet)"
+		text := "unknown, no link speed has been measured yet"
+		if d > 0 {
+			text += fmt.Sprintf("; %s %s for this size at the rate limit of %s/s", qualifier, roughly(d), bytesWords(x.Limit))
+		}
+		return text
 	}
-	return fmt.Sprintf("%s (measured from here, %d links)", way, x.Links)
+	how := "if all robots download at once"
+	if x.Shared {
+		how = "of airtime on one shared radio"
+	}
+	text := fmt.Sprintf("%s %s %s, at %s/s (measured earlier on %s)", qualifier, roughly(d), how, bytesWords(x.Rate), count(x.Links, "link"))
+	if x.Limit > 0 && x.Limit < x.Rate {
+		text += fmt.Sprintf(", limited to %s/s per machine", bytesWords(x.Limit))
+	}
+	return text
 }

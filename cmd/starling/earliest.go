@@ -35,11 +35,11 @@ func earliest(d time.Duration, inUse bool, now time.Time) string {
 
 // butSending is what to add to a time that counts no transfer, if that alone takes longer.
 func butSending(d time.Duration, x *cost) string {
-	sending := time.Duration(x.Seconds) * time.Second
+	sending, qualifier := x.duration()
 	if sending <= d {
 		return ""
 	}
-	return ", but to send the images may take " + span(sending)
+	return fmt.Sprintf(", but the transfer takes %s %s", qualifier, roughly(sending))
 }
 
 // count is "1 day" or "2 days".

@@ -32,8 +32,12 @@ func TestWhenAPlanCanBeDone(t *testing.T) {
 
 func TestEarliestNamesATransferThatTakesLonger(t *testing.T) {
 	slow := estimate([]int64{1 << 30}, &node.Transfer{Profile: "lan"}, rollout.Transfer{DownBytesPerSec: 100 << 10})
-	require.Equal(t, ", but to send the images may take 3h12m15s", butSending(5*time.Minute, &slow))
+	require.Equal(t, ", but the transfer takes at least 2h55m", butSending(5*time.Minute, &slow))
 	require.Empty(t, butSending(4*time.Hour, &slow))
+	measured := estimate([]int64{1 << 30}, &node.Transfer{Measured: []node.LinkRate{{Up: 100 << 10}}}, rollout.Transfer{})
+	require.Equal(t, ", but the transfer takes about 3h12m", butSending(5*time.Minute, &measured))
+	unknown := estimate([]int64{1 << 30}, &node.Transfer{Profile: "narrow"}, rollout.Transfer{})
+	require.Empty(t, butSending(0, &unknown))
 }
 
 // Where only hours of work count, a plan may end before its last robots can have their turn.
