@@ -2,11 +2,11 @@ package artifacts
 
 import (
 	"bytes"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 )
 
 const (
@@ -94,6 +94,6 @@ func (x *Exchange) Rates() []Rate {
 			out = append(out, r)
 		}
 	}
-	ordered.Stable(out, func(a, b Rate) int { return bytes.Compare(a.Peer[:], b.Peer[:]) })
+	slices.SortStableFunc(out, func(a, b Rate) int { return bytes.Compare(a.Peer[:], b.Peer[:]) })
 	return out
 }

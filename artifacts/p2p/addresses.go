@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 )
 
 // Ends counts the members that are connected by the address of this machine at which
@@ -60,7 +59,7 @@ func (h *Host) allConns() []*conn {
 	for _, cs := range h.conns {
 		all = append(all, cs...)
 	}
-	ordered.Stable(all, func(a, b *conn) int { return byKey(a.key, b.key) })
+	slices.SortStableFunc(all, func(a, b *conn) int { return byKey(a.key, b.key) })
 	return all
 }
 

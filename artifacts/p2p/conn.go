@@ -24,6 +24,7 @@ type conn struct {
 	since       time.Time   // when the keys were proved
 	rateLimited bool        // a stranger's first stream, which its connection has paid for; serve's
 	served      atomic.Bool // a member has opened a stream over it; see outsiders
+	observed    Link        // what host.links has counted
 
 	// Guarded by host.mu.
 	open         int       // streams in both directions
@@ -47,6 +48,7 @@ func (c *conn) close() {
 	}
 	c.raw.Close()
 	c.mux.Close()
+	c.host.links.observe(c)
 }
 
 // refuse ends the connection and tells the peer that there is no room, if that

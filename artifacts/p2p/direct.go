@@ -37,6 +37,8 @@ type direct struct {
 	raw     *meteredConn
 	stream  chan struct{} // holds one token until the stream has begun
 	inbound bool
+	// protocol was selected during the handshake; empty if the stream negotiates it.
+	protocol string
 
 	closed chan struct{} // closed with the connection
 	close  sync.Once     // guards closed
@@ -58,6 +60,9 @@ func newDirect(c *tls.Conn, raw *meteredConn, inbound bool) *direct {
 	d := &direct{
 		conn: c, raw: raw, inbound: inbound, stream: make(chan struct{}, 1), closed: make(chan struct{}),
 		reading: make(chan struct{}, 1), writing: make(chan struct{}, 1), ended: make(chan struct{}),
+	}
+	if name := c.ConnectionState().NegotiatedProtocol; name != directALPN {
+		d.protocol = name
 	}
 	d.stream <- struct{}{}
 	raw.strictEOF = true
@@ -147,7 +152,7 @@ func (d *direct) linger() {
 func (d *direct) goodbye() error {
 	d.writing <- struct{}{}
 	defer func() { <-d.writing }()
-	if d.answer != "" {
+	if d.answer != "" && d.protocol == "" {
 		if _, err := d.write(lines(header, d.answer)); err != nil {
 			return err
 		}

@@ -31,21 +31,31 @@ var errNoDirect = errors.New("no connection for one stream")
 // whoever reads or writes; CloseWrite waits for a peer that does not read, as Write does;
 // and after a write that has failed, at its deadline too, nothing more can be written.
 func (h *Host) OpenDirect(ctx context.Context, peer envelope.Key, protocol string) (*Stream, error) {
-	s, err := h.tryDirect(ctx, peer, protocol)
+	s, err := h.tryDirect(ctx, peer, protocol, []string{directALPN})
 	return s, h.reportOpen(ctx, err, peer, protocol)
 }
 
-func (h *Host) tryDirect(ctx context.Context, peer envelope.Key, protocol string) (*Stream, error) {
+// OpenDirectOr opens a direct stream of the preferred protocol if the peer lists it in its
+// Config.DirectProtocols. Otherwise it is OpenDirect for fallback; Stream.Protocol tells which.
+//
+// The preferred protocol is selected during the TLS handshake, which saves a round trip. A peer
+// that is busy or does not admit this host therefore closes the stream instead of failing the call.
+func (h *Host) OpenDirectOr(ctx context.Context, peer envelope.Key, preferred, fallback string) (*Stream, error) {
+	s, err := h.tryDirect(ctx, peer, fallback, []string{preferred, directALPN})
+	return s, h.reportOpen(ctx, err, peer, fallback)
+}
+
+func (h *Host) tryDirect(ctx context.Context, peer envelope.Key, protocol string, alpn []string) (*Stream, error) {
 	if err := h.ready(ctx, peer, protocol); err != nil {
 		return nil, err
 	}
 	if h.directsFull() {
-		return h.tryOpen(ctx, "", peer, protocol)
+		return h.tryOpen(ctx, "", peer, protocol, nil)
 	}
-	c, err := h.dialPeer(ctx, "", peer, true)
+	c, err := h.dialPeer(ctx, "", peer, alpn)
 	if err == nil {
 		var s *Stream
-		if s, err = h.openOn(ctx, c, protocol); err == nil {
+		if s, err = h.openOn(ctx, c, protocol, nil); err == nil {
 			return s, nil
 		}
 	}
@@ -53,7 +63,7 @@ func (h *Host) tryDirect(ctx context.Context, peer envelope.Key, protocol string
 	case ctx.Err() != nil || errors.Is(err, ErrRefused) || errors.Is(err, ErrClosed):
 		return nil, err
 	case errors.Is(err, errNoDirect) || errors.Is(err, ErrBusy):
-		return h.tryOpen(ctx, "", peer, protocol)
+		return h.tryOpen(ctx, "", peer, protocol, nil)
 	}
 	return h.openStanding(ctx, peer, protocol, err)
 }
@@ -66,7 +76,7 @@ func (h *Host) openStanding(ctx context.Context, peer envelope.Key, protocol str
 		if c == nil || ctx.Err() != nil {
 			break
 		}
-		s, why := h.openOn(ctx, c, protocol)
+		s, why := h.openOn(ctx, c, protocol, nil)
 		if why == nil || !c.mux.IsClosed() {
 			return s, why
 		}

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -82,7 +83,7 @@ func (h *Host) Call(ctx context.Context, peer envelope.Key, protocol string, req
 	if err != nil {
 		return nil, err
 	}
-	return s.call(ctx, request, limit)
+	return s.call(ctx, limit, func() error { return s.send(request) })
 }
 
 // CallAt is Call at a known address, as OpenAt.
@@ -91,11 +92,49 @@ func (h *Host) CallAt(ctx context.Context, addr string, peer envelope.Key, proto
 	if err != nil {
 		return nil, err
 	}
-	return s.call(ctx, request, limit)
+	return s.call(ctx, limit, func() error { return s.send(request) })
 }
 
-// call exchanges one frame each way and closes s.
-func (s *Stream) call(ctx context.Context, request []byte, limit int) (answer []byte, err error) {
+// Query is Call for idempotent requests. It sends the request together with the protocol proposal,
+// so it takes one round trip instead of two. In return the peer may handle the request more than
+// once, and may have handled it whatever the error is, except for ErrRefused and ErrNoAddress.
+func (h *Host) Query(ctx context.Context, peer envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
+	if len(request) > smallFrame { // a long write would look like a silent connection
+		return h.Call(ctx, peer, protocol, request, limit)
+	}
+	return h.query(ctx, "", peer, protocol, request, limit)
+}
+
+// QueryAt is Query at a known address, as OpenAt.
+func (h *Host) QueryAt(ctx context.Context, addr string, peer envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
+	if len(request) > smallFrame || addr == "" {
+		return h.CallAt(ctx, addr, peer, protocol, request, limit)
+	}
+	return h.query(ctx, addr, peer, protocol, request, limit)
+}
+
+func (h *Host) query(ctx context.Context, addr string, peer envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
+	var early bytes.Buffer
+	if err := WriteFrame(&early, request); err != nil {
+		return nil, err
+	}
+	s, err := h.tryOpen(ctx, addr, peer, protocol, early.Bytes())
+	if err != nil {
+		return nil, h.reportOpen(ctx, err, peer, protocol)
+	}
+	return s.call(ctx, limit, func() error { return nil })
+}
+
+// send writes the only frame of this direction.
+func (s *Stream) send(frame []byte) error {
+	if err := WriteFrame(s, frame); err != nil {
+		return err
+	}
+	return s.CloseWrite()
+}
+
+// call sends the request with send, reads the response and closes s.
+func (s *Stream) call(ctx context.Context, limit int, send func() error) (answer []byte, err error) {
 	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
 	defer func() {
 		if stop(); err != nil {
@@ -106,10 +145,7 @@ func (s *Stream) call(ctx context.Context, request []byte, limit int) (answer []
 			err = fmt.Errorf("call %s of %s: %w", s.protocol, s.Peer().Short(), err)
 		}
 	}()
-	if err := WriteFrame(s, request); err != nil {
-		return nil, err
-	}
-	if err := s.CloseWrite(); err != nil {
+	if err := send(); err != nil {
 		return nil, err
 	}
 	answer, err = ReadFrame(s, limit)
@@ -149,10 +185,7 @@ func (s *Stream) exchange(ctx context.Context, limit int, timeout time.Duration,
 	if err != nil {
 		return err
 	}
-	if err := WriteFrame(s, answer); err != nil {
-		return fmt.Errorf("send the answer: %w", err)
-	}
-	if err := s.CloseWrite(); err != nil {
+	if err := s.send(answer); err != nil {
 		return fmt.Errorf("send the answer: %w", err)
 	}
 	return s.Close()

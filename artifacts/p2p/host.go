@@ -7,12 +7,12 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 )
 
 // A Host is one robot's end of all its connections. Its methods are safe for
@@ -23,6 +23,8 @@ type Host struct {
 	sec             *security
 	strangerLimiter *rate.Limiter // new connections and streams of all strangers
 	unread          unreadBudget  // what strangers have sent
+	links           linkTable
+	congestion      atomic.Pointer[CongestionControl] // of the newest connection
 
 	running chan struct{} // closed by Run when streams may be opened
 	closing chan struct{} // closed by the first shutdown
@@ -60,6 +62,7 @@ func New(cfg Config) (*Host, error) {
 		inbound: map[envelope.Key]int{}, lastGood: map[envelope.Key]string{}, handshakesFrom: map[string]int{},
 	}
 	sec.allow = h.allow
+	sec.alpn = slices.Concat(cfg.DirectProtocols, sec.alpn)
 	return h, nil
 }
 
@@ -141,7 +144,7 @@ func (h *Host) Close() error {
 	h.directs = nil
 	clear(h.conns)
 	h.mu.Unlock()
-	ordered.Stable(all, func(a, b *conn) int { return byKey(a.key, b.key) })
+	slices.SortStableFunc(all, func(a, b *conn) int { return byKey(a.key, b.key) })
 	close(h.closing)
 	for _, c := range all {
 		c.close()
@@ -207,8 +210,8 @@ func (h *Host) handshake(ctx context.Context, raw net.Conn) {
 		return
 	}
 	started := h.spawn(func() {
-		p := newMeteredConn(raw, h.cfg.Wrote)
-		mux, key, err := h.sec.upgrade(ctx, p, nil, false)
+		p := h.wrap(raw)
+		mux, key, err := h.sec.upgrade(ctx, p, nil, nil)
 		h.endHandshake(from)
 		if err != nil {
 			h.cfg.Log.Debug("handshake failed", "addr", from, "err", err)
@@ -275,17 +278,22 @@ func (h *Host) endHandshake(from string) {
 
 // Disconnect closes the connections to peer and with them its streams.
 func (h *Host) Disconnect(peer envelope.Key) {
+	for _, c := range h.connsTo(peer) {
+		h.drop(c)
+	}
+}
+
+// connsTo returns all connections to peer, including direct ones.
+func (h *Host) connsTo(peer envelope.Key) []*conn {
 	h.mu.Lock()
+	defer h.mu.Unlock()
 	cs := slices.Clone(h.conns[peer])
 	for _, c := range h.directs {
 		if c.key == peer {
 			cs = append(cs, c)
 		}
 	}
-	h.mu.Unlock()
-	for _, c := range cs {
-		h.drop(c)
-	}
+	return cs
 }
 
 // Connected returns the peers to which a connection for any stream stands, in order of
@@ -297,6 +305,6 @@ func (h *Host) Connected() []envelope.Key {
 	for k := range h.conns {
 		keys = append(keys, k)
 	}
-	ordered.Stable(keys, byKey)
+	slices.SortStableFunc(keys, byKey)
 	return keys
 }

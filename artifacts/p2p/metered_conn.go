@@ -20,6 +20,7 @@ type meteredConn struct {
 	heard atomic.Int64 // bytes read
 	sent  atomic.Int64 // bytes that were taken to be sent
 	wrote func(int)    // is told of bytes to write; may be nil
+	tuner *tuner       // nil if the connection has no TCP socket
 
 	// writing holds one token, taken by whoever writes: the muxer's sender, and
 	// rarely TLS itself from where it reads. It guards out.
@@ -107,9 +108,20 @@ func (p *meteredConn) Write(b []byte) (int, error) {
 
 // writeRaw writes to the raw connection.
 func (p *meteredConn) writeRaw(b []byte) (int, error) {
+	if p.tuner != nil {
+		p.tuner.beforeWrite()
+	}
 	n, err := writeSocket(p.Conn, p.sys, b)
 	p.sent.Add(int64(n))
 	return n, err
+}
+
+// Close implements net.Conn. It keeps the socket's final statistics.
+func (p *meteredConn) Close() error {
+	if p.tuner != nil {
+		p.tuner.stats()
+	}
+	return p.Conn.Close()
 }
 
 // cork begins to join writes, unless that has begun.

@@ -38,7 +38,7 @@ func (h *Host) OpenAt(ctx context.Context, addr string, peer envelope.Key, proto
 }
 
 func (h *Host) openAt(ctx context.Context, addr string, peer envelope.Key, protocol string) (*Stream, error) {
-	s, err := h.tryOpen(ctx, addr, peer, protocol)
+	s, err := h.tryOpen(ctx, addr, peer, protocol, nil)
 	return s, h.reportOpen(ctx, err, peer, protocol)
 }
 
@@ -56,8 +56,9 @@ func (h *Host) reportOpen(ctx context.Context, err error, peer envelope.Key, pro
 	return fmt.Errorf("open %s to %s: %w", protocol, peer.Short(), err)
 }
 
-// tryOpen retries over a fresh connection when the one that stood was dead.
-func (h *Host) tryOpen(ctx context.Context, addr string, peer envelope.Key, protocol string) (*Stream, error) {
+// tryOpen retries over a fresh connection when the one that stood was dead. early is as in
+// Stream.propose.
+func (h *Host) tryOpen(ctx context.Context, addr string, peer envelope.Key, protocol string, early []byte) (*Stream, error) {
 	if err := h.ready(ctx, peer, protocol); err != nil {
 		return nil, err
 	}
@@ -67,7 +68,7 @@ func (h *Host) tryOpen(ctx context.Context, addr string, peer envelope.Key, prot
 		if err != nil {
 			return nil, err
 		}
-		s, err := h.openOn(ctx, c, protocol)
+		s, err := h.openOn(ctx, c, protocol, early)
 		if err == nil || fresh || !c.mux.IsClosed() || ctx.Err() != nil {
 			return s, err
 		}
@@ -77,7 +78,7 @@ func (h *Host) tryOpen(ctx context.Context, addr string, peer envelope.Key, prot
 	if err != nil {
 		return nil, err
 	}
-	return h.openOn(ctx, c, protocol)
+	return h.openOn(ctx, c, protocol, early)
 }
 
 // ready waits until streams may be opened, and refuses what cannot be one.
@@ -100,7 +101,7 @@ func (h *Host) ready(ctx context.Context, peer envelope.Key, protocol string) er
 
 // openOn opens a stream over c. When the link stays silent for DialTimeout it
 // closes c; a link that is merely slow is waited for.
-func (h *Host) openOn(ctx context.Context, c *conn, protocol string) (*Stream, error) {
+func (h *Host) openOn(ctx context.Context, c *conn, protocol string, early []byte) (*Stream, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	h.mu.Lock()
@@ -114,7 +115,7 @@ func (h *Host) openOn(ctx context.Context, c *conn, protocol string) (*Stream, e
 	}
 	s := &Stream{c: c, s: ms}
 	stop := context.AfterFunc(ctx, func() { _ = ms.Reset() })
-	err = s.propose(protocol)
+	err = s.propose(protocol, early)
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -130,7 +131,7 @@ func openError(err error) error {
 	var stream *network.StreamError
 	var conn *network.ConnError
 	switch {
-	case errors.Is(err, ErrRefused) || errors.Is(err, ErrBusy):
+	case errors.Is(err, ErrRefused) || errors.Is(err, ErrBusy) || errors.Is(err, ErrReset):
 		return err
 	case errors.As(err, &stream) && stream.Remote:
 		switch stream.ErrorCode {
@@ -162,7 +163,7 @@ func (h *Host) connect(ctx context.Context, addr string, peer envelope.Key) (c *
 		}
 		h.mu.Unlock()
 		if mine {
-			d.c, d.err = h.dialPeer(ctx, addr, peer, false)
+			d.c, d.err = h.dialPeer(ctx, addr, peer, nil)
 			h.mu.Lock()
 			delete(h.dials, peer)
 			h.mu.Unlock()
@@ -189,8 +190,8 @@ func (h *Host) connect(ctx context.Context, addr string, peer envelope.Key) (c *
 var errGaveUp = errors.New("the caller gave up")
 
 // dialPeer tries the addresses one after the other, the one that worked last
-// first, and enters the connection into the table; alone as in upgrade.
-func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key, alone bool) (*conn, error) {
+// first, and enters the connection into the table; direct as in upgrade.
+func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key, direct []string) (*conn, error) {
 	addrs := []string{addr}
 	if addr == "" {
 		addrs = h.addresses(peer)
@@ -206,7 +207,7 @@ func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key, alo
 	defer context.AfterFunc(life, cancel)()
 	var errs []error
 	for _, a := range addrs {
-		c, err := h.dialOne(ctx, a, peer, alone)
+		c, err := h.dialOne(ctx, a, peer, direct)
 		if err == nil {
 			return c, h.adopt(life, c, a)
 		}
@@ -231,16 +232,16 @@ func (h *Host) addresses(peer envelope.Key) []string {
 }
 
 // dialOne connects to one address and makes the peer prove its key.
-func (h *Host) dialOne(ctx context.Context, addr string, peer envelope.Key, alone bool) (*conn, error) {
+func (h *Host) dialOne(ctx context.Context, addr string, peer envelope.Key, direct []string) (*conn, error) {
 	dctx, cancel := context.WithTimeout(ctx, h.cfg.DialTimeout)
 	defer cancel()
 	raw, err := h.cfg.Dial(dctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	p := newMeteredConn(raw, h.cfg.Wrote)
-	mux, key, err := h.sec.upgrade(ctx, p, &peer, alone)
-	if alone && declined(err) {
+	p := h.wrap(raw)
+	mux, key, err := h.sec.upgrade(ctx, p, &peer, direct)
+	if direct != nil && declined(err) {
 		return nil, fmt.Errorf("%w: %w", errNoDirect, err)
 	}
 	if err != nil {

@@ -80,7 +80,7 @@ const (
 	// not, so that others get a turn.
 	StrangerAge = time.Minute
 
-	// handshakeTimeout bounds proving keys, which takes four round trips and 4 KB. On a
+	// handshakeTimeout bounds proving keys, which takes two round trips and 4 KB. On a
 	// full radio a round trip takes seconds; a handshake that is given up there is
 	// begun again, and keeps the radio full.
 	handshakeTimeout = 30 * time.Second
@@ -131,6 +131,13 @@ type Config struct {
 	// one is closed, and if none is idle the new one. As many streams besides have
 	// connections of their own, see OpenDirect. Zero means DefaultMaxPeers.
 	MaxPeers int
+	// DirectProtocols are the protocols that peers may select during the TLS handshake of a direct
+	// connection; see OpenDirectOr.
+	DirectProtocols []string
+	// CongestionControl is the TCP congestion control algorithm of all connections: "auto" or empty
+	// for BBR, "system" for the host's default, or the kernel's name for one. If the kernel refuses
+	// it, the host's default is used; see Host.CongestionControl.
+	CongestionControl string
 	// Wrote is called with how many bytes were written to raw connections, from many
 	// goroutines; it must not block. Nil counts nothing.
 	Wrote func(bytes int)

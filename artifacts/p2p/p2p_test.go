@@ -18,6 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/protocol"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
+	"github.com/multiformats/go-multistream"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
@@ -141,7 +142,14 @@ func roundTrip(ctx context.Context, h *Host, peer envelope.Key, n int) error {
 
 // offers are what a caller may ask for: members of older builds without AES instructions
 // prefer Noise.
-var offers = map[string][]protocol.ID{"today": {libp2ptls.ID}, "older": {"/noise", libp2ptls.ID}}
+var offers = map[string]func(*meteredConn) (net.Conn, error){
+	"today": proposeTLS,
+	"older": func(raw *meteredConn) (net.Conn, error) {
+		_, err := multistream.SelectOneOf([]protocol.ID{"/noise", libp2ptls.ID}, raw)
+		raw.startRecords()
+		return raw, err
+	},
+}
 
 func TestRoundTrip(t *testing.T) {
 	for name, offer := range offers {
@@ -149,7 +157,7 @@ func TestRoundTrip(t *testing.T) {
 			b := newAddressBook()
 			a, z := b.start(t, 1, nil), b.start(t, 2, nil)
 			for _, h := range []*Host{a, z} {
-				h.sec.dialProtocols = offer
+				h.sec.propose = offer
 			}
 			require.NoError(t, roundTrip(soon(t), a, z.Key(), 3<<20))
 			require.NoError(t, roundTrip(soon(t), z, a.Key(), 100))
@@ -177,7 +185,7 @@ func TestSomebodyElseAnswers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newAddressBook()
 			a, z := b.start(t, 1, nil), b.start(t, 2, nil)
-			a.sec.dialProtocols = offer
+			a.sec.propose = offer
 			other := envelope.KeyOf(keyNumber(3))
 			_, err := a.OpenAt(soon(t), z.Addr().String(), other, echoProtocol)
 			require.ErrorIs(t, err, ErrWrongKey)

@@ -46,12 +46,12 @@ const (
 // It is immutable and shared.
 type security struct {
 	// allow bounds what the peer of an incoming connection may send unread; nil is nothing.
-	allow         func(peer envelope.Key, raw net.Conn) network.PeerScope
-	tls           *libp2ptls.Identity
-	muxer         *yamux.Transport
-	dialProtocols []protocol.ID // what we ask for when dialing
-	alpn          []string      // what an incoming TLS connection may carry, best first
-	accept        *multistream.MultistreamMuxer[protocol.ID]
+	allow   func(peer envelope.Key, raw net.Conn) network.PeerScope
+	tls     *libp2ptls.Identity
+	muxer   *yamux.Transport
+	propose func(*meteredConn) (net.Conn, error) // selects TLS on a dialed connection
+	alpn    []string                             // what an incoming TLS connection may carry, best first
+	accept  *multistream.MultistreamMuxer[protocol.ID]
 }
 
 // newSecurity makes the identity of key. TLS by itself takes ChaCha20 where a processor has
@@ -72,11 +72,9 @@ func newSecurity(key ed25519.PrivateKey) (*security, error) {
 	config.MeasureRTTInterval = rttInterval
 	config.AcceptBacklog = waitingStreams
 	muxer := (*yamux.Transport)(&config)
-	s := &security{tls: id, muxer: muxer, dialProtocols: []protocol.ID{libp2ptls.ID}, alpn: []string{directALPN, yamux.ID}}
+	s := &security{tls: id, muxer: muxer, propose: proposeTLS, alpn: []string{directALPN, yamux.ID}}
 	s.accept = multistream.NewMultistreamMuxer[protocol.ID]()
-	for _, p := range s.dialProtocols {
-		s.accept.AddHandler(p, nil)
-	}
+	s.accept.AddHandler(libp2ptls.ID, nil)
 	return s, nil
 }
 
@@ -91,13 +89,13 @@ func timelessCert() *x509.Certificate {
 }
 
 // upgrade proves keys over raw and starts the muxer. want is the peer that must
-// answer; nil is an incoming connection, from anybody. alone asks the peer for a
-// connection without a muxer, or none. It closes raw on error and when ctx ends.
-func (s *security) upgrade(ctx context.Context, raw *meteredConn, want *envelope.Key, alone bool) (network.MuxedConn, envelope.Key, error) {
+// answer; nil is an incoming connection, from anybody. direct lists the ALPN names to offer for a
+// connection without a muxer; nil asks for yamux. It closes raw on error and when ctx ends.
+func (s *security) upgrade(ctx context.Context, raw *meteredConn, want *envelope.Key, direct []string) (network.MuxedConn, envelope.Key, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	mux, key, err := s.handshake(ctx, raw, want, alone)
+	mux, key, err := s.handshake(ctx, raw, want, direct)
 	if !stop() && err == nil {
 		mux.Close()
 		err = ctx.Err()
@@ -112,21 +110,23 @@ func (s *security) upgrade(ctx context.Context, raw *meteredConn, want *envelope
 	return mux, key, nil
 }
 
-func (s *security) handshake(ctx context.Context, raw *meteredConn, want *envelope.Key, alone bool) (network.MuxedConn, envelope.Key, error) {
+func (s *security) handshake(ctx context.Context, raw *meteredConn, want *envelope.Key, direct []string) (network.MuxedConn, envelope.Key, error) {
 	var id peer.ID
+	var next net.Conn = raw
 	var err error
 	if want != nil {
 		if id, err = peerID(*want); err != nil {
 			return nil, envelope.Key{}, err
 		}
-		_, err = multistream.SelectOneOf(s.dialProtocols, raw)
+		next, err = s.propose(raw)
 	} else {
 		_, _, err = s.accept.Negotiate(raw)
+		raw.startRecords()
 	}
 	if err != nil {
 		return nil, envelope.Key{}, fmt.Errorf("agree on encryption: %w", err)
 	}
-	conn, pub, err := s.overTLS(ctx, raw, id, alone)
+	conn, pub, err := s.overTLS(ctx, next, id, direct)
 	if err != nil {
 		var mismatch sec.ErrPeerIDMismatch
 		if errors.As(err, &mismatch) {
@@ -138,8 +138,11 @@ func (s *security) handshake(ctx context.Context, raw *meteredConn, want *envelo
 	if err != nil {
 		return nil, envelope.Key{}, err
 	}
-	if c, ok := conn.(*tls.Conn); ok && c.ConnectionState().NegotiatedProtocol == directALPN {
+	if c, ok := conn.(*tls.Conn); ok && c.ConnectionState().NegotiatedProtocol != yamux.ID {
 		return newDirect(c, raw, want == nil), key, nil
+	}
+	if raw.tuner != nil {
+		raw.tuner.setMultiplexed()
 	}
 	var scope network.PeerScope
 	if want == nil && s.allow != nil {
@@ -158,21 +161,19 @@ var errMuxer = errors.New("the peer does not speak " + yamux.ID)
 // declined reports whether err, of upgrade, is a peer's that answered, and would not have
 // what it was offered. Whoever does not answer will not have anything else either.
 func declined(err error) bool {
-	var none multistream.ErrNotSupported[protocol.ID]
 	var alert *net.OpError
-	return errors.As(err, &none) || errors.Is(err, errMuxer) || errors.As(err, &alert) && alert.Op == "remote error"
+	return errors.Is(err, errNoTLS) || errors.Is(err, errMuxer) || errors.As(err, &alert) && alert.Op == "remote error"
 }
 
-func (s *security) overTLS(ctx context.Context, raw *meteredConn, want peer.ID, alone bool) (net.Conn, crypto.PubKey, error) {
-	raw.startRecords()
+func (s *security) overTLS(ctx context.Context, raw net.Conn, want peer.ID, direct []string) (net.Conn, crypto.PubKey, error) {
 	config, keys := s.tls.ConfigForPeer(want)
 	var conn *tls.Conn
 	switch {
 	case want == "":
 		config.NextProtos = s.alpn
 		conn = tls.Server(raw, config)
-	case alone:
-		config.NextProtos = []string{directALPN}
+	case direct != nil:
+		config.NextProtos = direct
 		conn = tls.Client(raw, config)
 	default:
 		config.NextProtos = []string{yamux.ID}

@@ -156,12 +156,32 @@ func readHello(r io.Reader) (string, error) {
 	return multistream.ReadNextToken[string](r)
 }
 
-// propose asks the peer for protocol and waits for its consent.
-func (s *Stream) propose(protocol string) error {
-	if _, err := s.s.Write(hello(protocol)); err != nil {
-		return err
+// preselected returns the protocol that the TLS handshake selected for the stream, if any.
+func (s *Stream) preselected() string {
+	if d, ok := s.s.(directStream); ok {
+		return d.direct.protocol
 	}
-	got, err := readHello(s.s)
+	return ""
+}
+
+// propose requests protocol and waits for the peer's consent. early, unless it is nil, is all that
+// this side will write; it is sent with the proposal.
+func (s *Stream) propose(protocol string, early []byte) error {
+	if s.protocol = s.preselected(); s.protocol != "" {
+		return nil
+	}
+	_, err := s.s.Write(append(hello(protocol), early...))
+	if err == nil && early != nil {
+		err = s.s.CloseWrite()
+	}
+	var got string
+	if err == nil {
+		got, err = readHello(s.s)
+	}
+	var reset *network.StreamError
+	if early != nil && errors.As(err, &reset) && reset.Remote && reset.ErrorCode == network.StreamNoError {
+		return s.explain(err) // the handler failed, and its reset overtook the consent
+	}
 	if err != nil {
 		return err
 	}
@@ -183,11 +203,14 @@ func (s *Stream) answer(ctx context.Context) {
 		_ = s.Reset()
 		return
 	}
-	protocol, err := readHello(s.s)
-	if err != nil {
-		h.cfg.Log.Debug("stream without a protocol", "peer", s.c.key.Short(), "err", err)
-		_ = s.reset(network.StreamProtocolNegotiationFailed)
-		return
+	protocol := s.preselected()
+	if protocol == "" {
+		var err error
+		if protocol, err = readHello(s.s); err != nil {
+			h.cfg.Log.Debug("stream without a protocol", "peer", s.c.key.Short(), "err", err)
+			_ = s.reset(network.StreamProtocolNegotiationFailed)
+			return
+		}
 	}
 	h.mu.Lock()
 	handler := h.handlers[protocol]
@@ -202,9 +225,11 @@ func (s *Stream) answer(ctx context.Context) {
 		return
 	}
 	s.protocol = protocol
-	if _, err := s.s.Write(hello(protocol)); err != nil {
-		_ = s.Reset()
-		return
+	if s.preselected() == "" {
+		if _, err := s.s.Write(hello(protocol)); err != nil {
+			_ = s.Reset()
+			return
+		}
 	}
 	if err := s.s.SetDeadline(time.Time{}); err != nil {
 		_ = s.Reset()

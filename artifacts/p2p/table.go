@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/ordered"
 )
 
 // simultaneous reports whether o and c may have been dialed by both sides at
@@ -198,7 +197,7 @@ func (h *Host) expired(now time.Time) (old []*conn) {
 		}
 	}
 	old = append(old, h.silentDirects(now)...)
-	ordered.Stable(old, func(a, b *conn) int { return byKey(a.key, b.key) })
+	slices.SortStableFunc(old, func(a, b *conn) int { return byKey(a.key, b.key) })
 	for _, c := range old {
 		h.unregister(c)
 	}

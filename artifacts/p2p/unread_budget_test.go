@@ -34,7 +34,7 @@ func (m *memNet) flooder(t *testing.T, n int, peer *Host) *flooder {
 	require.NoError(t, err)
 	id, err := peerID(peer.Key())
 	require.NoError(t, err)
-	c, _, err := s.overTLS(t.Context(), p, id, false)
+	c, _, err := s.overTLS(t.Context(), p, id, nil)
 	require.NoError(t, err)
 	return &flooder{t: t, raw: raw, conn: c, next: 1}
 }

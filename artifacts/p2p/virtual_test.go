@@ -28,7 +28,7 @@ func TestVirtualTime(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b, n := newAddressBook(), newMemNet()
 				a, z := n.on(t, b, 1), n.on(t, b, 2)
-				a.sec.dialProtocols = offer
+				a.sec.propose = offer
 				start := time.Now()
 				require.NoError(t, roundTrip(soon(t), a, z.Key(), 100_000))
 				require.Less(t, time.Since(start), time.Second)

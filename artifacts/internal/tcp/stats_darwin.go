@@ -1,0 +1,21 @@
+package tcp
+
+import (
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Stats leaves MinRTT unknown: macOS does not report it.
+func (s osSocket) Stats() (stats Stats, err error) {
+	err = s.control(func(fd int) error {
+		info, err := unix.GetsockoptTCPConnectionInfo(fd, unix.IPPROTO_TCP, unix.TCP_CONNECTION_INFO)
+		if err != nil {
+			return os.NewSyscallError("getsockopt", err)
+		}
+		stats = Stats{RTT: time.Duration(info.Srtt) * time.Millisecond, Packets: int64(info.Txpackets), Retransmitted: int64(info.Txretransmitpackets)}
+		return nil
+	})
+	return stats, err
+}
