@@ -13,16 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var (
-	// inside are words of those who change the code. People who run a fleet read of programs,
-	// frozen updates, checks, update locks, watch times, deciding robots and blocked releases.
-	inside = regexp.MustCompile(`(?i)\b(payloads?|halt(s|ed)?|gates?|soak(s|ed)?|exposure|voters?|votes?|voting|quorum|quarantined?|hil|generations?|genesis|electorates?)\b`)
-	// asTyped are keys, labels and values that people type or that scripts look for.
-	asTyped = strings.NewReplacer("gate.mode", "", "{gate: {mode:", "", "role=hil", "", "such as hil", "", "soak: 1s, exposure: 2s", "", "quorum OK", "", "voters are there, %s leads", "")
-)
+// internalTerm matches names from the code that mean nothing to an operator. The usual terms of the
+// field, such as voter, leader, quorum, soak and roll back, are welcome in messages.
+var internalTerm = regexp.MustCompile(`(?i)\b(payloads?|halt(s|ed)?|genesis|electorates?)\b`)
 
-// What people read says what they know. Words without a space are keys, codes and names, and
-// logs are for those who know the code.
+// Messages use the terms of the manual, not internal names. Strings without a space are keys, codes
+// and identifiers, and logs are for developers, so neither is checked.
 func TestMessagesSpeakToUsers(t *testing.T) {
 	var files []string
 	for _, pattern := range []string{"*.go", "../starlingd/*.go", "../netsim/*.go", "../../node/api/*.go", "../../node/daemon/*.go", "../../node/config/*.go", "../../node/status*.go", "../../node/warn*.go", "../../node/explain*.go",
@@ -52,8 +48,8 @@ func TestMessagesSpeakToUsers(t *testing.T) {
 			require.NoError(t, err)
 			if strings.Contains(text, " ") && !strings.HasPrefix(text, "yaml:") {
 				read++
-				if word := inside.FindString(asTyped.Replace(text)); word != "" {
-					t.Errorf("%s: people read %q in: %s", set.Position(lit.Pos()), word, text)
+				if word := internalTerm.FindString(text); word != "" {
+					t.Errorf("%s: internal term %q in a message (see node/ARCHITECTURE.md): %s", set.Position(lit.Pos()), word, text)
 				}
 			}
 			return true
