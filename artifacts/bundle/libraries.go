@@ -1,7 +1,6 @@
 package bundle
 
 import (
-	"io"
 	"path"
 	"path/filepath"
 	"strings"
@@ -9,13 +8,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/executable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
-
-// linkedTo reads what machine code needs; nil does not.
-var linkedTo func(io.ReaderAt) executable.Linked
-
-// RegisterLinked has Examine read what machine code needs, for Found.Libraries. Call it from an init
-// function of a program that builds releases: robots build none, and their daemon is small.
-func RegisterLinked(read func(io.ReaderAt) executable.Linked) { linkedTo = read }
 
 // A Library is one that machine code of an image needs, and that its loader does not find there.
 type Library struct {

@@ -3,7 +3,6 @@ package executable
 
 import (
 	"bytes"
-	"encoding/binary"
 	"path"
 	"strings"
 )
@@ -19,10 +18,6 @@ type Program struct {
 	Platform    string // of machine code: "linux/arm64", "windows" or "darwin"
 	Loader      string // that machine code is started with, unless it is static: "/lib/ld-musl-aarch64.so.1"
 }
-
-// architectures are what Go, and so a robot, calls the machines of ELF files (e_machine). Package
-// debug/elf would cost a robot's daemon 140 KB.
-var architectures = map[uint16]string{62: "amd64", 3: "386", 183: "arm64", 40: "arm", 243: "riscv64", 21: "ppc64le", 22: "s390x", 258: "loong64"}
 
 // RunsOn reports whether a machine such as "linux/arm64" runs machine code, as far as is known. Most
 // processors of 64 bits run what is for their older ones.
@@ -51,40 +46,5 @@ func Of(head []byte) Program {
 			return Program{Platform: os}
 		}
 	}
-	if len(head) < 64 || !bytes.HasPrefix(head, []byte("\x7fELF")) {
-		return Program{}
-	}
-	var order binary.ByteOrder = binary.LittleEndian
-	if head[5] == 2 { // EI_DATA is ELFDATA2MSB
-		order = binary.BigEndian
-	}
-	p := Program{Loader: loader(head, order)}
-	if arch := architectures[order.Uint16(head[18:])]; arch != "" {
-		p.Platform = "linux/" + arch
-	}
-	return p
-}
-
-// loader is what the part of that kind names (PT_INTERP in elf(5)).
-func loader(head []byte, order binary.ByteOrder) string {
-	wide := head[4] == 2 // EI_CLASS is ELFCLASS64
-	at, each, count := uint64(order.Uint32(head[28:])), uint64(order.Uint16(head[42:])), order.Uint16(head[44:])
-	if wide {
-		at, each, count = order.Uint64(head[32:]), uint64(order.Uint16(head[54:])), order.Uint16(head[56:])
-	}
-	size := uint64(len(head))
-	for ; count > 0 && each >= 32 && at < size && size-at >= each; count, at = count-1, at+each {
-		part := head[at : at+each]
-		if order.Uint32(part) != 3 {
-			continue
-		}
-		from, n := uint64(order.Uint32(part[4:])), uint64(order.Uint32(part[16:]))
-		if wide && each >= 56 {
-			from, n = order.Uint64(part[8:]), order.Uint64(part[32:])
-		}
-		if from < size && size-from >= n {
-			return strings.TrimRight(string(head[from:from+n]), "\x00")
-		}
-	}
-	return ""
+	return ofELF(head)
 }

@@ -1,6 +1,8 @@
 package executable
 
 import (
+	"debug/elf"
+	"encoding/binary"
 	"os"
 	"runtime"
 	"testing"
@@ -32,6 +34,32 @@ func TestOf(t *testing.T) {
 	require.NoError(t, err)
 	if loader := Of(sh[:HeadBytes]).Loader; loader != "" { // else the system's shell is static
 		require.FileExists(t, loader)
+	}
+}
+
+// The section table lies beyond the head of a real file, and the program headers may.
+func TestOfReadsATruncatedELFFile(t *testing.T) {
+	const loader = "/lib/ld.so.1\x00"
+	ident := func(class elf.Class, data elf.Data) [elf.EI_NIDENT]byte {
+		return [elf.EI_NIDENT]byte{0x7f, 'E', 'L', 'F', byte(class), byte(data), 1}
+	}
+	encode := func(order binary.ByteOrder, header, segment any) []byte {
+		head, err := binary.Append(nil, order, header)
+		require.NoError(t, err)
+		head, err = binary.Append(head, order, segment)
+		require.NoError(t, err)
+		return append(head, loader...)
+	}
+	arm := encode(binary.LittleEndian,
+		elf.Header32{Ident: ident(elf.ELFCLASS32, elf.ELFDATA2LSB), Machine: uint16(elf.EM_ARM), Phoff: 52, Phentsize: 32, Phnum: 1, Shoff: 1 << 20, Shentsize: 40, Shnum: 9},
+		elf.Prog32{Type: uint32(elf.PT_INTERP), Off: 52 + 32, Filesz: uint32(len(loader))})
+	s390 := encode(binary.BigEndian,
+		elf.Header64{Ident: ident(elf.ELFCLASS64, elf.ELFDATA2MSB), Machine: uint16(elf.EM_S390), Phoff: 64, Phentsize: 56, Phnum: 1, Shoff: 1 << 20, Shentsize: 64, Shnum: 9},
+		elf.Prog64{Type: uint32(elf.PT_INTERP), Off: 64 + 56, Filesz: uint64(len(loader))})
+	for platform, head := range map[string][]byte{"linux/arm": arm, "linux/s390x": s390} {
+		require.Equal(t, Program{Platform: platform, Loader: "/lib/ld.so.1"}, Of(head))
+		require.Equal(t, Program{Platform: platform}, Of(head[:len(head)-3]), "part of the loader's name")
+		require.Equal(t, Program{Platform: platform}, Of(head[:64]), "no program headers")
 	}
 }
 

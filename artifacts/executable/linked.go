@@ -2,8 +2,7 @@ package executable
 
 import "strings"
 
-// Linked is what machine code says of the shared libraries that its loader looks for. Who needs it reads
-// it with debug/elf, which robots do without.
+// Linked lists the shared libraries that an ELF file needs, and where its loader looks for them.
 type Linked struct {
 	Needs []string // their names: "libssl.so.3"
 	// Search are the directories that it names for them, from its own ($ORIGIN) on:

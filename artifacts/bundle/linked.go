@@ -1,4 +1,4 @@
-package main
+package bundle
 
 import (
 	"debug/elf"
@@ -6,14 +6,20 @@ import (
 	"path"
 	"strings"
 
-	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/executable"
 )
 
-func init() { bundle.RegisterLinked(linkedTo) }
+// linkedTo is the reader of shared library dependencies that Examine uses; nil reads none.
+var linkedTo = readLinked
 
-// linkedTo reads machine code. What is none, or damaged, needs nothing.
-func linkedTo(r io.ReaderAt) executable.Linked {
+// RegisterLinked replaces the function with which Examine reads the shared libraries that an ELF
+// file needs. Call it from an init function.
+//
+// Deprecated: Examine reads them with debug/elf by default.
+func RegisterLinked(read func(io.ReaderAt) executable.Linked) { linkedTo = read }
+
+// readLinked returns the shared libraries that an ELF file needs. A damaged file needs none.
+func readLinked(r io.ReaderAt) executable.Linked {
 	f, err := elf.NewFile(r)
 	if err != nil {
 		return executable.Linked{}
