@@ -130,17 +130,18 @@ func golden(t *testing.T, name, got string) {
 	require.Equal(t, string(want), got)
 }
 
-// What the README says to type on the first screen can be typed.
+// The commands of the README's quick start are valid.
 func TestReadmeParses(t *testing.T) {
 	readme, err := os.ReadFile("../../README.md")
 	require.NoError(t, err)
+	_, quickStart, _ := strings.Cut(string(readme), "\n## Quick start\n")
 	typed := 0
-	for line := range strings.Lines(string(readme)) {
+	for line := range strings.Lines(quickStart) {
 		if strings.HasPrefix(line, "## ") {
 			break
 		}
 		code, ok := strings.CutPrefix(line, "    ")
-		if code, _, _ = strings.Cut(code, " #"); !ok || !strings.Contains(code, "starling ") || strings.HasPrefix(code, "go ") {
+		if code, _, _ = strings.Cut(code, " #"); !ok || !strings.Contains(code, "starling ") {
 			continue
 		}
 		for _, command := range strings.Split(code, " && ") {

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestFirstDay types what the README's first screen says, and nothing else, and prints how
+// TestFirstDay types what the README's quick start says, and nothing else, and prints how
 // long it takes from bare machines to the first release on each robot.
 func TestFirstDay(t *testing.T) {
 	s := newSwarm(New(t), 6)

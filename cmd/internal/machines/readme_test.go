@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// What a user types on the first day, by its place on the README's first screen.
+// What a user types on the first day, by its place in the README's quick start.
 const (
 	makeSwarm = iota // on the laptop, whose node runs from then on
 	makeInvite
@@ -18,15 +18,16 @@ const (
 	steps
 )
 
-// readme is the line of the README's first screen that is typed at a step.
+// readme is the line of the README's quick start that is typed at a step.
 func (l *Lab) readme(step int) string {
 	l.t.Helper()
 	text, err := os.ReadFile("../../../README.md")
 	if err != nil {
 		l.t.Fatal(err)
 	}
+	_, quickStart, _ := strings.Cut(string(text), "\n## Quick start\n")
 	var typed []string
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(quickStart) {
 		code, ok := strings.CutPrefix(line, "    ")
 		if !ok && len(typed) > 0 {
 			break
@@ -37,7 +38,7 @@ func (l *Lab) readme(step int) string {
 		}
 	}
 	if len(typed) != steps {
-		l.t.Fatalf("the README's first screen has %d lines to type, want %d: %q", len(typed), steps, typed)
+		l.t.Fatalf("the README's quick start has %d lines to type, want %d: %q", len(typed), steps, typed)
 	}
 	return typed[step]
 }
