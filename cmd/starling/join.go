@@ -72,7 +72,8 @@ node goes on running.
 With --service, as root, systemd runs the node from now on, also after each boot and
 without a network: the configuration is /etc/starling/robot.yaml, the state is in
 /var/lib/starling, and the units are starlingd.service and starling-freeze.service. Typed
-again it mends what is missing, and changes nothing else.
+again it mends what is missing, and changes nothing else. A third unit, starling-bbr.service,
+lets the node use BBR congestion control; the host's default stays as it is.
 
 Where a program drives the robot already, nothing is installed beside it: say which
 systemd unit runs it, by --adopt or afterwards by starling adopt.

@@ -50,7 +50,10 @@ func (c *cli) serve(ctx context.Context, i *join.Invite, o joinOptions) error {
 		c.note("the node runs without a sandbox: %v", err)
 		confined = nil
 	}
-	for name, text := range unitsOf(argv, confined) {
+	for name, text := range unitsOf(argv, confined, m.path(tcpSysctls)) {
+		if name == bbrUnit && m.masked(name) { // the documented way to opt out
+			continue
+		}
 		kept, err := m.writeUnit(name, text)
 		if err != nil {
 			return err
@@ -68,6 +71,9 @@ func (c *cli) serve(ctx context.Context, i *join.Invite, o joinOptions) error {
 	}
 	if err := m.start(ctx); err != nil {
 		return err
+	}
+	if !m.allowsBBR() {
+		c.note("BBR congestion control is not allowed here, so transfers over lossy links will be slower; for the reason: journalctl -u %s", bbrUnit)
 	}
 	s, err := m.status(ctx, cfg.API)
 	if err != nil {

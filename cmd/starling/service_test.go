@@ -25,7 +25,9 @@ func TestSystemdFindsNothingToSayOfTheUnit(t *testing.T) {
 	program, file := filepath.Join(dir, "starlingd"), filepath.Join(t.TempDir(), serviceUnit)
 	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\n"), 0o755))
 	require.NoError(t, os.WriteFile(file, []byte(unitText([]string{program, "--config", serviceFile}, sandboxFor(&config.Config{Dir: "/usr/local/my state"})...)), 0o644))
-	out, err := exec.CommandContext(t.Context(), tool, "verify", "--man=no", file).CombinedOutput()
+	bbr := filepath.Join(filepath.Dir(file), bbrUnit)
+	require.NoError(t, os.WriteFile(bbr, []byte(bbrUnitText(dir)), 0o644))
+	out, err := exec.CommandContext(t.Context(), tool, "verify", "--man=no", file, bbr).CombinedOutput()
 	require.NoError(t, err, string(out))
 	require.Empty(t, string(out))
 }

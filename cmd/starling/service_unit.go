@@ -27,6 +27,7 @@ func unitText(argv []string, more ...string) string {
 	return `[Unit]
 Description=Starling: this machine's node in its swarm
 Documentation=man:starlingd(8)
+Wants=` + bbrUnit + `
 StartLimitIntervalSec=0
 
 [Service]
@@ -63,9 +64,13 @@ WantedBy=multi-user.target
 `
 }
 
-// unitsOf are the texts of both, by name.
-func unitsOf(argv, confined []string) map[string]string {
-	return map[string]string{serviceUnit: unitText(argv, confined...), freezeUnit: freezeUnitText(argv, confined...)}
+// unitsOf returns the texts of all units by name. sysctls is the path of tcpSysctls.
+func unitsOf(argv, confined []string, sysctls string) map[string]string {
+	return map[string]string{
+		serviceUnit: unitText(argv, confined...),
+		freezeUnit:  freezeUnitText(argv, confined...),
+		bbrUnit:     bbrUnitText(sysctls),
+	}
 }
 
 func unitCommand(argv []string) string {

@@ -43,7 +43,7 @@ func systemFiles(root *cobra.Command, date string) (map[string]string, error) {
 		"/usr/share/zsh/vendor-completions/_starling":        zsh.String(),
 		"/usr/share/fish/vendor_completions.d/starling.fish": fish.String(),
 	}
-	for name, text := range unitsOf([]string{packagedDaemon, "--config", serviceFile}, sandboxFor(&config.Config{Dir: serviceState})) {
+	for name, text := range unitsOf([]string{packagedDaemon, "--config", serviceFile}, sandboxFor(&config.Config{Dir: serviceState}), tcpSysctls) {
 		files[filepath.Join(packageUnits, name)] = text
 	}
 	eachCommand(root, func(cmd *cobra.Command) { files["/usr/share/man/man1/"+pageName(cmd)+".1"] = manPage(cmd, date) })

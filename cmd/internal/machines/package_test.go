@@ -65,6 +65,9 @@ func TestPackage(t *testing.T) {
 	s.Boot(s.all()...)
 	install("1.0.0", s.all()...)
 	s.each("! pgrep starlingd")
+	// Machines are containers, in which the BBR unit only reports: it must not change this computer's kernel.
+	require.Regexp(t, "BBR is already allowed|this is a container", s.robots[1].Run("sudo journalctl --sync && sudo journalctl -t starling-bbr"))
+	require.Contains(t, s.robots[1].Run("systemctl show --property=WantedBy starling-bbr"), "multi-user.target")
 	s.found()
 	adopt(s.robots[0])
 	s.robots[1].Type(s.readme(joinSwarm))                // again
