@@ -33,7 +33,7 @@ func TestRollout(t *testing.T) {
 		t.Skip(err)
 	}
 	var out bytes.Buffer
-	args := []string{"-n", "1", "-scale", "16", "-systems", "torrent", "-dir", t.TempDir(), "rollout-4"}
+	args := []string{"-n", "1", "-scale", "16", "-systems", "nodes,torrent", "-dir", t.TempDir(), "rollout-4"}
 	require.NoError(t, command(t.Context(), args, &out), out.String())
 	for _, who := range []string{"nodes", "torrent"} {
 		m := regexp.MustCompile(who + ` +(\d+\.\d\d) s +(\d+\.\d+) .* (\d+\.\d\d) +\d+\.\d\d +\d+ +`).FindStringSubmatch(out.String())

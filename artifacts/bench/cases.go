@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"time"
 )
 
@@ -40,10 +41,11 @@ func init() { // a literal would refer to itself
 		{"rollout-12-slow", "the same at 10 Mbit/s, for machines whose processors 12 robots fill at 20", rollouts(32, 12, 10)},
 		{"rollout-4-fast", "whole nodes, 128 MiB to 4 robots, every uplink 100 Mbit/s", rollouts(128, 4, 100)},
 		{"large", "whole nodes, 1.6 GiB of noise to 4 robots, then the same with 40 changes", (*bench).large},
-		{"forecast", "five rollouts of whole nodes, each beside what netsim says of it", (*bench).forecasts},
+		{"forecast", "rollouts of whole nodes, each beside netsim's prediction", (*bench).forecasts},
 		{"build", "release build of a tree of 1 GiB, against hashing it", (*bench).building},
 		{"delta", "what a robot fetches that has the version before", (*bench).deltas},
 	}
+	cases = append(cases, badLinkCases()...)
 }
 
 // race compares the systems: they take turns, round by round.
@@ -54,7 +56,7 @@ func race(sizeMiB, fetchers int, uplink int64) func(*bench, context.Context) err
 			return err
 		}
 		var setups []setup
-		for _, s := range b.systems(uplink > 0) {
+		for _, s := range b.systems(b.picked, uplink > 0) {
 			setups = append(setups, setup{system: s, image: im, fetchers: fetchers, uplink: uplink, own: b.own})
 		}
 		if uplink > 0 && !b.own {
@@ -86,17 +88,18 @@ func (b *bench) takeTurns(ctx context.Context, setups []setup) error {
 func (b *bench) once(ctx context.Context, s setup) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
-	if s.system.name == nodes.name || s.system.name == otherNodes.name {
+	if s.system.wholeNodes() {
 		return b.measureNodes(ctx, s)
 	}
 	return b.measure(ctx, s)
 }
 
-// systems are those to compare that are here; of the others it says why not.
-func (b *bench) systems(limited bool) []system {
+// systems returns the picked systems (none is all) that are installed, and prints why the others
+// are left out.
+func (b *bench) systems(picked []string, limited bool) []system {
 	var out []system
 	for _, s := range systems {
-		if len(b.picked) > 0 && !contains(b.picked, s.name) {
+		if len(picked) > 0 && !slices.Contains(picked, s.name) {
 			continue
 		}
 		why := s.missing()
@@ -110,15 +113,6 @@ func (b *bench) systems(limited bool) []system {
 		out = append(out, s)
 	}
 	return out
-}
-
-func contains(all []string, one string) bool {
-	for _, s := range all {
-		if s == one {
-			return true
-		}
-	}
-	return false
 }
 
 func (b *bench) printRace(setups []setup, runs [][]result, loads []string) error {

@@ -26,32 +26,44 @@ type fleet struct {
 	nodes  []*exec.Cmd // by member; 0 is the operator's
 }
 
-// starling builds the starling command of this tree, once.
+// starling returns the starling command of this tree.
 func (b *bench) starling(ctx context.Context) (string, error) {
-	self := filepath.Join(b.dir, "bin", "starling-command")
-	if _, err := os.Stat(self); err == nil {
-		return self, nil
-	}
-	build := exec.CommandContext(ctx, "go", "build", "-o", self, "./cmd/starling")
-	build.Dir = filepath.Join("..", "..")
-	if text, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build the command: %w\n%s", err, text)
-	}
-	return self, nil
+	return b.program(ctx, "starling", repository, "./cmd/starling")
 }
 
 // newFleet makes a swarm in which every robot runs release 1.0, by the command self. Uplinks
 // carry so many bytes per second.
 func (b *bench) newFleet(ctx context.Context, self string, robots int, uplink int64) (*fleet, error) {
-	dir, err := os.MkdirTemp(b.dir, "fleet-")
+	network, err := newNetnsNetwork(robots+1, uplink)
 	if err != nil {
 		return nil, err
 	}
-	f := &fleet{b: b, dir: dir, self: self, robots: robots}
-	if f.netns, err = newNetnsNetwork(robots+1, uplink); err != nil {
+	return b.newFleetOn(ctx, self, network)
+}
+
+// newFleetOn is newFleet on a network, which the fleet then owns.
+func (b *bench) newFleetOn(ctx context.Context, self string, network *netnsNetwork) (*fleet, error) {
+	f, err := b.newOperator(ctx, self, network)
+	if err != nil {
 		return nil, err
 	}
-	if err := f.found(ctx); err != nil {
+	if err = f.join(); err == nil {
+		_, err = f.watch(ctx, settled)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.close())
+	}
+	return f, nil
+}
+
+// newOperator makes a fleet whose robots have not started yet. The fleet owns the network.
+func (b *bench) newOperator(ctx context.Context, self string, network *netnsNetwork) (*fleet, error) {
+	dir, err := os.MkdirTemp(b.dir, "fleet-")
+	if err != nil {
+		return nil, errors.Join(err, network.close())
+	}
+	f := &fleet{b: b, dir: dir, self: self, robots: len(network.members) - 1, netns: network}
+	if err := f.bootstrap(ctx); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	return f, nil
@@ -75,12 +87,13 @@ func (f *fleet) socket(i int) string {
 	if i == 0 {
 		return filepath.Join(f.home(), "node", "api.sock")
 	}
-	return filepath.Join(f.robot(i), "state", "api.sock")
+	return filepath.Join(f.robot(i), "node", "api.sock")
 }
 
-// found starts all nodes, and waits until every robot runs release 1.0.
-func (f *fleet) found(ctx context.Context) error {
-	if _, err := f.run(ctx, "init", "orchard", "--dir", f.home(), "--profile", "lan", "--listen", f.netns.addr(0)+":0"); err != nil {
+// bootstrap starts the operator's node, ships release 1.0 and writes an invite. Nodes keep their
+// default settings.
+func (f *fleet) bootstrap(ctx context.Context) error {
+	if _, err := f.run(ctx, "init", "orchard", "--dir", f.home()); err != nil {
 		return err
 	}
 	if err := f.start(0, "agent", "--dir", f.home()); err != nil {
@@ -89,45 +102,55 @@ func (f *fleet) found(ctx context.Context) error {
 	if err := f.answers(ctx, 0); err != nil {
 		return err
 	}
-	if err := f.publish(ctx, "1.0", nil); err != nil {
+	src, err := f.source("1.0", nil)
+	if err != nil {
 		return err
 	}
-	invite := filepath.Join(f.dir, "invite")
-	if _, err := f.run(ctx, "invite", "--model", "m", "--uses", fmt.Sprint(f.robots), "-o", invite); err != nil {
+	if _, err := f.run(ctx, "ship", src, "--version", "1.0", "--yes"); err != nil {
 		return err
 	}
-	for i := 1; i <= f.robots; i++ {
-		config := fmt.Sprintf("dir: %q\nname: r%d\njoin: %q\nprofile: lan\nlisten: {gossip: \"%[4]s:0\", bulk: \"%[4]s:0\", control: \"%[4]s:0\"}\n"+
-			"components:\n  app:\n    grace: 1s\n    min_healthy: 1s\n", filepath.Join(f.robot(i), "state"), i, invite, f.netns.addr(i))
-		file := filepath.Join(f.robot(i), "robot.yaml")
-		if err := errors.Join(os.MkdirAll(f.robot(i), 0o700), os.WriteFile(file, []byte(config), 0o600)); err != nil {
-			return err
-		}
-		if err := f.start(i, "agent", "--config", file); err != nil {
-			return err
-		}
-	}
-	_, err := f.watch(ctx, func(all []*node.Status, _ time.Duration) bool {
-		return !slices.ContainsFunc(all[1:], func(s *node.Status) bool {
-			return s == nil || len(s.Here) == 0 || s.Here[0].Phase != "committed" || !s.Quorum.OK || s.Quorum.Leader == ""
-		})
-	})
+	_, err = f.run(ctx, "invite", "--uses", fmt.Sprint(f.robots), "-o", f.invite())
 	return err
 }
 
-// publish builds, signs and imports a release that brings the image, or nothing but a program
-// that sleeps if that is nil.
-func (f *fleet) publish(ctx context.Context, version string, im *image) error {
-	src, star := filepath.Join(f.dir, "src-"+version), filepath.Join(f.dir, version+".star")
+func (f *fleet) invite() string { return filepath.Join(f.dir, "invite.json") }
+
+// join starts all robots.
+func (f *fleet) join() error {
+	for i := 1; i <= f.robots; i++ {
+		if err := f.start(i, "join", f.invite(), "--dir", f.robot(i), "--name", fmt.Sprintf("r%d", i), "--run"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// settled reports whether every robot has committed its release and knows a leader.
+func settled(all []*node.Status, _ time.Duration) bool {
+	return !slices.ContainsFunc(all[1:], func(s *node.Status) bool {
+		return s == nil || len(s.Here) == 0 || s.Here[0].Phase != "committed" || !s.Quorum.OK || s.Quorum.Leader == ""
+	})
+}
+
+// source writes the directory of a release: a program that sleeps, and the image unless it is nil.
+func (f *fleet) source(version string, im *image) (string, error) {
+	src := filepath.Join(f.dir, "src-"+version)
 	err := errors.Join(os.MkdirAll(src, 0o755), os.WriteFile(filepath.Join(src, "run"), []byte("#!/bin/sh\nexec sleep 3600\n"), 0o755))
 	if im != nil {
 		err = errors.Join(err, os.Link(im.path, filepath.Join(src, "image")))
 	}
+	return src, err
+}
+
+// publish builds, signs and imports a release.
+func (f *fleet) publish(ctx context.Context, version string, im *image) error {
+	src, err := f.source(version, im)
 	if err != nil {
 		return err
 	}
+	star := filepath.Join(f.dir, version+".star")
 	for _, args := range [][]string{
-		{"release", "build", "--version", version, "--run", "run", "-o", star, "--variant", "all=" + src + ",model=m"},
+		{"release", "build", src, "--version", version, "-o", star},
 		{"release", "sign", star}, {"release", "import", star},
 	} {
 		if _, err := f.run(ctx, args...); err != nil {
@@ -171,8 +194,11 @@ func (f *fleet) start(i int, args ...string) error {
 	}
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
+	if err := cmd.Start(); err != nil {
+		return err
+	}
 	f.nodes = append(f.nodes, cmd)
-	return cmd.Start()
+	return nil
 }
 
 // answers waits until the node of member i says that it takes part.

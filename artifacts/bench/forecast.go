@@ -25,10 +25,40 @@ func (c forecast) name() string {
 	return fmt.Sprintf("%d-robots-%dmbit-%dmib-loss%d", c.robots, c.mbits, c.sizeMiB, c.lossPercent)
 }
 
+// latency is the one-way delay of the case's switch: a bridge, or the emulator if there is loss.
+func (c forecast) latency() time.Duration {
+	if c.lossPercent > 0 {
+		return 250 * time.Microsecond
+	}
+	return 50 * time.Microsecond
+}
+
+func (c forecast) network(ctx context.Context, b *bench, round int) (*netnsNetwork, error) {
+	if c.lossPercent > 0 {
+		return b.newEmulatedNetwork(ctx, c.robots+1, radioUplink(c.mbits), round)
+	}
+	w, err := newNetnsNetwork(c.robots+1, int64(c.mbits)*1e6/8*segment/(segment+headers))
+	if err != nil {
+		return nil, err
+	}
+	if err := w.onePacketEach(); err != nil {
+		return nil, errors.Join(err, w.close())
+	}
+	return w, nil
+}
+
+// lose sets the share of packets that every member loses. A bridge loses none.
+func (w *netnsNetwork) lose(percent int) error {
+	if w.emulator == nil && percent == 0 {
+		return nil
+	}
+	return w.emulator.set(link{Loss: float64(percent) / 100})
+}
+
 // forecastScenario is the fleet of newFleet, with the plan of rolloutStart.
 const forecastScenario = `name: %[8]s
 about: Robots on a switch, with limited uplinks.
-world: {links: [{from: all, to: all, rate: %[2]dMbit/s, loss: %[4]d%%, latency: 50us}]}
+world: {links: [{from: all, to: all, rate: %[2]dMbit/s, loss: %[4]d%%, latency: %[9]dus}]}
 fleet: [{name: r, count: %[1]d, device: {hash: %[7]dKiB, flash: 1GiB}}]
 operators: [{name: laptop, start: %[5]dms}]
 releases: [{version: "1.0", size: 1KiB}, {version: "1.1", size: %[3]dMiB}]
@@ -46,18 +76,23 @@ type phase struct {
 }
 
 func (b *bench) forecasts(ctx context.Context) error {
-	_, missing := exec.LookPath("iptables")
-	if err := errors.Join(canUseNetns(), missing); err != nil {
+	if err := canUseNetns(); err != nil {
 		return fmt.Errorf("%w: %w", errSkip, err)
 	}
-	var others []string
-	all := []forecast{{4, 20, 32, 0}, {4, 20, 32, 2}, {12, 20, 32, 0}, {12, 20, 32, 2}, {4, 100, 128, 0}}
-	for _, c := range all {
+	var all []benchCase
+	for _, c := range []forecast{{4, 20, 32, 0}, {4, 20, 32, 2}, {12, 20, 32, 0}, {12, 20, 32, 2}, {4, 100, 128, 0}} {
 		c.sizeMiB = max(1, c.sizeMiB/b.scale)
-		if b.only != "" && b.only != c.name() {
-			others = append(others, c.name())
-		} else if err := b.forecast(ctx, c); err != nil {
-			return err
+		all = append(all, benchCase{name: c.name(), run: func(b *bench, ctx context.Context) error { return b.forecast(ctx, c) }})
+	}
+	for _, c := range forecastLinkCases {
+		all = append(all, benchCase{name: c.name, run: c.forecast})
+	}
+	var others []string
+	for _, c := range all {
+		if b.only != "" && b.only != c.name {
+			others = append(others, c.name)
+		} else if err := c.run(b, ctx); err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
 	if len(others) == len(all) {
@@ -72,25 +107,35 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 	var runs [][]phase
 	var starts startTimes
 	var rates []float64
-	for range b.rounds {
-		r, err := b.round(ctx, c)
+	for round := range b.rounds {
+		r, err := b.round(ctx, c, round)
 		if err != nil {
 			return err
 		}
 		runs, rates = append(runs, r.phases), append(rates, r.readBack)
 		starts.decided, starts.fetching = append(starts.decided, r.decided...), append(starts.fetching, r.fetching...)
 	}
-	data, err := json.Marshal(map[string]any{"schema": "starling.measured/v1", "runs": runs, "starts": starts.fetching})
-	measured, scenario := filepath.Join(b.dir, "real.json"), filepath.Join(b.dir, "forecast.yaml")
+	scenario := filepath.Join(b.dir, "forecast.yaml")
 	start, rate := trimmedMean(starts.decided), median(rates)
-	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*start), beforeStart, int64(rate)>>10, c.name())
-	if err := errors.Join(err, os.WriteFile(measured, data, 0o644), os.WriteFile(scenario, text, 0o644)); err != nil {
+	text := fmt.Appendf(nil, forecastScenario, c.robots, c.mbits, c.sizeMiB, c.lossPercent, int(1000*start), beforeStart, int64(rate)>>10, c.name(), c.latency().Microseconds())
+	if err := os.WriteFile(scenario, text, 0o644); err != nil {
 		return err
 	}
 	fmt.Fprintf(b.out, "\ntold to netsim: start %.2f s, hash %.0f MiB/s\n", start, rate/(1<<20))
-	beside := exec.CommandContext(ctx, "go", "run", "./cmd/netsim", "beside", measured, "--scenario", scenario)
-	beside.Dir, beside.Stdout, beside.Stderr = filepath.Join("..", ".."), b.out, os.Stderr
-	return beside.Run()
+	return b.beside(ctx, scenario, runs, starts.fetching)
+}
+
+// beside has netsim print its prediction for a scenario next to the measured runs.
+func (b *bench) beside(ctx context.Context, scenario string, runs [][]phase, starts []float64) error {
+	netsim, unbuilt := b.program(ctx, "netsim", repository, "./cmd/netsim")
+	data, err := json.Marshal(map[string]any{"schema": "starling.measured/v1", "runs": runs, "starts": starts})
+	measured := filepath.Join(b.dir, "real.json")
+	if err := errors.Join(unbuilt, err, os.WriteFile(measured, data, 0o644)); err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, netsim, "beside", measured, "--scenario", scenario)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = repository, b.out, os.Stderr
+	return cmd.Run()
 }
 
 // trimmedMean leaves out the shortest and the longest tenth, as netsim beside does with the starts that it checks.
@@ -122,7 +167,7 @@ type forecastRound struct {
 }
 
 // round has a new fleet roll a release out, and then times the disk and starts.
-func (b *bench) round(ctx context.Context, c forecast) (r forecastRound, err error) {
+func (b *bench) round(ctx context.Context, c forecast, round int) (r forecastRound, err error) {
 	self, unbuilt := b.starling(ctx)
 	im, err := b.image(c.sizeMiB)
 	if err := errors.Join(unbuilt, err); err != nil {
@@ -130,13 +175,17 @@ func (b *bench) round(ctx context.Context, c forecast) (r forecastRound, err err
 	}
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
-	f, err := b.newFleet(ctx, self, c.robots, int64(c.mbits)*1e6/8*segment/(segment+headers))
+	network, err := c.network(ctx, b, round)
+	if err != nil {
+		return r, err
+	}
+	f, err := b.newFleetOn(ctx, self, network)
 	if err != nil {
 		return r, err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
 	const version = "1.1"
-	if err := errors.Join(f.netns.onePacketEach(), f.netns.lose(c.lossPercent), f.publish(ctx, version, im)); err != nil {
+	if err := errors.Join(f.netns.lose(c.lossPercent), f.publish(ctx, version, im)); err != nil {
 		return r, err
 	}
 	if err := b.settle(); err != nil {

@@ -4,6 +4,7 @@
 //	go run .                        every case, with the systems that are installed
 //	go run . -n 5 uplinks-4         one case, medians of five rounds
 //	go run . -systems starling,torrent -scale 8 unlimited
+//	go run . 'link-*'               whole nodes on links with delay, loss and fades
 //	go run . -list
 //
 // Each member of a swarm is a process of its own, so that its processor time and its
@@ -11,6 +12,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -18,9 +20,11 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path"
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -40,14 +44,20 @@ type bench struct {
 	// older and newer are two versions of a tree for the case "delta"; both empty: pairs
 	// that the harness makes.
 	older, newer string
-	// command is another build of the starling command for the cases "rollout-…"; empty is none.
+	// command is another build of the starling command, to compare whole nodes; empty is none.
 	command string
+	// bin holds the programs that the cases run. Missing programs are built.
+	bin string
+	// limit ends a transfer on a bad link.
+	limit time.Duration
+	// seed is the emulator's seed in the first round; each further round adds one.
+	seed uint64
 	// only is the name of the one rollout that the case "forecast" does; empty is all.
 	only string
 }
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := command(ctx, os.Args[1:], os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -61,12 +71,15 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	flags.IntVar(&b.rounds, "n", 3, "rounds; the systems take turns in each")
 	flags.IntVar(&b.scale, "scale", 1, "divide the sizes of all images by this, to try things out")
 	flags.BoolVar(&b.own, "own", false, "limit uplinks by the systems' own means instead of the kernel's; those without are left out")
-	names := flags.String("systems", "", "the systems to compare, by comma; none is all that are installed")
+	names := flags.String("systems", "", "comma-separated systems to compare, such as nodes,aria2 (default depends on the case)")
 	dir := flags.String("dir", "", "where images and disks are; none is the system's temporary directory")
 	flags.StringVar(&b.profiles, "profiles", "", "a directory where members in Go leave profiles of their processor time, those of the last round")
 	flags.StringVar(&b.older, "old", "", "a directory: the old version of a pair of your own for the case delta")
 	flags.StringVar(&b.newer, "new", "", "the new version")
-	flags.StringVar(&b.command, "command", "", "another build of the starling command, which takes turns with this one in the cases rollout-*")
+	flags.StringVar(&b.command, "command", "", "another build of the starling command, which takes turns with this one in the cases rollout-*, link-*, neighbour* and shared-channel")
+	flags.StringVar(&b.bin, "bin", "", "a directory that keeps built programs between runs; programs found there are not rebuilt")
+	flags.DurationVar(&b.limit, "limit", runLimit, "stop a transfer on a bad link after this time, and report the share it reached")
+	flags.Uint64Var(&b.seed, "seed", 1, "seed of the link emulator in the first round")
 	flags.StringVar(&b.only, "only", "", "one rollout of the case forecast, by the name that it prints")
 	list := flags.Bool("list", false, "list the cases")
 	if err := flags.Parse(args); err != nil {
@@ -74,15 +87,20 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	}
 	if *list {
 		for _, c := range cases {
-			fmt.Fprintf(out, "%-16s %s\n", c.name, c.about)
+			fmt.Fprintf(out, "%-22s %s\n", c.name, c.about)
 		}
 		return nil
 	}
 	if *names != "" {
 		b.picked = strings.Split(*names, ",")
 	}
-	if b.rounds < 1 || b.scale < 1 {
-		return errors.New("-n and -scale are 1 or more")
+	for _, name := range b.picked {
+		if _, err := find(name); err != nil && name != nodes.name {
+			return err
+		}
+	}
+	if b.rounds < 1 || b.scale < 1 || b.limit <= 0 {
+		return errors.New("-n, -scale and -limit must be above zero")
 	}
 	if b.profiles != "" {
 		if err := os.MkdirAll(b.profiles, 0o755); err != nil {
@@ -105,6 +123,9 @@ func (b *bench) run(ctx context.Context, dir string, names []string) (err error)
 		return err
 	}
 	defer func() { err = errors.Join(err, removeAll(b.dir)) }()
+	if b.bin, err = filepath.Abs(cmp.Or(b.bin, filepath.Join(b.dir, "bin"))); err != nil {
+		return err
+	}
 	fmt.Fprintf(b.out, "%s %s/%s, %d processors, %s\n", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), time.Now().UTC().Format(time.DateTime))
 	for _, c := range chosen {
 		fmt.Fprintf(b.out, "\n%s: %s (load %s)\n", c.name, c.about, load())
@@ -118,7 +139,7 @@ func (b *bench) run(ctx context.Context, dir string, names []string) (err error)
 	return nil
 }
 
-// choose returns the cases of these names.
+// choose returns the cases that match these names or patterns, such as link-*.
 func choose(names []string) ([]benchCase, error) {
 	if len(names) == 0 {
 		return cases, nil
@@ -127,7 +148,11 @@ func choose(names []string) ([]benchCase, error) {
 	for _, n := range names {
 		found := false
 		for _, c := range cases {
-			if c.name == n {
+			match, err := path.Match(n, c.name)
+			if err != nil {
+				return nil, fmt.Errorf("case %q: %w", n, err)
+			}
+			if match {
 				out, found = append(out, c), true
 			}
 		}

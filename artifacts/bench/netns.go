@@ -6,19 +6,23 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 )
 
-// A netnsNetwork is a network of its own for each member: a name space, a virtual
-// Ethernet cable to a common switch, and, for a limited uplink, the kernel's token
-// bucket on the member's end (tc tbf). All systems are limited in this one way, without
-// their knowledge, and what a member sends is what the kernel counts.
+// A netnsNetwork gives each member a network namespace, joins them by a switch, and limits each
+// uplink with the kernel's token bucket (tc tbf). All systems are limited in this one way, without
+// their knowledge, and the kernel counts what a member sends. The switch is a bridge or an emulator.
 type netnsNetwork struct {
-	bridge      string
-	members     []string // name spaces
-	lossPercent int
+	bridge   string    // the namespace of the switch
+	members  []string  // namespaces
+	emulator *emulator // nil with a bridge
 }
 
 const (
@@ -26,8 +30,10 @@ const (
 	headers, segment = 66, 1448
 	// bucketBytes is the token bucket's depth: one offloaded packet and a half.
 	bucketBytes = 96 << 10
-	// queueMillis is how long a packet may wait in the bucket before it is dropped.
-	queueMillis = 50
+	// defaultQueue is how long a packet may wait in the bucket before it is dropped.
+	defaultQueue = 50 * time.Millisecond
+	// subnet is the prefix of the members' addresses.
+	subnet = "10.231.0."
 )
 
 // errNoNetns says why there cannot be name spaces here.
@@ -45,33 +51,84 @@ func canUseNetns() error {
 	return nil
 }
 
-// newNetnsNetwork connects n members whose uplinks carry bytesPerSec of payload; zero
-// is no limit. Downlinks have none.
+// newNetnsNetwork connects n members by a bridge. Uplinks carry bytesPerSec of payload; zero is no
+// limit. Downlinks have no limit.
 func newNetnsNetwork(n int, bytesPerSec int64) (*netnsNetwork, error) {
-	if err := canUseNetns(); err != nil {
+	w, err := newNamespaces(n)
+	if err != nil {
 		return nil, err
 	}
-	w := &netnsNetwork{bridge: fmt.Sprintf("stl%d", os.Getpid())}
-	err := run("ip netns add "+w.bridge, "ip -n "+w.bridge+" link add br0 type bridge", "ip -n "+w.bridge+" link set br0 up")
+	err = run("ip -n "+w.bridge+" link add br0 type bridge", "ip -n "+w.bridge+" link set br0 up")
 	for i := 0; i < n && err == nil; i++ {
-		ns := fmt.Sprintf("%sm%d", w.bridge, i)
-		w.members = append(w.members, ns)
 		err = run(
-			"ip netns add "+ns,
-			fmt.Sprintf("ip -n %s link add v%d type veth peer name eth0 netns %s", w.bridge, i, ns),
+			fmt.Sprintf("ip -n %s link add v%d type veth peer name eth0 netns %s", w.bridge, i, w.members[i]),
 			fmt.Sprintf("ip -n %s link set v%d master br0 up", w.bridge, i),
-			fmt.Sprintf("ip -n %s addr add %s/24 dev eth0", ns, w.addr(i)),
-			"ip -n "+ns+" link set lo up", "ip -n "+ns+" link set eth0 up",
 		)
-		if err == nil && bytesPerSec > 0 {
-			bits := 8 * bytesPerSec * (segment + headers) / segment
-			err = run(fmt.Sprintf("tc -n %s qdisc add dev eth0 root tbf rate %dbit burst %d latency %dms", ns, bits, bucketBytes, queueMillis))
-		}
+	}
+	if err == nil {
+		err = w.configure(uplink{bitsPerSec: 8 * bytesPerSec * (segment + headers) / segment, bucketBytes: bucketBytes, queue: defaultQueue})
 	}
 	if err != nil {
 		return nil, errors.Join(err, w.close())
 	}
 	return w, nil
+}
+
+// newNamespaces creates the namespaces of the switch and of n members.
+func newNamespaces(n int) (*netnsNetwork, error) {
+	if err := canUseNetns(); err != nil {
+		return nil, err
+	}
+	w := &netnsNetwork{bridge: fmt.Sprintf("stl%d", os.Getpid())}
+	if err := run("ip netns add " + w.bridge); err != nil {
+		return nil, err
+	}
+	for i := range n {
+		ns := fmt.Sprintf("%sm%d", w.bridge, i)
+		if err := run("ip netns add " + ns); err != nil {
+			return nil, errors.Join(err, w.close())
+		}
+		w.members = append(w.members, ns)
+	}
+	return w, nil
+}
+
+// An uplink is the configuration of a member's interface.
+type uplink struct {
+	bitsPerSec  int64 // headers included; zero is no limit
+	bucketBytes int
+	queue       time.Duration // the longest wait in the bucket; later packets are dropped
+	refuseBBR   bool
+}
+
+// configure gives each member's eth0 an address, routes and a rate.
+//
+// The route makes cubic the default congestion control, as on Debian, Ubuntu and Raspberry Pi OS,
+// whatever this host uses. A locked route also makes the kernel refuse TCP_CONGESTION on connected
+// sockets, with the same error as a host that does not allow BBR.
+func (w *netnsNetwork) configure(u uplink) error {
+	congestion := "congctl cubic"
+	if u.refuseBBR {
+		congestion = "congctl lock cubic"
+	}
+	for i, ns := range w.members {
+		ip := "ip -n " + ns + " "
+		commands := []string{
+			ip + "link set lo up",
+			ip + "link set eth0 addrgenmode none up", // no IPv6, which would bypass the route
+			ip + "addr add " + w.addr(i) + "/24 brd + dev eth0 noprefixroute",
+			ip + "route add " + subnet + "0/24 dev eth0 src " + w.addr(i) + " " + congestion,
+			ip + "route add default dev eth0",
+		}
+		if u.bitsPerSec > 0 {
+			commands = append(commands, fmt.Sprintf("tc -n %s qdisc add dev eth0 root tbf rate %dbit burst %d latency %dms",
+				ns, u.bitsPerSec, u.bucketBytes, u.queue.Milliseconds()))
+		}
+		if err := run(commands...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // onePacketEach has every packet leave and arrive by itself, as on a radio. Virtual cables else
@@ -85,24 +142,39 @@ func (w *netnsNetwork) onePacketEach() error {
 	return nil
 }
 
-// lose has every member lose a share of the packets that come to it from now on. Their senders are not told.
-func (w *netnsNetwork) lose(percent int) error {
-	if percent == w.lossPercent {
-		return nil
-	}
-	w.lossPercent = percent
-	for _, ns := range w.members {
-		if err := run("ip netns exec "+ns+" iptables -t raw -F PREROUTING", fmt.Sprintf("ip netns exec %s iptables -t raw -A PREROUTING -i eth0 -m statistic --mode random --probability %g -j DROP", ns, float64(percent)/100)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (w *netnsNetwork) addr(i int) string { return fmt.Sprintf("10.231.0.%d", i+1) }
+func (w *netnsNetwork) addr(i int) string { return subnet + strconv.Itoa(i+1) }
 
 // prefix is the command that runs a command at member i.
 func (w *netnsNetwork) prefix(i int) []string { return []string{"ip", "netns", "exec", w.members[i]} }
+
+// inside calls f on a thread in the namespace of member i. Sockets that f opens stay there.
+func (w *netnsNetwork) inside(i int, f func() error) error {
+	var g errgroup.Group
+	g.Go(func() error {
+		runtime.LockOSThread()
+		home, err := os.Open("/proc/thread-self/ns/net")
+		if err != nil {
+			return err
+		}
+		defer home.Close()
+		member, err := os.Open("/run/netns/" + w.members[i])
+		if err != nil {
+			return err
+		}
+		defer member.Close()
+		if err := unix.Setns(int(member.Fd()), unix.CLONE_NEWNET); err != nil {
+			return err
+		}
+		failed := f()
+		// The thread must survive: it may have started nodes, which die with it (Pdeathsig).
+		if err := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); err != nil {
+			return errors.Join(failed, err) // still locked, so no other goroutine gets the thread
+		}
+		runtime.UnlockOSThread()
+		return failed
+	})
+	return g.Wait()
+}
 
 // sent is what member i has put on its wire, headers included.
 func (w *netnsNetwork) sent(i int) (int64, error) {
@@ -123,6 +195,9 @@ func (w *netnsNetwork) sent(i int) (int64, error) {
 // everything.
 func (w *netnsNetwork) close() error {
 	var errs []error
+	if w.emulator != nil {
+		errs = append(errs, w.emulator.stop())
+	}
 	for _, ns := range append(w.members, w.bridge) {
 		pids, err := exec.Command("ip", "netns", "pids", ns).Output()
 		errs = append(errs, err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -21,6 +22,32 @@ import (
 // nodes is the system that is a fleet of whole nodes, otherNodes one of bench.command.
 var nodes, otherNodes = system{name: "nodes"}, system{name: "nodes, other build"}
 
+func (s system) wholeNodes() bool { return s.name == nodes.name || s.name == otherNodes.name }
+
+// contenders are the systems of a case with whole nodes: those of -systems, or else nodes and the
+// given rivals. -command adds the other build.
+func (b *bench) contenders(rivals ...string) (all []system) {
+	picked := b.picked
+	if len(picked) == 0 {
+		picked = append(rivals, nodes.name)
+	}
+	if slices.Contains(picked, nodes.name) {
+		all = append(all, nodes)
+	}
+	if b.command != "" {
+		all = append(all, otherNodes)
+	}
+	return append(all, b.systems(picked, true)...)
+}
+
+// commandOf returns the starling command of nodes or otherNodes.
+func (b *bench) commandOf(ctx context.Context, s system) (string, error) {
+	if s.name == otherNodes.name {
+		return filepath.Abs(b.command)
+	}
+	return b.starling(ctx)
+}
+
 // rollouts compares whole nodes with aria2, or with the systems that were picked. Uplinks
 // carry so many Mbit/s, headers included.
 func rollouts(sizeMiB, robots int, mbits float64) func(*bench, context.Context) error {
@@ -32,16 +59,10 @@ func rollouts(sizeMiB, robots int, mbits float64) func(*bench, context.Context) 
 		if err != nil {
 			return err
 		}
-		s := setup{system: nodes, image: im, fetchers: robots, onePacketEach: true, uplink: int64(mbits * 1e6 / 8 * segment / (segment + headers))}
-		setups := []setup{s}
-		if b.command != "" {
-			s.system = otherNodes
+		s := setup{image: im, fetchers: robots, onePacketEach: true, uplink: int64(mbits * 1e6 / 8 * segment / (segment + headers))}
+		var setups []setup
+		for _, s.system = range b.contenders("aria2") {
 			setups = append(setups, s)
-		}
-		for _, s.system = range b.systems(true) {
-			if len(b.picked) > 0 || s.system.name == "aria2" {
-				setups = append(setups, s)
-			}
 		}
 		return b.takeTurns(ctx, setups)
 	}
@@ -50,10 +71,7 @@ func rollouts(sizeMiB, robots int, mbits float64) func(*bench, context.Context) 
 // measureNodes has a new fleet bring one release to all robots. All that the nodes and the
 // command use until then counts.
 func (b *bench) measureNodes(ctx context.Context, s setup) (r result, err error) {
-	self, err := b.starling(ctx)
-	if s.system.name == otherNodes.name {
-		self, err = filepath.Abs(b.command)
-	}
+	self, err := b.commandOf(ctx, s.system)
 	if err != nil {
 		return result{}, err
 	}
@@ -129,12 +147,14 @@ func (f *fleet) cpuSeconds() (sum float64) {
 	return sum
 }
 
-// check compares what all robots have fetched with what was released: it lies in the slot beside
-// the one of the first release.
+// slot is where robot i stores the second release.
+func (f *fleet) slot(i int) string { return filepath.Join(f.robot(i), "node", "slots", "app", "b") }
+
+// check compares what all robots have fetched with what was released.
 func (f *fleet) check(im *image) error {
 	var errs []error
 	for i := 1; i <= f.robots; i++ {
-		errs = append(errs, im.check(filepath.Join(f.robot(i), "state", "slots", "app", "b")))
+		errs = append(errs, im.check(f.slot(i)))
 	}
 	return errors.Join(errs...)
 }

@@ -25,6 +25,8 @@ type setup struct {
 	own           bool
 	separateNetns bool // a name space for each member, though its uplink has no limit
 	onePacketEach bool // see netnsNetwork
+	// network replaces the bridge that uplink asks for. The swarm owns it.
+	network *netnsNetwork
 	// options are those of one member, added to the system's. Nil is none.
 	options func(member int) map[string]string
 }
@@ -56,15 +58,12 @@ type swarm struct {
 
 // newSwarm starts all members, and tells each of all others.
 func (b *bench) newSwarm(ctx context.Context, s setup) (*swarm, error) {
-	argv, err := b.argv(ctx, s.system)
-	if err != nil {
-		return nil, err
-	}
+	argv, unbuilt := b.argv(ctx, s.system)
 	dir, err := os.MkdirTemp(b.dir, "swarm-")
-	if err != nil {
-		return nil, err
+	w := &swarm{setup: s, dir: dir, argv: argv, netns: s.network, profiles: b.profiles, prepare: b.settle, children: make([]*child, s.fetchers+1)}
+	if err := errors.Join(unbuilt, err); err != nil {
+		return nil, errors.Join(err, w.close())
 	}
-	w := &swarm{setup: s, dir: dir, argv: argv, profiles: b.profiles, prepare: b.settle, children: make([]*child, s.fetchers+1)}
 	if err := w.open(ctx); err != nil {
 		return nil, errors.Join(err, w.close())
 	}
@@ -72,7 +71,7 @@ func (b *bench) newSwarm(ctx context.Context, s setup) (*swarm, error) {
 }
 
 func (w *swarm) open(ctx context.Context) (err error) {
-	if w.uplink > 0 && !w.own || w.separateNetns {
+	if w.netns == nil && (w.uplink > 0 && !w.own || w.separateNetns) {
 		if w.netns, err = newNetnsNetwork(w.fetchers+1, w.uplink); err != nil {
 			return err
 		}

@@ -63,14 +63,24 @@ func (b *bench) argv(ctx context.Context, s system) ([]string, error) {
 		path, err := filepath.Abs(filepath.Join("peers", s.script))
 		return []string{python, path}, err
 	}
-	out := filepath.Join(b.dir, "bin", s.pkg)
-	if _, err := os.Stat(out); err == nil {
-		return []string{out}, nil
+	member, err := b.program(ctx, "member-"+s.pkg, ".", "./peers/"+s.pkg)
+	return []string{member}, err
+}
+
+// repository is the root of Starling's module, seen from the benchmark's directory.
+const repository = "../.."
+
+// program returns the path of a program in b.bin. If it is missing, it is built from a package of
+// the module in dir.
+func (b *bench) program(ctx context.Context, name, dir, pkg string) (string, error) {
+	path := filepath.Join(b.bin, name)
+	if _, err := os.Stat(path); err == nil {
+		return path, nil
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", out, "./peers/"+s.pkg)
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if text, err := cmd.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("build the member of %s (the harness must run in artifacts/bench): %w\n%s", s.name, err, text)
+	build := exec.CommandContext(ctx, "go", "build", "-o", path, pkg)
+	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	if text, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build %s (the benchmark must run in artifacts/bench): %w\n%s", pkg, err, text)
 	}
-	return []string{out}, nil
+	return path, nil
 }

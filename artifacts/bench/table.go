@@ -23,15 +23,18 @@ func median(values []float64) float64 {
 	return s[len(s)/2]
 }
 
+// medianOf is the median of one figure of several runs.
+func medianOf[R any](runs []R, figure func(R) float64) float64 {
+	var values []float64
+	for _, r := range runs {
+		values = append(values, figure(r))
+	}
+	return median(values)
+}
+
 // medians of each figure of several runs.
 func medians(runs []result) result {
-	of := func(field func(result) float64) float64 {
-		var v []float64
-		for _, r := range runs {
-			v = append(v, field(r))
-		}
-		return median(v)
-	}
+	of := func(figure func(result) float64) float64 { return medianOf(runs, figure) }
 	return result{
 		seconds:       of(func(r result) float64 { return r.seconds }),
 		ratio:         of(func(r result) float64 { return r.ratio }),

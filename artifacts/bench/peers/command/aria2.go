@@ -92,12 +92,12 @@ func until(ctx context.Context, so func() bool) error {
 	return nil
 }
 
-func (a *aria2) sent(*program) int64 {
+func (a *aria2) transferred() (sent, received int64) {
 	s, err := a.status()
 	if err != nil {
-		return -1
+		return -1, -1
 	}
-	return int64(s.Uploaded)
+	return int64(s.Uploaded), int64(s.Completed)
 }
 
 type status struct{ Total, Completed, Uploaded int }

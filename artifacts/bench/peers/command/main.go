@@ -22,8 +22,8 @@ type tool interface {
 	serve(p *program) (addr string, err error)
 	// fetch runs what a fetcher runs, until the file is here.
 	fetch(ctx context.Context, p *program, seed peer.Address) error
-	// sent is what this member has sent of the file; -1 is not known.
-	sent(p *program) int64
+	// transferred returns the bytes of the file that this member has sent and received; -1 is not known.
+	transferred() (sent, received int64)
 }
 
 type program struct {
@@ -88,7 +88,8 @@ func (p *program) run(name string, args ...string) (*exec.Cmd, error) {
 
 // Stats implements peer.System. The programs started are counted, this one is not.
 func (p *program) Stats() (peer.Stats, error) {
-	s := peer.Stats{SentBytes: p.tool.sent(p), ReceivedBytes: -1, CPUSeconds: -p.before}
+	s := peer.Stats{CPUSeconds: -p.before}
+	s.SentBytes, s.ReceivedBytes = p.tool.transferred()
 	for _, cmd := range p.procs {
 		s.PeakRSSBytes = max(s.PeakRSSBytes, peer.PeakRSS(fmt.Sprint(cmd.Process.Pid)))
 	}

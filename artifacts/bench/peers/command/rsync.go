@@ -44,7 +44,7 @@ func (rsync) fetch(_ context.Context, p *program, seed peer.Address) error {
 }
 
 // sent is not told by rsync: it is the file, as often as it was fetched.
-func (rsync) sent(*program) int64 { return -1 }
+func (rsync) transferred() (sent, received int64) { return -1, -1 }
 
 // freePort asks the kernel for a port that a program can be told to use.
 func freePort(host string) (string, error) {

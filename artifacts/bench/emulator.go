@@ -1,0 +1,113 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"time"
+)
+
+// A link is linkemu.Link, which this module cannot import: see cmd/internal/linkemu.
+type link struct {
+	Delay, Jitter      time.Duration // one way
+	Loss, Burst        float64       // share of the packets; mean number lost in a row
+	FadeEvery, FadeFor time.Duration
+	ChannelRate        float64 // bits per second
+}
+
+// calm is the link without loss and fades.
+func (l link) calm() link {
+	return link{Delay: l.Delay, Jitter: l.Jitter, ChannelRate: l.ChannelRate}
+}
+
+// delivered is the long-run share of the packets that arrive.
+func (l link) delivered() float64 {
+	share := 1 - l.Loss
+	if l.FadeEvery > 0 {
+		share *= 1 - float64(l.FadeFor)/float64(l.FadeEvery)
+	}
+	return share
+}
+
+// radioUplink is an uplink of so many Mbit/s that allows only short bursts above its rate.
+func radioUplink(mbits int) uplink {
+	return uplink{bitsPerSec: int64(mbits) * 1e6, bucketBytes: 16 << 10, queue: defaultQueue}
+}
+
+// newEmulatedNetwork connects n members by the link emulator. The link is perfect until it is set.
+// All systems get the same seed in the same round, and therefore the same fades.
+func (b *bench) newEmulatedNetwork(ctx context.Context, n int, u uplink, round int) (*netnsNetwork, error) {
+	program, err := b.program(ctx, "linkemud", repository, "./cmd/internal/linkemu/linkemud")
+	if err != nil {
+		return nil, err
+	}
+	w, err := newNamespaces(n)
+	if err != nil {
+		return nil, err
+	}
+	w.emulator, err = startEmulator(program, w.bridge, n, b.seed+uint64(round))
+	for i := 0; i < n && err == nil; i++ {
+		err = run(fmt.Sprintf("ip -n %s link set tap%d netns %s name eth0", w.bridge, i, w.members[i]))
+	}
+	if err == nil {
+		err = w.configure(u)
+	}
+	if err != nil {
+		return nil, errors.Join(err, w.close())
+	}
+	return w, nil
+}
+
+// An emulator is a running linkemud.
+type emulator struct {
+	cmd *exec.Cmd
+	in  io.WriteCloser
+	out *bufio.Reader
+}
+
+// startEmulator returns when the devices tap0, tap1, … exist in the namespace. The emulator has a
+// high priority, so that busy members do not add delay to the link.
+func startEmulator(program, namespace string, ports int, seed uint64) (*emulator, error) {
+	cmd := exec.Command("ip", "netns", "exec", namespace, "nice", "-n", "-15", program, "-ports", fmt.Sprint(ports), "-seed", fmt.Sprint(seed))
+	cmd.Stderr = os.Stderr
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, fmt.Errorf("start the link emulator: %w", err)
+	}
+	e := &emulator{cmd: cmd, in: in, out: bufio.NewReader(out)}
+	if _, err := e.out.ReadString('\n'); err != nil {
+		return nil, fmt.Errorf("start the link emulator, which needs /dev/net/tun: %w", errors.Join(err, e.stop()))
+	}
+	return e, nil
+}
+
+// set returns when the link is in force.
+func (e *emulator) set(l link) error {
+	err := json.NewEncoder(e.in).Encode(l)
+	if err == nil {
+		_, err = e.out.ReadString('\n')
+	}
+	if err != nil {
+		return fmt.Errorf("set the emulated link: %w", err)
+	}
+	return nil
+}
+
+func (e *emulator) stop() error {
+	if err := errors.Join(e.in.Close(), e.cmd.Wait()); err != nil {
+		return fmt.Errorf("stop the link emulator: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,249 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+)
+
+// A linkCase is a transfer from one laptop to linkRobots robots over an emulated link.
+type linkCase struct {
+	name, about string
+	uplink      uplink
+	link        link
+	sizeMiB     int
+	// canary ends the transfer at the first robot, which downloads alone.
+	canary bool
+	// aim is the target time as a multiple of the best possible; zero is none.
+	aim    float64
+	rivals []string
+	// neighbour sends a UDP stream from a robot before and during the transfer.
+	neighbour bool
+	// stability polls all nodes for suspected members and leader changes during the transfer.
+	stability bool
+}
+
+const (
+	linkRobots = 4
+	// leadIn is how long the impairments are in force before a transfer starts.
+	leadIn = 5 * time.Second
+	// A rival that needs more than slowRival times the best possible time gets only one round.
+	slowRival = 4
+)
+
+const ms = time.Millisecond
+
+var bitTorrents = []string{"aria2", "libtorrent"}
+
+var (
+	delayCase = linkCase{
+		name: "link-delay", about: "32 MiB, 20 Mbit/s, 60 ms round trip", aim: 1.2, rivals: bitTorrents,
+		sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: 30 * ms},
+	}
+	lossCase = linkCase{
+		name: "link-loss", about: "32 MiB, 20 Mbit/s, 60 ms round trip, 2 % loss", aim: 1.25, rivals: bitTorrents,
+		sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: 30 * ms, Loss: 0.02},
+	}
+	burstsCase = linkCase{
+		name: "link-bursts", about: "32 MiB, 20 Mbit/s, 70 ms round trip, 10 % loss in bursts", aim: 1.4, rivals: bitTorrents,
+		sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: 30 * ms, Jitter: 10 * ms, Loss: 0.1, Burst: 3},
+	}
+	canaryCase = linkCase{
+		name: "link-canary", about: "16 MiB to one canary, 5 Mbit/s, 250 ms round trip, 15 % loss in bursts", aim: 1.6, rivals: bitTorrents,
+		sizeMiB: 16, uplink: radioUplink(5), link: link{Delay: 100 * ms, Jitter: 50 * ms, Loss: 0.15, Burst: 3}, canary: true,
+	}
+	fadesCase = linkCase{
+		name: "link-fades", about: "64 MiB, 20 Mbit/s, each robot unreachable for 5 s in every 20 s", aim: 1.5, rivals: bitTorrents,
+		sizeMiB: 64, uplink: radioUplink(20), link: link{Delay: 5 * ms, FadeEvery: 20 * time.Second, FadeFor: 5 * time.Second},
+	}
+	sharedCase = linkCase{
+		name: "shared-channel", about: "8 MiB, one channel of 10 Mbit/s, 2 % loss: are members suspected, does the leader change?",
+		sizeMiB: 8, uplink: radioUplink(20), link: link{Delay: 5 * ms, Loss: 0.02, ChannelRate: 10e6}, stability: true,
+	}
+)
+
+// badLinkCases lists the cases that use the link emulator.
+func badLinkCases() (all []benchCase) {
+	add := func(cases ...linkCase) {
+		for _, c := range cases {
+			all = append(all, benchCase{c.name, c.about, c.run})
+		}
+	}
+	add(delayCase, lossCase, burstsCase, canaryCase, fadesCase)
+	all = append(all, benchCase{"link-first-start", "4 robots join and run their first release, with the fades of link-fades", (*bench).firstStart})
+	add(lossCase.withoutBBR(2), burstsCase.withoutBBR(4), canaryCase.withoutBBR(5))
+	for _, c := range []linkCase{neighbourCase("neighbour", 0), neighbourCase("neighbour-delay", 30*ms), sharedCase} {
+		add(c, c.withoutBBR(0))
+	}
+	return all
+}
+
+// withoutBBR is the case on hosts that refuse BBR. The rivals use cubic anyway, so they are left out.
+func (c linkCase) withoutBBR(aim float64) linkCase {
+	c.about, c.name = c.name+" with BBR refused", c.name+"-nobbr"
+	c.uplink.refuseBBR, c.aim, c.rivals = true, aim, nil
+	return c
+}
+
+// receivers is how many robots must have the image.
+func (c linkCase) receivers() int {
+	if c.canary {
+		return 1
+	}
+	return linkRobots
+}
+
+// best is the best possible time in seconds: the image once over one uplink, counting headers and
+// lost packets. A shared channel must carry the image once for each receiver.
+func (c linkCase) best(sizeBytes int64) float64 {
+	bits := 8 * float64(sizeBytes) * (segment + headers) / segment / c.link.delivered()
+	seconds := bits / float64(c.uplink.bitsPerSec)
+	if c.link.ChannelRate > 0 {
+		seconds = max(seconds, float64(c.receivers())*bits/c.link.ChannelRate)
+	}
+	return seconds
+}
+
+// A linkResult is the outcome of one round.
+type linkResult struct {
+	transferred
+	seconds        float64 // +Inf if the time limit ended the transfer
+	before, during streamQuality
+}
+
+func (c linkCase) run(b *bench, ctx context.Context) error {
+	if err := canUseNetns(); err != nil {
+		return fmt.Errorf("%w: %w", errSkip, err)
+	}
+	im, err := b.image(max(1, c.sizeMiB/b.scale))
+	if err != nil {
+		return err
+	}
+	best := c.best(im.size)
+	systems := b.contenders(c.rivals...)
+	runs := make([][]linkResult, len(systems))
+	for round := range b.rounds {
+		for i, s := range systems {
+			if round > 0 && !s.wholeNodes() && runs[i][0].seconds > slowRival*best {
+				continue
+			}
+			r, err := c.round(ctx, b, s, im, round)
+			if err != nil {
+				return fmt.Errorf("%s: %w", s.name, err)
+			}
+			runs[i] = append(runs[i], r)
+		}
+	}
+	return c.print(b, systems, runs, im)
+}
+
+// round measures one transfer by one system.
+func (c linkCase) round(ctx context.Context, b *bench, s system, im *image, round int) (r linkResult, err error) {
+	t, err := c.prepare(ctx, b, s, im, round)
+	if err != nil {
+		return r, err
+	}
+	defer func() { err = errors.Join(err, t.close()) }()
+	var stream *udpStream
+	if c.neighbour {
+		if stream, err = startStream(t.network(), 1, 0); err != nil {
+			return r, err
+		}
+	}
+	err = c.impair(ctx, t.network())
+	began := time.Now()
+	if err == nil {
+		r.transferred, err = t.run(ctx, b.limit)
+	}
+	if stream != nil {
+		packets, failed := stream.stop()
+		err = errors.Join(err, failed)
+		r.before, r.during = quality(packets, time.Time{}, began), quality(packets, began, began.Add(r.took))
+	}
+	r.seconds = r.took.Seconds()
+	if r.timedOut {
+		r.seconds = math.Inf(1)
+	}
+	return r, err
+}
+
+// impair turns loss and fades on, and waits for leadIn.
+func (c linkCase) impair(ctx context.Context, w *netnsNetwork) error {
+	if err := w.emulator.set(c.link); err != nil {
+		return err
+	}
+	select {
+	case <-time.After(leadIn):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (c linkCase) print(b *bench, systems []system, runs [][]linkResult, im *image) error {
+	best := c.best(im.size)
+	b.say("best possible: %.1f s", best)
+	var t table
+	t.add("system", "time", "x best", "aim", "CPU s/GiB", "all rounds")
+	for i, s := range systems {
+		seconds := medianOf(runs[i], func(r linkResult) float64 { return r.seconds })
+		ratio, cpu, aim := "> "+number(b.limit.Seconds()/best, 2), "-", "-"
+		if !math.IsInf(seconds, 1) {
+			gib := float64(c.receivers()) * float64(im.size) / (1 << 30)
+			ratio = number(seconds/best, 2)
+			cpu = number(medianOf(runs[i], func(r linkResult) float64 { return r.cpuSeconds })/gib, 1)
+		}
+		if c.aim > 0 && s.wholeNodes() {
+			aim = fmt.Sprintf("%g: %s", c.aim, verdict(seconds <= c.aim*best))
+		}
+		var rounds []string
+		for _, r := range runs[i] {
+			rounds = append(rounds, r.String())
+		}
+		t.add(s.name, b.duration(seconds), ratio, aim, cpu, strings.Join(rounds, ", "))
+	}
+	err := t.print(b.out)
+	if c.neighbour {
+		err = errors.Join(err, printNeighbour(b, systems, runs))
+	}
+	if c.stability {
+		err = errors.Join(err, printStability(b, systems, runs))
+	}
+	return err
+}
+
+// printStability reports the worst round of each system with whole nodes.
+func printStability(b *bench, systems []system, runs [][]linkResult) error {
+	var t table
+	t.add("system", "polls", "most members suspected or dead", "most leader changes", "aim: none")
+	for i, s := range systems {
+		if !s.wholeNodes() {
+			continue
+		}
+		var polls, suspected, changes int
+		for _, r := range runs[i] {
+			polls, suspected = polls+r.seen.looks, max(suspected, r.seen.worst)
+			changes = max(changes, len(r.seen.leaders)-1, len(r.seen.terms)-1)
+		}
+		t.add(s.name, fmt.Sprint(polls), fmt.Sprint(suspected), fmt.Sprint(changes), verdict(suspected == 0 && changes == 0))
+	}
+	return t.print(b.out)
+}
+
+// duration prints a time in seconds. +Inf stands for a time beyond the limit.
+func (b *bench) duration(seconds float64) string {
+	if math.IsInf(seconds, 1) {
+		return fmt.Sprintf("> %.0f s", b.limit.Seconds())
+	}
+	return number(seconds, 1) + " s"
+}
+
+func verdict(met bool) string {
+	if met {
+		return "met"
+	}
+	return "MISSED"
+}

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+)
+
+// The aims for a stream that shares a robot's uplink with a transfer.
+const (
+	maxAddedDelayMillis = 50 // at the 95th percentile
+	maxAddedLossPercent = 1
+)
+
+// neighbourCase measures what a transfer does to a robot's own video stream behind a deep queue.
+func neighbourCase(name string, delay time.Duration) linkCase {
+	c := linkCase{
+		name: name, about: fmt.Sprintf("a 2 Mbit/s UDP stream during a transfer: 20 Mbit/s, 200 ms of queue, %d ms round trip", 2*delay.Milliseconds()),
+		sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: delay}, neighbour: true,
+	}
+	c.uplink.queue = 200 * ms
+	return c
+}
+
+// streamQuality describes the packets that were sent in a period. Without packets it is NaN.
+type streamQuality struct {
+	p95Millis   float64 // one-way delay of those that arrived
+	lossPercent float64
+}
+
+func quality(packets []packet, from, until time.Time) streamQuality {
+	var sent float64
+	var delays []time.Duration
+	for _, p := range packets {
+		if p.sent.Before(from) || !p.sent.Before(until) {
+			continue
+		}
+		sent++
+		if !p.arrived.IsZero() {
+			delays = append(delays, p.arrived.Sub(p.sent))
+		}
+	}
+	q := streamQuality{p95Millis: math.NaN(), lossPercent: 100 * (1 - float64(len(delays))/sent)}
+	if len(delays) > 0 {
+		slices.Sort(delays)
+		q.p95Millis = 1000 * delays[(95*len(delays)+99)/100-1].Seconds() // nearest rank
+	}
+	return q
+}
+
+func printNeighbour(b *bench, systems []system, runs [][]linkResult) error {
+	var t table
+	t.add("UDP stream beside", "p95 delay before", "during", fmt.Sprintf("aim +%d ms", maxAddedDelayMillis),
+		"loss before", "during", fmt.Sprintf("aim +%d point", maxAddedLossPercent), "p95 of all rounds")
+	for i, s := range systems {
+		delayBefore := medianOf(runs[i], func(r linkResult) float64 { return r.before.p95Millis })
+		delayDuring := medianOf(runs[i], func(r linkResult) float64 { return r.during.p95Millis })
+		lossBefore := medianOf(runs[i], func(r linkResult) float64 { return r.before.lossPercent })
+		lossDuring := medianOf(runs[i], func(r linkResult) float64 { return r.during.lossPercent })
+		rounds := ""
+		for _, r := range runs[i] {
+			rounds += number(r.during.p95Millis, 0) + " "
+		}
+		t.add(s.name,
+			number(delayBefore, 1)+" ms", number(delayDuring, 1)+" ms", verdict(delayDuring-delayBefore <= maxAddedDelayMillis),
+			number(lossBefore, 2)+" %", number(lossDuring, 2)+" %", verdict(lossDuring-lossBefore <= maxAddedLossPercent), rounds)
+	}
+	return t.print(b.out)
+}
