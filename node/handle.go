@@ -61,6 +61,7 @@ func (n *Node) handle() {
 	n.control.Handle(renameProtocol, p2p.Answer(maxNameBytes, t, n.answerRename))
 	n.control.Handle(roomProtocol, p2p.Answer(maxRoomBytes, t, n.answerRoom))
 	n.control.Handle(own.Protocol, p2p.Answer(own.MaxQuestionBytes, t, n.answerOwn))
+	n.control.Handle(own.LinksProtocol, p2p.Answer(own.MaxQuestionBytes, t, n.answerLinks))
 	n.control.Handle(courseProtocol, p2p.Answer(maxQuestionBytes, t, n.answerCourse))
 	n.control.Handle(sampleProtocol, p2p.Answer(maxQuestionBytes, t, n.answerSample))
 	n.control.Handle(comparisonProtocol, p2p.Answer(maxQuestionBytes, t, n.answerComparison))

@@ -5,6 +5,7 @@ package node
 const (
 	StatusSchema     = "starling.status/v1"
 	NodesSchema      = "starling.nodes/v1"
+	LinksSchema      = "starling.links/v1"
 	ExplainSchema    = "starling.explain/v1"
 	ConditionsSchema = "starling.conditions/v1"
 	GateSchema       = "starling.gate/v1" // of a GateView that stands alone

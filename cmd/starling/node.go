@@ -81,12 +81,20 @@ type nodeDoc struct {
 	Schema string `json:"schema"`
 	*node.NodeView
 	Explain *node.Explanation `json:"explain"`
+	Network *node.Links       `json:"network,omitempty"` // absent if the agent could not provide it
 }
 
 func (c *cli) nodeShow() *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NODE",
-		Short: "Show one member",
+		Short: "Show one member and the measured quality of its links",
+		Long: `Show a member's state, its software, and its links to other members.
+
+The first row of the table is this machine's measurement of its link to the member.
+The other rows are the member's own measurements. ROUND TRIP includes queueing delay.
+LOSS is the share of TCP packets to the peer that had to be retransmitted. UPLOAD and
+DOWNLOAD are the throughput of recent image transfers to and from the peer. Starling
+sends no test traffic, so a value is unknown until the link has carried enough data.`,
 		Example: `  starling node show r07
   starling node show r07 --json
   starling node show operator`,
@@ -105,12 +113,16 @@ func (c *cli) nodeShow() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.answer(nodeDoc{"starling.node/v1", w, x}, func() { c.sayNode(w, x) })
+			links, err := cl.Links(cmd.Context(), w.ID)
+			if err != nil { // for example, an older agent
+				c.note("link measurements are not available: %v", err)
+			}
+			return c.answer(nodeDoc{"starling.node/v1", w, x, links}, func() { c.sayNode(w, x, links) })
 		},
 	}
 }
 
-func (c *cli) sayNode(w *node.NodeView, x *node.Explanation) {
+func (c *cli) sayNode(w *node.NodeView, x *node.Explanation, links *node.Links) {
 	rows := [][]string{
 		{"node", fmt.Sprintf("%s, member %d, %s", w.ID, w.Index, sight.RoleWords(w))},
 		{"state", fmt.Sprintf("%s since %s, as seen by %s", sight.StateWords(w), age(w.SinceSeconds), x.SeenBy)},
@@ -125,6 +137,10 @@ func (c *cli) sayNode(w *node.NodeView, x *node.Explanation) {
 	}
 	c.table(rows)
 	c.next("%s", x.Next)
+	if links != nil {
+		c.say("")
+		c.printLinks(links)
+	}
 }
 
 // reportRows are all that a robot's report of one component holds.

@@ -120,6 +120,28 @@ paths:
                 $ref: '#/components/schemas/OwnView'
         default:
           $ref: '#/components/responses/Problem'
+  /v1/nodes/{id}/links:
+    get:
+      operationId: getLinks
+      tags: [look]
+      summary: Round trip, loss and throughput of a member's links
+      description: The node requests the measurements from the member and waits up to five seconds. If the member does not respond or runs an older version, the response has only this node's measurement, and the reason in `unavailable`.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: The member's name.
+          schema:
+            type: string
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Links'
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/releases:
     get:
       operationId: listReleases
@@ -1965,6 +1987,30 @@ components:
         reads:
           type: integer
           description: '`reads` is the newest level that it says it reads, 0 if it is not heard. Of a voter it may be the next one: then its signed word is to come.'
+    Link:
+      type: object
+      description: A Link is one member's measurement of its link to a peer. Unknown values are absent.
+      required: [measured_by, peer]
+      properties:
+        measured_by:
+          type: string
+        peer:
+          type: string
+        round_trip_us:
+          type: integer
+          format: int64
+          description: '`round_trip_us` is the smoothed round-trip time in microseconds.'
+        loss:
+          type: number
+          description: '`loss` is the share of TCP packets to the peer that were retransmissions, from 0 to 1.'
+        up:
+          type: integer
+          format: int64
+          description: '`up` is the throughput of recent image transfers to the peer, in bytes per second.'
+        down:
+          type: integer
+          format: int64
+          description: '`down` is the throughput of recent image transfers from the peer, in bytes per second.'
     LinkRate:
       type: object
       description: 'A LinkRate is what was measured of a member''s link: what it took, and what it sent. 0 is not measured.'
@@ -1978,6 +2024,27 @@ components:
         down:
           type: integer
           format: int64
+    Links:
+      type: object
+      description: Links holds the measurements of one member's network links.
+      required: [schema, node, links, omitted]
+      properties:
+        schema:
+          type: string
+          const: starling.links/v1
+        node:
+          type: string
+        links:
+          type: array
+          items:
+            $ref: '#/components/schemas/Link'
+          description: '`links` starts with this machine''s measurement of its link to `node`, unless `node` is this machine. `node`''s own measurements follow, sorted by peer.'
+        omitted:
+          type: integer
+          description: '`omitted` is the number of peers that `node` has left out. It reports the 64 with the most traffic.'
+        unavailable:
+          type: string
+          description: '`unavailable` explains why `node`''s own measurements are missing. It is absent if they are not.'
     LogLine:
       type: object
       description: A LogLine is one that was printed, or with `gap` what Starling says of lines that are missing here.

@@ -25,7 +25,7 @@ import (
 )
 
 // looks are asked of each node at each moment; where the answer is a problem, that is checked.
-var looks = strings.Fields(`status health nodes nodes/r01 nodes/r01/own nodes/op/own releases rollouts rollouts/1 rollouts/1/course explain explain?node=r01
+var looks = strings.Fields(`status health nodes nodes/r01 nodes/r01/own nodes/op/own nodes/r01/links nodes/op/links releases rollouts rollouts/1 rollouts/1/course explain explain?node=r01
 	alerts metrics metrics?node=r01&day=true facts store work gate conditions trust roster`)
 
 // unasked are routes whose success is not checked here: they change who rules the swarm, and answer with an Outcome.

@@ -52,6 +52,9 @@ var lookRoutes = []route{
 	{pattern: "GET /v1/nodes/{id}/own", id: "getOwnView", summary: "What only a member itself knows", params: aMember, out: node.OwnView{},
 		text: "The member is asked now, for about a kilobyte: links, pieces, probes, update lock, disk and newest metrics. Why a probe fails is told to who may have its logs. " +
 			"The problem `partly` says that it does not answer, `refused` that it runs an older Starling."},
+	{pattern: "GET /v1/nodes/{id}/links", id: "getLinks", summary: "Round trip, loss and throughput of a member's links", params: aMember, out: node.Links{},
+		text: "The node requests the measurements from the member and waits up to five seconds. " +
+			"If the member does not respond or runs an older version, the response has only this node's measurement, and the reason in `unavailable`."},
 	{pattern: "GET /v1/releases", id: "listReleases", summary: "Releases that the owner has signed", out: node.Releases{}, text: "Of all components."},
 	{pattern: "GET /v1/releases/{component}/{version}/bundle", id: "exportRelease", summary: "A release as a .star file", out: octets("A .star file."),
 		params: append(aRelease[:2:2], param{name: "packs", kind: "boolean", text: "With the packs that lead to it; false unless given."}),

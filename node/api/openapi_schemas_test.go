@@ -35,7 +35,7 @@ var nullable = []string{"Self.labels", "Invite.labels", "AuditPage.signature", "
 
 // documents are the values of the key schema, by type.
 var documents = map[string]string{
-	"Status": node.StatusSchema, "Health": "starling.health/v1", "Nodes": node.NodesSchema, "NodeDocument": "starling.node/v1", "OwnView": node.OwnSchema,
+	"Status": node.StatusSchema, "Health": "starling.health/v1", "Nodes": node.NodesSchema, "NodeDocument": "starling.node/v1", "OwnView": node.OwnSchema, "Links": node.LinksSchema,
 	"Releases": node.ReleasesSchema, "Rollouts": node.RolloutsSchema, "RolloutDetail": node.RolloutDetailSchema, "Course": node.CourseSchema,
 	"Explanation": node.ExplainSchema, "Alerts": AlertsSchema, "AlertTest": AlertTestSchema, "MetricsView": node.MetricsSchema, "Facts": node.FactsSchema,
 	"StoreView": node.StoreSchema, "StoreCheck": node.StoreCheckSchema, "Collected": node.CollectedSchema, "Works": node.WorksSchema, "Room": node.RoomSchema,

@@ -29,6 +29,10 @@ func (s *Server) getOwn(r *http.Request) (any, error) {
 	return v, nil
 }
 
+func (s *Server) getLinks(r *http.Request) (any, error) {
+	return s.n.Links(r.Context(), member.ID(r.PathValue("id")))
+}
+
 func (s *Server) getCourse(r *http.Request) (any, error) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	if err != nil {
@@ -48,6 +52,12 @@ func olderAgent(err error) error {
 // Own asks a member for what only it knows.
 func (c *Client) Own(ctx context.Context, id member.ID) (*node.OwnView, error) {
 	v, err := get[node.OwnView](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/own")
+	return v, olderAgent(err)
+}
+
+// Links returns the measured round trip, loss and throughput of a member's links.
+func (c *Client) Links(ctx context.Context, id member.ID) (*node.Links, error) {
+	v, err := get[node.Links](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/links")
 	return v, olderAgent(err)
 }
 

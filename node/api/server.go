@@ -4,6 +4,7 @@
 //	GET  /v1/status /v1/nodes /v1/nodes/{id} /v1/releases /v1/health
 //	GET  /v1/rollouts /v1/rollouts/{id} /v1/explain?node=ID
 //	GET  /v1/nodes/{id}/own /v1/rollouts/{id}/course           (asked of that member, of a voter)
+//	GET  /v1/nodes/{id}/links  (requested from that member)
 //	GET  /v1/store /v1/releases/{component}/{version}/bundle?packs=BOOL (the latter bytes)
 //	GET  /v1/trust /v1/roster /v1/documents/{kind}/{digest}    (bytes)
 //	GET  /v1/events?since=N    (SSE; id = number, Last-Event-ID, event "gap")
@@ -140,6 +141,7 @@ func (s *Server) routes() {
 	get("/v1/nodes", func(*http.Request) (any, error) { return s.n.Nodes(), nil })
 	get("/v1/nodes/{id}", s.getNode)
 	get("/v1/nodes/{id}/own", s.getOwn)
+	get("/v1/nodes/{id}/links", s.getLinks)
 	get("/v1/releases", func(*http.Request) (any, error) { return s.n.Releases(), nil })
 	s.mux.HandleFunc("GET /v1/releases/{component}/{version}/bundle", s.getBundle)
 	get("/v1/work", func(*http.Request) (any, error) { return s.n.Works(), nil })
