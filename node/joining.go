@@ -139,6 +139,6 @@ func (n *Node) newHost(l net.Listener, class pace.Class, port func(join.Address)
 		Key: n.priv, Listener: l, Dial: dialer(n.cfg.Network, class),
 		Resolve: func(k envelope.Key) []string { return n.resolve(k, port) },
 		Admit:   n.admit, Known: n.known, Log: n.log, DialTimeout: n.time.dial, IdleTimeout: n.time.idleOf(class), MaxPeers: maxPeers,
-		Wrote: wrote, Refused: n.turnedAway,
+		Wrote: wrote, Refused: n.turnedAway, CongestionControl: n.cfg.CongestionControl,
 	})
 }

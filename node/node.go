@@ -87,6 +87,11 @@ type Config struct {
 	// Interfaces are the network interfaces by which image bytes may leave and enter;
 	// none is all. What else the node says uses any.
 	Interfaces []string
+	// CongestionControl selects the TCP congestion control for connections to other members.
+	// Empty or "auto" is BBR, "system" is the host's default, and any other value is the name of a
+	// Linux algorithm, such as "cubic". If the kernel refuses the algorithm, connections use the
+	// host's default, and Status reports the reason.
+	CongestionControl string
 	// OnlyWhen must all hold for images to be fetched. While one does not, the robot
 	// still serves others, at a tenth of its upload rate.
 	OnlyWhen []Condition

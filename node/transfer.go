@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"runtime"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts"
@@ -119,6 +120,8 @@ type Transfer struct {
 	// if that is nothing, or the plan is not here.
 	Plan  *PlanTransfer `json:"plan,omitempty"`
 	Waits string        `json:"waits,omitempty"` // why nothing is fetched now
+	// CongestionControl is the TCP congestion control in use.
+	CongestionControl CongestionControl `json:"congestion_control"`
 	// Measured are links in use since the node was started, as they were seen here.
 	Measured []LinkRate   `json:"measured"`
 	Faults   []PeerFaults `json:"faults"`
@@ -139,6 +142,7 @@ func (n *Node) transfer() Transfer {
 		MaxUp:   l.Up, MaxDown: l.Down, MaxPeer: l.Peer, MaxControl: l.Control, Plan: n.planTransfer(), Waits: n.lacksHere(),
 		Interfaces: append([]string{}, c.Interfaces...), OnlyWhen: append([]Condition{}, c.OnlyWhen...), Measured: []LinkRate{}, Faults: n.faults.list(),
 	}
+	out.CongestionControl = viewCongestionControl(c.CongestionControl, runtime.GOOS, n.bulk.CongestionControl(), n.control.CongestionControl())
 	out.Now, out.Slowed, out.Floored = n.exchange.Pace()
 	for _, r := range n.exchange.Rates() {
 		out.Measured = append(out.Measured, LinkRate{n.peerName(r.Peer), int64(r.Up), int64(r.Down)})

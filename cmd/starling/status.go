@@ -125,6 +125,7 @@ func (c *cli) sayStatus(s *node.Status) {
 	rows = append(rows, hereRows(s)...)
 	rows = append(rows, seedRows(s)...)
 	rows = append(rows, transferRows(&s.Transfer)...)
+	rows = append(rows, congestionRows(s.Transfer.CongestionControl)...)
 	if s.Prometheus != "" {
 		rows = append(rows, []string{"prometheus", s.Prometheus})
 	}

@@ -1535,6 +1535,20 @@ components:
         seconds:
           type: number
           description: how long it counts, at most a day
+    CongestionControl:
+      type: object
+      description: CongestionControl describes the TCP congestion control of this machine's newest connection.
+      required: [configured]
+      properties:
+        configured:
+          type: string
+          description: '`configured` is "auto", "system" or the name of an algorithm.'
+        in_use:
+          type: string
+          description: '`in_use` is the name of the algorithm. It is absent before the first connection.'
+        reason:
+          type: string
+          description: '`reason` tells why the configured algorithm, which is BBR for "auto", is not in use: "denied" by the kernel, "missing" from the kernel or not loaded, "unsupported" on systems other than Linux, or "failed" for another cause. It is absent if the algorithm is in use.'
     Course:
       type: object
       description: A Course is the way of a rollout from its first stage to its last, as a deciding robot has it.
@@ -3313,7 +3327,7 @@ components:
     Transfer:
       type: object
       description: 'Transfer is how images use this machine''s links. Rates are in bytes per second; a limit of 0 is none. The limits are those in force: the configuration''s, or the open plan''s where that is lower. `only_when` is the configuration''s.'
-      required: [profile, max_up, max_down, max_peer, max_control, now, slowed, floored, interfaces, only_when, measured, faults]
+      required: [profile, max_up, max_down, max_peer, max_control, now, slowed, floored, interfaces, only_when, congestion_control, measured, faults]
       properties:
         profile:
           type: string
@@ -3356,6 +3370,9 @@ components:
         waits:
           type: string
           description: why nothing is fetched now
+        congestion_control:
+          $ref: '#/components/schemas/CongestionControl'
+          description: '`congestion_control` is the TCP congestion control in use.'
         measured:
           type: array
           items:

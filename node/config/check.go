@@ -60,6 +60,9 @@ func (c *Config) faults() (all faults) {
 	for _, err := range c.checkTransfer() {
 		all.bad("transfer", "transfer: %v", err)
 	}
+	if err := checkCongestionControl(c.Transfer.CongestionControl); err != nil {
+		all.bad("transfer/congestion_control", "transfer.congestion_control %v", err)
+	}
 	for _, err := range c.checkShared() {
 		all.bad("components", "components: %v", err)
 	}

@@ -97,7 +97,7 @@ func TestTransfer(t *testing.T) {
 	require.NoError(t, err)
 	c.resolve(".")
 	require.NoError(t, c.Validate())
-	require.Equal(t, Transfer{MaxRate{200 << 10, 1 << 20, 50 << 10, 0}, []string{"wlan0"}, []string{"charging", "still", "idle"}}, c.Transfer)
+	require.Equal(t, Transfer{MaxRate: MaxRate{200 << 10, 1 << 20, 50 << 10, 0}, Interfaces: []string{"wlan0"}, OnlyWhen: []string{"charging", "still", "idle"}}, c.Transfer)
 
 	c.Components["app"] = Component{Driver: "dirslot"}
 	c.Transfer.OnlyWhen = append(c.Transfer.OnlyWhen, "flying")
@@ -108,6 +108,33 @@ func TestTransfer(t *testing.T) {
 	}
 	_, err = Parse([]byte("dir: x\nupload: 2MiB\n"))
 	require.ErrorContains(t, err, "upload")
+}
+
+func TestCongestionControl(t *testing.T) {
+	load := func(value string, env ...string) (*Config, error) {
+		file := filepath.Join(t.TempDir(), "robot.yaml")
+		require.NoError(t, os.WriteFile(file, []byte("dir: x\ntransfer:\n  congestion_control: "+value+"\n"), 0o600))
+		return Load(file, env)
+	}
+	for value, want := range map[string]string{"": "", "auto": "auto", "system": "system", "cubic": "cubic", "BBR": "bbr", "bbr3": "bbr3", `" Reno "`: "reno"} {
+		c, err := load(value)
+		require.NoError(t, err, value)
+		require.Equal(t, want, c.Transfer.CongestionControl)
+	}
+	c, err := load("auto", "STARLING_TRANSFER_CONGESTION_CONTROL=cubic")
+	require.NoError(t, err)
+	require.Equal(t, "cubic", c.Transfer.CongestionControl)
+
+	for value, want := range map[string]string{
+		"cubik":     "did you mean cubic?",
+		"tcp_bbr":   "did you mean bbr?",
+		"off":       `transfer.congestion_control "off": want auto, system, or a Linux algorithm`,
+		"bbr cubic": "want auto, system",
+	} {
+		_, err := load(value)
+		require.ErrorIs(t, err, ErrConfig, value)
+		require.ErrorContains(t, err, want)
+	}
 }
 
 func TestBytes(t *testing.T) {

@@ -19,7 +19,7 @@ func (c *Config) resolve(base string) {
 	for _, p := range []*string{&c.Dir, &c.Join, &c.API} {
 		abs(p)
 	}
-	for _, p := range []*string{&c.Profile, &c.Log.Level, &c.Log.Format} {
+	for _, p := range []*string{&c.Profile, &c.Log.Level, &c.Log.Format, &c.Transfer.CongestionControl} {
 		*p = human.Word(*p)
 	}
 	for i, w := range c.Transfer.OnlyWhen {

@@ -4,7 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // Transfer says how images may use this machine's links. Of what the swarm needs to decide
@@ -21,6 +25,11 @@ type Transfer struct {
 	// holds while every update lock is open. While one does not, the robot still
 	// serves others, at a tenth of Up.
 	OnlyWhen []string `yaml:"only_when"`
+	// CongestionControl selects the TCP congestion control for connections to other members:
+	// auto (default) is BBR if the kernel permits it and otherwise the host's default, system is
+	// always the host's default, and a name such as cubic or bbr selects that Linux algorithm.
+	// "starling status" shows the algorithm in use.
+	CongestionControl string `yaml:"congestion_control"`
 }
 
 // MaxRate is in bytes per second; zero is no limit.
@@ -51,4 +60,27 @@ func (c *Config) checkTransfer() (errs []error) {
 		errs = append(errs, errors.New("interfaces: an empty name"))
 	}
 	return errs
+}
+
+// congestionControls are the values of CongestionControl: Starling's own two, and the algorithms
+// of mainline Linux.
+var congestionControls = []string{
+	"auto", "system",
+	"bbr", "bic", "cdg", "cubic", "dctcp", "highspeed", "htcp", "hybla", "illinois", "lp", "nv",
+	"reno", "scalable", "vegas", "veno", "westwood", "yeah",
+}
+
+// bbrVersion matches the names under which patched kernels offer other versions of BBR.
+var bbrVersion = regexp.MustCompile(`^bbr[1-9]$`)
+
+// checkCongestionControl checks the spelling only. The kernel's support can change at run time.
+func checkCongestionControl(name string) error {
+	if name == "" || slices.Contains(congestionControls, name) || bbrVersion.MatchString(name) {
+		return nil
+	}
+	hint := ""
+	if near := human.Nearest(strings.TrimPrefix(name, "tcp_"), congestionControls); near != "" {
+		hint = "; did you mean " + near + "?"
+	}
+	return fmt.Errorf("%q: want auto, system, or a Linux algorithm such as bbr or cubic%s", name, hint)
 }
