@@ -13,6 +13,7 @@ import (
 
 // While one robot has the released programs, today's commands do what such a swarm can, and
 // refuse the rest before anything is done. When that robot has today's, the swarm can do it all.
+// A release that has those features takes part in all of it.
 func TestReleasedSwarmTakesTodaysCommands(t *testing.T) {
 	released := build(os.Getenv(releasedEnv))
 	if released == "" {
@@ -21,11 +22,25 @@ func TestReleasedSwarmTakesTodaysCommands(t *testing.T) {
 	t.Parallel()
 	s := newTerminal(t, released)
 	old := s.leader()
+	if !old.runsFirstRelease() {
+		s.usesEveryFeature()
+		return
+	}
 	others := slices.DeleteFunc(slices.Clone(s.robots), func(r *machine) bool { return r == old })
 	s.keepsPinned(old, others[0], others[1])
 	s.refusesNewWishes(others[1])
 	s.takesBackFirst(others[1])
 	s.upgrades(old)
+	s.choosesRobots()
+	s.rollsOutBeside()
+}
+
+// usesEveryFeature runs the commands that the first release refuses, while a released robot leads.
+func (s *terminal) usesEveryFeature() {
+	s.types(0, "starling swarm upgrade --yes")
+	s.operator.until("sees the newest feature level", func(st *node.Status) bool { return st.Order.Level == st.Order.BuildLevel })
+	s.source("1.3")
+	s.types(0, "starling ship ./1.3 --version 1.3 --plan quick.yaml --yes")
 	s.choosesRobots()
 	s.rollsOutBeside()
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // A robot that cannot read an image's manifest puts the release off, says why, and stays well: it
-// takes the next release that it can read. Robots of today take both.
+// takes the next release that it can read. Robots of later releases take both.
 func TestReleasedSwarmPutsOffNamesWithABackslash(t *testing.T) {
 	released := build(os.Getenv(releasedEnv))
 	if released == "" {
@@ -31,6 +31,10 @@ func TestReleasedSwarmPutsOffNamesWithABackslash(t *testing.T) {
 		if r != old {
 			r.until("runs 1.1", runs("app", "1.1"))
 		}
+	}
+	if !old.runsFirstRelease() {
+		old.until("runs 1.1", runs("app", "1.1"))
+		return
 	}
 	old.until("puts 1.1 off", func(st *node.Status) bool {
 		return slices.ContainsFunc(st.Here, func(c node.ComponentView) bool {

@@ -119,6 +119,16 @@ func (m *machine) until(what string, is func(*node.Status) bool) {
 	}
 }
 
+// runsFirstRelease reports whether the machine runs the first release, which reads no feature level
+// above 2 and no file name with a backslash.
+func (m *machine) runsFirstRelease() bool {
+	m.t.Helper()
+	s, err := m.client.Status(m.t.Context())
+	require.NoError(m.t, err)
+	require.NotNil(m.t, s.Order)
+	return s.Order.BuildLevel <= 2
+}
+
 // runs reports whether a machine says that it runs this version of a component for good.
 func runs(component, version string) func(*node.Status) bool {
 	return func(s *node.Status) bool {
