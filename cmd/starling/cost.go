@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -86,13 +85,13 @@ func estimate(lacks []int64, t *node.Transfer, by rollout.Transfer) cost {
 	return c
 }
 
-// medianRate returns the median throughput of the measured links, the lower one if there are two,
-// and their number. A link's download rate counts only if its upload rate is unknown.
+// medianRate returns the median upload rate of the measured links, the lower one if there are two,
+// and their number. Download rates do not count: links are often asymmetric.
 func medianRate(measured []node.LinkRate) (rate int64, links int) {
 	var rates []int64
 	for _, m := range measured {
-		if r := cmp.Or(m.Up, m.Down); r > 0 {
-			rates = append(rates, r)
+		if m.Up > 0 {
+			rates = append(rates, m.Up)
 		}
 	}
 	if len(rates) == 0 {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestWhatARolloutCosts(t *testing.T) {
-	seen := []node.LinkRate{{Member: "r01", Up: 100_000}, {Member: "r02", Up: 300_000, Down: 50_000}, {Member: "r03", Down: 200_000}, {Member: "r04"}}
+	seen := []node.LinkRate{{Member: "r01", Up: 100_000}, {Member: "r02", Up: 300_000, Down: 50_000}, {Member: "r03", Up: 200_000}, {Member: "r04", Down: 140}}
 	lan, mesh := node.Transfer{Profile: "lan", Measured: seen}, node.Transfer{Profile: "mesh", Measured: seen}
 	three := []int64{1e6, 1e6, 0, 1e6}
 	for name, tt := range map[string]struct {
