@@ -97,6 +97,7 @@ func TestDelta(t *testing.T) {
 func TestCommandRefuses(t *testing.T) {
 	for name, args := range map[string][]string{
 		"unknown case": {"nonsense"}, "no rounds": {"-n", "0"}, "scale": {"-scale", "0"}, "flag": {"-nonsense"},
+		"unknown system": {"-systems", "nonsense"}, "bad pattern": {"link-["}, "no time": {"-limit", "0s"},
 	} {
 		t.Run(name, func(t *testing.T) { require.Error(t, command(t.Context(), args, &bytes.Buffer{})) })
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -19,70 +20,91 @@ func (b *bench) firstStart(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", errSkip, err)
 	}
 	var t table
-	t.add("system", "time", "aim", "all rounds")
+	t.add("system", "all run it", "all have committed it", "aim", "committed, all rounds")
 	for _, s := range b.contenders() {
 		if !s.wholeNodes() {
 			continue
 		}
-		var times []float64
+		var runs []firstStartResult
 		var rounds []string
 		for round := range b.rounds {
-			took, running, err := b.firstStartRound(ctx, s, round)
+			r, err := b.firstStartRound(ctx, s, round)
 			if err != nil {
 				return fmt.Errorf("%s: %w", s.name, err)
 			}
-			seconds, text := took.Seconds(), number(took.Seconds(), 1)
-			if running < linkRobots {
-				seconds, text = math.Inf(1), fmt.Sprintf("%d of %d robots after %.0f s", running, linkRobots, took.Seconds())
+			text := number(r.committedSeconds, 1)
+			if r.committed < linkRobots {
+				text = fmt.Sprintf("%d of %d robots after %.0f s", r.committed, linkRobots, b.limit.Seconds())
 			}
-			times, rounds = append(times, seconds), append(rounds, text)
+			runs, rounds = append(runs, r), append(rounds, text)
 		}
-		seconds := median(times)
-		aim := fmt.Sprintf("%.0f s: %s", firstStartAim.Seconds(), verdict(seconds <= firstStartAim.Seconds()))
-		t.add(s.name, b.duration(seconds), aim, strings.Join(rounds, ", "))
+		running := medianOf(runs, func(r firstStartResult) float64 { return r.runningSeconds })
+		committed := medianOf(runs, func(r firstStartResult) float64 { return r.committedSeconds })
+		aim := fmt.Sprintf("%.0f s: %s", firstStartAim.Seconds(), verdict(committed <= firstStartAim.Seconds()))
+		t.add(s.name, b.duration(running), b.duration(committed), aim, strings.Join(rounds, ", "))
 	}
 	return t.print(b.out)
 }
 
-// firstStartRound starts the robots and waits until the operator's node reports that all have
-// committed the first release, or until the time limit. It returns how many have.
-func (b *bench) firstStartRound(ctx context.Context, s system, round int) (took time.Duration, running int, err error) {
+// A firstStartResult is what the operator's node saw of the first release. The times count from
+// the robots' start until the last robot; they are +Inf if the time limit came first.
+type firstStartResult struct {
+	runningSeconds, committedSeconds float64
+	committed                        int // robots
+}
+
+func (r *firstStartResult) update(members []node.NodeView, elapsed time.Duration) {
+	running := 0
+	r.committed = 0
+	for _, m := range members {
+		if len(m.Reports) == 0 || m.Reports[0].Running == nil {
+			continue
+		}
+		running++
+		if m.Reports[0].Phase == "committed" {
+			r.committed++
+		}
+	}
+	if running == linkRobots {
+		r.runningSeconds = min(r.runningSeconds, elapsed.Seconds())
+	}
+	if r.committed == linkRobots {
+		r.committedSeconds = elapsed.Seconds()
+	}
+}
+
+func (b *bench) firstStartRound(ctx context.Context, s system, round int) (r firstStartResult, err error) {
 	self, err := b.commandOf(ctx, s)
 	if err != nil {
-		return 0, 0, err
+		return r, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, runLimit+b.limit)
 	defer cancel()
 	network, err := b.newEmulatedNetwork(ctx, linkRobots+1, fadesCase.uplink, round)
 	if err != nil {
-		return 0, 0, err
+		return r, err
 	}
 	f, err := b.newOperator(ctx, self, network)
 	if err != nil {
-		return 0, 0, err
+		return r, err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
 	if err := fadesCase.impair(ctx, network); err != nil {
-		return 0, 0, err
+		return r, err
 	}
 	began := time.Now()
 	if err := f.join(); err != nil {
-		return 0, 0, err
+		return r, err
 	}
 	operator := api.Dial(f.socket(0))
 	defer operator.Close()
-	for poll := time.Tick(250 * ms); running < linkRobots && took < b.limit; took = time.Since(began) {
-		<-poll
+	r = firstStartResult{runningSeconds: math.Inf(1), committedSeconds: math.Inf(1)}
+	for poll := time.Tick(250 * ms); r.committed < linkRobots && time.Since(began) < b.limit; <-poll {
 		members, err := operator.Nodes(ctx)
 		if err != nil {
-			return 0, 0, fmt.Errorf("list the members: %w\n%s", err, f.logs())
+			return r, fmt.Errorf("list the members: %w\n%s", err, f.logs())
 		}
-		running = 0
-		for _, m := range members.Nodes {
-			if len(m.Reports) > 0 && m.Reports[0].Running != nil && m.Reports[0].Phase == "committed" {
-				running++
-			}
-		}
+		r.update(members.Nodes, time.Since(began))
 	}
-	return took, running, nil
+	return r, nil
 }

@@ -47,7 +47,7 @@ func (b *bench) newFleetOn(ctx context.Context, self string, network *netnsNetwo
 	if err != nil {
 		return nil, err
 	}
-	if err = f.join(); err == nil {
+	if err = errors.Join(f.shortenFirstTrial(), f.join()); err == nil {
 		_, err = f.watch(ctx, settled)
 	}
 	if err != nil {
@@ -90,8 +90,7 @@ func (f *fleet) socket(i int) string {
 	return filepath.Join(f.robot(i), "node", "api.sock")
 }
 
-// bootstrap starts the operator's node, ships release 1.0 and writes an invite. Nodes keep their
-// default settings.
+// bootstrap starts the operator's node, ships release 1.0 and writes an invite.
 func (f *fleet) bootstrap(ctx context.Context) error {
 	if _, err := f.run(ctx, "init", "orchard", "--dir", f.home()); err != nil {
 		return err
@@ -114,6 +113,16 @@ func (f *fleet) bootstrap(ctx context.Context) error {
 }
 
 func (f *fleet) invite() string { return filepath.Join(f.dir, "invite.json") }
+
+// shortenFirstTrial configures the robots to commit release 1.0 after a second, not a minute. It
+// is their only setting. Later releases take this time from their plan.
+func (f *fleet) shortenFirstTrial() (err error) {
+	for i := 1; i <= f.robots; i++ {
+		config := fmt.Sprintf("dir: node\nname: r%d\ncomponents:\n  app:\n    min_healthy: 1s\n", i)
+		err = errors.Join(err, os.MkdirAll(f.robot(i), 0o700), os.WriteFile(filepath.Join(f.robot(i), "robot.yaml"), []byte(config), 0o600))
+	}
+	return err
+}
 
 // join starts all robots.
 func (f *fleet) join() error {

@@ -20,8 +20,8 @@ type linkCase struct {
 	// aim is the target time as a multiple of the best possible; zero is none.
 	aim    float64
 	rivals []string
-	// neighbour sends a UDP stream from a robot before and during the transfer.
-	neighbour bool
+	// neighbour sends a UDP stream before and during the transfer; nil is none.
+	neighbour *direction
 	// stability polls all nodes for suspected members and leader changes during the transfer.
 	stability bool
 }
@@ -75,7 +75,7 @@ func badLinkCases() (all []benchCase) {
 	add(delayCase, lossCase, burstsCase, canaryCase, fadesCase)
 	all = append(all, benchCase{"link-first-start", "4 robots join and run their first release, with the fades of link-fades", (*bench).firstStart})
 	add(lossCase.withoutBBR(2), burstsCase.withoutBBR(4), canaryCase.withoutBBR(5))
-	for _, c := range []linkCase{neighbourCase("neighbour", 0), neighbourCase("neighbour-delay", 30*ms), sharedCase} {
+	for _, c := range append(neighbourCases(), sharedCase) {
 		add(c, c.withoutBBR(0))
 	}
 	return all
@@ -148,8 +148,8 @@ func (c linkCase) round(ctx context.Context, b *bench, s system, im *image, roun
 	}
 	defer func() { err = errors.Join(err, t.close()) }()
 	var stream *udpStream
-	if c.neighbour {
-		if stream, err = startStream(t.network(), 1, 0); err != nil {
+	if c.neighbour != nil {
+		if stream, err = startStream(t.network(), c.neighbour.from, c.neighbour.to); err != nil {
 			return r, err
 		}
 	}
@@ -206,7 +206,7 @@ func (c linkCase) print(b *bench, systems []system, runs [][]linkResult, im *ima
 		t.add(s.name, b.duration(seconds), ratio, aim, cpu, strings.Join(rounds, ", "))
 	}
 	err := t.print(b.out)
-	if c.neighbour {
+	if c.neighbour != nil {
 		err = errors.Join(err, printNeighbour(b, systems, runs))
 	}
 	if c.stability {

@@ -87,7 +87,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	}
 	if *list {
 		for _, c := range cases {
-			fmt.Fprintf(out, "%-22s %s\n", c.name, c.about)
+			fmt.Fprintf(out, "%-23s %s\n", c.name, c.about)
 		}
 		return nil
 	}

@@ -13,14 +13,23 @@ const (
 	maxAddedLossPercent = 1
 )
 
-// neighbourCase measures what a transfer does to a robot's own video stream behind a deep queue.
-func neighbourCase(name string, delay time.Duration) linkCase {
-	c := linkCase{
-		name: name, about: fmt.Sprintf("a 2 Mbit/s UDP stream during a transfer: 20 Mbit/s, 200 ms of queue, %d ms round trip", 2*delay.Milliseconds()),
-		sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: delay}, neighbour: true,
+// A direction is a pair of members; 0 is the laptop.
+type direction struct{ from, to int }
+
+// neighbourCases measure what a transfer does to a video stream behind the same deep queue. A robot
+// fills its uplink only at times. The laptop, as the only seed, fills its uplink all the time.
+func neighbourCases() []linkCase {
+	newCase := func(name, sender string, stream direction, delay time.Duration) linkCase {
+		c := linkCase{name: name, sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: delay}, neighbour: &stream}
+		c.about = fmt.Sprintf("a 2 Mbit/s UDP stream from %s: 20 Mbit/s, 200 ms of queue, %d ms round trip", sender, 2*delay.Milliseconds())
+		c.uplink.queue = 200 * ms
+		return c
 	}
-	c.uplink.queue = 200 * ms
-	return c
+	return []linkCase{
+		newCase("neighbour", "a robot", direction{1, 0}, 0),
+		newCase("neighbour-delay", "a robot", direction{1, 0}, 30*ms),
+		newCase("neighbour-seed", "the laptop", direction{0, 1}, 30*ms),
+	}
 }
 
 // streamQuality describes the packets that were sent in a period. Without packets it is NaN.
