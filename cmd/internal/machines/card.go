@@ -17,6 +17,7 @@ type Card struct {
 	name      string
 	to        *Switch
 	port      string // the switch's side
+	number    int    // of the port, from 1
 	addresses []string
 	mtu       int  // bytes; 0 is 1500
 	out       bool // the cable is
@@ -26,7 +27,7 @@ type Card struct {
 func (m *Machine) Plug(to *Switch, addresses ...string) *Machine {
 	m.lab.t.Helper()
 	to.ports++
-	c := &Card{m: m, name: fmt.Sprintf("eth%d", len(m.cards)), to: to, port: fmt.Sprintf("%sp%d", to.name, to.ports), addresses: addresses}
+	c := &Card{m: m, name: fmt.Sprintf("eth%d", len(m.cards)), to: to, port: fmt.Sprintf("%sp%d", to.name, to.ports), number: to.ports, addresses: addresses}
 	m.cards = append(m.cards, c)
 	if m.on() {
 		c.plug()
@@ -98,11 +99,18 @@ func (c *Card) lease() {
 			args = append(args, "nodad") // nobody else has it
 		}
 		c.ip(args...)
+		if c.to.emulator != nil {
+			c.defaultToCubic(a)
+		}
 	}
 }
 
 func (c *Card) link() {
 	c.m.lab.t.Helper()
+	if c.to.emulator != nil {
+		c.to.configureEmulator()
+		return
+	}
 	state := "up"
 	if c.out {
 		state = "down"
@@ -113,12 +121,17 @@ func (c *Card) link() {
 // plug makes the card, with the same hardware address each time.
 func (c *Card) plug() {
 	c.m.lab.t.Helper()
-	var number, port int
-	_, err := fmt.Sscanf(c.port, "switch%dp%d", &number, &port)
+	var number int
+	_, err := fmt.Sscanf(c.to.name, "switch%d", &number)
 	c.m.must(err)
-	mac := fmt.Sprintf("02:00:00:%02x:%02x:%02x", number>>8, number&0xff, port)
-	c.m.lab.ip("link", "add", c.port, "type", "veth", "peer", "name", c.name, "address", mac, "netns", c.m.id)
-	c.m.lab.ip("link", "set", c.port, "master", c.to.name)
+	mac := fmt.Sprintf("02:00:00:%02x:%02x:%02x", number>>8, number&0xff, c.number)
+	if c.to.emulator != nil {
+		c.m.must(c.to.emulator.Attach(c.number-1, c.port))
+		c.m.lab.ip("link", "set", c.port, "netns", c.m.id, "name", c.name, "address", mac)
+	} else {
+		c.m.lab.ip("link", "add", c.port, "type", "veth", "peer", "name", c.name, "address", mac, "netns", c.m.id)
+		c.m.lab.ip("link", "set", c.port, "master", c.to.name)
+	}
 	c.link()
 	c.size()
 	c.ip("link", "set", c.name, "up")
@@ -182,7 +195,7 @@ func (m *Machine) disconnect() {
 		return
 	}
 	for _, c := range m.cards {
-		m.lab.ip("link", "del", c.port)
+		c.ip("link", "del", c.name) // a veth's peer goes with it
 	}
 	m.lab.ip("netns", "del", m.id)
 }

@@ -16,6 +16,8 @@
 // A machine is a container of systemd-nspawn (1) in a network namespace of its own, whose disk
 // is a layer in memory over a Debian tree that all share. It boots in about two seconds.
 //
+// [Lab.EmulatedSwitch] adds delay, jitter, burst loss, fades and a shared channel.
+//
 // # Running the tests
 //
 // They need root and Debian's debootstrap, systemd-container, iproute2 and nftables, and are

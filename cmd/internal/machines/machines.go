@@ -18,7 +18,7 @@ type Lab struct {
 	t        *testing.T
 	id       int
 	machines []*Machine
-	switches []*Switch
+	closers  []func() // remove the switches
 }
 
 var labs atomic.Int32
@@ -41,8 +41,8 @@ func New(t *testing.T) *Lab {
 		for _, m := range l.machines {
 			m.Cut()
 		}
-		for _, s := range l.switches {
-			l.ip("link", "del", s.name)
+		for _, remove := range l.closers {
+			remove()
 		}
 	})
 	return l

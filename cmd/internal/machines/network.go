@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+
+	"github.com/starling-swarm/starling/cmd/internal/linkemu"
 )
 
 // A Switch is a bridge to which cards are plugged, or an access point.
@@ -18,17 +20,24 @@ type Switch struct {
 	apart     []string
 	isolated  []string
 	multicast bool
+
+	emulator *linkemu.Switch // replaces the bridge; nil unless Lab.EmulatedSwitch made the switch
+	link     linkemu.Link
 }
 
 var switches atomic.Int32
 
+func (l *Lab) newSwitch() *Switch {
+	return &Switch{lab: l, name: fmt.Sprintf("switch%d", switches.Add(1)), multicast: true}
+}
+
 // Switch makes a switch.
 func (l *Lab) Switch() *Switch {
 	l.t.Helper()
-	s := &Switch{lab: l, name: fmt.Sprintf("switch%d", switches.Add(1)), multicast: true}
+	s := l.newSwitch()
 	l.ip("link", "add", s.name, "type", "bridge")
 	l.ip("link", "set", s.name, "up")
-	l.switches = append(l.switches, s)
+	l.closers = append(l.closers, func() { l.ip("link", "del", s.name) })
 	return s
 }
 
@@ -70,6 +79,10 @@ func (s *Switch) portsOf(all []*Machine) (out []string) {
 // rule tells the kernel what this switch drops now.
 func (s *Switch) rule() {
 	s.lab.t.Helper()
+	if s.emulator != nil {
+		s.configureEmulator()
+		return
+	}
 	var rules []string
 	if len(s.apart) > 0 {
 		set := "{ " + strings.Join(s.apart, ", ") + " }"

@@ -30,7 +30,13 @@ func newSwarm(l *Lab, robots int) *swarm { return newSwarmAt(l, robots, "10.77.0
 
 // newSwarmAt is newSwarm with other addresses: the laptop's is number 1, r1's number 11.
 func newSwarmAt(l *Lab, robots int, address string) *swarm {
-	s := &swarm{Lab: l, yard: l.Switch()}
+	return newSwarmOn(l.Switch(), robots, address)
+}
+
+// newSwarmOn is newSwarmAt on a given switch. The laptop has its first port.
+func newSwarmOn(yard *Switch, robots int, address string) *swarm {
+	l := yard.lab
+	s := &swarm{Lab: l, yard: yard}
 	s.laptop = l.Plain("laptop").Plug(s.yard, fmt.Sprintf(address, 1))
 	for i := range robots {
 		s.robots = append(s.robots, l.Machine(fmt.Sprintf("r%d", i+1)).Plug(s.yard, fmt.Sprintf(address, 11+i)))
