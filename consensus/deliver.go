@@ -17,6 +17,9 @@ const (
 	// maxMissing bounds the certificates sent to one that lacks them, oldest first; it
 	// asks again for the rest.
 	maxMissing = 4
+	// failuresPerDoubling is how many pushes in a row may fail before the backoff doubles. A fade
+	// of a few seconds must not raise it.
+	failuresPerDoubling = 3
 )
 
 // recipient is what deliver remembers of one voter.
@@ -30,9 +33,10 @@ type recipient struct {
 
 // delivery is how a push ended.
 type delivery struct {
-	to   envelope.Key
-	sent []SignedStatement
-	err  error
+	to    envelope.Key
+	began time.Time
+	sent  []SignedStatement
+	err   error
 }
 
 // deliver hands this voter's signatures to the others, again every H while they
@@ -44,11 +48,13 @@ func (r *Replica) deliver(ctx context.Context, e *engine) error {
 	to := map[envelope.Key]*recipient{}
 	done := make(chan delivery) // from pushes to here
 	for {
+		tick := false
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-r.wakeDeliver:
 		case <-again.C:
+			tick = true
 		case d := <-done:
 			to[d.to].note(d, h)
 		}
@@ -59,7 +65,7 @@ func (r *Replica) deliver(ctx context.Context, e *engine) error {
 				a = &recipient{sent: map[uint64]time.Time{}}
 				to[v.Key] = a
 			}
-			list := r.due(a, v, own)
+			list := r.due(a, v, own, tick)
 			if len(list) == 0 {
 				continue
 			}
@@ -101,7 +107,8 @@ func (a *recipient) note(d delivery, h time.Duration) {
 		a.failures, a.retry = 0, time.Time{}
 		return
 	}
-	a.retry = time.Now().Add(h << min(a.failures, 2))
+	// From the start of the push: one that timed out has waited already.
+	a.retry = d.began.Add(h << min(a.failures/failuresPerDoubling, 2))
 	a.failures++
 }
 
@@ -161,8 +168,8 @@ func (t *tally) own(k envelope.Key) []SignedStatement {
 // settled reports whether the sender waits for nothing at this index.
 func (s SignedStatement) settled() bool { return s.Certified >= s.Statement.Index }
 
-// due is what a wants now. It forgets what no longer waits.
-func (r *Replica) due(a *recipient, v order.Voter, own []SignedStatement) []SignedStatement {
+// due is what a wants now. It forgets what no longer waits. tick reports that H has passed.
+func (r *Replica) due(a *recipient, v order.Voter, own []SignedStatement, tick bool) []SignedStatement {
 	now, h := time.Now(), r.cfg.Heartbeat
 	if a.busy || now.Before(a.retry) {
 		return nil
@@ -175,9 +182,10 @@ func (r *Replica) due(a *recipient, v order.Voter, own []SignedStatement) []Sign
 			waiting[s.Statement.Index] = at
 		}
 		// What is settled is said once, unless there is nothing else to say while
-		// something waits for others' signatures: then it is a question.
-		repeat := !s.settled() || (i == 0 && r.awaitsCertificate())
-		if (!ok && (repeat || a.failures == 0)) || (repeat && now.Sub(at) >= h) {
+		// something waits for others' signatures: then it is a question. Questions wait for the
+		// tick, or one would hold up the signature that follows a moment later for a round trip.
+		question := tick && i == 0 && s.settled() && r.awaitsCertificate()
+		if question || (!ok && (!s.settled() || a.failures == 0)) || (!s.settled() && now.Sub(at) >= h) {
 			list = append(list, s)
 		}
 	}
@@ -226,7 +234,7 @@ func (t *tally) lacking(since uint64) []SignedStatement {
 
 // push hands over one signature after the other until one cannot be.
 func (r *Replica) push(ctx context.Context, to order.Voter, list []SignedStatement) delivery {
-	d := delivery{to: to.Key}
+	d := delivery{to: to.Key, began: time.Now()}
 	ctx, cancel := context.WithTimeout(ctx, rpcTimeout(r.cfg.Heartbeat))
 	defer cancel()
 	for _, s := range list {

@@ -60,7 +60,8 @@ func (r *Replica) start(ctx context.Context) (_ *engine, _ chan raft.Observation
 		return nil, nil, err
 	}
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: e.layer, MaxPool: 2, MaxRPCsInFlight: 1, Timeout: timeout, Logger: conf.Logger,
+		// A stream each for heartbeats, entries and commit notices: opening one costs a round trip.
+		Stream: e.layer, MaxPool: 3, MaxRPCsInFlight: 1, Timeout: timeout, Logger: conf.Logger,
 	})
 	t.TimeoutScale = 4 << 10 // a snapshot may take the timeout for each 4 KiB
 	e.guard = newGuard(t, r.Term, r.fits, e.tasks.spawn)
