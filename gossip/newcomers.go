@@ -48,7 +48,7 @@ func (n *newcomers) note(c newcomer) {
 }
 
 // nextNewcomer takes one who is admitted by now, and still unknown.
-func (m *Membership) nextNewcomer() (addr string, ok bool) {
+func (m *Membership) nextNewcomer() (c newcomer, ok bool) {
 	n := &m.newcomers
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -62,10 +62,10 @@ func (m *Membership) nextNewcomer() (addr string, ok bool) {
 	for _, i := range rand.Perm(len(n.list)) { // or all would ask the same one
 		if c := n.list[i]; m.cfg.Admit(c.index, c.host) {
 			n.list = slices.Delete(n.list, i, i+1)
-			return hostPort(c.host, c.port), true
+			return c, true
 		}
 	}
-	return "", false
+	return newcomer{}, false
 }
 
 func (m *Membership) meetNewcomers(ctx context.Context, list *memberlist.Memberlist) error {
@@ -81,9 +81,13 @@ func (m *Membership) meetNewcomers(ctx context.Context, list *memberlist.Memberl
 		case <-ctx.Done():
 			return nil
 		}
-		if addr, ok := m.nextNewcomer(); ok && !m.left.Load() {
+		if c, ok := m.nextNewcomer(); ok && !m.left.Load() {
+			addr := hostPort(c.host, c.port)
 			if _, err := list.Join([]string{addr}); err != nil {
 				m.log.Debug("newcomer out of reach", "addr", addr, "err", err)
+				if m.cfg.Profile.forwards() { // its link may have faded: retry until newcomerLife is over
+					m.newcomers.note(c)
+				}
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"net/netip"
@@ -480,6 +481,33 @@ func TestANewcomerIsMetWhenTheRosterComes(t *testing.T) {
 			require.False(t, nodes[1].sees(3, Alive))
 			listed.Store(true)
 			s.within(2*(meetRounds+3)*Mesh.memberlist().GossipInterval, "the newcomer", func() bool { return allAlive(nodes) })
+		})
+	}
+}
+
+func TestANewcomerIsMetAfterAFailedAttempt(t *testing.T) {
+	for range 5 { // an exchange of states may come by chance
+		inBubble(t, func(t *testing.T, s *swarm) {
+			var listed atomic.Bool
+			nodes := s.startAll(3, func(c *Config) {
+				if c.Profile = LAN; c.Self == 0 {
+					return
+				}
+				c.Admit = func(i member.Index, _ string) bool { return i < 3 || listed.Load() }
+				var failed atomic.Bool
+				dial := c.Dial
+				c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+					if addr == addrOf(3) && !failed.Swap(true) {
+						return nil, context.DeadlineExceeded
+					}
+					return dial(ctx, addr)
+				}
+			})
+			s.within(settle, "three members", func() bool { return allAlive(nodes) })
+			nodes = append(nodes, s.start(3, func(c *Config) { c.Profile = LAN }))
+			time.Sleep(10 * time.Second)
+			listed.Store(true)
+			s.within(4*(meetRounds+3)*LAN.memberlist().GossipInterval, "the newcomer", func() bool { return allAlive(nodes) })
 		})
 	}
 }
