@@ -180,7 +180,7 @@ func (n *Node) hearFounders(ctx context.Context, want int) {
 				may++
 			}
 		}
-		if len(founders(v, n.heardOf(), want, 0)) >= min(want, may) {
+		if len(founders(v, n.heardOf(), want)) >= min(want, may) {
 			return
 		}
 		select {

@@ -89,25 +89,46 @@ func (n *Node) askToArm(ctx context.Context, component string, release manifest.
 	}
 	voters := v.Electorate.Voters
 	inTurn := !empty && !inBatch(v, release)
-	var errs []error
+	var others []order.Voter
 	for _, i := range n.askedInOrder(len(voters), inTurn) {
-		if voters[i].Member == v.Self && len(voters) > 1 {
-			continue
+		if voters[i].Member != v.Self || len(voters) == 1 {
+			others = append(others, voters[i])
 		}
-		err := n.askVoter(ctx, v, voters[i], sealed)
+	}
+	if !inTurn && n.eager(v) {
+		return n.askAnyVoter(ctx, v, others, sealed)
+	}
+	var errs []error
+	for _, to := range others {
+		err := n.askVoter(ctx, v, to, sealed)
 		if err == nil {
 			return nil
 		}
 		if inTurn && errors.Is(err, errNotNow) {
 			n.refusals.Add(1)
-			return fmt.Errorf("%w: %s: %w", ErrNoAck, v.NameOf(voters[i].Member), err)
+			return fmt.Errorf("%w: %s: %w", ErrNoAck, v.NameOf(to.Member), err)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", v.NameOf(voters[i].Member), err))
+		errs = append(errs, fmt.Errorf("%s: %w", v.NameOf(to.Member), err))
 	}
 	return fmt.Errorf("%w: %w", ErrNoAck, errors.Join(errs...))
+}
+
+// askAnyVoter returns nil as soon as one of the voters acknowledges. It does not wait for an
+// unreachable voter to time out, so it is only for requests of which voters keep no count.
+func (n *Node) askAnyVoter(ctx context.Context, v *verified.View, voters []order.Voter, sealed *envelope.Envelope) error {
+	_, err := hedged(ctx, voters, n.time.call/askShare, func(ctx context.Context, to order.Voter) ([]byte, error) {
+		if err := n.askVoter(ctx, v, to, sealed); err != nil {
+			return nil, fmt.Errorf("%s: %w", v.NameOf(to.Member), err)
+		}
+		return nil, nil
+	})
+	if err == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return fmt.Errorf("%w: %w", ErrNoAck, err)
 }
 
 // armRequest is what this robot asks the voters with.

@@ -121,7 +121,7 @@ func (n *Node) documentFrom(v *verified.View) []envelope.Key {
 // when the last has failed, or has not answered after a while, and askWidth at once
 // at most. Asks that lost are cancelled, and have ended when it returns. If all
 // fail, the error has all of theirs; with nobody to ask it is ErrNoDocument.
-func hedged(ctx context.Context, from []envelope.Key, after time.Duration, ask func(context.Context, envelope.Key) ([]byte, error)) (data []byte, err error) {
+func hedged[Member any](ctx context.Context, from []Member, after time.Duration, ask func(context.Context, Member) ([]byte, error)) (data []byte, err error) {
 	if len(from) == 0 {
 		return nil, verified.ErrNoDocument
 	}
@@ -194,34 +194,37 @@ func (n *Node) askDocument(ctx context.Context, to envelope.Key, k join.Document
 	return data, err
 }
 
-// candidates lists the members that are worth asking: those alive, operators first,
-// for they seed, then the others, the near before the far.
+// candidates lists the members that are worth asking: operators first, because they seed, then
+// the other live members, nearest first. Suspects come last. After a fade of its own link a node
+// suspects healthy members, and clearing that takes several probe intervals.
 func (n *Node) candidates() []envelope.Key {
 	if !n.taking() {
 		return nil // nobody is known before gossip
 	}
-	operators, others := n.alive(n.keeper.View())
-	return append(operators, byRoundTrip(others)...)
+	v := n.keeper.View()
+	operators, others := n.membersIn(v, gossip.Alive)
+	all := append(operators, byRoundTrip(others)...)
+	operators, others = n.membersIn(v, gossip.Suspect)
+	return append(append(all, operators...), byRoundTrip(others)...)
 }
 
 // operatorsThere lists the operators' nodes that are alive, but for this one.
 func (n *Node) operatorsThere(v *verified.View) []envelope.Key {
-	operators, _ := n.alive(v)
+	operators, _ := n.membersIn(v, gossip.Alive)
 	return operators
 }
 
-// alive lists the other members that are alive.
-func (n *Node) alive(v *verified.View) (operators []envelope.Key, others []distance) {
-	members := n.gossip.Members()
-	others = make([]distance, 0, len(members))
-	for _, m := range members {
-		key := v.KeyOf(m.Index)
-		if m.Index == v.Self || m.State != gossip.Alive || key.IsZero() {
+// membersIn lists the other members that gossip holds in a state.
+func (n *Node) membersIn(v *verified.View, state gossip.State) (operators []envelope.Key, others []distance) {
+	for _, m := range n.gossip.Members() {
+		if m.State != state || m.Index == v.Self {
 			continue
 		}
-		if v.Roster.At(m.Index).Role == member.Operator {
+		switch key := v.KeyOf(m.Index); {
+		case key.IsZero():
+		case v.Roster.At(m.Index).Role == member.Operator:
 			operators = append(operators, key)
-		} else {
+		default:
 			others = append(others, distance{key, n.gossip.RoundTrip(m.Index)})
 		}
 	}

@@ -31,7 +31,7 @@ func (w *voter) askSeats(ctx context.Context, e *order.Electorate) {
 func (w *voter) askSeat(ctx context.Context, k envelope.Key) (electorate.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, w.n.time.call/2)
 	defer cancel()
-	a, err := w.n.askSeat(ctx, k, electorate.Request{Kind: electorate.Inquire, Generation: w.n.keeper.View().Generation()})
+	a, err := w.n.probe(ctx, k)
 	if err != nil {
 		a = electorate.Answer{}
 	}

@@ -36,6 +36,11 @@ func (n *Node) askSeat(ctx context.Context, to envelope.Key, q electorate.Reques
 	return a, err
 }
 
+// probe sends a member the cheapest request that every build responds to.
+func (n *Node) probe(ctx context.Context, to envelope.Key) (electorate.Answer, error) {
+	return n.askSeat(ctx, to, electorate.Request{Kind: electorate.Inquire, Generation: n.keeper.View().Generation()})
+}
+
 // answerSeat answers a member of the roster.
 func (n *Node) answerSeat(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	var q electorate.Request

@@ -43,7 +43,7 @@ func TestANodeThatHasJustStartedBlamesNobody(t *testing.T) {
 			require.Contains(t, q.Text, c.text)
 		})
 	}
-	require.Contains(t, noVotersNext(startsSoon), "nothing is missing")
+	require.Contains(t, noVotersNext(enoughRobots), "keep the robots switched on")
 	require.Contains(t, noVotersNext("2 have joined"), "starling invite")
 }
 

@@ -24,6 +24,7 @@ func (n *Node) firstPull(ctx context.Context) error {
 		if v.Trust != nil && v.Roster != nil && len(v.GossipKeys) > 0 {
 			return fmt.Errorf("%w: %s is no member of the swarm any more (revoked?); %s", ErrRefused, v.ID, n.wayBack())
 		}
+		pause := time.After(jitter(n.time.retry)) // from the start: an attempt that timed out has waited enough
 		err := n.askAnybody(ctx)
 		if v = n.keeper.View(); v.Me() != nil && len(v.GossipKeys) > 0 {
 			continue
@@ -35,7 +36,7 @@ func (n *Node) firstPull(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(jitter(n.time.retry)):
+		case <-pause:
 		}
 	}
 }

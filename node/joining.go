@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -32,8 +33,9 @@ func (n *Node) join(ctx context.Context) error {
 	if mine := cmp.Or(n.cfg.Profile, DefaultProfile); i.Profile != "" && i.Profile != mine {
 		n.log.Warn("the swarm's timers are others than this node's; set the profile", "profile", mine, "swarm", i.Profile)
 	}
-	for {
-		r, addr, err := n.askToJoin(ctx, i, q)
+	for search := false; ; {
+		pause := time.After(jitter(n.time.retry)) // from the start: an attempt that timed out has waited enough
+		r, addr, err := n.askToJoin(ctx, i, q, search)
 		if err == nil {
 			return n.joined(i, r, addr)
 		}
@@ -43,6 +45,7 @@ func (n *Node) join(ctx context.Context) error {
 		if ctx.Err() != nil { // whoever stops a node that waits has done nothing wrong
 			return ctx.Err()
 		}
+		search = !errors.Is(err, errWait) && !errors.Is(err, p2p.ErrBusy)
 		next := "on the operator's laptop: starling agent; and see that this machine reaches it"
 		if errors.Is(err, errWait) {
 			next = "switch on a deciding robot that is off"
@@ -53,21 +56,30 @@ func (n *Node) join(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(jitter(n.time.retry)):
+		case <-pause:
 		}
 	}
 }
 
-// askToJoin tries each address of the invite once, and when nobody answers there some
-// members near this machine: the operator's may have another one since. A node that is
-// busy letting others in is there, and is asked again.
-func (n *Node) askToJoin(ctx context.Context, i *join.Invite, q *join.Request) (*join.Reply, string, error) {
+// askToJoin tries each address of the invite once. With search it looks for members near this
+// machine at the same time, and tries those if the invite's addresses do not respond: the operator's
+// node may have moved. A node that is busy letting others in has responded.
+func (n *Node) askToJoin(ctx context.Context, i *join.Invite, q *join.Request, search bool) (*join.Reply, string, error) {
+	var found []Neighbour
+	var searching sync.WaitGroup
+	defer searching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if search {
+		searching.Go(func() { found = n.neighbours(ctx, i.Swarm) })
+	}
 	r, addr, err := n.askAt(ctx, i.Addrs, i, q)
 	if r != nil || errors.Is(err, errWait) || errors.Is(err, ErrRefused) || errors.Is(err, p2p.ErrBusy) || ctx.Err() != nil {
 		return r, addr, err
 	}
+	searching.Wait()
 	var near []string
-	for _, at := range n.neighbours(ctx, i.Swarm) {
+	for _, at := range found {
 		if a := at.bulk(); !slices.Contains(i.Addrs, a) {
 			near = append(near, a)
 		}
@@ -118,6 +130,31 @@ func (n *Node) joined(i *join.Invite, r *join.Reply, addr string) error {
 	n.log.Info("joined", "swarm", i.Swarm, "member", r.ID, "by", addr)
 	n.called.Store(&r.ID)
 	return n.dir.SaveMembership(n.member)
+}
+
+// meetFounder exchanges gossip state with the node that is to start the swarm, and retries for as
+// long as timing.up. A new robot may otherwise meet only robots whose roster does not name it yet.
+// They ignore it, and the founder would not learn of it until the next periodic exchange.
+func (n *Node) meetFounder(ctx context.Context) error {
+	for end := time.Now().Add(n.time.up); time.Now().Before(end); {
+		pause := time.After(n.time.retry / redialShare)
+		v := n.keeper.View()
+		at, known := n.addressBook.at(founder)
+		if v.Order != nil || v.Self == founder || !known || !n.eager(v) {
+			return nil
+		}
+		err := n.gossip.Meet(net.JoinHostPort(at.Host, itoa(int(at.Gossip))))
+		if err == nil {
+			return nil
+		}
+		n.log.Debug("the operator's node was not met", "err", err)
+		select {
+		case <-pause:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
 }
 
 // startGossip constructs the membership, which needs the gossip key.

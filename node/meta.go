@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
@@ -134,57 +132,6 @@ func (n *Node) call(ctx context.Context, to envelope.Key, addr, protocol string,
 		return n.bulk.CallAt(ctx, addr, to, protocol, request, limit)
 	}
 	return n.bulk.Call(ctx, to, protocol, request, limit)
-}
-
-// follow keeps up with what the swarm has decided: it pulls what is announced, and
-// now and then asks somebody though nothing was.
-func (n *Node) follow(ctx context.Context) error {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	var announced order.Pointer
-	var genesis manifest.Digest // of announced
-	var ring [][]byte
-	newcomer := n.newcomer // nil while the timer is set for one
-	for {
-		v := n.keeper.View()
-		if at := v.Pointer(); v.Order != nil && (announced.Before(at) || genesis != v.GenesisRef) {
-			if !announced.Before(at) { // a start by a key that was taken out is given up
-				n.gossip.Retract()
-			}
-			n.gossip.Announce(gossip.Pointer{Pointer: at, Digest: v.Order.Digest()})
-			announced, genesis = at, v.GenesisRef
-		}
-		n.wantNamed(v)
-		if !slices.EqualFunc(ring, v.KeysInUse, bytes.Equal) {
-			if err := n.gossip.SetKeys(v.KeysInUse); err != nil {
-				n.log.Warn("gossip keys refused", "err", err)
-			}
-			ring = v.KeysInUse
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-v.Superseded:
-		case h := <-n.gossip.Pointers():
-			since := v.Pointer()
-			if v.Order != nil && since == h.Pointer.Pointer && h.Digest != v.Order.Digest() {
-				since = order.Pointer{} // two truths for one place? let it prove its own
-			}
-			if key := v.KeyOf(h.From); !key.IsZero() && since.Before(h.Pointer.Pointer) {
-				if err := n.pullSince(ctx, key, "", since); err != nil && ctx.Err() == nil {
-					n.log.Debug("order not pulled", "peer", v.NameOf(h.From), "err", err)
-				}
-			}
-		case <-newcomer:
-			newcomer = nil
-			timer.Reset(jitter(n.time.retry))
-		case <-timer.C:
-			newcomer = n.newcomer
-			n.catchUp(ctx)
-			n.askMissing(ctx)
-			timer.Reset(jitter(n.time.meta))
-		}
-	}
 }
 
 // wantNamed asks for what the order names and this node does not have.

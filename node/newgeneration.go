@@ -43,7 +43,7 @@ func (n *Node) BeginAnew(ctx context.Context, after uint32, voters int) error {
 // this node if there is one too few.
 func (n *Node) seats(v *verified.View, voters int) ([]order.Voter, error) {
 	there := n.heardOf()
-	seats := founders(v, there, voters, 0)
+	seats := founders(v, there, voters)
 	if me := v.Me(); me != nil && len(seats) < min(voters, electorate.FoundingVoters) {
 		seats = append(seats, order.Voter{Member: me.Index, Key: me.Key, Server: string(me.ID)})
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,7 +21,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/electorate"
 	"github.com/starling-swarm/starling/node/internal/text"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -51,6 +51,10 @@ type operator struct {
 	// patient is the roster that only lets robots in beside the one that the swarm has:
 	// it may wait for more of them. serve writes it; publish reads it.
 	patient atomic.Pointer[manifest.Digest]
+	// founding selects the first voters. responses, of depth 1, wakes serve when one of them has
+	// responded to a probe.
+	founding  *founding
+	responses chan struct{}
 }
 
 type joining struct {
@@ -65,6 +69,7 @@ func (n *Node) newOperator() (*operator, error) {
 		return nil, err
 	}
 	o := &operator{n: n, book: b, joins: make(chan joining), asks: make(chan ask), packs: make(chan packJob, maxPackJobs), packing: make(chan struct{}, 1)}
+	o.founding, o.responses = newFounding(n.time.steady), make(chan struct{}, 1)
 	o.key.Store(&n.cfg.OperatorKey)
 	return o, nil
 }
@@ -109,8 +114,10 @@ func (o *operator) run(ctx context.Context) error {
 func (o *operator) serve(ctx context.Context) error {
 	retry := time.NewTimer(0)
 	defer retry.Stop()
+	var probes sync.WaitGroup
+	defer probes.Wait()
 	for {
-		v := o.n.keeper.View()
+		v, tick := o.n.keeper.View(), false
 		select {
 		case <-ctx.Done():
 			return nil
@@ -120,17 +127,33 @@ func (o *operator) serve(ctx context.Context) error {
 				o.n.log.Error("robot not let in", "err", err)
 				continue // no answer: the robot asks again
 			}
+			if r.Refusal == join.None {
+				o.founding.seen(time.Now(), r.Index, false)
+			}
 			j.done <- r
 		case a := <-o.asks:
 			o.answer(ctx, a)
 		case <-v.Superseded:
+		case <-o.responses:
 		case <-retry.C:
 			retry.Reset(o.n.time.retry)
+			tick = true
 		}
 		if v = o.n.keeper.View(); !startsUnasked(v) || ctx.Err() != nil {
 			continue
 		}
-		if err := o.begin(ctx, v, electorate.FoundingVoters); err != nil && ctx.Err() == nil {
+		now, there := time.Now(), o.n.heardOf()
+		o.founding.observe(now, there)
+		voters, probe := chooseFounders(o.founding.prospects(now, v, there))
+		if tick {
+			for _, seat := range probe {
+				probes.Go(func() { o.probeFounder(ctx, seat) })
+			}
+		}
+		if voters == nil {
+			continue
+		}
+		if err := o.genesis(ctx, v, voters, "enough robots have joined"); err != nil && ctx.Err() == nil {
 			o.n.log.Warn("the first generation has not started, trying again", "err", err)
 		}
 	}
@@ -251,23 +274,23 @@ func (o *operator) kept(e *envelope.Envelope) error {
 	return nil
 }
 
-// begin writes generation 1 on the first want robots that may vote and are on: a
-// seat for one that has joined and was switched off would only be missing. While fewer are there
-// nothing is decided, unless want is lowered by hand.
-func (o *operator) begin(ctx context.Context, v *verified.View, want int) error {
-	voters := founders(v, o.n.heardOf(), want, o.n.time.steady)
-	if len(voters) < want {
-		return nil
+// probeFounder checks that a robot is online and ready to vote.
+func (o *operator) probeFounder(ctx context.Context, seat order.Voter) {
+	a, err := o.n.probe(ctx, seat.Key)
+	if err != nil || !a.Ready {
+		o.n.log.Debug("robot is not ready to be a first voter", "member", seat.Server, "err", err)
+		return
 	}
-	return o.genesis(ctx, v, voters, "enough robots have joined")
+	o.founding.seen(time.Now(), seat.Member, true)
+	nudge(o.responses)
 }
 
-// founders are the first robots of the roster, at most want, that may vote and that
-// gossip has held alive for this long.
-func founders(v *verified.View, there map[member.Index]gossip.Member, want int, steady time.Duration) []order.Voter {
+// founders are the first robots of the roster, at most want, that may vote and that gossip holds
+// alive. They are the voters of a generation that an operator starts by hand.
+func founders(v *verified.View, there map[member.Index]gossip.Member, want int) []order.Voter {
 	var out []order.Voter
 	for _, m := range v.Roster.Members {
-		if g, heard := there[m.Index]; mayVote(&m) && heard && g.State == gossip.Alive && time.Since(g.Since) >= steady && len(out) < want {
+		if g, heard := there[m.Index]; mayVote(&m) && heard && g.State == gossip.Alive && len(out) < want {
 			out = append(out, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
 		}
 	}

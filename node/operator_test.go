@@ -2,7 +2,6 @@ package node
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -27,22 +26,20 @@ func TestFoundersAreRobotsThatAreOn(t *testing.T) {
 	there[7] = gossip.Member{Index: 7, State: gossip.Left}
 	v := &verified.View{Roster: r, Self: 0}
 	var names []string
-	for _, s := range founders(v, there, electorate.FoundingVoters, 0) {
+	for _, s := range founders(v, there, electorate.FoundingVoters) {
 		names = append(names, s.Server)
 	}
 	require.Equal(t, []string{"r02", "r05", "base", "r08"}, names)
-	require.Contains(t, beforeVoters(v, there), "when it has heard them")
+	require.Contains(t, beforeVoters(v, there), "waiting for op to start the swarm")
 	other := &verified.View{Roster: r, Self: 4}
-	require.Contains(t, beforeVoters(other, there), "when it has heard them")
+	require.Contains(t, beforeVoters(other, there), "waiting for op to start the swarm")
 	delete(there, founder)
-	require.Contains(t, beforeVoters(v, there), "when it has heard them", "the founder itself")
+	require.Contains(t, beforeVoters(v, there), "waiting for op to start the swarm", "the founder itself")
 	require.Equal(t, "op made the swarm and starts it: switch it on; without it: starling begin on another operator's node", beforeVoters(other, there))
 
 	delete(there, 8)
 	delete(there, 9)
-	require.Len(t, founders(v, there, electorate.FoundingVoters, 0), 3)
-	there[2] = gossip.Member{Index: 2, State: gossip.Alive, Since: time.Now()}
-	require.Len(t, founders(v, there, electorate.FoundingVoters, time.Minute), 2, "one that has just come may be gone already")
+	require.Len(t, founders(v, there, electorate.FoundingVoters), 3)
 	require.Equal(t, "the swarm starts when 4 robots that may decide are on; 3 of 7 are: switch on 1 of off, left, r08, r09", beforeVoters(v, there))
 	v.Roster = &member.Roster{Members: r.Members[:3]}
 	require.Equal(t, "the swarm starts when 4 robots that may decide have joined and are on; 2 have joined, and of them off is off or out of reach", beforeVoters(v, there))

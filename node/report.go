@@ -91,7 +91,10 @@ func (n *Node) tellSwarm(ctx context.Context, g *errgroup.Group, h *member.Healt
 	v := n.keeper.View()
 	switch {
 	case !n.large(v) || h.Result == member.Failed || h.Leaving:
-		n.push(ctx, g, reportProtocol, sealed)
+		n.pushWhile(ctx, g, reportProtocol, sealed, func() bool {
+			newest, _, _ := n.health.Newest(h.Robot, h.Component)
+			return newest.Sequence == h.Sequence
+		})
 	case v.Votes():
 		n.relay.Add(h, sealed, routine)
 	case v.Electorate != nil: // before that nobody decides

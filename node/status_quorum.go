@@ -16,7 +16,12 @@ import (
 func (n *Node) quorum(v *verified.View, there map[member.Index]gossip.Member) Quorum {
 	q := Quorum{Voters: []Voter{}}
 	if v.Electorate == nil {
-		q.Text = beforeVoters(v, there)
+		if o := n.operator; o != nil && v.Self == founder && v.Roster != nil {
+			q.Text = o.founding.describe(o.founding.prospects(time.Now(), v, there))
+		}
+		if q.Text == "" {
+			q.Text = beforeVoters(v, there)
+		}
 		return q
 	}
 	leader, known := n.leader(v, there)
@@ -71,8 +76,8 @@ func (n *Node) finds(q *Quorum) bool {
 	return !q.OK && may >= q.Need && time.Since(n.began) < findingTime
 }
 
-// startsSoon is what the swarm says of itself when enough robots are there.
-const startsSoon = "enough robots are on: the operator's node starts the swarm when it has heard them for a while"
+// enoughRobots begins the status of a swarm that has enough robots and has not started yet.
+const enoughRobots = "enough robots have joined"
 
 // beforeVoters says who must join, or be switched on, before the first generation
 // starts.
@@ -97,7 +102,7 @@ func beforeVoters(v *verified.View, there map[member.Index]gossip.Member) string
 	case on >= electorate.FoundingVoters && !founding:
 		return fmt.Sprintf("%s made the swarm and starts it: switch it on; without it: starling begin on another operator's node", v.NameOf(founder))
 	case on >= electorate.FoundingVoters:
-		return startsSoon
+		return fmt.Sprintf("%s: waiting for %s to start the swarm; starling status there names the robots that it waits for", enoughRobots, v.NameOf(founder))
 	case may >= electorate.FoundingVoters:
 		return fmt.Sprintf("the swarm starts when %d robots that may decide are on; %d of %d are: switch on %d of %s", electorate.FoundingVoters, on, may, electorate.FoundingVoters-on, strings.Join(off, ", "))
 	case len(off) > 0:

@@ -25,7 +25,8 @@ type timing struct {
 	remember  time.Duration // write down where members were heard
 	dead      time.Duration // a voter not heard for so long may lose its seat
 	up        time.Duration // a member must be there for so long to get one
-	steady    time.Duration // and so long to be a founder: one that has gone would have been found dead
+	steady    time.Duration // and so long to be a founder; see founding
+	eager     bool          // packets are cheap enough to spend on saving time; see Node.eager
 	idle      time.Duration // connections of which nobody has need are kept for so long; see idleOf
 	direct    bool          // images have connections of their own: each costs 4 KB and four round trips
 }
@@ -39,7 +40,7 @@ var timings = map[string]timing{
 	"lan": {
 		gossip: gossip.LAN, meta: 30 * time.Second, report: 5 * time.Second, rest: time.Minute, retry: 2 * time.Second, fetch: 2 * time.Second,
 		heartbeat: 3 * time.Second, call: 10 * time.Second, dial: 3 * time.Second, remember: 10 * time.Second,
-		dead: 5 * time.Minute, up: time.Minute, steady: 18 * time.Second, idle: 2 * time.Minute, direct: true,
+		dead: 5 * time.Minute, up: time.Minute, steady: 18 * time.Second, idle: 2 * time.Minute, eager: true, direct: true,
 	},
 	"mesh": {
 		gossip: gossip.Mesh, meta: 30 * time.Second, report: 30 * time.Second, retry: 5 * time.Second, fetch: 5 * time.Second,
@@ -54,7 +55,7 @@ var timings = map[string]timing{
 	"local": {
 		gossip: gossip.Local, meta: time.Second, report: time.Second, retry: 300 * time.Millisecond, fetch: 300 * time.Millisecond,
 		heartbeat: 500 * time.Millisecond, call: 5 * time.Second, dial: 3 * time.Second, remember: time.Second,
-		dead: 10 * time.Second, up: 2 * time.Second, steady: 2 * time.Second, idle: time.Minute, direct: true,
+		dead: 10 * time.Second, up: 2 * time.Second, steady: 2 * time.Second, idle: time.Minute, eager: true, direct: true,
 	},
 }
 

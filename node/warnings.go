@@ -109,8 +109,8 @@ func (n *Node) warnDates(v *verified.View, warn func(on bool, code, next, format
 
 // noVotersNext is what to do before the first generation, of which text says what it waits for.
 func noVotersNext(text string) string {
-	if text == startsSoon {
-		return "nothing is missing: ask again in half a minute"
+	if strings.HasPrefix(text, enoughRobots) {
+		return "keep the robots switched on and within range of the operator's laptop; to start without waiting: starling begin"
 	}
 	return "switch on robots that are off, or let more in: starling invite, then on each starling join FILE; for a smaller swarm: starling begin"
 }
