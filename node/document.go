@@ -27,6 +27,8 @@ const (
 	// askShare of the time for a call is waited for one member before the next is
 	// asked beside it.
 	askShare = 10
+	// prefetchShare of the time for a call is waited for a manifest that is already on its way.
+	prefetchShare = 4
 )
 
 // answerDocument hands a member one document. A voter that is getting it waits for it, but not for
@@ -58,9 +60,9 @@ func (n *Node) answerPacked(ctx context.Context, from envelope.Key, request []by
 // callDocument asks a member for a document of at most limit bytes; nothing is that it
 // has none. One that does not know how to pack is asked for it as it is.
 func (n *Node) callDocument(ctx context.Context, to envelope.Key, request []byte, limit int) ([]byte, error) {
-	answer, err := n.bulk.Call(ctx, to, join.PackedDocumentProtocol, request, join.MaxPackedBytes(limit))
+	answer, err := n.bulk.Query(ctx, to, join.PackedDocumentProtocol, request, join.MaxPackedBytes(limit))
 	if errors.Is(err, p2p.ErrRefused) {
-		return n.bulk.Call(ctx, to, join.DocumentProtocol, request, limit)
+		return n.bulk.Query(ctx, to, join.DocumentProtocol, request, limit)
 	}
 	if err != nil {
 		return nil, err
@@ -73,6 +75,12 @@ func (n *Node) callDocument(ctx context.Context, to envelope.Key, request []byte
 func (n *Node) document(ctx context.Context, k join.DocumentKind, d manifest.Digest) ([]byte, error) {
 	if data, err := n.docs.Get(k, d); err == nil {
 		return data, nil
+	}
+	if k == join.ManifestDocument {
+		n.coming.await(ctx, d, n.time.call/prefetchShare)
+		if data, err := n.docs.Get(k, d); err == nil { // it was being prefetched
+			return data, nil
+		}
 	}
 	defer n.coming.begin(d)()
 	request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: k, Digest: d})

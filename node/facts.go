@@ -2,11 +2,8 @@ package node
 
 import (
 	"context"
-	"errors"
+	"sync"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/measure"
 )
@@ -31,32 +28,21 @@ func (n *Node) Facts(ctx context.Context) (*Facts, error) {
 	if v.Roster == nil {
 		return out, nil
 	}
-	within, cancel := context.WithTimeout(ctx, roomTime)
-	defer cancel()
-	robots, there := v.Roster.Robots(), n.heardOf()
-	answers := make([]map[string]string, len(robots))
-	var g errgroup.Group
-	g.SetLimit(maxPushes)
-	for i, m := range robots {
-		if m.Index != v.Self && there[m.Index].State != gossip.Alive {
-			continue
+	var mu sync.Mutex // guards out
+	err := n.surveyRobots(ctx, v, v.Roster.Robots(), func(ctx context.Context, m *member.Member) {
+		r, err := n.askMetrics(ctx, m.Key, measure.Facts)
+		if err != nil {
+			n.log.Debug("facts not known", "member", m.ID, "err", err)
+			return
 		}
-		g.Go(func() error {
-			if r, err := n.askMetrics(within, m.Key, measure.Facts); err != nil {
-				n.log.Debug("facts not known", "member", m.ID, "err", err)
-			} else {
-				answers[i] = r.Facts
-			}
-			return nil
-		})
-	}
-	if err := errors.Join(g.Wait(), ctx.Err()); err != nil {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(r.Facts) > 0 {
+			out.Robots[m.ID] = r.Facts
+		}
+	})
+	if err != nil {
 		return nil, err
-	}
-	for i, facts := range answers {
-		if len(facts) > 0 {
-			out.Robots[robots[i].ID] = facts
-		}
 	}
 	return out, nil
 }

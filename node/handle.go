@@ -55,6 +55,7 @@ func (n *Node) handle() {
 	n.control.Handle(accuseProtocol, p2p.Answer(maxAccuseBytes, t, n.answerAccuse))
 	n.control.Handle(armProtocol, p2p.Answer(maxArmBytes, t, n.answerArm))
 	n.control.Handle(proposeProtocol, p2p.Answer(maxProposeBytes, t, n.answerPropose))
+	n.control.Handle(orderProtocol, p2p.Answer(maxOrderPushBytes, t, n.answerOrder))
 	n.control.Handle(renewProtocol, p2p.Answer(maxRenewBytes, t, n.answerRenew))
 	n.control.Handle(measure.Protocol, p2p.Answer(measure.MaxQuestionBytes, t, n.answerMetrics))
 	n.control.Handle(saidProtocol, p2p.Answer(reports.MaxBytes, t, n.answerSaid))
@@ -129,7 +130,20 @@ func (n *Node) ask(ctx context.Context, to envelope.Key, protocol string, reques
 			return nil, err
 		}
 	}
+	if idempotent(protocol) {
+		return n.control.Query(ctx, to, protocol, request, limit)
+	}
 	return n.control.Call(ctx, to, protocol, request, limit)
+}
+
+// idempotent reports whether a request of a control protocol may be delivered twice, which saves a
+// round trip. A proposal may not: its second copy would be refused as a repetition.
+func idempotent(protocol string) bool {
+	switch protocol {
+	case signProtocol, orderProtocol, reportProtocol, roomProtocol, measure.Protocol:
+		return true
+	}
+	return false
 }
 
 // raftStreams connects a Replica with other voters over the control host.

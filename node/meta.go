@@ -129,9 +129,9 @@ func (n *Node) pullSince(ctx context.Context, from envelope.Key, addr string, si
 
 func (n *Node) call(ctx context.Context, to envelope.Key, addr, protocol string, request []byte, limit int) ([]byte, error) {
 	if addr != "" {
-		return n.bulk.CallAt(ctx, addr, to, protocol, request, limit)
+		return n.bulk.QueryAt(ctx, addr, to, protocol, request, limit)
 	}
-	return n.bulk.Call(ctx, to, protocol, request, limit)
+	return n.bulk.Query(ctx, to, protocol, request, limit)
 }
 
 // wantNamed asks for what the order names and this node does not have.

@@ -171,12 +171,13 @@ type Node struct {
 	telling     chan struct{} // of depth 1: report now
 	switched    chan struct{} // of depth 1: a component runs another release
 	relay       *reports.Relay
-	listener    atomic.Uint32 // which voter this robot tells how it is, in a large swarm
-	largeFrom   int           // members of a swarm that is one
-	older       uint          // a test has this node read no more than this level; 0 is order.Level
-	unasked     uint          // a test has the operator asked for every level above this one; 0 is unaskedLevel
-	nearer      chan struct{} // of depth 1: whether others reach this node elsewhere is to be looked at
-	wants       chan wanted   // documents to gather; of depth 64, a full one drops
+	listener    atomic.Uint32     // which voter this robot tells how it is, in a large swarm
+	largeFrom   int               // members of a swarm that is one
+	older       uint              // a test has this node read no more than this level; 0 is order.Level
+	unasked     uint              // a test has the operator asked for every level above this one; 0 is unaskedLevel
+	nearer      chan struct{}     // of depth 1: whether others reach this node elsewhere is to be looked at
+	wants       chan wanted       // documents to gather; of depth 64, a full one drops
+	hints       chan manifestHint // manifests to prefetch; of depth 1, a full one drops
 	catchups    catchups
 	faults      faults
 	answering   answerSlots
@@ -248,7 +249,7 @@ func newNode(cfg Config) *Node {
 		ready: make(chan struct{}), kept: make(chan struct{}), goodbye: make(chan struct{}),
 		events: newEvents(), wake: newBroadcast(), health: reports.NewTable(), interfaces: newInterfaceFilter(cfg.Interfaces),
 		failures: make(chan []byte, 64), newcomer: make(chan struct{}, 1), telling: make(chan struct{}, 1), nearer: make(chan struct{}, 1), wants: make(chan wanted, 64),
-		switched: make(chan struct{}, 1), relay: reports.NewRelay(), largeFrom: largeSwarm,
+		hints: make(chan manifestHint, 1), switched: make(chan struct{}, 1), relay: reports.NewRelay(), largeFrom: largeSwarm,
 		catchups: catchups{at: map[member.Index]time.Time{}}, voterLock: voterLock{granted: map[lockHolder]lockGrant{}},
 	}
 	var err error
@@ -347,6 +348,8 @@ func (n *Node) takePart(ctx context.Context, g *errgroup.Group) error {
 	g.Go(func() error { return n.announceViews(ctx) })
 	g.Go(func() error { return n.pullAnnounced(ctx) })
 	g.Go(func() error { return n.pullPeriodically(ctx) })
+	g.Go(func() error { return n.pushOrders(ctx) })
+	g.Go(func() error { return n.prefetchManifests(ctx) })
 	g.Go(func() error { return n.watchViews(ctx) })
 	g.Go(func() error { return n.vote(ctx) })
 	g.Go(func() error { return n.report(ctx) })

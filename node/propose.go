@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -65,6 +68,7 @@ func (n *Node) insist(ctx context.Context, once func(*verified.View) error) erro
 	last, tried := errNoVoter, false
 	for {
 		v := n.keeper.View()
+		pause := time.After(n.time.retry) // from the start: an attempt that timed out has waited enough
 		if v.Electorate != nil {
 			err := once(v)
 			if errors.Is(err, errRepeated) && tried {
@@ -82,46 +86,72 @@ func (n *Node) insist(ctx context.Context, once func(*verified.View) error) erro
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", ErrNoQuorum, last)
 		case <-v.Superseded: // what it waited for, or other voters
-		case <-time.After(n.time.retry):
+		case <-pause:
 		}
 	}
 }
 
-// proposeOnce asks each voter, following hints, until one leads.
+// proposeOnce asks the voters until one leads: first the presumed leader, then along their hints.
+// An eager node asks the next voter without waiting for an unreachable one to time out. Only a
+// leader accepts a proposal, and the log refuses a second copy.
 func (n *Node) proposeOnce(ctx context.Context, v *verified.View, d *rollout.Decision) error {
 	if d.Start != nil && n.operator != nil && n.operator.overtakes(v, &d.Start.Extract) {
 		return errors.New("the swarm has not yet decided what was signed here before")
 	}
 	request := canonical.Encode(proposal{Format: 1, Decision: d.Encode()})
-	asked := map[member.Index]bool{}
-	queue := make([]order.Voter, len(v.Electorate.Voters))
-	copy(queue, v.Electorate.Voters)
-	var errs []error
-	for len(queue) > 0 {
-		to := queue[0]
-		queue = queue[1:]
-		if asked[to.Member] {
-			continue
+	queue := slices.Clone(v.Electorate.Voters) // not asked yet
+	prefer := func(i member.Index) {
+		if at := slices.IndexFunc(queue, func(w order.Voter) bool { return w.Member == i }); at > 0 {
+			queue[0], queue[at] = queue[at], queue[0]
 		}
-		asked[to.Member] = true
-		a, err := n.askToPropose(ctx, v, to, request)
+	}
+	if leader, known := n.leader(v, n.heardOf()); known {
+		prefer(leader)
+	}
+	type response struct {
+		verdict
+		from member.Index
+		err  error
+	}
+	responses := make(chan response, len(queue)) // never full
+	var asks sync.WaitGroup
+	defer asks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var errs []error
+	for open, lost := 0, false; len(queue) > 0 || open > 0; {
+		var hedge <-chan time.Time
+		if len(queue) > 0 {
+			to := queue[0]
+			queue, open = queue[1:], open+1
+			asks.Go(func() {
+				a, err := n.askToPropose(ctx, v, to, request)
+				responses <- response{a, to.Member, err}
+			})
+			if n.eager(v) {
+				hedge = time.After(n.time.call / askShare)
+			}
+		}
+		var a response
+		select {
+		case <-hedge:
+			continue
+		case a = <-responses:
+			open--
+		}
 		switch {
-		case err != nil:
-			errs = append(errs, fmt.Errorf("%s: %w", v.NameOf(to.Member), err))
-		case a.Code == applied:
+		case a.err != nil:
+			errs, lost = append(errs, fmt.Errorf("%s: %w", v.NameOf(a.from), a.err)), lost || !errors.Is(a.err, p2p.ErrUnreachable)
+		case a.Code == applied, a.Code == repeated && (lost || open > 0): // the former leader had accepted it
 			return nil
 		case a.Code == repeated:
 			return fmt.Errorf("%w: %w: %s", ErrProposal, errRepeated, a.Text)
 		case a.Code == refused:
 			return fmt.Errorf("%w: %s", ErrProposal, a.Text)
-		case a.Known && !asked[a.Leader]:
-			for _, w := range v.Electorate.Voters {
-				if w.Member == a.Leader {
-					queue = append([]order.Voter{w}, queue...)
-				}
-			}
-		case a.Known && a.Leader == to.Member: // leads, and cannot judge it yet
-			errs = append(errs, fmt.Errorf("%s: %s", v.NameOf(to.Member), a.Text))
+		case a.Known && a.Leader == a.from: // leads, and cannot judge it yet
+			errs = append(errs, fmt.Errorf("%s: %s", v.NameOf(a.from), a.Text))
+		case a.Known:
+			prefer(a.Leader)
 		}
 	}
 	return errors.Join(append(errs, errors.New("nobody leads"))...)

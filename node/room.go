@@ -3,15 +3,12 @@ package node
 import (
 	"context"
 	"errors"
-	"time"
-
-	"golang.org/x/sync/errgroup"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -22,8 +19,6 @@ const (
 	roomFormat   = 1
 	// maxRoomBytes bounds the question and the answer.
 	maxRoomBytes = 256
-	// roomTime is how long a person waits for all answers together.
-	roomTime = 4 * time.Second
 )
 
 type roomRequest struct {
@@ -64,37 +59,26 @@ func (n *Node) Room(ctx context.Context, rel *manifest.Release) (*Room, error) {
 		return nil, ErrNotReady
 	}
 	out := &Room{Schema: RoomSchema, Component: rel.Component, Version: rel.Version, Robots: []RobotRoom{}}
-	v, there := n.keeper.View(), n.heardOf()
+	v := n.keeper.View()
 	if v.Roster == nil {
 		return out, nil
 	}
-	within, cancel := context.WithTimeout(ctx, roomTime)
-	defer cancel()
-	robots := v.Roster.Robots()
-	answers := make([]*roomAnswer, len(robots)) // nil is none
-	var g errgroup.Group
-	g.SetLimit(maxPushes)
-	for i, m := range robots {
+	robots := slices.DeleteFunc(v.Roster.Robots(), func(m member.Member) bool { return rel.For(m.Labels) == nil })
+	answers := make([]*roomAnswer, len(v.Roster.Members)) // by index; nil is none
+	err := n.surveyRobots(ctx, v, robots, func(ctx context.Context, m *member.Member) {
 		w := rel.For(m.Labels)
-		if w == nil || m.Index != v.Self && there[m.Index].State != gossip.Alive {
-			continue
+		a, err := n.askRoom(ctx, m.Key, roomRequest{roomFormat, rel.Component, w.Manifest, w.Bytes})
+		if err != nil {
+			n.log.Debug("room not known", "member", m.ID, "err", err)
 		}
-		g.Go(func() error {
-			a, err := n.askRoom(within, m.Key, roomRequest{roomFormat, rel.Component, w.Manifest, w.Bytes})
-			if err != nil {
-				n.log.Debug("room not known", "member", m.ID, "err", err)
-				return nil
-			}
-			answers[i] = a
-			return nil
-		})
-	}
-	if err := errors.Join(g.Wait(), ctx.Err()); err != nil {
+		answers[m.Index] = a
+	})
+	if err != nil {
 		return nil, err
 	}
-	for i, a := range answers {
-		if a != nil {
-			out.Robots = append(out.Robots, RobotRoom{ID: robots[i].ID, LackBytes: int64(a.Lack), ReserveBytes: int64(a.Reserve)})
+	for _, m := range robots {
+		if a := answers[m.Index]; a != nil {
+			out.Robots = append(out.Robots, RobotRoom{ID: m.ID, LackBytes: int64(a.Lack), ReserveBytes: int64(a.Reserve)})
 		}
 	}
 	return out, nil
@@ -141,10 +125,13 @@ func (n *Node) answerRoom(ctx context.Context, peer envelope.Key, request []byte
 	a := roomAnswer{Format: roomFormat, Reserve: uint64(n.cfg.ReserveBytes)}
 	err = r.Admit(q.Image, int64(min(q.Bytes, mostBytes)))
 	var full *store.SpaceError
-	if errors.As(err, &full) {
+	switch {
+	case errors.As(err, &full):
 		a.Lack = uint64(full.Lack())
-	} else if err != nil {
+	case err != nil:
 		return nil, err
+	default:
+		n.expectImage(peer, q.Image)
 	}
 	return canonical.Encode(a), nil
 }

@@ -98,12 +98,18 @@ func (w *voter) sit(ctx context.Context, v *verified.View, server string) error 
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	streams := newRaftStreams(n)
+	streams, applied := newRaftStreams(n), make(chan []byte, appliedDepth)
 	r, err := consensus.New(consensus.Config{
 		Dir: dir, Key: n.priv, Self: v.Self, Server: server,
 		Genesis: v.Genesis, GenesisDigest: v.GenesisRef, TrustRoot: v.Root, Known: knownOrders(v),
 		Streams: streams, Checker: w.check, Push: w.push, Heartbeat: n.time.heartbeat, Log: n.log,
-		Applied: func(index uint64, decision []byte) { n.audit.Applied(v.Generation(), index, decision) },
+		Applied: func(index uint64, decision []byte) {
+			n.audit.Applied(v.Generation(), index, decision)
+			select {
+			case applied <- decision:
+			default:
+			}
+		},
 	})
 	if err != nil {
 		return err
@@ -119,6 +125,7 @@ func (w *voter) sit(ctx context.Context, v *verified.View, server string) error 
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return r.Run(ctx) })
 	g.Go(func() error { return w.carry(ctx, r) })
+	g.Go(func() error { return w.keepAppliedStarts(ctx, r, applied) })
 	g.Go(func() error { return w.lead(ctx, r) })
 	g.Go(func() error { return w.tend(ctx, r) })
 	g.Go(func() error {
