@@ -33,17 +33,22 @@ func (n network) ListenPacket(ctx context.Context, addr string, c pace.Class) (n
 }
 
 func (n network) Listen(ctx context.Context, addr string, c pace.Class) (net.Listener, error) {
+	listen := n.host.Listen
 	if c == pace.Control {
-		return n.host.Urgent().Listen(ctx, addr)
+		listen = n.host.Urgent().Listen
 	}
-	return n.host.Listen(ctx, addr)
+	l, err := listen(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return socketListener{l}, nil
 }
 
 func (n network) Dial(ctx context.Context, addr string, c pace.Class) (net.Conn, error) {
 	if c == pace.Control {
-		return n.host.Urgent().Dial(ctx, addr)
+		return asSocket(n.host.Urgent().Dial(ctx, addr))
 	}
-	return n.host.Dial(ctx, addr)
+	return asSocket(n.host.Dial(ctx, addr))
 }
 
 func (n network) Host(addr string) (string, error) { return n.host.Host(addr) }

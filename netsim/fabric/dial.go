@@ -301,6 +301,9 @@ func (d *dial) answer(now time.Duration) {
 	b := &conn{host: d.to, boot: d.toBoot, numbered: d.to.renumbered, local: there, remote: here, listener: d.at, urgent: d.at.urgent}
 	a.out, b.out = newHalfStream(a, b, d.port), newHalfStream(b, a, d.port)
 	a.in, b.in = b.out, a.out
+	handshake := rtt(a.out.dataPath.now(now), a.out.ackPath.now(now))
+	a.out.info.observeRTT(handshake, 0)
+	b.out.info.observeRTT(handshake, 0)
 	a.enter()
 	a.out.control(now, Opened)
 	d.settle(a, nil)

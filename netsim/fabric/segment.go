@@ -21,6 +21,12 @@ const (
 	maxResend  = 15                     // of one segment on a link that loses
 )
 
+// The congestion control algorithms.
+const (
+	cubic = "cubic"
+	bbr   = "bbr"
+)
+
 // firstWindow is what a new stream may send before it hears anything (RFC 6928).
 const firstWindow = 10 * 1460
 
@@ -51,6 +57,10 @@ type halfStream struct {
 	finished   bool           // the end is in unsent, or sent
 	done       bool           // the end has been acknowledged
 	writing    bool           // a Write has the turn
+	congestion string
+	maxRetry   time.Duration // cap of the retransmission timeout
+	sendMark   int           // AwaitSendable waits for waiting to fall below it
+	info       TCPInfo
 
 	// The receiver's side.
 	unread fifo[[]byte]
@@ -64,8 +74,9 @@ type segment struct {
 	stream  *halfStream
 	kind    Kind // Opened, Segment or Ended
 	data    []byte
-	size    int // bytes of data, also after they have been handed over
-	packets int // in which it was sent
+	size    int           // bytes of data, also after they have been handed over
+	packets int           // in which it was sent
+	rtt     time.Duration // of its first transmission
 	acked   bool
 }
 
@@ -77,7 +88,7 @@ func newHalfStream(from, to *conn, port uint16) *halfStream {
 	a, b := from.host, to.host
 	return &halfStream{
 		from: from, to: to, dataPath: a.link(b), ackPath: b.link(a), sent: a.count(port), received: b.count(port),
-		window: firstWindow, segment: firstWindow,
+		window: firstWindow, segment: firstWindow, congestion: cubic, maxRetry: maxRetry,
 	}
 }
 
@@ -129,12 +140,12 @@ func rtt(p, q *path) time.Duration { return p.oneWay() + q.oneWay() }
 // retryAfter is the retransmission timeout: RFC 6298 without its estimator.
 func retryAfter(p, q *path) time.Duration { return max(minRetry, 2*rtt(p, q)) }
 
-// limit is the largest congestion window: what Mathis et al. (The macroscopic
+// limit is the largest congestion window. Random loss does not lower BBR's. Otherwise it is what Mathis et al. (The macroscopic
 // behavior of the TCP congestion avoidance algorithm, CCR 1997) give as
 // rate = MSS/RTT * sqrt(3/2p), times RTT.
-func (p *path) limit(window int) float64 {
-	loss := p.meanLoss()
-	if loss == 0 {
+func (h *halfStream) limit(p *path) float64 {
+	window, loss := h.from.host.net.cfg.Window, p.meanLoss()
+	if loss == 0 || h.congestion == bbr {
 		return float64(window)
 	}
 	mss := float64(p.mss())
@@ -170,7 +181,7 @@ func (h *halfStream) send(now time.Duration) {
 		return
 	}
 	s := h.take()
-	limit := p.limit(h.from.host.net.cfg.Window)
+	limit := h.limit(p)
 	h.window = min(h.window, limit)
 	h.segment = p.segmentBytes(limit)
 	s.packets = max(1, (s.size+p.mss()-1)/p.mss())
@@ -181,7 +192,10 @@ func (h *halfStream) send(now time.Duration) {
 	done := p.serve(now, packets, bytes, s.acks(), h.from.urgent)
 	h.from.host.air.free = max(h.from.host.air.free, done.mine)
 	h.inFlight += s.size
-	h.arrive(s, done.through+p.delay(h.dataPath.nextSegment()), wait, rtt(p, q), unnoticed)
+	h.info.Packets, h.info.Retransmitted = h.info.Packets+int64(packets), h.info.Retransmitted+int64(resent)
+	due := done.through + p.delay(h.dataPath.nextSegment())
+	s.rtt = due - now + q.oneWay()
+	h.arrive(s, due, wait, rtt(p, q), unnoticed)
 	h.served = done.served
 	h.ready(now)
 }
@@ -234,7 +248,7 @@ func (h *halfStream) take() *segment {
 	}
 	s := h.unsent.pop()
 	h.waiting -= s.size
-	if h.waiting <= h.from.host.net.cfg.Window/2 {
+	if h.waiting <= h.from.host.net.cfg.Window/2 || h.waiting < h.sendMark {
 		h.from.writable.open()
 	}
 	return s
@@ -251,20 +265,38 @@ func (h *halfStream) recovery(p, q *path, packets int) (wait time.Duration, rese
 	if !k.hit(forLoss, 1-math.Pow(1-loss, float64(packets))) {
 		return 0, 0, false
 	}
-	timeout := retryAfter(p, q)
+	timeout := min(retryAfter(p, q), h.maxRetry)
+	followed := h.waiting > 0 || h.inFlight+packets*p.mss() >= 4*p.mss()
 	switch {
-	case h.waiting > 0 || h.inFlight+packets*p.mss() >= 4*p.mss():
+	case followed:
 		wait = rtt(p, q)
 	case packets > 1:
 		wait = min(3*rtt(p, q)+probeSlack, timeout)
 	default:
-		wait, timeout, unnoticed = timeout, 2*timeout, true
+		wait, timeout, unnoticed = timeout, min(2*timeout, h.maxRetry), true
 	}
 	for resent = 1; resent < maxResend && k.with(forRetry).hit(uint64(resent), loss); resent++ {
+		if followed && h.congestion == bbr { // its window keeps packets flowing, which reveal the loss
+			wait += rtt(p, q)
+			continue
+		}
 		wait += timeout
-		timeout = min(2*timeout, maxRetry)
+		timeout = min(2*timeout, h.maxRetry)
 	}
-	return wait, resent, unnoticed && resent == 1
+	unnoticed = unnoticed && resent == 1
+	for i := 1; i < packets; i++ { // further losses are repaired in the same round trips
+		if k.with(forLoss).hit(uint64(i), furtherLoss(loss, packets)) {
+			resent++
+		}
+	}
+	return wait, resent, unnoticed
+}
+
+// furtherLoss is the probability that each other packet is lost in a segment that has lost one. With it
+// the expected losses of all segments add up to the link's.
+func furtherLoss(loss float64, packets int) float64 {
+	n := float64(packets)
+	return (n*loss/(1-math.Pow(1-loss, n)) - 1) / (n - 1)
 }
 
 // stall waits before it tries again, longer each time, and gives up in the end.
@@ -272,14 +304,14 @@ func (h *halfStream) stall(now time.Duration, p, q *path) {
 	if h.tries == 0 {
 		h.since = now
 	}
-	if now-h.since >= giveUp {
+	if now-h.since >= giveUpAfter(h.maxRetry) {
 		h.note(now, TimedOut, 0, 0)
 		h.from.abandon(errTimedOut)
 		return
 	}
-	wait := maxRetry
+	wait := h.maxRetry
 	if h.tries < 10 {
-		wait = min(retryAfter(p, q)<<h.tries, maxRetry)
+		wait = min(retryAfter(p, q)<<h.tries, h.maxRetry)
 	}
 	h.tries++
 	h.backingOff = true
@@ -363,11 +395,12 @@ func (h *halfStream) deliver(now time.Duration, s *segment) {
 func (h *halfStream) acknowledged(now time.Duration, s *segment) {
 	h.inFlight -= s.size
 	h.tries = 0
+	h.info.observeRTT(s.rtt, s.acks())
 	h.sent.received(s.acks(), s.acks()*tcpHeader)
 	if h.from.err != nil {
 		return
 	}
-	h.window = min(h.window+float64(s.size), h.dataPath.now(now).limit(h.from.host.net.cfg.Window))
+	h.window = min(h.window+float64(s.size), h.limit(h.dataPath.now(now)))
 	if s.kind == Ended {
 		h.done = true
 		if h.from.closed {
