@@ -19,6 +19,7 @@ func (s osSocket) Stats() (stats Stats, err error) {
 			return os.NewSyscallError("getsockopt", err)
 		}
 		stats = Stats{RTT: time.Duration(info.Rtt) * time.Microsecond, Packets: int64(info.Data_segs_out), Retransmitted: int64(info.Total_retrans)}
+		stats.Unsent = int64(info.Notsent_bytes)
 		if info.Min_rtt != math.MaxUint32 { // no sample yet
 			stats.MinRTT = time.Duration(info.Min_rtt) * time.Microsecond
 		}

@@ -22,6 +22,8 @@ type Stats struct {
 	MinRTT time.Duration // lowest recent round-trip time
 	// Packets counts the data packets sent, including the Retransmitted ones.
 	Packets, Retransmitted int64
+	// Unsent is how many written bytes wait for their first transmission.
+	Unsent int64
 }
 
 // minPackets is the smallest sample from which loss is estimated.

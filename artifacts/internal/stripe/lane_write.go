@@ -1,0 +1,140 @@
+package stripe
+
+import (
+	"encoding/binary"
+	"errors"
+	"net"
+	"time"
+)
+
+const (
+	// segmentTime is how much of a lane's throughput goes into one segment while there are several
+	// lanes. About as much waits in its socket, where no other lane can take it.
+	segmentTime = 100 * time.Millisecond
+	// minSegment is large enough to keep the overhead of a frame below 2 %.
+	minSegment = 4 << 10
+	// maxFlights bounds the unacknowledged frames of a lane. At the bound it takes no segments.
+	maxFlights = 4096
+)
+
+// writeLane sends frames until the lane fails or the stream is closed.
+func (c *Conn) writeLane(l *lane) error {
+	if c.dial != nil {
+		if _, err := l.Write(preamble(c.key.id, l.number)); err != nil {
+			return err
+		}
+	}
+	for {
+		c.mu.Lock()
+		size, striping, closing := c.segmentSize(l), c.striping(), c.closing
+		work := c.work
+		if !l.takesSegments() {
+			work = nil
+		}
+		c.offerWork()
+		c.mu.Unlock()
+		if striping {
+			if err := l.AwaitSendable(size); err != nil {
+				return err
+			}
+		}
+		if !closing {
+			select {
+			case <-work:
+			case <-l.kick:
+			case <-l.done:
+				return net.ErrClosed
+			}
+		}
+		last, err := c.writeFrames(l)
+		if err != nil {
+			return err
+		}
+		if last {
+			return l.Close() // ends the reader, which detaches the lane
+		}
+	}
+}
+
+func (l *lane) takesSegments() bool { return !l.stalled && len(l.flights) < maxFlights }
+
+// striping reports whether the stream has several lanes or is about to. c.mu is held.
+func (c *Conn) striping() bool { return len(c.lanes) > 1 || c.width.want > 1 }
+
+// segmentSize is the most that l takes at a time. c.mu is held.
+func (c *Conn) segmentSize(l *lane) int {
+	if !c.striping() {
+		return maxBody
+	}
+	return min(max(int(l.rate.bytesIn(time.Now(), segmentTime)), minSegment), maxBody)
+}
+
+// writeFrames sends what is due on l. last reports that this was the end of the stream.
+func (c *Conn) writeFrames(l *lane) (last bool, err error) {
+	buf := bodies.Get().(*[maxBody]byte)
+	defer bodies.Put(buf)
+	head, body, last := c.nextFrames(l, buf[:])
+	if len(head) == 0 {
+		return last, nil
+	}
+	// The header gets a TLS record of its own. The peer reads it from the first packet, and can then
+	// sleep until the whole body has arrived.
+	l.Cork()
+	if _, err = l.Write(head); err == nil && len(body) > 0 {
+		_, err = l.Write(body)
+	}
+	return last, errors.Join(err, l.Uncork())
+}
+
+// nextFrames returns the frames to send on l; body, which lies in buf, belongs to the last of them.
+func (c *Conn) nextFrames(l *lane, buf []byte) (head, body []byte, last bool) {
+	now := time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.lane(l.number) != l { // detached, so a segment given to it would be lost
+		c.offerWork()
+		return nil, nil, c.closing
+	}
+	if c.ackPending {
+		head = c.appendAck(head)
+	}
+	segment, fresh := span{}, false
+	if l.takesSegments() || c.closing {
+		segment, fresh = c.out.next(c.segmentSize(l))
+	}
+	if fresh && segment.len() <= smallWrite && len(c.lanes) > 1 && !c.closing {
+		c.out.repeat(segment) // a second copy of a request costs less than a retransmission timeout
+	}
+	c.offerWork()
+	switch {
+	case segment.len() == 0 && c.closing:
+		return header{frameEnd, c.out.written, 0}.append(head), nil, true
+	case segment.len() == 0 && !l.probe:
+		return head, nil, false
+	}
+	if fresh {
+		c.path.sent.add(now, segment.len())
+		signal(c.writable)
+	}
+	if segment.len() > smallWrite {
+		c.lastBulk.Store(now.UnixNano())
+	}
+	if len(l.flights) == 0 {
+		l.progress = now
+	}
+	l.flights, l.probe = append(l.flights, flight{span: segment, sent: now}), false
+	c.armTimer()
+	body = buf[:segment.len()]
+	c.out.buf.get(segment.from, body)
+	return header{frameData, segment.from, len(body)}.append(head), body, false
+}
+
+// appendAck appends an acknowledgement for all lanes. c.mu is held.
+func (c *Conn) appendAck(b []byte) []byte {
+	c.ackPending, c.ackedUpTo = false, c.in.received
+	b = append(header{frameAck, c.in.received, 1 + len(c.lanes)*laneAckBytes}.append(b), byte(c.width.want))
+	for _, l := range c.lanes {
+		b = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(b, l.number), l.received)
+	}
+	return b
+}

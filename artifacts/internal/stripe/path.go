@@ -1,0 +1,117 @@
+package stripe
+
+import (
+	"math"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/internal/tcp"
+)
+
+const (
+	// lossPackets is about how many packets the loss estimate covers.
+	lossPackets = 2000
+	// cleanRTTs is twice the latency of a request: a round trip for the offer, and one for the data.
+	cleanRTTs = 4
+	// lossyRTTs is the latency of a request on a lossy link. An offer, a request, the data and its
+	// acknowledgement each cross the link, and each may wait for a lane's stall timeout.
+	lossyRTTs = 4 * stallRTTs
+)
+
+// A path holds what the lanes of a stream have measured together.
+type path struct {
+	// busiest has the most reliable round trip: TCP smooths it per acknowledgement, and a receiver
+	// delays the acknowledgements of a slow lane.
+	busiest                *lane
+	rtt, minRTT            time.Duration
+	packets, retransmitted int64
+	sent, received         meter // of the stream's bytes, without repetitions
+}
+
+func (p *path) lossy() bool {
+	return p.retransmitted >= minRetransmits && float64(p.retransmitted) >= minLoss*float64(p.packets)
+}
+
+// measure takes new statistics of the lanes. c.mu is held.
+func (c *Conn) measure(lanes []*lane, stats []tcp.Stats) {
+	p := &c.path
+	var most int64
+	for i, l := range lanes {
+		s := stats[i]
+		packets := max(0, s.Packets-l.stats.Packets) // the kernel's counters wrap
+		if packets > most && s.RTT > 0 {
+			most, p.busiest, p.rtt = packets, l, s.RTT
+		}
+		if s.MinRTT > 0 && (p.minRTT == 0 || s.MinRTT < p.minRTT || len(lanes) == 1) {
+			p.minRTT = s.MinRTT
+		}
+		p.packets += packets
+		p.retransmitted += max(0, s.Retransmitted-l.stats.Retransmitted)
+		l.stats = s
+	}
+	for p.packets > lossPackets {
+		p.packets, p.retransmitted = p.packets/2, p.retransmitted/2
+	}
+}
+
+// Link returns the current statistics of the busiest lane. Unsent includes the stream's own backlog.
+func (c *Conn) Link() tcp.Stats {
+	c.mu.Lock()
+	l, unsent := c.path.busiest, c.out.written-c.out.sent
+	c.mu.Unlock()
+	s := l.Link()
+	s.Unsent += unsent
+	return s
+}
+
+// Pipeline returns how many bytes must be requested ahead, in each direction, to keep the lanes
+// busy at their present throughput. It is close to zero on a clean local network. It exceeds the
+// bandwidth-delay product, so that the throughput can grow.
+func (c *Conn) Pipeline() (send, receive int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	latency := cleanRTTs * min(c.path.rtt, 3*c.path.minRTT) // jitter counts, a long queue does not
+	switch {
+	case c.striping():
+		latency = lossyRTTs*c.path.minRTT + 2*stallSlack
+	case c.path.lossy():
+		latency *= 2 // a retransmission doubles a round trip
+	}
+	now := time.Now()
+	return c.path.sent.peakIn(now, latency), c.path.received.peakIn(now, latency)
+}
+
+// The time constants of a meter's average and of its peak, which outlasts a stall.
+const (
+	meterTime = time.Second
+	peakTime  = 5 * time.Second
+)
+
+// A meter is an exponential moving average of throughput.
+type meter struct {
+	bytes float64 // decayed; equals the throughput times meterTime
+	peak  float64 // of bytes, as of at
+	at    time.Time
+}
+
+func (m *meter) decayed(now time.Time) float64 {
+	return m.bytes * math.Exp(-float64(now.Sub(m.at))/float64(meterTime))
+}
+
+func (m *meter) decayedPeak(now time.Time) float64 {
+	return m.peak * math.Exp(-float64(now.Sub(m.at))/float64(peakTime))
+}
+
+func (m *meter) add(now time.Time, bytes int) {
+	m.bytes = m.decayed(now) + float64(bytes)
+	m.peak, m.at = max(m.decayedPeak(now), m.bytes), now
+}
+
+// peakIn is how many bytes pass in d at the highest recent throughput.
+func (m *meter) peakIn(now time.Time, d time.Duration) int64 {
+	return int64(m.decayedPeak(now) * float64(d) / float64(meterTime))
+}
+
+// bytesIn is how many bytes pass in d at the present throughput.
+func (m *meter) bytesIn(now time.Time, d time.Duration) int64 {
+	return int64(m.decayed(now) * float64(d) / float64(meterTime))
+}

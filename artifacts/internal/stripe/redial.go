@@ -1,0 +1,100 @@
+package stripe
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// probeAfter is the silence after bulk data at which the dialer checks that the peer is reachable.
+	probeAfter = 500 * time.Millisecond
+	// redialAfter and redialRTTs round trips without a response make the dialer open another lane,
+	// and again after each such period.
+	redialAfter = time.Second
+	redialRTTs  = 4
+	// giveUpPeriods of these end the stream.
+	giveUpPeriods = 30
+	// maxDialing bounds concurrent dials, well below what a host accepts from one address.
+	maxDialing = 8
+	// dialPause is how long no lanes are added for width after a lane has failed.
+	dialPause = 2 * time.Second
+)
+
+// A redialer holds the dialing side's state for opening lanes.
+type redialer struct {
+	heard    time.Time // when a frame last arrived or a lane was added
+	unprobed int       // bytes received since the last probe
+	dialed   time.Time // when a lane was last dialed because of silence
+	failed   time.Time // when a lane last failed, or could not be opened
+	dialing  int
+	numbered uint16 // the last lane number
+}
+
+func (r *redialer) received(now time.Time, bytes int) {
+	if r.heard = now; bytes > smallWrite {
+		r.unprobed = min(r.unprobed+bytes, maxBody)
+	}
+}
+
+func (r *redialer) laneEnded(now time.Time) { r.failed = now }
+
+func (r *redialer) probeDue() bool { return r.unprobed > 0 }
+
+// watchSilence opens a lane when the peer does not respond. The dialer cannot see that the peer is
+// in backoff, so it sends a probe when bulk data stops. It reports false when it is time to give up.
+// c.mu is held.
+func (c *Conn) watchSilence(now time.Time) bool {
+	r := &c.redial
+	if c.resume != nil { // the silence is caused by this side
+		return true
+	}
+	if r.probeDue() && now.Sub(r.heard) >= probeAfter+c.path.rtt {
+		r.unprobed, c.ackLane().probe, c.ackPending = 0, true, true
+	}
+	var silence time.Duration
+	for _, l := range c.lanes {
+		if len(l.flights) > 0 {
+			silence = max(silence, min(now.Sub(l.progress), now.Sub(r.heard)))
+		}
+	}
+	period := redialAfter + redialRTTs*c.path.rtt
+	if silence >= period && now.Sub(r.dialed) >= period && c.mayDial() {
+		r.dialed = now
+		c.startDial()
+	}
+	return silence < giveUpPeriods*period
+}
+
+// widen opens the lanes that the peer has requested. c.mu is held.
+func (c *Conn) widen(now time.Time) {
+	for len(c.lanes)+c.redial.dialing < c.width.want && now.Sub(c.redial.failed) >= dialPause && c.mayDial() {
+		c.startDial()
+	}
+}
+
+func (c *Conn) mayDial() bool {
+	n := c.redial.dialing
+	return !c.closed && c.err == nil && n < maxDialing && len(c.lanes)+n < maxLanes && n < c.endpoint.spareLanes()
+}
+
+// startDial opens a lane in the background. c.mu is held.
+func (c *Conn) startDial() {
+	c.redial.dialing++
+	c.redial.numbered = max(c.redial.numbered+1, 1)
+	go c.addLane(c.ctx, c.redial.numbered)
+}
+
+// addLane ignores why a dial failed: the stream works without the lane, and fails if it has none.
+func (c *Conn) addLane(ctx context.Context, number uint16) {
+	l, err := c.dial(ctx)
+	if err == nil && !c.attach(l, number) {
+		err = l.Reset()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.redial.dialing--
+	if err != nil {
+		c.redial.laneEnded(time.Now())
+	}
+	c.widen(time.Now())
+}

@@ -1,0 +1,63 @@
+package stripe
+
+import "fmt"
+
+// A span is the stream's bytes from one offset up to another.
+type span struct{ from, to int64 }
+
+func (s span) len() int { return int(s.to - s.from) }
+
+// A sender keeps written bytes until they are acknowledged, and cuts them into segments.
+type sender struct {
+	window int64
+	buf    pages
+	// acked <= sent <= written <= acked+window
+	acked, sent, written int64
+	resend               []span // go before new bytes
+}
+
+// write buffers as much of b as there is room for.
+func (s *sender) write(b []byte) int {
+	n := int(min(int64(len(b)), s.sent+maxUnsent-s.written, s.acked+s.window-s.written))
+	s.buf.put(s.written, b[:n])
+	s.written += int64(n)
+	return n
+}
+
+func (s *sender) hasWork() bool { return s.sent < s.written || len(s.resend) > 0 }
+
+// next returns a segment of at most size bytes, which is empty if there is nothing to send. fresh
+// reports that it has not been sent before.
+func (s *sender) next(size int) (segment span, fresh bool) {
+	for len(s.resend) > 0 {
+		first := &s.resend[0]
+		first.from = max(first.from, s.acked)
+		segment = span{first.from, min(first.to, first.from+int64(size))}
+		if first.from = segment.to; first.from >= first.to {
+			s.resend = s.resend[1:]
+		}
+		if segment.len() > 0 {
+			return segment, false
+		}
+	}
+	segment = span{s.sent, min(s.written, s.sent+int64(size))}
+	s.sent = segment.to
+	return segment, true
+}
+
+// repeat queues a segment to be sent again, unless it is acknowledged.
+func (s *sender) repeat(segment span) {
+	if segment.len() > 0 && segment.to > s.acked {
+		s.resend = append(s.resend, segment)
+	}
+}
+
+// ack frees the bytes before an offset. Acknowledgements may arrive out of order.
+func (s *sender) ack(offset int64) error {
+	if offset > s.sent {
+		return fmt.Errorf("%w: %d bytes acknowledged, %d sent", ErrProtocol, offset, s.sent)
+	}
+	s.acked = max(s.acked, offset)
+	s.buf.discard(s.acked)
+	return nil
+}

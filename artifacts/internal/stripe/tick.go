@@ -1,0 +1,108 @@
+package stripe
+
+import (
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/internal/tcp"
+)
+
+const (
+	// slowTick is the period of the timer with one lane, where it only delays acknowledgements
+	// and watches for loss and silence. minTick is the shortest period with several lanes.
+	slowTick = 400 * time.Millisecond
+	minTick  = 50 * time.Millisecond
+	// A lane has stalled after stallRTTs round trips and stallSlack without progress. That leaves TCP
+	// the time for one retransmission timeout, and the peer the time to acknowledge.
+	stallRTTs  = 4
+	stallSlack = 300 * time.Millisecond
+	// overdueStalls is how many stall timeouts a segment may take on a lane that does make progress.
+	overdueStalls = 3
+)
+
+// armTimer makes sure that tick runs. c.mu is held.
+func (c *Conn) armTimer() {
+	if c.timer != nil || c.err != nil {
+		return
+	}
+	period := slowTick
+	if c.striping() {
+		period = min(max(c.path.rtt/2, minTick), slowTick)
+	}
+	c.timer = time.AfterFunc(period, c.tick)
+}
+
+// tick does the periodic work of a stream that is not idle.
+func (c *Conn) tick() {
+	c.mu.Lock()
+	lanes := c.lanes
+	c.mu.Unlock()
+	stats := make([]tcp.Stats, len(lanes))
+	for i, l := range lanes {
+		stats[i] = l.Link()
+	}
+	if !c.maintain(time.Now(), lanes, stats) {
+		c.fail(errSilent)
+	}
+}
+
+// maintain reports false if the stream must be given up.
+func (c *Conn) maintain(now time.Time, lanes []*lane, stats []tcp.Stats) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.timer = nil
+	if c.err != nil || len(c.lanes) == 0 {
+		return true
+	}
+	c.measure(lanes, stats)
+	c.findStalls(now)
+	if c.dial == nil && c.width.grow(now, c.path, len(c.lanes), c.backlogged(now), c.endpoint.senders(c), c.endpoint.spareLanes()) {
+		c.ackPending = true
+	}
+	if c.dial != nil && !c.watchSilence(now) {
+		return false
+	}
+	if c.ackPending {
+		signal(c.ackLane().kick)
+	}
+	if c.ackPending || c.redial.probeDue() || slices.ContainsFunc(c.lanes, func(l *lane) bool { return len(l.flights) > 0 }) {
+		c.armTimer()
+	}
+	return true
+}
+
+// ackLane is the lane that is most likely to work. c.mu is held, and there is a lane.
+func (c *Conn) ackLane() *lane {
+	if l := c.lastReceived; l != nil && c.lane(l.number) == l {
+		return l
+	}
+	return c.lanes[len(c.lanes)-1]
+}
+
+// backlogged reports whether data waits for TCP, rather than TCP for data. c.mu is held.
+func (c *Conn) backlogged(now time.Time) bool {
+	return c.out.written-c.out.sent >= minSegment || slices.ContainsFunc(c.lanes, func(l *lane) bool {
+		return len(l.flights) > 0 && l.flights[0].len() > smallWrite && now.Sub(l.flights[0].sent) > 2*c.path.rtt+stallSlack
+	})
+}
+
+// findStalls marks the lanes that make no progress, and queues their segments for the others. If
+// all lanes have stalled, none is preferred and nothing is repeated. c.mu is held.
+func (c *Conn) findStalls(now time.Time) {
+	timeout := stallRTTs*c.path.rtt + stallSlack
+	stalled := func(l *lane) bool { return len(l.flights) > 0 && now.Sub(l.progress) > timeout }
+	working := slices.ContainsFunc(c.lanes, func(l *lane) bool { return !stalled(l) })
+	for _, l := range c.lanes {
+		was := l.stalled
+		if l.stalled = working && stalled(l); was && !l.stalled || len(l.flights) >= maxFlights/2 {
+			signal(l.kick)
+		}
+		for i := 0; working && len(c.lanes) > 1 && i < len(l.flights); i++ {
+			if f := &l.flights[i]; !f.repeated && (l.stalled || now.Sub(f.sent) > overdueStalls*timeout) {
+				f.repeated = true
+				c.out.repeat(f.span)
+			}
+		}
+	}
+	c.offerWork()
+}
