@@ -9,9 +9,9 @@ import (
 )
 
 func TestATurnLastsUntilThePieceIsThere(t *testing.T) {
-	var v server
+	v := server{x: &Exchange{}}
 	ended := map[uint32]int{}
-	await := func(piece uint32) { v.awaitAck(piece, func() { ended[piece]++ }) }
+	await := func(piece uint32) { v.awaitAck(unackedPiece{piece: piece, end: func() { ended[piece]++ }}) }
 	await(3)
 	await(7)
 	require.Empty(t, ended)
@@ -25,12 +25,12 @@ func TestATurnLastsUntilThePieceIsThere(t *testing.T) {
 }
 
 func TestWhoNeverSaysWhatItHasIsNotWaitedFor(t *testing.T) {
-	var v server
+	v := server{x: &Exchange{}}
 	ended := 0
 	for piece := range uint32(10) {
-		v.awaitAck(piece, func() { ended++ })
+		v.awaitAck(unackedPiece{piece: piece, end: func() { ended++ }})
 	}
 	require.Equal(t, 10-schedule.PerPeer, ended)
 	v.ackPieces([]uint32{0})
-	v.awaitAck(10, func() { t.Error("it has said so by now") })
+	v.awaitAck(unackedPiece{piece: 10, end: func() { t.Error("it has said so by now") }})
 }

@@ -26,7 +26,7 @@ func (x *Exchange) Tell(ctx context.Context, s Store, n int) {
 func (x *Exchange) announceTo(ctx context.Context, s Store, to envelope.Key) error {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	stream, err := x.cfg.Peers.Open(ctx, to)
+	stream, err := x.open(ctx, to)
 	if err != nil {
 		return err
 	}

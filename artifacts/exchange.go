@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/internal/stripe"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/artifacts/schedule"
@@ -59,7 +60,7 @@ type Stream interface {
 
 // Peers are the other members.
 type Peers interface {
-	// Open opens a stream of Protocol to a member.
+	// Open opens a stream of Protocol or StripedProtocol to a member.
 	Open(ctx context.Context, to envelope.Key) (Stream, error)
 	// Candidates lists members that may hold an image: seeds first, the others in
 	// a new random order each time. Members that listed them alike would all
@@ -85,7 +86,8 @@ type Config struct {
 	// ControlBytesPerSec limits what Wait lets go as talk, and control beside it.
 	ControlBytesPerSec int64
 	// Look is asked about once a second, while images are sent, how the members fare;
-	// what is sent is slowed by it. It must not block. Nil slows nothing.
+	// what is sent is slowed by it, and by the queueing delay that TCP measures. It must not block.
+	// Nil slows nothing.
 	Look func() pace.Look
 	// Retry is how long to wait before a member that had nothing is tried again,
 	// and how often Candidates are looked at; zero is DefaultRetry. A member that
@@ -122,6 +124,8 @@ const (
 	// lateSessions of them wait for members that had nothing when they were first asked. Else the first
 	// dozen to hear of a release would fetch from each other alone, and lag behind all who came later.
 	lateSessions = 3
+	// enoughSessions is how many sources a fetch needs before it backs off from unreachable members.
+	enoughSessions = 4
 	// minSessionRetries is how many times Retry a session stays at least, though its
 	// peer cannot help yet: when a whole swarm waits for the same pieces, other peers
 	// cannot either.
@@ -184,6 +188,7 @@ type Exchange struct {
 	codec      *codec
 	sendSlots  sendSlots
 	rates      rates
+	stripes    stripe.Endpoint
 	// bannedSenders and bannedFetchers are members that were banned lately, for what
 	// they sent or for how they asked.
 	bannedSenders, bannedFetchers banList

@@ -36,8 +36,9 @@ type fetch struct {
 
 // retry is when a member may be tried again, and how often it failed in a row.
 type retry struct {
-	at    time.Time
-	fails int
+	at          time.Time
+	fails       int
+	unreachable bool // the last attempt opened no stream
 }
 
 // Fetch brings a store's image here, from whoever has it, and serves what is here
@@ -217,9 +218,10 @@ func (f *fetch) keptFor(candidates []envelope.Key) (n int) {
 }
 
 // callBack ends the wait for a member that had nothing when it was tried, and fetches from here now:
-// robots hear of a release a moment apart. One that keeps failing waits for its time.
+// robots hear of a release a moment apart. So does one that was unreachable. One that keeps failing
+// otherwise waits for its time.
 func (f *fetch) callBack(k envelope.Key) {
-	if t := f.retries[k]; t.fails == 1 {
+	if t := f.retries[k]; t.fails == 1 || t.unreachable {
 		f.retries[k], f.nextLookup = retry{fails: t.fails}, time.Time{}
 	}
 }
@@ -305,7 +307,6 @@ func (f *fetch) pieceSent(from envelope.Key, piece int) {
 	}
 	before := f.plan.Missing()
 	f.plan.Got(peerOf(from), piece, time.Now())
-	f.x.rates.got(from, f.plan.Rate(peerOf(from)))
 	if s := f.live[from]; s != nil { // whose send slot is free; see sendSlots
 		s.send(wire.Have{Pieces: []uint32{uint32(piece)}})
 	}
@@ -326,8 +327,16 @@ func (f *fetch) sessionEnded(s *session, err error) {
 	if !s.useful || s.stalled && !s.hasDelivered() {
 		t.fails = min(s.fails+1, 5)
 	}
+	since := time.Now()
+	if t.unreachable = !s.opened; t.unreachable {
+		// The dial has waited already. And backing off would outlast a fade, so it applies only while
+		// there are enough other sources.
+		if since = s.began; len(f.live)-f.opening() < enoughSessions {
+			t.fails = 1
+		}
+	}
 	delay := f.x.cfg.Retry << max(0, t.fails-1)
-	t.at = time.Now().Add(delay*3/4 + rand.N(delay/2+1))
+	t.at = since.Add(delay*3/4 + rand.N(delay/2+1))
 	f.retries[s.peer] = t
 	f.nextLookup = time.Time{}
 }
@@ -342,7 +351,7 @@ func (f *fetch) reportFault(s *session, err error) {
 		out := f.strike(s.peer)
 		f.x.cfg.Events(ChunkRejected{Image: f.h.digest, Chunk: wrong.chunk, From: s.peer, Out: out})
 		return
-	case errors.Is(err, errProtocol) || errors.Is(err, wire.ErrFrame):
+	case brokeProtocol(err):
 		fault.Kind, fault.Out = BrokeProtocol, f.strike(s.peer)
 	case errors.Is(err, errFalseHave):
 		fault.Kind, fault.Out = FalseHave, f.strike(s.peer)

@@ -19,12 +19,12 @@ type corker interface {
 // Over a corker, and while no rate is limited, the bytes of a chunk are a write of their own. So they are
 // not copied, and the receiver reads in the first packet how many they are, and sleeps until all have come.
 type frameWriter struct {
-	out    pacedWriter
+	out    *pacedWriter
 	buf    *bufio.Writer // of out
 	corked corker        // out's stream, while it is corked
 }
 
-func newFrameWriter(out pacedWriter) *frameWriter {
+func newFrameWriter(out *pacedWriter) *frameWriter {
 	return &frameWriter{out: out, buf: bufio.NewWriterSize(out, pace.Quantum)}
 }
 
@@ -33,7 +33,7 @@ func (w *frameWriter) put(f wire.Frame) error {
 	if _, ok := f.(wire.Data); !ok {
 		return wire.Write(w.buf, f)
 	}
-	if c, ok := w.out.s.(corker); ok && w.out.shape.free() && (w.corked != nil || c.Cork()) {
+	if c, ok := w.out.s.(corker); ok && w.out.mayCork() && (w.corked != nil || c.Cork()) {
 		w.corked = c
 		return wire.Write(apart{w.buf, w.out}, f)
 	}
@@ -46,7 +46,7 @@ func (w *frameWriter) put(f wire.Frame) error {
 // apart writes what is long by itself, behind what is buffered.
 type apart struct {
 	buf *bufio.Writer
-	out pacedWriter
+	out *pacedWriter
 }
 
 func (a apart) Write(b []byte) (int, error) {

@@ -43,7 +43,7 @@ func (s *corkingStream) Write(b []byte) (int, error) {
 func TestAChunkIsAWriteOfItsOwn(t *testing.T) {
 	var s corkingStream
 	shape := newShaper(nil, Limits{})
-	w := newFrameWriter(pacedWriter{t.Context(), &s, shape, "peer"})
+	w := newFrameWriter(&pacedWriter{ctx: t.Context(), s: &s, shape: shape, peer: "peer"})
 	var want bytes.Buffer
 	put := func(f wire.Frame) int {
 		before := want.Len()

@@ -29,6 +29,7 @@ const (
 // anybody before it is written.
 type incoming struct {
 	s       *session
+	stream  Stream
 	limit   frameLimit
 	raw     []byte          // the decoder's buffer
 	holds   manifest.Bitmap // what the peer says that it has

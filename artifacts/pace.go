@@ -11,7 +11,10 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/starling-swarm/starling/artifacts/internal/delay"
 	"github.com/starling-swarm/starling/artifacts/internal/noise"
+	"github.com/starling-swarm/starling/artifacts/internal/stripe"
+	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/artifacts/wire"
@@ -24,10 +27,30 @@ type pacedWriter struct {
 	s     Stream
 	shape *shaper
 	peer  string
+
+	observed time.Time // when the stream's round trip was last reported to shape
 }
 
-func (p pacedWriter) Write(b []byte) (int, error) {
+// mayCork reports whether the stream may hold back writes. A striped stream holds back only small
+// ones; others would turn paced writes into bursts.
+func (p *pacedWriter) mayCork() bool {
+	_, striped := p.s.(*stripe.Conn)
+	return striped || p.shape.free()
+}
+
+// observe reports the stream's round trip, if it has one and a report is due.
+func (p *pacedWriter) observe() {
+	if s, ok := p.s.(interface{ Link() tcp.Stats }); ok && time.Since(p.observed) >= delay.Interval {
+		p.observed = time.Now()
+		p.shape.observe(p.peer, s.Link())
+	}
+}
+
+func (p *pacedWriter) Write(b []byte) (int, error) {
 	for done := 0; done < len(b); {
+		if len(b) > shortFrames { // an idle stream's round trip is out of date
+			p.observe()
+		}
 		part := b[done : done+p.shape.step(len(b)-done)]
 		if err := p.shape.wait(p.ctx, pace.Bulk, p.peer, len(part)); err != nil {
 			return done, err

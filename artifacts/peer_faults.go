@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/internal/stripe"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
@@ -176,9 +177,14 @@ func (x *Exchange) evictIdle() {
 	}
 }
 
+// brokeProtocol reports whether a stream ended because of what the peer sent.
+func brokeProtocol(err error) bool {
+	return errors.Is(err, errProtocol) || errors.Is(err, wire.ErrFrame) || errors.Is(err, stripe.ErrProtocol)
+}
+
 // strikeFetcher counts a stream that a fetcher made end badly.
 func (x *Exchange) strikeFetcher(peer envelope.Key, err error) {
-	if !errors.Is(err, errProtocol) && !errors.Is(err, wire.ErrFrame) {
+	if !brokeProtocol(err) {
 		return
 	}
 	out := x.bannedFetchers.strike(peer, time.Now(), protocolStrikes)

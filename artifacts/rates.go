@@ -33,9 +33,26 @@ type rates struct {
 }
 
 type gauge struct {
-	bytes, seconds float64 // sent
-	down           float64
-	out, in        flow
+	up, down throughput
+	out, in  flow
+}
+
+// A throughput is bytes that were delivered, and the time in which they were outstanding.
+type throughput struct{ bytes, seconds float64 }
+
+func (t *throughput) add(bytes int, took time.Duration) {
+	t.bytes, t.seconds = t.bytes+float64(bytes), t.seconds+took.Seconds()
+	if t.bytes > rateMost {
+		t.bytes, t.seconds = t.bytes/2, t.seconds/2
+	}
+}
+
+// perSecond is zero if the sample is too small.
+func (t throughput) perSecond() float64 {
+	if t.bytes < rateMin || t.seconds == 0 {
+		return 0
+	}
+	return t.bytes / t.seconds
 }
 
 func (r *rates) gauge(k envelope.Key) *gauge {
@@ -50,25 +67,18 @@ func (r *rates) gauge(k envelope.Key) *gauge {
 	return g
 }
 
-// sent notes bytes that a member took, and how long that was.
+// sent records bytes that a member has acknowledged, and how long that took.
 func (r *rates) sent(k envelope.Key, n int, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	g := r.gauge(k)
-	g.bytes, g.seconds = g.bytes+float64(n), g.seconds+took.Seconds()
-	if g.bytes > rateMost {
-		g.bytes, g.seconds = g.bytes/2, g.seconds/2
-	}
+	r.gauge(k).up.add(n, took)
 }
 
-// got notes how fast a member sent.
-func (r *rates) got(k envelope.Key, bytesPerSec float64) {
-	if bytesPerSec == 0 {
-		return
-	}
+// got records bytes that a member has sent, and how long they were awaited.
+func (r *rates) got(k envelope.Key, n int, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.gauge(k).down = bytesPerSec
+	r.gauge(k).down.add(n, took)
 }
 
 // forget drops the rates; what flows now is still told.
@@ -76,7 +86,7 @@ func (r *rates) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, g := range r.of {
-		g.bytes, g.seconds, g.down = 0, 0, 0
+		g.up, g.down = throughput{}, throughput{}
 	}
 }
 
@@ -86,10 +96,7 @@ func (x *Exchange) Rates() []Rate {
 	defer x.rates.mu.Unlock()
 	out := []Rate{}
 	for k, g := range x.rates.of {
-		r := Rate{Peer: k, Down: g.down}
-		if g.bytes >= rateMin && g.seconds > 0 {
-			r.Up = g.bytes / g.seconds
-		}
+		r := Rate{Peer: k, Up: g.up.perSecond(), Down: g.down.perSecond()}
 		if r.Up > 0 || r.Down > 0 {
 			out = append(out, r)
 		}

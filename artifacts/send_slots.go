@@ -29,16 +29,24 @@ const (
 	maxSlotWait   = 4 * time.Second
 )
 
+// slotShare is the part of a stream's pipeline that holds a slot: the rest are offers and requests
+// on their way, and a reserve for growth.
+const slotShare = 3
+
 // allSlots is after how many pieces there are maxSendSlots.
 const allSlots = maxSendSlots - 1
 
 // sendSlots are given out in the order in which they were asked for.
 type sendSlots struct {
 	mu    sync.Mutex  // guards the fields below
-	inUse int         // <= maxSendSlots
+	inUse int         // <= slots(), unless that has fallen
 	sent  int         // pieces since the last rest, as far as they count; <= allSlots
 	last  time.Time   // when a slot was given back
 	queue []*sendSlot // those who wait; <= MaxServed
+	// pipelines are the pieces that streams need in flight only to cover their latency. They are on
+	// the way or awaiting acknowledgement, not competing for the link, so each adds a slot.
+	pipelines   map[*server]int // in hundredths of a piece
+	pipelineSum int
 }
 
 // A sendSlot is one stream's.
@@ -87,7 +95,22 @@ func (t *sendSlots) crowded() bool {
 	return len(t.queue) > 0
 }
 
-func (t *sendSlots) slots() int { return 1 + t.sent }
+func (t *sendSlots) slots() int { return 1 + t.sent + t.pipelineSum/100 }
+
+// setPipeline records how many pieces a stream needs in flight to cover its latency.
+func (t *sendSlots) setPipeline(v *server, pieces float64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.pipelines == nil {
+		t.pipelines = map[*server]int{}
+	}
+	hundredths := int(100 * pieces)
+	t.pipelineSum += hundredths - t.pipelines[v]
+	if t.pipelines[v] = hundredths; hundredths == 0 {
+		delete(t.pipelines, v)
+	}
+	t.next()
+}
 
 // next lets whoever waits the longest have a slot that is free.
 func (t *sendSlots) next() {

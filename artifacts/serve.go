@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/internal/stripe"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/schedule"
 	"github.com/starling-swarm/starling/artifacts/wire"
@@ -25,8 +27,13 @@ var (
 	errOver = errors.New("artifacts: over")
 )
 
-// maxAsks bounds the pieces that one stream owes; more break the protocol.
-const maxAsks = 2 * schedule.PerPeer
+// maxAsks bounds the pieces that a stream owes; more break the protocol.
+func maxAsks(s Stream) int {
+	if _, striped := s.(*stripe.Conn); striped {
+		return 2*schedule.PerPeer + schedule.MaxPipeline
+	}
+	return 2 * schedule.PerPeer
+}
 
 // server is the serving end of one stream.
 type server struct {
@@ -41,7 +48,8 @@ type server struct {
 	mu      sync.Mutex     // guards the fields below
 	asks    []ask          // <= maxAsks; the first is being sent
 	asked   time.Time      // when an ask came or ended last
-	unacked []unackedPiece // <= schedule.PerPeer
+	unacked []unackedPiece // <= maxAsks
+	acked   time.Time      // when a piece was last acknowledged
 	gone    bool           // evicted is closed
 
 	// The writer's.
@@ -61,14 +69,19 @@ type ask struct {
 	canceled bool
 }
 
-// Serve answers one stream of Protocol until the other side is done, ctx ends, the
-// image is no longer held, or the protocol is broken. It closes the stream.
+// Serve answers one stream of Protocol or StripedProtocol until the other side is done, ctx ends,
+// the image is no longer held, or the protocol is broken. It closes the stream. An additional
+// connection of a striped stream is handed over to that stream, and Serve returns at once.
 func (x *Exchange) Serve(ctx context.Context, s Stream, peer envelope.Key) error {
+	s, err := x.accept(s, peer)
+	if s == nil {
+		return err
+	}
 	if !x.admitStream(peer) {
 		return s.Reset()
 	}
 	defer x.releaseStream(peer)
-	err := x.serve(ctx, s, peer)
+	err = x.serve(ctx, s, peer)
 	x.strikeFetcher(peer, err)
 	return err
 }
@@ -94,6 +107,7 @@ func (x *Exchange) serve(ctx context.Context, s Stream, peer envelope.Key) error
 	h.addServer(v, hello.Have)
 	defer h.removeServer(v)
 	defer v.releaseSlots()
+	defer x.sendSlots.setPipeline(v, 0)
 	if err := v.run(ctx, r); err != nil {
 		return fmt.Errorf("serve %s: %w", peer.Short(), err)
 	}
@@ -102,7 +116,7 @@ func (x *Exchange) serve(ctx context.Context, s Stream, peer envelope.Key) error
 
 func (v *server) run(ctx context.Context, r *wire.Reader) error {
 	g, ctx := errgroup.WithContext(ctx)
-	v.w = newFrameWriter(pacedWriter{ctx, v.s, v.x.upShaper, string(peerOf(v.peer))})
+	v.w = newFrameWriter(&pacedWriter{ctx: ctx, s: v.s, shape: v.x.upShaper, peer: string(peerOf(v.peer))})
 	g.Go(func() error { return v.read(r) })
 	g.Go(func() error { return v.write(ctx) })
 	g.Go(func() error {
@@ -146,7 +160,12 @@ func (v *server) read(r *wire.Reader) error {
 		switch f := f.(type) {
 		case wire.Have:
 			v.ackPieces(f.Pieces)
-			v.h.offer(func(o *schedule.Offers) { o.Has(p, f.Pieces) })
+			pipeline, _ := v.h.pipeline(v.s)
+			v.x.sendSlots.setPipeline(v, pipeline/slotShare)
+			v.h.offer(func(o *schedule.Offers) {
+				o.SetPipeline(p, int(math.Round(pipeline)))
+				o.Has(p, f.Pieces)
+			})
 		case wire.Lost:
 			v.h.offer(func(o *schedule.Offers) { o.Lacks(p, f.Pieces) })
 		case wire.Ask:
@@ -168,14 +187,14 @@ func (v *server) ask(f wire.Ask) error {
 		return fmt.Errorf("%w: asks for chunks beyond the %d of piece %d", errProtocol, n, f.Piece)
 	}
 	v.mu.Lock()
-	full := len(v.asks) >= maxAsks
+	full := len(v.asks) >= maxAsks(v.s)
 	twice := slices.ContainsFunc(v.asks, func(a ask) bool { return a.Piece == f.Piece })
 	if !full && !twice {
 		v.asks, v.asked = append(v.asks, ask{Ask: f}), time.Now()
 	}
 	v.mu.Unlock()
 	if full || twice {
-		return fmt.Errorf("%w: asks for more than %d pieces, or for one twice, at once", errProtocol, maxAsks)
+		return fmt.Errorf("%w: asks for more than %d pieces, or for one twice, at once", errProtocol, maxAsks(v.s))
 	}
 	notify(v.wake)
 	return nil

@@ -195,8 +195,7 @@ func (v *server) piece(ctx context.Context, a ask) error {
 		default:
 		}
 	}
-	v.x.rates.sent(v.peer, bytes, time.Since(began))
-	v.awaitAck(a.Piece, end)
+	v.awaitAck(unackedPiece{a.Piece, bytes, began, end})
 	end = func() {} // it is the receiver who ends it
 	return v.end(wire.Sent{Piece: a.Piece})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,7 @@ type session struct {
 	end    func()          // gives the session up
 	outbox chan wire.Frame // run to writer; depth as many as can be owed; a full one ends the session
 
+	opened  bool // its stream was opened; read by the fetch once the session has ended
 	useful  bool // the peer has the image; run's
 	stalled bool // it was given up because nothing came that was owed; the fetch's
 	// seed says that the peer offers: it alone wants to know all that is here. Whoever
@@ -34,9 +36,10 @@ type session struct {
 	seed atomic.Bool
 	news chan struct{} // depth 1: what is here has changed, or seed
 
-	mu    sync.Mutex // guards the fields below
-	asked time.Time  // when the peer began to owe some
-	heard time.Time  // when bytes came last, or when the peer began to owe some
+	mu     sync.Mutex // guards the fields below
+	asked  time.Time  // when the peer began to owe some
+	lapped time.Time  // when lap was last called
+	heard  time.Time  // when bytes came last, or when the peer began to owe some
 	// pendingChunks is the chunks, by piece, that were asked for and have not come. A
 	// piece stays until the peer has said its last of it.
 	pendingChunks map[int]manifest.Bitmap
@@ -65,7 +68,7 @@ var errFalseHave = errors.New("artifacts: the peer does not send what it says it
 func newSession(f *fetch, k envelope.Key, now time.Time, end func()) *session {
 	return &session{
 		f: f, peer: k, began: now, fails: f.retries[k].fails, end: end,
-		news: make(chan struct{}, 1), outbox: make(chan wire.Frame, 4*schedule.PerPeer), pendingChunks: map[int]manifest.Bitmap{},
+		news: make(chan struct{}, 1), outbox: make(chan wire.Frame, 4*(schedule.PerPeer+schedule.MaxPipeline)), pendingChunks: map[int]manifest.Bitmap{},
 	}
 }
 
@@ -117,6 +120,16 @@ func (s *session) markDelivered() {
 	defer s.mu.Unlock()
 	s.delivered++
 	s.refused = 0
+}
+
+// lap returns for how long the peer has owed data since the last call.
+func (s *session) lap() time.Duration {
+	now := time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d := min(now.Sub(s.asked), now.Sub(s.lapped))
+	s.lapped = now
+	return d
 }
 
 // hasDelivered reports whether the peer has sent anything whole.
@@ -224,6 +237,7 @@ func (s *session) exchange(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.opened = true
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.write(ctx, stream) })
 	g.Go(func() error { return s.read(ctx, stream) })
@@ -239,7 +253,7 @@ func (s *session) open(ctx context.Context) (Stream, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.f.dial, cancel)()
-	return s.f.x.cfg.Peers.Open(ctx, s.peer)
+	return s.f.x.open(ctx, s.peer)
 }
 
 // write says what is here, and asks. When the image is complete it says so and
@@ -332,7 +346,7 @@ func (s *session) read(ctx context.Context, stream Stream) error {
 	if err != nil {
 		return err
 	}
-	in := &incoming{s: s, limit: frameLimit{pieces: len(s.f.h.pieces)}, holds: hello.Have.Clone()}
+	in := &incoming{s: s, stream: stream, limit: frameLimit{pieces: len(s.f.h.pieces)}, holds: hello.Have.Clone()}
 	r.Place = func(chunk uint32, bytes int) []byte {
 		in.begin(ctx, chunk)
 		return in.place(int(chunk), bytes)
@@ -387,11 +401,17 @@ func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 		}
 		return s.emit(ctx, func(x *fetch) error { x.plan.Refused(peer, int(f.Piece)); return nil })
 	case wire.Sent:
+		s.f.x.rates.got(s.peer, in.came, s.lap())
 		if left, ok := s.pieceEnded(int(f.Piece)); !ok || left > 0 {
 			return fmt.Errorf("%w: says that piece %d was sent, but it was not", errProtocol, f.Piece)
 		}
 		s.markDelivered()
-		return s.emit(ctx, func(x *fetch) error { x.pieceSent(s.peer, int(f.Piece)); return nil })
+		_, pipeline := s.f.h.pipeline(in.stream)
+		return s.emit(ctx, func(x *fetch) error {
+			x.plan.SetPipeline(peer, int(math.Round(pipeline)))
+			x.pieceSent(s.peer, int(f.Piece))
+			return nil
+		})
 	case wire.Data:
 		return in.data(ctx, f)
 	}

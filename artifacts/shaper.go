@@ -7,12 +7,18 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/internal/delay"
+	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/onlooker"
 	"github.com/starling-swarm/starling/artifacts/pace"
 )
 
 // healthInterval is how often the shaper is told how the members fare.
 const healthInterval = time.Second
+
+// congestedQueue is the queueing delay below which late or failed gossip probes are put down to
+// random loss, and do not slow images.
+const congestedQueue = 100 * time.Millisecond
 
 // Limits are what an Exchange keeps to, in bytes per second; zero is no limit. See Config.
 type Limits struct {
@@ -37,6 +43,8 @@ type shaper struct {
 
 	mu         sync.Mutex // guards the fields below; not held while anybody waits or looks
 	s          *pace.Shaper
+	delay      delay.Limiter
+	score      int // the health score last given to s
 	limits     Limits
 	lastHealth time.Time
 	changed    chan struct{} // closed when there are other limits
@@ -68,7 +76,17 @@ func (p *shaper) step(n int) int {
 	p.refreshHealth()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.s.Step(n)
+	return p.delay.Step(p.s.Step(n))
+}
+
+// observe records the round trip of a stream that is sending images.
+func (p *shaper) observe(peer string, link tcp.Stats) {
+	if p.look == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.delay.Observe(time.Now(), peer, link)
 }
 
 // free reports whether images go as fast as they can now.
@@ -92,6 +110,10 @@ func (p *shaper) refreshHealth() {
 	l := p.look()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if queue, known := p.delay.Queue(now); known && queue < congestedQueue {
+		l.Strain = pace.Strain{Score: min(l.Strain.Score, p.score)}
+	}
+	p.score = l.Strain.Score
 	p.s.Look(now, l)
 }
 
@@ -129,7 +151,12 @@ func (p *shaper) wait(ctx context.Context, c pace.Class, peer string, n int) err
 func (p *shaper) take(c pace.Class, peer string, n int) (wait time.Duration, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.s.Take(time.Now(), c, peer, n), p.changed
+	now := time.Now()
+	wait = p.s.Take(now, c, peer, n)
+	if c == pace.Bulk {
+		wait = max(wait, p.delay.Take(now, n))
+	}
+	return wait, p.changed
 }
 
 func (p *shaper) refund(c pace.Class, peer string, n int) {
@@ -161,11 +188,15 @@ func (p *shaper) limitsControl() bool {
 }
 
 // Pace is what images may use of the link now, in bytes per second; zero is no limit.
-// slowed says that it is less than was configured because members' probes suffer,
+// slowed says that it is less than was configured because queues on the link are growing,
 // floored because the robot spares itself.
 func (x *Exchange) Pace() (bytesPerSec int64, slowed, floored bool) {
 	x.upShaper.refreshHealth()
 	x.upShaper.mu.Lock()
 	defer x.upShaper.mu.Unlock()
-	return x.upShaper.s.Rate()
+	bytesPerSec, slowed, floored = x.upShaper.s.Rate()
+	if limit := x.upShaper.delay.Limit(time.Now()); limit > 0 && (bytesPerSec == 0 || limit < bytesPerSec) {
+		return limit, true, floored
+	}
+	return bytesPerSec, slowed, floored
 }

@@ -47,6 +47,7 @@ func (n *Node) handle() {
 	n.bulk.Handle(preserveProtocol, p2p.Answer(maxPreserveRequestBytes, t, n.paced(n.answerPreserve)))
 	n.bulk.Handle(audit.Protocol, p2p.Answer(audit.MaxRequestBytes, t, n.paced(n.answerAudit)))
 	n.bulk.Handle(artifacts.Protocol, n.serveImages)
+	n.bulk.Handle(artifacts.StripedProtocol, n.serveImages)
 	n.control.Handle(raftProtocol, n.acceptRaft)
 	n.control.Handle(signProtocol, p2p.Answer(maxSignedBatch, t, n.answerSign))
 	n.control.Handle(seatProtocol, p2p.Answer(maxSeatBytes, t, n.answerSeat))

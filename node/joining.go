@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/artifacts/pace"
@@ -177,5 +178,6 @@ func (n *Node) newHost(l net.Listener, class pace.Class, port func(join.Address)
 		Resolve: func(k envelope.Key) []string { return n.resolve(k, port) },
 		Admit:   n.admit, Known: n.known, Log: n.log, DialTimeout: n.time.dial, IdleTimeout: n.time.idleOf(class), MaxPeers: maxPeers,
 		Wrote: wrote, Refused: n.turnedAway, CongestionControl: n.cfg.CongestionControl,
+		DirectProtocols: []string{artifacts.StripedProtocol},
 	})
 }

@@ -18,11 +18,13 @@ type peers struct{ n *Node }
 
 // Open opens a stream of the exchange, over an interface that images may use.
 func (p peers) Open(ctx context.Context, to envelope.Key) (artifacts.Stream, error) {
-	open := p.n.bulk.Open
+	var s *p2p.Stream
+	var err error
 	if p.n.time.direct {
-		open = p.n.bulk.OpenDirect
+		s, err = p.n.bulk.OpenDirectOr(ctx, to, artifacts.StripedProtocol, artifacts.Protocol)
+	} else {
+		s, err = p.n.bulk.Open(ctx, to, artifacts.Protocol)
 	}
-	s, err := open(ctx, to, artifacts.Protocol)
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,9 @@ const (
 	// way and the next, so that the link never idles. A piece that was given up
 	// counts until the peer has stopped sending it.
 	PerPeer = 2
+	// MaxPipeline bounds how many more may be asked of a peer to cover the latency of its link; see
+	// SetPipeline.
+	MaxPipeline = 30
 	// plenty is from how many pieces in flight on the link is busy without that: a piece then does
 	// not queue behind another at one peer, but is asked of the first who is free.
 	plenty = 4
@@ -117,6 +120,7 @@ type source struct {
 	queues        bool // others were before us when it was asked last
 	banned        bool // after too many strikes
 	pending       int  // pieces in flight or abandoned
+	pipeline      int  // requests that only cover the latency
 	strikes       int
 	stalls        int           // how often it kept silent; forgiven one by one
 	rate          float64       // bytes per second, smoothed; 0 is unknown
@@ -258,7 +262,11 @@ func (f *Fetch) startRequest(p Peer, piece int, now time.Time) Ask {
 
 // mayAsk reports whether a peer may be asked for one more piece. What a seed offers nobody else has.
 func (f *Fetch) mayAsk(s *source) bool {
-	return f.mayQueue(s) && (s.pending == 0 || s.pending < PerPeer && (s.seed || len(f.inFlight) < plenty))
+	if s.pending > 0 && s.pending <= s.pipeline {
+		return true
+	}
+	busy := s.pending - s.pipeline
+	return f.mayQueue(s) && (busy <= 0 || busy < PerPeer && (s.seed || len(f.inFlight) < plenty))
 }
 
 // askable is the set of missing pieces that somebody can be asked for.

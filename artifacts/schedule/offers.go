@@ -47,10 +47,11 @@ type Offers struct {
 }
 
 type downloader struct {
-	have    manifest.Bitmap
-	offered manifest.Bitmap // outstanding; empty unless joined
-	waiting int             // Offers.taken when it took one last, or had none before these
-	joined  bool
+	have     manifest.Bitmap
+	offered  manifest.Bitmap // outstanding; empty unless joined
+	waiting  int             // Offers.taken when it took one last, or had none before these
+	joined   bool
+	pipeline int // offers that only cover the latency of its link
 }
 
 // An Offer is the machine's wish: offer Piece to Peer.
@@ -106,9 +107,20 @@ func (o *Offers) Leave(p Peer) {
 		for _, i := range t.offered.All() {
 			o.withdraw(t, i)
 		}
-		t.joined = false
+		t.joined, t.pipeline = false, 0
 	}
 }
+
+// SetPipeline lets a peer have that many more offers at a time; see Fetch.SetPipeline. They do not
+// count towards MaxOpenOffers.
+func (o *Offers) SetPipeline(p Peer, pieces int) {
+	if t := o.peers[p]; t != nil && t.joined {
+		t.pipeline = min(max(pieces, 0), MaxPipeline)
+	}
+}
+
+// open is how many offers the peer has besides its pipeline. It is negative if that is not full.
+func (t *downloader) open() int { return t.offered.Count() - t.pipeline }
 
 // Forget is called when a member is gone for good: its copies count no more.
 func (o *Offers) Forget(p Peer) {
@@ -204,7 +216,7 @@ func (o *Offers) Again() []Offer {
 func (o *Offers) open(patience int) (n int) {
 	for _, t := range o.peers {
 		if o.taken-t.waiting < patience {
-			n += t.offered.Count()
+			n += t.open()
 		}
 	}
 	return n
@@ -247,7 +259,7 @@ func (o *Offers) choose(due manifest.Bitmap) (best Offer, ok bool) {
 	least, ties := MaxOffers, 0
 	for _, p := range o.order {
 		t := o.peers[p]
-		n := t.offered.Count()
+		n := t.open()
 		if !t.joined || n > least || n >= MaxOffers {
 			continue
 		}

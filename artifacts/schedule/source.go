@@ -40,7 +40,15 @@ func (f *Fetch) Leave(p Peer) {
 		f.copies[i]--
 	}
 	s.have, s.offered, s.abandoned, s.recalled, s.incoming = nil, nil, nil, nil, nil
-	s.joined, s.pending = false, 0
+	s.joined, s.pending, s.pipeline = false, 0, 0
+}
+
+// SetPipeline lets a peer be asked for that many more pieces at a time, because their requests and
+// data spend that long on the way. It holds until the peer leaves.
+func (f *Fetch) SetPipeline(p Peer, pieces int) {
+	if s := f.peers[p]; s != nil {
+		s.pipeline = min(max(pieces, 0), MaxPipeline)
+	}
 }
 
 // Has records further pieces of a peer.

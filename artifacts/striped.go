@@ -1,0 +1,79 @@
+package artifacts
+
+import (
+	"context"
+	"errors"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/internal/stripe"
+	"github.com/starling-swarm/starling/artifacts/schedule"
+)
+
+// StripedProtocol is the second stream protocol to hand to Exchange.Serve. Peers.Open should prefer
+// it, and use it only for streams that have a connection of their own; see p2p.Host.OpenDirectOr.
+//
+// It has the frames of Protocol, but spreads them over as many connections as a lossy link needs,
+// and lets a fetcher request as many pieces ahead as the round trip needs. The format is described
+// in package artifacts/internal/stripe.
+const StripedProtocol = "/starling/exchange/2"
+
+// errNoLane means that the peer has no room for another connection.
+var errNoLane = errors.New("artifacts: the peer offers no further connection")
+
+// asLane returns s as a lane if its protocol is StripedProtocol.
+func asLane(s Stream) (stripe.Lane, bool) {
+	l, ok := s.(interface {
+		stripe.Lane
+		Protocol() string
+	})
+	return l, ok && l.Protocol() == StripedProtocol
+}
+
+// open opens a stream to a member, striped if both ends support that.
+func (x *Exchange) open(ctx context.Context, to envelope.Key) (Stream, error) {
+	s, err := x.cfg.Peers.Open(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	first, ok := asLane(s)
+	if !ok {
+		return s, nil
+	}
+	return x.stripes.Dial(first, func(ctx context.Context) (stripe.Lane, error) {
+		s, err := x.cfg.Peers.Open(ctx, to)
+		if err != nil {
+			return nil, err
+		}
+		if l, ok := asLane(s); ok {
+			return l, nil
+		}
+		return nil, errors.Join(errNoLane, s.Reset())
+	}), nil
+}
+
+// accept returns the stream to serve for s, or nil if s has joined one that is being served.
+func (x *Exchange) accept(s Stream, peer envelope.Key) (Stream, error) {
+	l, ok := asLane(s)
+	if !ok {
+		return s, nil
+	}
+	c, err := x.stripes.Accept(l, peer)
+	if c == nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// pipeline returns how many pieces must be in flight on s, besides the usual ones, to cover its
+// latency in each direction.
+func (h *servedImage) pipeline(s Stream) (send, receive float64) {
+	c, ok := s.(*stripe.Conn)
+	if !ok || h.bytes == 0 {
+		return 0, 0
+	}
+	out, in := c.Pipeline()
+	pieces := func(bytes int64) float64 {
+		return min(float64(bytes)*float64(len(h.pieces))/float64(h.bytes), schedule.MaxPipeline)
+	}
+	return pieces(out), pieces(in)
+}
