@@ -29,6 +29,9 @@ const (
 	maxSlotWait   = 4 * time.Second
 )
 
+// distantRTT is the round trip from which a node uses all slots from the start.
+const distantRTT = 20 * time.Millisecond
+
 // slotShare is the part of a stream's pipeline that holds a slot: the rest are offers and requests
 // on their way, and a reserve for growth.
 const slotShare = 3
@@ -68,6 +71,14 @@ func (t *sendSlots) acquire() (come <-chan struct{}, end func()) {
 	t.queue = append(t.queue, my)
 	t.next()
 	return my.granted, func() { t.release(my, 1) }
+}
+
+// openAll makes all slots available now, instead of one more after each piece.
+func (t *sendSlots) openAll() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sent, t.last = allSlots, time.Now()
+	t.next()
 }
 
 // release gives a slot back, which counts as so many pieces, or up.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -51,6 +50,8 @@ type server struct {
 	unacked []unackedPiece // <= maxAsks
 	acked   time.Time      // when a piece was last acknowledged
 	gone    bool           // evicted is closed
+
+	pipeline int // as last given to the offers; the reader's
 
 	// The writer's.
 	w                 *frameWriter
@@ -108,6 +109,9 @@ func (x *Exchange) serve(ctx context.Context, s Stream, peer envelope.Key) error
 	defer h.removeServer(v)
 	defer v.releaseSlots()
 	defer x.sendSlots.setPipeline(v, 0)
+	if v.sizePipeline(); isDistant(s) {
+		x.sendSlots.openAll()
+	}
 	if err := v.run(ctx, r); err != nil {
 		return fmt.Errorf("serve %s: %w", peer.Short(), err)
 	}
@@ -160,12 +164,8 @@ func (v *server) read(r *wire.Reader) error {
 		switch f := f.(type) {
 		case wire.Have:
 			v.ackPieces(f.Pieces)
-			pipeline, _ := v.h.pipeline(v.s)
-			v.x.sendSlots.setPipeline(v, pipeline/slotShare)
-			v.h.offer(func(o *schedule.Offers) {
-				o.SetPipeline(p, int(math.Round(pipeline)))
-				o.Has(p, f.Pieces)
-			})
+			v.h.offer(func(o *schedule.Offers) { o.Has(p, f.Pieces) })
+			v.sizePipeline()
 		case wire.Lost:
 			v.h.offer(func(o *schedule.Offers) { o.Lacks(p, f.Pieces) })
 		case wire.Ask:

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -341,6 +340,7 @@ func (s *session) read(ctx context.Context, stream Stream) error {
 		s.useful = true
 		f.nextLookup = time.Time{} // there is room to open the next
 		f.plan.Join(peerOf(s.peer), hello.Have, hello.Seed)
+		f.plan.SetPipeline(peerOf(s.peer), s.pipelineFrom(stream))
 		return nil
 	})
 	if err != nil {
@@ -406,9 +406,9 @@ func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 			return fmt.Errorf("%w: says that piece %d was sent, but it was not", errProtocol, f.Piece)
 		}
 		s.markDelivered()
-		_, pipeline := s.f.h.pipeline(in.stream)
+		pipeline := s.pipelineFrom(in.stream)
 		return s.emit(ctx, func(x *fetch) error {
-			x.plan.SetPipeline(peer, int(math.Round(pipeline)))
+			x.plan.SetPipeline(peer, pipeline)
 			x.pieceSent(s.peer, int(f.Piece))
 			return nil
 		})

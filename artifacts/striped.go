@@ -3,6 +3,7 @@ package artifacts
 import (
 	"context"
 	"errors"
+	"math"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/internal/stripe"
@@ -76,4 +77,30 @@ func (h *servedImage) pipeline(s Stream) (send, receive float64) {
 		return min(float64(bytes)*float64(len(h.pieces))/float64(h.bytes), schedule.MaxPipeline)
 	}
 	return pieces(out), pieces(in)
+}
+
+// sizePipeline adapts the send slots and a seed's offers to the latency of v's stream.
+func (v *server) sizePipeline() {
+	pieces, _ := v.h.pipeline(v.s)
+	v.x.sendSlots.setPipeline(v, pieces/slotShare)
+	if n := int(math.Round(pieces)); n != v.pipeline {
+		v.pipeline = n
+		v.h.offer(func(o *schedule.Offers) { o.SetPipeline(peerOf(v.peer), n) })
+	}
+}
+
+// pipelineFrom is how many more pieces may be requested on the session's stream. A seed sizes its
+// offers itself, and a fetcher requests all of them.
+func (s *session) pipelineFrom(stream Stream) int {
+	if _, striped := stream.(*stripe.Conn); striped && s.seed.Load() {
+		return schedule.MaxPipeline
+	}
+	_, pieces := s.f.h.pipeline(stream)
+	return int(math.Round(pieces))
+}
+
+// isDistant reports whether TCP's slow start, not the link, decides how long the first piece takes.
+func isDistant(s Stream) bool {
+	c, striped := s.(*stripe.Conn)
+	return striped && c.Link().MinRTT >= distantRTT
 }

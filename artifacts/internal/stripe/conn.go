@@ -50,6 +50,7 @@ var errSilent = errors.New("stripe: the peer does not respond")
 type Conn struct {
 	endpoint *Endpoint
 	key      streamKey
+	began    time.Time
 	dial     DialFunc // nil on the accepting side
 
 	ctx    context.Context // ends with the stream
@@ -82,14 +83,14 @@ type Conn struct {
 
 func newConn(e *Endpoint, key streamKey, dial DialFunc) *Conn {
 	c := &Conn{
-		endpoint: e, key: key, dial: dial, width: width{want: 1},
+		endpoint: e, key: key, dial: dial, began: time.Now(), width: width{want: 1},
 		readable: make(chan struct{}, 1), writable: make(chan struct{}, 1), work: make(chan struct{}, 1),
 		out: sender{window: bulkWindow}, in: receiver{window: requestWindow, end: -1},
 	}
 	if dial != nil {
 		c.out.window, c.in.window = requestWindow, bulkWindow
 	}
-	c.lastBulk.Store(time.Now().UnixNano())
+	c.lastBulk.Store(c.began.UnixNano())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }

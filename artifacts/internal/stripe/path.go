@@ -10,6 +10,8 @@ import (
 const (
 	// lossPackets is about how many packets the loss estimate covers.
 	lossPackets = 2000
+	// initialRate, in bytes per second, is assumed for the uplink until streams have measured it.
+	initialRate = 512 << 10
 	// cleanRTTs is twice the latency of a request: a round trip for the offer, and one for the data.
 	cleanRTTs = 4
 	// lossyRTTs is the latency of a request on a lossy link. An offer, a request, the data and its
@@ -77,7 +79,8 @@ func (c *Conn) Pipeline() (send, receive int64) {
 		latency *= 2 // a retransmission doubles a round trip
 	}
 	now := time.Now()
-	return c.path.sent.peakIn(now, latency), c.path.received.peakIn(now, latency)
+	assumed := meter{peak: initialRate * meterTime.Seconds() / float64(c.endpoint.senders(c)), at: c.began}
+	return max(c.path.sent.peakIn(now, latency), assumed.peakIn(now, latency)), c.path.received.peakIn(now, latency)
 }
 
 // The time constants of a meter's average and of its peak, which outlasts a stall.
