@@ -205,9 +205,13 @@ func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key, dir
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(life, cancel)()
+	dial := h.dialOne
+	if direct != nil { // two shared connections at once would replace each other
+		dial = h.hedgeDial
+	}
 	var errs []error
 	for _, a := range addrs {
-		c, err := h.dialOne(ctx, a, peer, direct)
+		c, err := dial(ctx, a, peer, direct)
 		if err == nil {
 			return c, h.adopt(life, c, a)
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -105,4 +107,28 @@ func TestOpenDirectOr(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLateDirectDialIsHedged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, n := newAddressBook(), newMemNet()
+		var dials atomic.Int32
+		a := b.start(t, 1, func(c *Config) {
+			c.Listener = n.listen("10.0.0.1:7000")
+			c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				if dials.Add(1) == 1 {
+					addr = "10.0.0.9:7000" // nobody responds there, as if the SYN were lost
+				}
+				return n.dial(ctx, addr)
+			}
+		})
+		z := n.on(t, b, 2)
+		a.links.byPeer = map[envelope.Key]Link{z.Key(): {RTT: 2 * n.latency}}
+		began := time.Now()
+		s, err := a.OpenDirect(soon(t), z.Key(), echoProtocol)
+		require.NoError(t, err)
+		defer s.Close()
+		require.Less(t, time.Since(began), 500*time.Millisecond)
+		require.EqualValues(t, 2, dials.Load())
+	})
 }
