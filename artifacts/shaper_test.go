@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/pace"
 )
 
@@ -37,5 +38,39 @@ func TestWhatDoesNotGoCostsNothing(t *testing.T) {
 		took, err = wait(t.Context(), 4<<10)
 		require.NoError(t, err)
 		require.InDelta(t, 48.6, took.Seconds(), 0.1, "1,024 KiB at 20 KiB/s, after a burst of 32 KiB and a second")
+	})
+}
+
+func TestFailedProbesSlowImagesOnlyIfThereIsAQueue(t *testing.T) {
+	for rtt, slowed := range map[time.Duration]bool{20 * time.Millisecond: false, 500 * time.Millisecond: true} {
+		synctest.Test(t, func(t *testing.T) {
+			score := 0
+			p := newShaper(func() pace.Look { score++; return pace.Look{Strain: pace.Strain{Score: score}} }, Limits{})
+			for range 50 {
+				p.observe("peer", tcp.Stats{RTT: rtt, MinRTT: 10 * time.Millisecond})
+				require.NoError(t, p.wait(t.Context(), pace.Bulk, "peer", p.step(32<<10)))
+				time.Sleep(100 * time.Millisecond)
+			}
+			_, got, _ := p.s.Rate()
+			require.Equal(t, slowed, got, "round trip %v", rtt)
+		})
+	}
+}
+
+func TestQueueingDelayPacesImagesOnly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := &Exchange{upShaper: newShaper(func() pace.Look { return pace.Look{} }, Limits{})}
+		for range 10 {
+			x.upShaper.observe("peer", tcp.Stats{RTT: time.Second, MinRTT: 10 * time.Millisecond})
+			time.Sleep(100 * time.Millisecond)
+		}
+		limit, slowed, _ := x.Pace()
+		require.True(t, slowed)
+		began := time.Now()
+		require.NoError(t, x.Wait(t.Context(), pace.Bulk, int(limit)))
+		require.NoError(t, x.Wait(t.Context(), pace.Manifest, int(limit)))
+		require.Zero(t, time.Since(began))
+		require.NoError(t, x.Wait(t.Context(), pace.Bulk, 1))
+		require.InDelta(t, time.Second, time.Since(began), float64(50*time.Millisecond))
 	})
 }

@@ -121,6 +121,7 @@ type source struct {
 	banned        bool // after too many strikes
 	pending       int  // pieces in flight or abandoned
 	pipeline      int  // requests that only cover the latency
+	mostPipeline  int  // the highest that has been set, for check
 	strikes       int
 	stalls        int           // how often it kept silent; forgiven one by one
 	rate          float64       // bytes per second, smoothed; 0 is unknown

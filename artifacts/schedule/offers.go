@@ -47,11 +47,12 @@ type Offers struct {
 }
 
 type downloader struct {
-	have     manifest.Bitmap
-	offered  manifest.Bitmap // outstanding; empty unless joined
-	waiting  int             // Offers.taken when it took one last, or had none before these
-	joined   bool
-	pipeline int // offers that only cover the latency of its link
+	have         manifest.Bitmap
+	offered      manifest.Bitmap // outstanding; empty unless joined
+	waiting      int             // Offers.taken when it took one last, or had none before these
+	joined       bool
+	pipeline     int // offers that only cover the latency of its link
+	mostPipeline int // the highest that has been set, for check
 }
 
 // An Offer is the machine's wish: offer Piece to Peer.
@@ -116,6 +117,7 @@ func (o *Offers) Leave(p Peer) {
 func (o *Offers) SetPipeline(p Peer, pieces int) {
 	if t := o.peers[p]; t != nil && t.joined {
 		t.pipeline = min(max(pieces, 0), MaxPipeline)
+		t.mostPipeline = max(t.mostPipeline, t.pipeline)
 	}
 }
 
@@ -338,7 +340,7 @@ func (o *Offers) Safe() bool {
 func (o *Offers) check() error {
 	copies, open := make([]int, len(o.timesOffered)), make([]int, len(o.timesOffered))
 	for p, t := range o.peers {
-		if n := t.offered.Count(); n > MaxOffers || (!t.joined && n > 0) {
+		if n := t.offered.Count(); n > MaxOffers+t.mostPipeline || (!t.joined && n > 0) {
 			return fmt.Errorf("peer %s has %d offers, here %v", p, n, t.joined)
 		}
 		for _, i := range t.offered.All() {

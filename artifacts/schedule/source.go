@@ -48,6 +48,7 @@ func (f *Fetch) Leave(p Peer) {
 func (f *Fetch) SetPipeline(p Peer, pieces int) {
 	if s := f.peers[p]; s != nil {
 		s.pipeline = min(max(pieces, 0), MaxPipeline)
+		s.mostPipeline = max(s.mostPipeline, s.pipeline)
 	}
 }
 
