@@ -54,7 +54,11 @@ func (r *robot) Open(spec peer.Spec) (addr, id string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	r.host, err = p2p.New(p2p.Config{Key: r.key, Listener: l, Resolve: r.resolve, Known: r.known, Admit: r.admit})
+	cfg := p2p.Config{Key: r.key, Listener: l, Resolve: r.resolve, Known: r.known, Admit: r.admit}
+	if spec.Options["lie"] == "" { // a liar edits the frames of an unstriped stream
+		cfg.DirectProtocols = []string{artifacts.StripedProtocol}
+	}
+	r.host, err = p2p.New(cfg)
 	if err != nil {
 		return "", "", err
 	}
@@ -67,13 +71,15 @@ func (r *robot) Open(spec peer.Spec) (addr, id string, err error) {
 	if err := r.openImages(); err != nil {
 		return "", "", err
 	}
-	r.host.Handle(artifacts.Protocol, func(ctx context.Context, s *p2p.Stream) {
+	serve := func(ctx context.Context, s *p2p.Stream) {
 		var to artifacts.Stream = s
 		if spec.Options["lie"] != "" {
 			to = &liar{Stream: s, m: r.image.Manifest()}
 		}
 		_ = r.exchange.Serve(ctx, to, s.Peer()) // the other side tells if it matters
-	})
+	}
+	r.host.Handle(artifacts.Protocol, serve)
+	r.host.Handle(artifacts.StripedProtocol, serve)
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop, r.stopped = stop, make(chan error, 1)
 	go func() { r.stopped <- r.host.Run(ctx) }()
@@ -213,7 +219,7 @@ func (n neighbours) Candidates() []envelope.Key {
 }
 
 func (n neighbours) Open(ctx context.Context, to envelope.Key) (artifacts.Stream, error) {
-	s, err := n.r.host.OpenDirect(ctx, to, artifacts.Protocol)
+	s, err := n.r.host.OpenDirectOr(ctx, to, artifacts.StripedProtocol, artifacts.Protocol)
 	if err != nil {
 		return nil, err
 	}
