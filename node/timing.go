@@ -28,7 +28,7 @@ type timing struct {
 	steady    time.Duration // and so long to be a founder; see founding
 	eager     bool          // packets are cheap enough to spend on saving time; see Node.eager
 	idle      time.Duration // connections of which nobody has need are kept for so long; see idleOf
-	direct    bool          // images have connections of their own: each costs 4 KB and four round trips
+	direct    bool          // images have connections of their own: each costs 4 KB and two round trips
 }
 
 // timings are the profiles of the configuration. On a lan a lost leader is

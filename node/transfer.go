@@ -112,7 +112,7 @@ type Transfer struct {
 	// MaxControl is what may be sent beside images and documents.
 	MaxControl int64 `json:"max_control"`
 	// Now is what may be sent at this moment. Slowed says that it is less because
-	// members answer each other late, Floored because the robot spares itself.
+	// queues on the link are growing, Floored because the robot spares itself.
 	Now        int64       `json:"now"`
 	Slowed     bool        `json:"slowed"`
 	Floored    bool        `json:"floored"`

@@ -19,6 +19,7 @@
 // Config.Admit has agreed to peer and protocol; strangers (not Config.Known)
 // together hold at most MaxStrangers connections, 16 MiB that nobody has read yet, and a
 // bounded rate of streams;
+// sockets are tuned for lossy links (Config.CongestionControl);
 // a connection that died silently costs Open one dial timeout, not a failure;
 // two hosts that dial each other at once both succeed; Close ends every stream.
 package p2p

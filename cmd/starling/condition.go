@@ -117,7 +117,7 @@ func transferRows(t *node.Transfer) [][]string {
 		rows = append(rows, []string{"transfer", p.Text})
 	}
 	if t.Slowed || t.Floored {
-		why := "members answer each other late"
+		why := "the link is congested"
 		if t.Floored {
 			why = "this robot's conditions do not hold (starling condition show)"
 		}

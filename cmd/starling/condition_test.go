@@ -19,5 +19,5 @@ func TestWhatStatusSaysOfTransfers(t *testing.T) {
 		Faults: []node.PeerFaults{{Member: "r07", Kind: "protocol", Count: 3, Text: "talks without end"}, {Member: "r08", Kind: "stalled", Count: 9}, {Member: "10.0.0.9", Kind: "flood", Count: 99}},
 	}))
 	require.Equal(t, [][]string{{"transfer", "the plan of rollout 3 narrows"}}, transferRows(&node.Transfer{MaxUp: 1 << 20, Plan: &node.PlanTransfer{MaxUp: 1 << 20, Text: "the plan of rollout 3 narrows"}}))
-	require.Equal(t, [][]string{{"transfer", "sends images at 512.0 KiB/s at most: members answer each other late"}}, transferRows(&node.Transfer{Slowed: true, Now: 512 << 10}))
+	require.Equal(t, [][]string{{"transfer", "sends images at 512.0 KiB/s at most: the link is congested"}}, transferRows(&node.Transfer{Slowed: true, Now: 512 << 10}))
 }

@@ -3348,13 +3348,13 @@ components:
         now:
           type: integer
           format: int64
-          description: '`now` is what may be sent at this moment. `slowed` says that it is less because members answer each other late, `floored` because the robot spares itself.'
+          description: '`now` is what may be sent at this moment. `slowed` says that it is less because queues on the link are growing, `floored` because the robot spares itself.'
         slowed:
           type: boolean
-          description: '`now` is what may be sent at this moment. `slowed` says that it is less because members answer each other late, `floored` because the robot spares itself.'
+          description: '`now` is what may be sent at this moment. `slowed` says that it is less because queues on the link are growing, `floored` because the robot spares itself.'
         floored:
           type: boolean
-          description: '`now` is what may be sent at this moment. `slowed` says that it is less because members answer each other late, `floored` because the robot spares itself.'
+          description: '`now` is what may be sent at this moment. `slowed` says that it is less because queues on the link are growing, `floored` because the robot spares itself.'
         interfaces:
           type: array
           items:
