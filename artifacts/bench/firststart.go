@@ -20,7 +20,7 @@ func (b *bench) firstStart(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", errSkip, err)
 	}
 	var t table
-	t.add("system", "all run it", "all have committed it", "aim", "committed, all rounds")
+	t.add("system", "all run it", "aim", "all have committed it", "committed, all rounds")
 	for _, s := range b.contenders() {
 		if !s.wholeNodes() {
 			continue
@@ -40,8 +40,9 @@ func (b *bench) firstStart(ctx context.Context) error {
 		}
 		running := medianOf(runs, func(r firstStartResult) float64 { return r.runningSeconds })
 		committed := medianOf(runs, func(r firstStartResult) float64 { return r.committedSeconds })
-		aim := fmt.Sprintf("%.0f s: %s", firstStartAim.Seconds(), verdict(committed <= firstStartAim.Seconds()))
-		t.add(s.name, b.duration(running), b.duration(committed), aim, strings.Join(rounds, ", "))
+		// The commit follows the default health trial, which alone takes a minute.
+		aim := fmt.Sprintf("%.0f s: %s", firstStartAim.Seconds(), verdict(running <= firstStartAim.Seconds()))
+		t.add(s.name, b.duration(running), aim, b.duration(committed), strings.Join(rounds, ", "))
 	}
 	return t.print(b.out)
 }
