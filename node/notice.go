@@ -22,6 +22,9 @@ const noticeAsks = 8
 // pack is made by now.
 const newNoticeShare = 5
 
+// nearbyRTT is the round trip below which asking further members does not delay a download noticeably.
+const nearbyRTT = 5 * time.Millisecond
+
 // notice returns the verified notice of a pack between two images, from here or from
 // a few members. Unlike other documents it is asked for by what it is about, so it is
 // verified before it is kept. A download waits for this, so an eager node stops at the first
@@ -58,7 +61,7 @@ func (n *Node) newNotice(ctx context.Context, from, to manifest.Digest) (*delta.
 }
 
 // askNotice asks a few of these members for a notice, and keeps it. With operatorDecides it ends
-// when an operator's node responds that it has none.
+// when an operator's node responds that it has none; on a fast network the others get a moment more.
 func (n *Node) askNotice(ctx context.Context, v *verified.View, whom []envelope.Key, from, to manifest.Digest, operatorDecides bool) (*delta.Notice, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.time.call)
 	defer cancel()
@@ -67,7 +70,10 @@ func (n *Node) askNotice(ctx context.Context, v *verified.View, whom []envelope.
 	data, err := hedged(ctx, whom, n.time.call/askShare, func(ctx context.Context, peer envelope.Key) ([]byte, error) {
 		data, err := n.callDocument(ctx, peer, canonical.Encode(q), join.DeltaDocument.Limit())
 		if m := v.Member(peer); err == nil && len(data) == 0 && operatorDecides && m != nil && m.Role == member.Operator {
-			return nil, nil
+			if link, ok := n.bulk.Link(peer); !ok || link.MinRTT >= nearbyRTT {
+				return nil, nil
+			}
+			time.AfterFunc(n.time.call/askShare, cancel)
 		}
 		if err == nil {
 			_, err = images.OpenNotice(v, data, from, to)
