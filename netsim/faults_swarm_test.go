@@ -107,13 +107,17 @@ releases: [{version: "1.0"}]
 	})
 }
 
-// The command asks every robot before it plans, and so waits for the one with the worst link.
-func TestAStartWaitsForTheSlowestAnswer(t *testing.T) {
-	s := runScenario(t, strings.Replace(small, "{profile: local}", "{profile: local, voters: {count: 3}}", 1)+`
+// The command queries every robot before it plans, and gives up on a silent one after about a second.
+func TestAStartWaitsForSlowRobotsButNotForUnreachableOnes(t *testing.T) {
+	shipped := func(clog string) time.Duration {
+		s := runScenario(t, strings.Replace(small, "{profile: local}", "{profile: local, voters: {count: 3}}", 1)+`
 story: [{at: 20s, publish: "1.1"}, {at: 31s, ship: {version: "1.1", canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 1s}}]
-faults: [{at: 30990ms, for: 2010ms, pick: robots but voters, clog: {}}]
+faults: [{at: 30990ms, for: `+clog+`, pick: robots but voters, clog: {}}]
 expect: {active: "1.1"}
 `, nil)
-	require.Empty(t, s.report.Unmet)
-	require.GreaterOrEqual(t, s.first("operator", "step", "ship").At, 33*time.Second)
+		require.Empty(t, s.report.Unmet)
+		return s.first("operator", "step", "ship").At
+	}
+	require.GreaterOrEqual(t, shipped("810ms"), 31800*time.Millisecond)
+	require.Less(t, shipped("5s"), 32500*time.Millisecond)
 }
