@@ -32,7 +32,7 @@ func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func
 		if aside.out, aside.json = b.c.err, false; b.c.quiet {
 			aside.out = io.Discard
 		}
-		b.watcher = &watcher{c: &aside, cl: b.v.client}
+		b.watcher = &watcher{c: &aside, cl: b.v.client, bar: &downloadBar{out: io.Discard}} // a bar would mix with the checklist
 	}
 	var stop error
 	done, err := b.until(ctx, late, func(s *node.Status, all []node.NodeView) bool {
