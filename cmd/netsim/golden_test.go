@@ -85,10 +85,12 @@ func features() (list string) {
 	return list
 }
 
-// stagePath is through which stages the rollouts went. Going back is left out: it may be
-// over before anybody looks.
+// stagePath is through which stages the rollouts went. Verifying and rolling back are left out:
+// they may be over before an order shows them.
 func stagePath(transcript []byte) []string {
-	all := slices.DeleteFunc(stages.FindAllString(string(transcript), -1), func(s string) bool { return strings.Contains(s, ": reverting in ") })
+	all := slices.DeleteFunc(stages.FindAllString(string(transcript), -1), func(s string) bool {
+		return strings.Contains(s, ": reverting in ") || strings.HasSuffix(s, ": running in verify")
+	})
 	return slices.Compact(all)
 }
 
