@@ -135,7 +135,7 @@ func TestLanesAreAddedForLossOnly(t *testing.T) {
 		loss  float64
 		queue time.Duration
 		lanes int
-	}{"clean": {0, 0, 1}, "lossy": {0.05, 0, maxBBRLanes}, "congested": {0.05, 200 * time.Millisecond, 1}} {
+	}{"clean": {0, 0, 1}, "lossy": {0.05, 0, maxBBRLanes}, "congested": {0.05, 200 * time.Millisecond, 1}, "jitter": {0.05, 50 * time.Millisecond, maxBBRLanes}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := (&pair{loss: c.loss, queue: c.queue}).start(t)

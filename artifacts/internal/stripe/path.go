@@ -2,6 +2,7 @@ package stripe
 
 import (
 	"math"
+	"math/bits"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/internal/tcp"
@@ -10,6 +11,13 @@ import (
 const (
 	// lossPackets is about how many packets the loss estimate covers.
 	lossPackets = 2000
+	// minLoss is the share of retransmissions from which a link counts as lossy.
+	minLoss = 0.005
+	// minRetransmits keeps a single lost packet at the start from counting as a lossy link.
+	minRetransmits = 3
+	// steadyTicks of the last eight must have seen a retransmission for loss to count as steady.
+	// A queue overflows less often.
+	steadyTicks = 3
 	// initialRate, in bytes per second, is assumed for the uplink until streams have measured it.
 	initialRate = 512 << 10
 	// cleanRTTs is twice the latency of a request: a round trip for the offer, and one for the data.
@@ -26,6 +34,7 @@ type path struct {
 	busiest                *lane
 	rtt, minRTT            time.Duration
 	packets, retransmitted int64
+	lossTicks              uint8 // one bit for each recent tick: whether it saw a retransmission
 	sent, received         meter // of the stream's bytes, without repetitions
 }
 
@@ -33,10 +42,13 @@ func (p *path) lossy() bool {
 	return p.retransmitted >= minRetransmits && float64(p.retransmitted) >= minLoss*float64(p.packets)
 }
 
+func (p *path) losesSteadily() bool { return bits.OnesCount8(p.lossTicks) >= steadyTicks }
+
 // measure takes new statistics of the lanes. c.mu is held.
 func (c *Conn) measure(lanes []*lane, stats []tcp.Stats) {
 	p := &c.path
 	var most int64
+	p.lossTicks <<= 1
 	for i, l := range lanes {
 		s := stats[i]
 		packets := max(0, s.Packets-l.stats.Packets) // the kernel's counters wrap
@@ -48,6 +60,9 @@ func (c *Conn) measure(lanes []*lane, stats []tcp.Stats) {
 		}
 		p.packets += packets
 		p.retransmitted += max(0, s.Retransmitted-l.stats.Retransmitted)
+		if s.Retransmitted > l.stats.Retransmitted {
+			p.lossTicks |= 1
+		}
 		l.stats = s
 	}
 	for p.packets > lossPackets {

@@ -56,7 +56,7 @@ func (c *Conn) maintain(now time.Time, lanes []*lane, stats []tcp.Stats) bool {
 	}
 	c.measure(lanes, stats)
 	c.findStalls(now)
-	if c.dial == nil && c.width.grow(now, c.path, len(c.lanes), c.backlogged(now), c.endpoint.senders(c), c.endpoint.spareLanes()) {
+	if c.dial == nil && c.width.grow(now, &c.path, len(c.lanes), c.backlogged(now), c.endpoint.senders(c), c.endpoint.spareLanes()) {
 		c.ackPending = true
 	}
 	if c.dial != nil && !c.watchSilence(now) {

@@ -13,15 +13,14 @@ const (
 	// sending share these totals.
 	nodeBBRLanes       = 8
 	nodeLossBasedLanes = 48
-	// minLoss is the share of retransmissions from which a link counts as lossy. Overflowing
-	// queues alone stay below it.
-	minLoss = 0.005
-	// minRetransmits keeps a single lost packet at the start from counting as a lossy link.
-	minRetransmits = 3
-	// The slack is how much jitter is not taken for a queue, besides a share of the minimum round trip.
-	// It is generous where a single lane is nearly useless.
-	bbrSlack       = 15 * time.Millisecond
-	lossBasedSlack = 100 * time.Millisecond
+	// A round trip up to a third and queueSlack above its minimum shows that the link is not full.
+	queueSlack = 10 * time.Millisecond
+	// Up to half and jitterSlack above it may be jitter, on a path of at least jitterRTT.
+	jitterSlack = 100 * time.Millisecond
+	jitterRTT   = 10 * time.Millisecond
+	// minGain is the factor by which the last increase must have raised the throughput if it is
+	// not clear that the link has room.
+	minGain = 1.3
 	// growthPause is the least time between two increases, besides two round trips.
 	growthPause = 200 * time.Millisecond
 )
@@ -31,26 +30,36 @@ type width struct {
 	want      int
 	lossBased bool      // the congestion control takes loss for congestion
 	grown     time.Time // when the lanes were last incomplete
+	rate      int64     // bytes per second at the last increase
+	queued    time.Time // when the round trip last suggested a queue
 }
 
-// grow reports whether it has raised want. More lanes help only if loss is what holds back the
-// existing ones: data is waiting, packets are lost, and no queue is building up.
-func (w *width) grow(now time.Time, p path, lanes int, backlogged bool, senders, spare int) bool {
+// grow reports whether it has raised want. More lanes help only if random loss is what holds back
+// the existing ones. A full link loses packets too, but it also has a queue.
+func (w *width) grow(now time.Time, p *path, lanes int, backlogged bool, senders, spare int) bool {
+	if p.rtt > p.minRTT*4/3+queueSlack {
+		w.queued = now
+	}
 	if lanes <= w.want/2 {
 		w.grown = now
+	}
+	pause, rate := growthPause+2*p.rtt, p.sent.peakIn(now, time.Second)
+	if !backlogged || !p.lossy() || now.Sub(w.grown) < pause {
 		return false
 	}
-	most, maxRTT := min(maxBBRLanes, nodeBBRLanes/senders), p.minRTT*4/3+bbrSlack
+	hasRoom := now.Sub(w.queued) > slowTick+pause
+	mayBeJitter := p.minRTT >= jitterRTT && p.rtt <= p.minRTT*3/2+jitterSlack && p.losesSteadily()
+	if !hasRoom && !(mayBeJitter && float64(rate) >= minGain*float64(w.rate)) {
+		return false
+	}
+	most := min(maxBBRLanes, nodeBBRLanes/senders)
 	if w.lossBased {
-		most, maxRTT = min(maxLossBasedLanes, nodeLossBasedLanes/senders), p.minRTT*3/2+lossBasedSlack
-	}
-	if !backlogged || !p.lossy() || p.rtt > maxRTT || now.Sub(w.grown) < growthPause+2*p.rtt {
-		return false
+		most = min(maxLossBasedLanes, nodeLossBasedLanes/senders)
 	}
 	want := min(max(4, 2*w.want), most, lanes+spare)
 	if want <= w.want {
 		return false
 	}
-	w.want, w.grown = want, now
+	w.want, w.grown, w.rate = want, now, rate
 	return true
 }
