@@ -33,7 +33,7 @@ func (w *frameWriter) put(f wire.Frame) error {
 	if _, ok := f.(wire.Data); !ok {
 		return wire.Write(w.buf, f)
 	}
-	if c, ok := w.out.s.(corker); ok && w.out.mayCork() && (w.corked != nil || c.Cork()) {
+	if c, ok := w.out.s.(corker); ok && w.out.shape.free() && (w.corked != nil || c.Cork()) {
 		w.corked = c
 		return wire.Write(apart{w.buf, w.out}, f)
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/internal/delay"
 	"github.com/starling-swarm/starling/artifacts/internal/noise"
-	"github.com/starling-swarm/starling/artifacts/internal/stripe"
 	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/pace"
@@ -29,13 +28,6 @@ type pacedWriter struct {
 	peer  string
 
 	observed time.Time // when the stream's round trip was last reported to shape
-}
-
-// mayCork reports whether the stream may hold back writes. A striped stream holds back only small
-// ones; others would turn paced writes into bursts.
-func (p *pacedWriter) mayCork() bool {
-	_, striped := p.s.(*stripe.Conn)
-	return striped || p.shape.free()
 }
 
 // observe reports the stream's round trip, if it has one and a report is due.

@@ -31,7 +31,7 @@ const (
 	// requestWindow is the same bound for the dialing side.
 	requestWindow = 256 << 10
 	// maxUnsent is the backlog at which Write blocks.
-	maxUnsent = maxBody
+	maxUnsent = 3 * maxBody
 	// maxUnread is the backlog at which the lanes are no longer read, so that TCP slows the sender.
 	maxUnread = 512 << 10
 	// smallWrite is the size up to which a write is taken for a request or a header.
@@ -70,6 +70,7 @@ type Conn struct {
 	path          path
 	lastReceived  *lane         // carries the next acknowledgement
 	ackPending    bool          // something has changed since the last acknowledgement
+	ackWaited     bool          // ackPending was already set at the last tick
 	ackedUpTo     int64         // the offset in the last acknowledgement
 	resume        chan struct{} // closed when paused lanes may be read again; nil if none is paused
 	timer         *time.Timer   // runs tick; nil while the stream is idle
@@ -136,7 +137,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 			return done, c.err
 		}
 		n := c.out.write(b[done:])
-		if done += n; done < len(b) || !c.corked || len(b) > smallWrite {
+		if done += n; done < len(b) || !c.corked || c.out.written-c.out.sent >= maxBody {
 			signal(c.work)
 		}
 		if n > 0 {
@@ -170,7 +171,7 @@ func (c *Conn) wait(wake <-chan struct{}, deadline time.Time) error {
 	return nil
 }
 
-// Cork lets small writes wait for the next large one or for Uncork. It always returns true.
+// Cork lets writes wait for Uncork, or until they fill a frame. It always returns true.
 func (c *Conn) Cork() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -30,8 +30,8 @@ func (c *Conn) writeLane(l *lane) error {
 		work := c.work
 		if !l.takesSegments() {
 			work = nil
+			c.offerWork() // this lane may have taken the last signal
 		}
-		c.offerWork()
 		c.mu.Unlock()
 		if striping {
 			if err := l.AwaitSendable(size); err != nil {
@@ -77,10 +77,14 @@ func (c *Conn) writeFrames(l *lane) (last bool, err error) {
 	if len(head) == 0 {
 		return last, nil
 	}
+	if len(body) <= minSegment {
+		_, err = l.Write(append(head, body...))
+		return last, err
+	}
 	// The header gets a TLS record of its own. The peer reads it from the first packet, and can then
 	// sleep until the whole body has arrived.
 	l.Cork()
-	if _, err = l.Write(head); err == nil && len(body) > 0 {
+	if _, err = l.Write(head); err == nil {
 		_, err = l.Write(body)
 	}
 	return last, errors.Join(err, l.Uncork())
@@ -131,7 +135,7 @@ func (c *Conn) nextFrames(l *lane, buf []byte) (head, body []byte, last bool) {
 
 // appendAck appends an acknowledgement for all lanes. c.mu is held.
 func (c *Conn) appendAck(b []byte) []byte {
-	c.ackPending, c.ackedUpTo = false, c.in.received
+	c.ackPending, c.ackWaited, c.ackedUpTo = false, false, c.in.received
 	b = append(header{frameAck, c.in.received, 1 + len(c.lanes)*laneAckBytes}.append(b), byte(c.width.want))
 	for _, l := range c.lanes {
 		b = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(b, l.number), l.received)

@@ -49,7 +49,7 @@ func (c *Conn) watchSilence(now time.Time) bool {
 		return true
 	}
 	if r.probeDue() && now.Sub(r.heard) >= probeAfter+c.path.rtt {
-		r.unprobed, c.ackLane().probe, c.ackPending = 0, true, true
+		r.unprobed, c.ackLane().probe, c.ackPending, c.ackWaited = 0, true, true, true
 	}
 	var silence time.Duration
 	for _, l := range c.lanes {

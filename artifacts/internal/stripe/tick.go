@@ -62,9 +62,11 @@ func (c *Conn) maintain(now time.Time, lanes []*lane, stats []tcp.Stats) bool {
 	if c.dial != nil && !c.watchSilence(now) {
 		return false
 	}
-	if c.ackPending {
+	// With one lane, the dialer's next request usually carries the acknowledgement.
+	if c.ackPending && (c.ackWaited || c.dial == nil || c.striping()) {
 		signal(c.ackLane().kick)
 	}
+	c.ackWaited = c.ackPending
 	if c.ackPending || c.redial.probeDue() || slices.ContainsFunc(c.lanes, func(l *lane) bool { return len(l.flights) > 0 }) {
 		c.armTimer()
 	}
