@@ -218,10 +218,13 @@ func New(cfg Config) (*Exchange, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Exchange{
+	x := &Exchange{
 		cfg: cfg, upShaper: newShaper(cfg.Look, Limits{Up: cfg.UploadBytesPerSec, Peer: cfg.PeerBytesPerSec, Control: cfg.ControlBytesPerSec}), downShaper: newShaper(nil, Limits{Up: cfg.DownloadBytesPerSec}), codec: c,
 		images: map[manifest.Digest]*servedImage{}, perPeer: map[envelope.Key]int{},
-	}, nil
+	}
+	// A robot's uplink carries its video and has capacity to spare. A seed's sets the swarm's pace.
+	x.upShaper.delay.Strict = !cfg.Seed
+	return x, nil
 }
 
 // Hold serves an image until the returned function is called; streams that are

@@ -22,16 +22,22 @@ const (
 	// Interval is how often a stream should report its round-trip time while it sends.
 	Interval = 50 * time.Millisecond
 	// A limit is set when the queueing delay stays above trigger plus a quarter of the minimum round
-	// trip for minHorizon and a round trip, and then holds it at target. Short queues and bursts are left alone, because
-	// any limit costs throughput.
+	// trip for minHorizon and a round trip. It then holds the delay at target. Short queues and
+	// bursts are left alone, because any limit costs throughput.
 	trigger = 70 * time.Millisecond
 	target  = 20 * time.Millisecond
 	// sharedTarget applies while several streams send. Each is then slow enough for its receiver to
 	// delay acknowledgements, which also wait in the receiver's own queue.
 	sharedTarget = 45 * time.Millisecond
-	// filterTime is how long a sample counts beside newer ones of its stream.
-	// Delayed acknowledgements and queues on the way back only
-	// add to the round trip, so the lowest recent sample of any stream shows the uplink's queue best.
+	// strictTrigger replaces trigger for a Strict limiter on a path shorter
+	// than nearRTT. There BBR overestimates the link, and sends bursts that each fill a queue.
+	strictTrigger = 25 * time.Millisecond
+	nearRTT       = 5 * time.Millisecond
+	// From noisyLoss on, lost acknowledgements raise the round trip by more than strictTrigger.
+	noisyLoss = 0.02
+	// filterTime is how long a sample counts beside newer ones of its stream. Delayed
+	// acknowledgements and queues on the way back only add to the round trip, so the lowest recent
+	// sample of any stream shows the uplink's queue best.
 	filterTime = 3 * Interval
 	// The controller corrects an error within about its horizon. It oscillates if that is less
 	// than horizonRTTs round trips.
@@ -58,6 +64,9 @@ const (
 
 // A Limiter computes the limit and paces writes to it. Its zero value limits nothing.
 type Limiter struct {
+	// Strict prefers a short queue to the last tenth of the throughput.
+	Strict bool
+
 	samples []sample // recent ones
 
 	limit   float64   // bytes per second; 0 is none
@@ -93,7 +102,7 @@ func (l *Limiter) Observe(now time.Time, stream string, s tcp.Stats) {
 		return
 	}
 	if now.Sub(l.updated) >= idleTime {
-		*l = Limiter{updated: now, calm: now}
+		*l = Limiter{Strict: l.Strict, updated: now, calm: now}
 	}
 	l.samples = slices.DeleteFunc(l.samples, func(old sample) bool {
 		return now.Sub(old.at) > filterTime && old.stream == stream || now.Sub(old.at) > filterTime+minHorizon+old.MinRTT
@@ -102,7 +111,10 @@ func (l *Limiter) Observe(now time.Time, stream string, s tcp.Stats) {
 	if now.Sub(l.updated) < Interval {
 		return
 	}
-	l.target = target
+	if l.target = target; l.strictOn(s) { // the filter would hide the bursts
+		l.update(now, s)
+		return
+	}
 	for _, other := range l.samples {
 		if other.stream != stream {
 			l.target = sharedTarget
@@ -116,10 +128,18 @@ func (l *Limiter) Observe(now time.Time, stream string, s tcp.Stats) {
 	l.update(now, s)
 }
 
+func (l *Limiter) strictOn(s tcp.Stats) bool {
+	loss, _ := s.Loss()
+	return l.Strict && s.MinRTT < nearRTT && loss < noisyLoss
+}
+
 func (l *Limiter) update(now time.Time, s tcp.Stats) {
 	horizon, elapsed := max(minHorizon, horizonRTTs*s.RTT), now.Sub(l.updated)
 	l.rate += (float64(l.taken)/elapsed.Seconds() - l.rate) * weight(elapsed, horizon)
-	queue := max(0, s.RTT-s.MinRTT)
+	queue, threshold := max(0, s.RTT-s.MinRTT), trigger+s.MinRTT/4
+	if l.strictOn(s) {
+		threshold = strictTrigger
+	}
 	rise := queue - l.queue
 	l.queue = queue
 	if queue < l.baseline {
@@ -128,7 +148,7 @@ func (l *Limiter) update(now time.Time, s tcp.Stats) {
 	if queue-l.baseline > l.target {
 		l.late = now
 	}
-	if queue-l.baseline <= trigger+s.MinRTT/4 {
+	if queue-l.baseline <= threshold {
 		l.calm = now
 	}
 	switch {

@@ -106,3 +106,19 @@ func TestLimitEndsWithTheTransfer(t *testing.T) {
 	require.Zero(t, l.Limit(now.Add(idleTime)))
 	require.Zero(t, l.Take(now.Add(idleTime), 100_000))
 }
+
+func TestStrictLimiterYieldsSoonerOnShortPaths(t *testing.T) {
+	for _, c := range []struct {
+		strict  bool
+		minRTT  time.Duration
+		limited bool
+	}{{true, time.Millisecond, true}, {false, time.Millisecond, false}, {true, 60 * time.Millisecond, false}} {
+		l, now := Limiter{Strict: c.strict}, time.Unix(1000, 0)
+		for range 10 {
+			now = now.Add(Interval)
+			l.Observe(now, "peer", tcp.Stats{RTT: c.minRTT + 45*time.Millisecond, MinRTT: c.minRTT})
+			l.Take(now, 100_000)
+		}
+		require.Equal(t, c.limited, l.Limit(now) > 0, "%+v", c)
+	}
+}
