@@ -12,7 +12,7 @@ import (
 const (
 	// rateMin is how many bytes must have gone before a rate is told: less fits into
 	// the queues on the way, and says nothing.
-	rateMin = 1 << 20
+	rateMin = 384 << 10
 	// rateMost is how many are remembered: a robot's link changes as it moves.
 	rateMost = 16 << 20
 	// maxRates bounds the members that rates are kept of, above the largest swarm.

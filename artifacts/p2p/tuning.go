@@ -63,7 +63,9 @@ func (h *Host) wrap(raw net.Conn) *meteredConn {
 	}
 	c, ok := selectCongestionControl(socket, h.cfg.CongestionControl)
 	if ok {
-		h.congestion.Store(&c)
+		if before := h.congestion.Swap(&c); c.Err != nil && (before == nil || before.Err == nil) {
+			h.cfg.Log.Info("using the host's congestion control", "algorithm", c.Name, "err", c.Err)
+		}
 	}
 	p.tuner = &tuner{socket: socket, congestion: c.Name, floor: h.cfg.DialTimeout / retransmitsPerDial}
 	return p

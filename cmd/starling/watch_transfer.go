@@ -118,7 +118,10 @@ func (p *downloadProgress) String() string {
 	if p.rate >= 1 {
 		text += bytesWords(int64(p.rate)) + "/s, "
 	}
-	if p.left > 0 {
+	switch {
+	case p.left > 0 && len(p.robots) > 1: // the rate is that of all robots together
+		text += roughly(p.left) + " left for the slowest, "
+	case p.left > 0:
 		text += roughly(p.left) + " left, "
 	}
 	if len(p.stalled) > 0 {

@@ -65,7 +65,7 @@ func TestDownloadsOfSeveralRobotsAreCombined(t *testing.T) {
 		{downloadStep{0, []int{0, 0, done}}, "  0 %  0 B of 2.0 MiB, 2 robots downloading"},
 		{downloadStep{5, []int{100, 0, done}}, "  5 %  100.0 KiB of 2.0 MiB, 2 robots downloading"},
 		{downloadStep{10, []int{300, 100, done}}, " 20 %  40.0 KiB/s, 400.0 KiB of 2.0 MiB, 2 robots downloading"},
-		{downloadStep{15, []int{500, 150, done}}, " 32 %  50.0 KiB/s, 1m25s left, 650.0 KiB of 2.0 MiB, 2 robots downloading"},
+		{downloadStep{15, []int{500, 150, done}}, " 32 %  50.0 KiB/s, 1m25s left for the slowest, 650.0 KiB of 2.0 MiB, 2 robots downloading"},
 		{downloadStep{20, []int{700, off, done}}, " 70 %  40.0 KiB/s, 8s left, 700.0 KiB of 1000.0 KiB, r1 downloading, 1 unreachable"},
 		{downloadStep{35, []int{900, 150, done}}, " 52 %  26.7 KiB/s, r2 stalled for 20s, 1.0 MiB of 2.0 MiB, 2 robots downloading"},
 		{downloadStep{40, []int{done, 150, done}}, " 57 %  r2 stalled for 25s, 1.1 MiB of 2.0 MiB, r2 downloading"},
