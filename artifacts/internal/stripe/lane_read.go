@@ -80,9 +80,11 @@ func (c *Conn) onData(l *lane, offset int64, body []byte, now time.Time) error {
 }
 
 func (c *Conn) onAck(offset int64, body []byte, now time.Time) error {
+	before := c.out.acked
 	if err := c.out.ack(offset); err != nil {
 		return err
 	}
+	c.path.acked.add(now, int(c.out.acked-before))
 	signal(c.writable)
 	for b := body[1:]; len(b) > 0; b = b[laneAckBytes:] {
 		l := c.lane(binary.BigEndian.Uint16(b))

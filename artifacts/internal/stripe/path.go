@@ -13,6 +13,8 @@ const (
 	lossPackets = 2000
 	// minLoss is the share of retransmissions from which a link counts as lossy.
 	minLoss = 0.005
+	// heavyLoss is more than a few connections cause by overflowing a queue.
+	heavyLoss = 0.08
 	// minRetransmits keeps a single lost packet at the start from counting as a lossy link.
 	minRetransmits = 3
 	// steadyTicks of the last eight must have seen a retransmission for loss to count as steady.
@@ -32,11 +34,14 @@ type path struct {
 	// busiest has the most reliable round trip: TCP smooths it per acknowledgement, and a receiver
 	// delays the acknowledgements of a slow lane.
 	busiest                *lane
+	lowestRTT              time.Duration // of the lanes that sent during the last tick; zero if none did
 	rtt, minRTT            time.Duration
 	packets, retransmitted int64
 	lossTicks              uint8 // one bit for each recent tick: whether it saw a retransmission
-	sent, received         meter // of the stream's bytes, without repetitions
+	sent, acked, received  meter // of the stream's bytes, without repetitions
 }
+
+func (p *path) losesHeavily() bool { return float64(p.retransmitted) >= heavyLoss*float64(p.packets) }
 
 func (p *path) lossy() bool {
 	return p.retransmitted >= minRetransmits && float64(p.retransmitted) >= minLoss*float64(p.packets)
@@ -48,12 +53,16 @@ func (p *path) losesSteadily() bool { return bits.OnesCount8(p.lossTicks) >= ste
 func (c *Conn) measure(lanes []*lane, stats []tcp.Stats) {
 	p := &c.path
 	var most int64
+	p.lowestRTT = 0
 	p.lossTicks <<= 1
 	for i, l := range lanes {
 		s := stats[i]
 		packets := max(0, s.Packets-l.stats.Packets) // the kernel's counters wrap
 		if packets > most && s.RTT > 0 {
 			most, p.busiest, p.rtt = packets, l, s.RTT
+		}
+		if packets > 0 && s.RTT > 0 && (p.lowestRTT == 0 || s.RTT < p.lowestRTT) {
+			p.lowestRTT = s.RTT
 		}
 		if s.MinRTT > 0 && (p.minRTT == 0 || s.MinRTT < p.minRTT || len(lanes) == 1) {
 			p.minRTT = s.MinRTT
@@ -74,9 +83,13 @@ func (c *Conn) measure(lanes []*lane, stats []tcp.Stats) {
 func (c *Conn) Link() tcp.Stats {
 	c.mu.Lock()
 	l, unsent := c.path.busiest, c.out.written-c.out.sent
+	lowest, heavy := c.path.lowestRTT, c.path.losesHeavily()
 	c.mu.Unlock()
 	s := l.Link()
 	s.Unsent += unsent
+	if heavy && lowest > 0 { // lost acknowledgements raise the round trip of any single lane
+		s.RTT = min(s.RTT, lowest)
+	}
 	return s
 }
 

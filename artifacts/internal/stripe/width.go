@@ -19,7 +19,7 @@ const (
 	jitterSlack = 100 * time.Millisecond
 	jitterRTT   = 10 * time.Millisecond
 	// minGain is the factor by which the last increase must have raised the throughput if it is
-	// not clear that the link has room.
+	// not clear that the link has room. Under heavy loss the throughput is too erratic to tell.
 	minGain = 1.3
 	// growthPause is the least time between two increases, besides two round trips.
 	growthPause = 200 * time.Millisecond
@@ -43,13 +43,14 @@ func (w *width) grow(now time.Time, p *path, lanes int, backlogged bool, senders
 	if lanes <= w.want/2 {
 		w.grown = now
 	}
-	pause, rate := growthPause+2*p.rtt, p.sent.peakIn(now, time.Second)
+	pause, rate := growthPause+2*p.rtt, p.acked.peakIn(now, time.Second)
 	if !backlogged || !p.lossy() || now.Sub(w.grown) < pause {
 		return false
 	}
 	hasRoom := now.Sub(w.queued) > slowTick+pause
 	mayBeJitter := p.minRTT >= jitterRTT && p.rtt <= p.minRTT*3/2+jitterSlack && p.losesSteadily()
-	if !hasRoom && !(mayBeJitter && float64(rate) >= minGain*float64(w.rate)) {
+	mayGain := p.losesHeavily() || float64(rate) >= minGain*float64(w.rate)
+	if !hasRoom && !(mayBeJitter && mayGain) {
 		return false
 	}
 	most := min(maxBBRLanes, nodeBBRLanes/senders)

@@ -27,8 +27,8 @@ func TestWidthWithoutBBR(t *testing.T) {
 		p := path{minRTT: c.minRTT, rtt: c.rtt, packets: 1000, retransmitted: 20, lossTicks: c.lossTicks}
 		for range 100 {
 			now = now.Add(slowTick)
-			if p.sent = (meter{peak: 1e5, at: now}); !c.full {
-				p.sent.peak *= float64(w.want)
+			if p.acked = (meter{peak: 1e5, at: now}); !c.full {
+				p.acked.peak *= float64(w.want)
 			}
 			w.grow(now, &p, w.want, true, c.senders, maxEndpointLanes)
 		}
