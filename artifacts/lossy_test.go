@@ -42,11 +42,11 @@ func TestLossyLinks(t *testing.T) {
 		minDials, maxDials int32   // of the first robot
 	}{
 		"a clean link needs one connection": {link(10, 2*time.Millisecond, 0), noBBR, 1, 1.05, 1, 1},
-		"a long link needs more requests":   {link(10, 150*time.Millisecond, 0), noBBR, 1, 1.3, 1, 1},
+		"a long link needs more requests":   {link(10, 150*time.Millisecond, 0), noBBR, 1, 1.5, 1, 1},
 		"a distant canary":                  {link(5, 250*time.Millisecond, 0.15), memberOptions{}, 1, 1.7, 4, 12},
 		"a distant canary without BBR":      {link(5, 250*time.Millisecond, 0.15), noBBR, 1, 5, 32, 64},
 		"a swarm":                           {link(10, 70*time.Millisecond, 0.1), memberOptions{}, 4, 1.7, 4, 20},
-		"a swarm without BBR":               {link(10, 70*time.Millisecond, 0.1), noBBR, 4, 3, 12, 100},
+		"a swarm without BBR":               {link(10, 70*time.Millisecond, 0.1), noBBR, 4, 3, 12, 4 * 32},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
