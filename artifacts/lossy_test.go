@@ -42,6 +42,7 @@ func TestLossyLinks(t *testing.T) {
 		minDials, maxDials int32   // of the first robot
 	}{
 		"a clean link needs one connection": {link(10, 2*time.Millisecond, 0), noBBR, 1, 1.05, 1, 1},
+		"a narrow link is not silent":       {link(0.3, 2*time.Millisecond, 0), noBBR, 1, 1.05, 1, 1},
 		"a long link needs more requests":   {link(10, 150*time.Millisecond, 0), noBBR, 1, 1.5, 1, 1},
 		"a distant canary":                  {link(5, 250*time.Millisecond, 0.15), memberOptions{}, 1, 1.7, 4, 12},
 		"a distant canary without BBR":      {link(5, 250*time.Millisecond, 0.15), noBBR, 1, 5, 32, 64},

@@ -11,6 +11,9 @@ const (
 	// segmentTime is how much of a lane's throughput goes into one segment while there are several
 	// lanes. About as much waits in its socket, where no other lane can take it.
 	segmentTime = 100 * time.Millisecond
+	// frameTime is the same for a single lane. The peer sees nothing of a frame until it is complete,
+	// so on a slow link a longer one would look like silence.
+	frameTime = 400 * time.Millisecond
 	// minSegment is large enough to keep the overhead of a frame below 2 %.
 	minSegment = 4 << 10
 	// maxFlights bounds the unacknowledged frames of a lane. At the bound it takes no segments.
@@ -64,7 +67,7 @@ func (c *Conn) striping() bool { return len(c.lanes) > 1 || c.width.want > 1 }
 // segmentSize is the most that l takes at a time. c.mu is held.
 func (c *Conn) segmentSize(l *lane) int {
 	if !c.striping() {
-		return maxBody
+		return min(max(int(l.rate.peakIn(time.Now(), frameTime)), 2*minSegment), maxBody)
 	}
 	return min(max(int(l.rate.bytesIn(time.Now(), segmentTime)), minSegment), maxBody)
 }
