@@ -95,7 +95,7 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	s.run("init orchard --profile local")
 	agent := s.command("agent", givenPassphrase)
 	agentExit := s.start(agent)
-	s.until(`swarm +orchard`, "status")
+	s.until(`(?m)^swarm +orchard\.`, "status") // the error of a starting agent names the swarm too
 	s.run("ship 1.0 --version 1.0 --yes")
 	s.run("invite --uses 2 -o invite.json")
 	for _, name := range []string{"r01", "r02"} {
