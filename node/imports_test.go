@@ -26,7 +26,7 @@ const (
 )
 
 var layers = map[string]int{
-	"cmd/internal/tree": composition, "cmd/internal/tree/terminaltest": leaf,
+	"cmd/internal/tree": composition, "cmd/internal/tree/terminaltest": leaf, "artifacts/bounded": leaf,
 	"artifacts/canonical": leaf, "artifacts/canonical/vector": leaf, "artifacts/durable": leaf, "artifacts/durable/durabletest": leaf, "artifacts/planted": leaf, "artifacts/executable": leaf, "artifacts/ordered": leaf, "artifacts/internal/noise": leaf, "artifacts/internal/processors": leaf, "artifacts/sums": leaf, "artifacts/human": leaf, "artifacts/manifest": leaf, "artifacts/envelope": leaf,
 	"artifacts/wire": leaf, "artifacts/internal/tcp": leaf, "artifacts/internal/stripe": machine, "artifacts/internal/delay": machine, "node/internal/measure": room, "node/internal/pick": machine, "gossip/member": leaf, "consensus/order": leaf, "consensus/internal/stats": leaf, "consensus/order/ordertest": leaf,
 	"artifacts/onlooker": leaf, "netsim/disk": leaf, "netsim/exact": leaf, "netsim/fabric": leaf, "netsim/scenario": leaf, "netsim/scenario/strict": leaf,

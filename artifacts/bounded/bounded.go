@@ -1,0 +1,52 @@
+// Package bounded reads an input into memory up to a limit, so that a wrong or endless file
+// causes an error instead of exhausting memory. cmd/starling/limits.md lists the limits.
+package bounded
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+)
+
+// ErrTooLarge is wrapped by the error for an input that exceeds its limit.
+var ErrTooLarge = errors.New("too large")
+
+// ReadFile is os.ReadFile for a file, pipe or device of at most limit bytes. kind names the
+// expected content with its article, such as "an invite". Every error includes the path.
+func ReadFile(path, kind string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return Read(f, path, kind, limit)
+}
+
+// Read is like ReadFile for an open input. name identifies it in the error, such as
+// "standard input". A regular file that exceeds the limit is refused without being read.
+func Read(r io.Reader, name, kind string, limit int64) ([]byte, error) {
+	if f, ok := r.(fs.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Size() > limit {
+			return nil, tooLarge(name, kind, limit)
+		}
+	}
+	data, err := io.ReadAll(io.LimitReader(r, limit+1))
+	if err != nil {
+		return nil, err
+	}
+	if int64(len(data)) > limit {
+		return nil, tooLarge(name, kind, limit)
+	}
+	return data, nil
+}
+
+func tooLarge(name, kind string, limit int64) error {
+	units := []string{"bytes", "KiB", "MiB", "GiB"}
+	for len(units) > 1 && limit >= 1024 && limit%1024 == 0 {
+		limit, units = limit/1024, units[1:]
+	}
+	return fmt.Errorf("%s is %w for %s (the limit is %d %s): check that it is the right file",
+		name, ErrTooLarge, kind, limit, units[0])
+}
