@@ -2,6 +2,8 @@ package human
 
 import (
 	"fmt"
+	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -20,12 +22,15 @@ var units = map[string]time.Duration{
 // maxDays is far above what anybody waits for, and below what a time.Duration can hold.
 const maxDays = 100_000
 
-// Duration reads what time.ParseDuration does, and 14d, "2 hours", "1 h 30 min" and 1,5h. A number
-// without a unit is an error, but for 0. All errors are of type *Error.
+// stopwatch matches hours, minutes and seconds. With only two fields the units are ambiguous.
+var stopwatch = regexp.MustCompile(`^(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`)
+
+// Duration parses Go's notation, and also 14d, "2 hours", "1 h 30 min", 1,5h and 1:30:00. Any
+// number other than 0 needs a unit. All errors are of type *Error.
 func Duration(s string) (time.Duration, error) {
 	none := &Error{s, "is no time", "30s, 6m, 1h30m or 14d"}
 	text, negative := strings.CutPrefix(Trim(s), "-")
-	rest := text
+	rest := stopwatch.ReplaceAllString(text, "${1}h${2}m${3}s")
 	var sum time.Duration
 	for above := (maxDays + 1) * day; ; {
 		if d, err := time.ParseDuration(rest); err == nil && above >= day { // all that is left but days, in Go's own notation
@@ -76,8 +81,19 @@ func span(s, number, unit, rest string) (d, size time.Duration, err error) {
 		return 0, 0, &Error{s, "may be minutes or months", number + "m for minutes"}
 	case n*float64(size) > float64(maxDays*day):
 		return 0, 0, nil
-	case size >= day && n != float64(int64(n)):
-		return 0, 0, &Error{s, "is no whole number of days", strconv.FormatFloat(n*size.Hours(), 'g', 6, 64) + "h"}
+	case size >= day && n != math.Trunc(n) && grouped.MatchString(number):
+		return 0, 0, groupedError(s, number, unit)
 	}
-	return time.Duration(n * float64(size)), size, nil
+	return time.Duration(math.Round(n * float64(size))), size, nil
+}
+
+// FormatDuration formats d exactly, without trailing zero units: 6m instead of 6m0s.
+func FormatDuration(d time.Duration) string {
+	s := d.String()
+	for _, zero := range []string{"m0s", "h0m"} {
+		if strings.HasSuffix(s, zero) {
+			s = s[:len(s)-2]
+		}
+	}
+	return s
 }

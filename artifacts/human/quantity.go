@@ -2,6 +2,7 @@ package human
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode"
 )
@@ -28,6 +29,37 @@ func Percent(s string) (string, error) {
 		return "", &Error{s, commaWhy, "it with a point"}
 	}
 	return number, nil
+}
+
+// Percentage parses "5%", "2,5 %" or "-10%" and returns the number before the percent sign. The
+// caller checks the range. All errors are of type *Error.
+func Percentage(s string) (float64, error) {
+	number, err := Percent(s)
+	if err != nil {
+		return 0, err
+	}
+	n, err := Number(number)
+	if err != nil {
+		return 0, &Error{s, "is not a percentage", "5% or 2.5%"}
+	}
+	return n, nil
+}
+
+// maxDigits bounds the length of a number that is converted with arbitrary precision.
+const maxDigits = 64
+
+// Number parses a finite decimal number: 80, -0.5, 2,5 or 1e-3. All errors are of type *Error.
+func Number(s string) (float64, error) {
+	number, clear := decimal(strings.Replace(Trim(s), "−", "-", 1))
+	numeric := strings.Trim(number, "0123456789+-.,eE") == ""
+	if numeric && !clear {
+		return 0, &Error{s, commaWhy, "it with a point, or without"}
+	}
+	n, err := strconv.ParseFloat(number, 64)
+	if err != nil || !numeric {
+		return 0, &Error{s, "is not a number", "80 or 0.5"}
+	}
+	return n, nil
 }
 
 // measure splits "30 min, 5 s" into "30", "min" and "5 s".

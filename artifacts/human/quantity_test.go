@@ -14,6 +14,7 @@ func TestDuration(t *testing.T) {
 		"5s ": 5 * time.Second, " 5 s": 5 * time.Second, "5S": 5 * time.Second, "5\u00a0s": 5 * time.Second, "“5s”": 5 * time.Second, "５ｓ": 5 * time.Second,
 		"30min": 30 * time.Minute, "30 Min.": 30 * time.Minute, "2 hours": 2 * time.Hour, "1 hour": time.Hour, "1 h 30 m": 90 * time.Minute, "1 h, 30 min": 90 * time.Minute,
 		"90 secs": 90 * time.Second, "1,5 h": 90 * time.Minute, "2 weeks": 14 * day, "1 day 12 hours": 36 * time.Hour, "250 µs": 250 * time.Microsecond,
+		"1.5d": 36 * time.Hour, "1:30:05": 90*time.Minute + 5*time.Second, "010s": 10 * time.Second,
 		"1.500s": 1500 * time.Millisecond, // Go's own notation, in which a point never parts thousands
 	} {
 		got, err := Duration(text)
@@ -27,7 +28,6 @@ func TestDuration(t *testing.T) {
 		"1:30":            `"1:30" may be minutes or hours: write 1m30s or 1h30m`,
 		"5M":              `"5M" may be minutes or months: write 5m for minutes`,
 		"1,500 ms":        `"1,500 ms" has a comma that may part thousands: write it without one`,
-		"1.5d":            `"1.5d" is no whole number of days: write 36h`,
 		"1 month":         `is no time`,
 		"":                `is no time`,
 		"s":               `is no time`,
@@ -53,6 +53,7 @@ func TestDuration(t *testing.T) {
 func TestBytes(t *testing.T) {
 	for text, want := range map[string]int64{
 		"0": 0, "12": 12, "7B": 7, "64MiB": 64 << 20, "3GiB": 3 << 30, "2MB": 2e6, "50000": 50000, "500kB": 500e3,
+		"1.5MiB": 1536 << 10, "1,5 GB": 1500e6, "0.3MiB": 314573, "010": 10, "010kB": 10e3, "2Gi": 2 << 30,
 		"200KB": 200e3, "64 MB": 64e6, " 64\u00a0MB ": 64e6, "64mib": 64 << 20, "512 bytes": 512, "1TiB": 1 << 40, "“2MB”": 2e6, "4611686018427387904": MaxBytes,
 	} {
 		got, err := Bytes(text)
@@ -67,9 +68,10 @@ func TestBytes(t *testing.T) {
 		"2Mbit/s":             `may count bits`,
 		"2Mbps":               `may count bits`,
 		"200KiB/s":            `"200KiB/s" is a speed: write 200KiB, the size alone`,
-		"1.5MiB":              `"1.5MiB" is no whole number: write 1536KiB`,
-		"1,5 GB":              `"1,5 GB" is no whole number: write 1500MB`,
-		"0.3MiB":              `is no size`,
+		"1.500 MB":            `write 1500MB or 1.5MB`,
+		"1.5":                 `is no size`,
+		"0x10":                `is no size`,
+		"0.0001kB":            `is no size`,
 		"1,000 B":             `has a comma that may part thousands`,
 		"":                    `is no size`,
 		"-1":                  `is no size`,
@@ -80,6 +82,47 @@ func TestBytes(t *testing.T) {
 	} {
 		_, err := Bytes(text)
 		require.ErrorContains(t, err, want, text)
+		require.ErrorAs(t, err, new(*Error), text)
+	}
+}
+
+func TestRate(t *testing.T) {
+	for text, want := range map[string]int64{
+		"200KiB/s": 200 << 10, "200KiB": 200 << 10, "1.5 MiB / sec": 1536 << 10, "0": 0, "2MBps": 2e6,
+		"2Mbit/s": 250e3, "2 MBit/S": 250e3, "2Mbps": 250e3, "2mbit": 250e3, "1 MB per second": 1e6,
+	} {
+		got, err := Rate(text)
+		require.NoError(t, err, text)
+		require.Equal(t, want, got, text)
+		got, err = BitRate(text)
+		require.NoError(t, err, text)
+		require.Equal(t, 8*want, got, text)
+	}
+	for _, text := range []string{"", "2Mb/s", "2mbps", "2M/s", "2MB/min", "-1MB/s", "1bit/s"} {
+		_, err := Rate(text)
+		require.ErrorAs(t, err, new(*Error), text)
+	}
+	_, err := BitRate("9600")
+	require.Error(t, err, "bits or bytes")
+}
+
+func TestMissingUnit(t *testing.T) {
+	for _, text := range []string{"200", " 200 ", "200/s"} {
+		require.ErrorContains(t, MissingUnit(text, 4096), "only 200 bytes: write the unit, such as 200KiB")
+	}
+	for _, text := range []string{"0", "4096", "200B", "1KiB", "85%", "off", ""} {
+		require.NoError(t, MissingUnit(text, 4096), text)
+	}
+}
+
+func TestPercentage(t *testing.T) {
+	for text, want := range map[string]float64{"010%": 10, "2,5 %": 2.5, "+20%": 20, "−5％": -5} {
+		got, err := Percentage(text)
+		require.NoError(t, err, text)
+		require.Equal(t, want, got, text)
+	}
+	for _, text := range []string{"5", "%", "NaN%", "inf%", "0x1p2%", "1_0%", "1e999%", "1,500%"} {
+		_, err := Percentage(text)
 		require.ErrorAs(t, err, new(*Error), text)
 	}
 }

@@ -1,0 +1,55 @@
+package human
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Printable returns s as one line that is safe to print on a terminal. Control characters,
+// invisible formatting characters and invalid UTF-8 become Go escapes, such as \n, \x1b and \u202e.
+// Nothing is dropped, and applying it twice changes nothing more.
+func Printable(s string) string {
+	return replaceInvisible(s, func(char string) string {
+		return strings.Trim(strconv.QuoteToASCII(char), `"`)
+	})
+}
+
+// ShellQuote returns s as one word of a POSIX shell command, with quotes only if it needs them.
+// Printable leaves the result unchanged, unless s contains a newline.
+func ShellQuote(s string) string {
+	const safe = "/._-+=:,@%0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	if s != "" && s[0] != '=' && strings.Trim(s, safe) == "" { // zsh expands =word
+		return s
+	}
+	return "'" + replaceInvisible(strings.ReplaceAll(s, "'", `'\''`), func(char string) string {
+		if char == "\n" { // command substitution would strip it
+			return char
+		}
+		var octal []byte
+		for _, b := range []byte(char) {
+			octal = fmt.Appendf(octal, `\%03o`, b)
+		}
+		return `'"$(printf '` + string(octal) + `')"'` // dash lacks $'…'
+	}) + "'"
+}
+
+// replaceInvisible replaces each invalid byte, and each character that is not visible or a space.
+func replaceInvisible(s string, with func(char string) string) string {
+	var out []byte
+	copied := 0
+	for i := 0; i < len(s); {
+		r, size := utf8.DecodeRuneInString(s[i:])
+		if !unicode.IsGraphic(r) || r == utf8.RuneError && size == 1 {
+			out = append(append(out, s[copied:i]...), with(s[i:i+size])...)
+			copied = i + size
+		}
+		i += size
+	}
+	if copied == 0 {
+		return s
+	}
+	return string(out) + s[copied:]
+}
