@@ -4,10 +4,10 @@ import (
 	"crypto/ed25519"
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -27,6 +27,9 @@ type Subject struct {
 	trust   *trust.Set
 }
 
+// maxSignedBytes bounds a file that holds a signed plan.
+const maxSignedBytes = 1 << 20
+
 // OpenSubject reads a signed plan and a signed release, a .star file, that belong
 // together. Both are verified under the trust root that the release carries: whether
 // that is the swarm's own shows when the report comes there. It returns an error
@@ -38,7 +41,7 @@ func OpenSubject(planPath, releasePath string) (*Subject, error) {
 	if s.Release, s.trust, err = openRelease(releasePath); err != nil {
 		return nil, err
 	}
-	if s.Sealed, err = os.ReadFile(planPath); err != nil {
+	if s.Sealed, err = bounded.ReadFile(planPath, "a signed plan", maxSignedBytes); err != nil {
 		return nil, fmt.Errorf("read the plan: %w", err)
 	}
 	unproven, err := DecodePlan(s.Sealed) // which swarm its signature is for

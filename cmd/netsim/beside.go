@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -137,8 +137,11 @@ type demo struct {
 	Phases       []phase `json:"phases"`
 }
 
+// maxMeasuredBytes bounds the output of starling demo, or a file of measured runs.
+const maxMeasuredBytes = 16 << 20
+
 func readDemo(path string) (*demo, error) {
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, "measured runs", maxMeasuredBytes)
 	if err != nil {
 		return nil, usage{err}
 	}

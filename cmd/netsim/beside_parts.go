@@ -9,10 +9,10 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -137,7 +137,7 @@ func robotsIn(run []phase) int {
 }
 
 func readMeasured(path string) (runs [][marks]float64, m *measured, err error) {
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, "measured runs", maxMeasuredBytes)
 	if err != nil {
 		return nil, nil, usage{err}
 	}

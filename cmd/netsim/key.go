@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/phrase"
 )
@@ -30,7 +31,7 @@ func (k *keyring) open() (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, "a key file", trust.MaxKeyBytes)
 	if err != nil {
 		return nil, fmt.Errorf("read the operator's key: %w", err)
 	}
@@ -83,7 +84,7 @@ func (k *keyring) find() (string, error) {
 // secret is the passphrase of the key in path.
 func (k *keyring) secret(path string) ([]byte, error) {
 	if k.passphrase != "" {
-		data, err := os.ReadFile(k.passphrase)
+		data, err := phrase.ReadFile(k.passphrase)
 		if err != nil {
 			return nil, fmt.Errorf("read the passphrase: %w", err)
 		}

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -206,15 +206,10 @@ func (c *cli) verifyAudit(file, root string) error {
 func readAudit(file string) (*audited.File, error) {
 	if info, err := os.Stat(file); err != nil {
 		return nil, err
-	} else if !info.Mode().IsRegular() || info.Size() > audited.MaxFileBytes {
+	} else if !info.Mode().IsRegular() {
 		return nil, audited.ErrNoAudit
 	}
-	in, err := os.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	defer in.Close()
-	data, err := io.ReadAll(io.LimitReader(in, audited.MaxFileBytes))
+	data, err := bounded.ReadFile(file, "an audit export", audited.MaxFileBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -87,7 +88,7 @@ func backupPassphraseFlag(cmd *cobra.Command, file *string) {
 // backupPassphrase is that of the file: given, or asked for, or else that of the keys.
 func (c *cli) backupPassphrase(file string, ask func() ([]byte, error)) ([]byte, error) {
 	if file != "" {
-		data, err := os.ReadFile(file)
+		data, err := phrase.ReadFile(file)
 		if err != nil {
 			return nil, fmt.Errorf("read the backup's passphrase: %w", err)
 		}
@@ -216,7 +217,7 @@ func (c *cli) spareKey(h home) (ed25519.PrivateKey, error) {
 
 // openBackup reads a backup. secret is the file with its passphrase; empty asks.
 func (c *cli) openBackup(file, secret string) (*backup, error) {
-	data, err := os.ReadFile(file)
+	data, err := bounded.ReadFile(file, "a backup", trust.MaxBackupBytes)
 	if err != nil {
 		return nil, fmt.Errorf("read the backup: %w", err)
 	}

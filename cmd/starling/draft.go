@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node/api"
@@ -18,6 +18,8 @@ import (
 const (
 	draftKind   = "starling-draft"
 	draftFormat = 1
+	// maxDraftBytes holds two sets of trust metadata in base64.
+	maxDraftBytes = 8 << 20
 )
 
 // A draft goes from hand to hand until enough people have signed it. It holds no secret, and one of a change
@@ -51,7 +53,7 @@ func newDraft(swarm string, base *trust.Set) *draft {
 }
 
 func readDraft(file string) (*draft, error) {
-	data, err := os.ReadFile(file)
+	data, err := bounded.ReadFile(file, "a draft", maxDraftBytes)
 	if err != nil {
 		return nil, fmt.Errorf("read the draft: %w", err)
 	}

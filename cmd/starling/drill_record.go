@@ -95,7 +95,7 @@ func (c *cli) drillList() *cobra.Command {
 }
 
 func (h home) drills() (*listedDrills, error) {
-	sealed, err := os.ReadFile(h.path("keys", "operator.key"))
+	sealed, err := readKeyFile(h.path("keys", "operator.key"))
 	if err != nil {
 		return nil, problem(api.Refused, "on the operator's laptop: starling drill ls", "records are verified by the operator's key: %v", err)
 	}

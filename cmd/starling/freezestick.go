@@ -5,13 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
@@ -79,13 +79,8 @@ func (c *cli) prepareFreezes(path, reason string) error {
 const newStick = "on the operator's laptop: starling freeze; for a new file: starling freeze --prepare FILE"
 
 func readStick(path string) (*freezeStick, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, problem(api.Usage, "check the path", "%v", err)
-	}
-	defer f.Close()
 	var s freezeStick
-	data, err := io.ReadAll(io.LimitReader(f, maxStickBytes))
+	data, err := bounded.ReadFile(path, "a freeze file", maxStickBytes)
 	if err != nil {
 		return nil, problem(api.Usage, "check the path", "%v", err)
 	}
@@ -101,7 +96,7 @@ const usedSuffix = ".used"
 // missed is how far the swarm may have counted while this robot was out of reach: to now, or to the stick's last use.
 // What would leave no halt at all is not believed.
 func (s *freezeStick) missed(path string, now time.Time) (counter uint64) {
-	text, _ := os.ReadFile(path + usedSuffix) // a hint, as the clock is
+	text, _ := bounded.ReadFile(path+usedSuffix, "a timestamp", maxStickBytes) // a hint, as the clock is
 	used, _ := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 	for _, t := range []time.Time{now, time.Unix(0, used)} {
 		if t.Before(s.Until) {

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -22,7 +23,7 @@ func (c *cli) invited(args []string) (i *join.Invite, file string, err error) {
 		return i, "", err
 	}
 	if len(args) == 1 {
-		data, err := os.ReadFile(args[0])
+		data, err := bounded.ReadFile(args[0], "an invite", join.MaxInviteBytes)
 		if err == nil {
 			i, err = join.Parse(data)
 			if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -33,7 +34,7 @@ func (c *cli) invited(args []string) (i *join.Invite, file string, err error) {
 			}
 			return i, args[0], nil
 		}
-		if looksLikeFile(args[0]) {
+		if looksLikeFile(args[0]) || errors.Is(err, bounded.ErrTooLarge) {
 			return nil, "", fmt.Errorf("read the invite: %w", err)
 		}
 	}
@@ -58,7 +59,7 @@ func (c *cli) pastedInvite() (*join.Invite, error) {
 	in := io.LimitReader(c.in, join.MaxInviteBytes+1)
 	f, ok := c.in.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
-		data, err := io.ReadAll(in)
+		data, err := bounded.Read(in, "standard input", "an invite", join.MaxInviteBytes)
 		if err != nil {
 			return nil, fmt.Errorf("read the invite: %w", err)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -240,7 +240,7 @@ func inviteID(arg string, ids []string) (string, error) {
 	switch f, err := os.Open(arg); {
 	case err == nil:
 		defer f.Close()
-		if data, err = io.ReadAll(io.LimitReader(f, join.MaxInviteBytes+1)); err != nil {
+		if data, err = bounded.Read(f, arg, "an invite", join.MaxInviteBytes); err != nil {
 			return "", err
 		}
 		name = arg

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"crypto/ed25519"
-	"os"
 
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/phrase"
@@ -30,7 +29,7 @@ func (c *cli) openAhead(role string) {
 	if _, is := c.unlockedUntil(h, role); is {
 		return
 	}
-	file, err := os.ReadFile(h.path("keys", role+".key"))
+	file, err := readKeyFile(h.path("keys", role+".key"))
 	if err != nil {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/phrase"
 	"github.com/starling-swarm/starling/cmd/internal/unlocked"
@@ -27,7 +28,7 @@ func (c *cli) givenPassphrase() ([]byte, error) {
 		return c.secret, nil
 	}
 	if c.passphrase != "" {
-		data, err := os.ReadFile(c.passphrase)
+		data, err := phrase.ReadFile(c.passphrase)
 		if err != nil {
 			return nil, fmt.Errorf("read the passphrase: %w", err)
 		}
@@ -119,7 +120,7 @@ func (c *cli) readKey(h home, role string) (path string, data []byte, err error)
 		c.note("warning: %v", err)
 	}
 	path = h.path("keys", role+".key")
-	data, err = os.ReadFile(path)
+	data, err = readKeyFile(path)
 	if errors.Is(err, fs.ErrNotExist) && !missing(h.path(robotFile)) {
 		return "", nil, problem(api.Refused, "on the operator's laptop: "+c.typed, "this needs the %s's key, which belongs on no robot", role)
 	}
@@ -248,7 +249,7 @@ func builderKey(path string) (ed25519.PrivateKey, error) {
 		}
 		path = filepath.Join(dir, "builder.key")
 	}
-	data, err := os.ReadFile(path)
+	data, err := readKeyFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return newKey(path, trust.RoleBuilder, nil)
 	}
@@ -276,4 +277,9 @@ func newKey(path, role string, passphrase []byte) (ed25519.PrivateKey, error) {
 		return nil, fmt.Errorf("make a key: %w", err)
 	}
 	return key, writeFile(path, data, 0o600)
+}
+
+// readKeyFile returns the content of a key file without decrypting it.
+func readKeyFile(path string) ([]byte, error) {
+	return bounded.ReadFile(path, "a key file", trust.MaxKeyBytes)
 }

@@ -25,7 +25,7 @@ func (h home) nextKeyFile(role string) string { return behindLinks(h.keyFile(rol
 
 // publicKey is what a key file says of itself; zero if there is no such file.
 func publicKey(path string) (envelope.Key, error) {
-	data, err := os.ReadFile(path)
+	data, err := readKeyFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return envelope.Key{}, nil
 	}
@@ -96,7 +96,7 @@ func (c *cli) openAt(h home, role, path string) (ed25519.PrivateKey, error) {
 	if path == h.keyFile(role) {
 		return c.openKey(h, role)
 	}
-	data, err := os.ReadFile(path)
+	data, err := readKeyFile(path)
 	if err != nil {
 		return nil, err
 	}

@@ -99,7 +99,7 @@ func (c *cli) sealedFiles(h home) ([]*sealedFile, error) {
 			continue
 		}
 		if err == nil {
-			f.was, err = os.ReadFile(f.path)
+			f.was, err = readKeyFile(f.path)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read %s: %w", f.name, err)
@@ -143,7 +143,7 @@ func (c *cli) nextPassphrase(file string, first *sealedFile) (p []byte, err erro
 	given := os.Getenv("STARLING_NEW_PASSPHRASE")
 	switch _, canAsk := c.terminal(); {
 	case file != "":
-		if p, err = os.ReadFile(file); err != nil {
+		if p, err = phrase.ReadFile(file); err != nil {
 			return nil, fmt.Errorf("read the new passphrase: %w", err)
 		}
 		p = phrase.Meant(p)
@@ -173,7 +173,7 @@ func (c *cli) reseal(ctx context.Context, h home, files []*sealedFile) (done []s
 		return nil, fmt.Errorf("wait for another starling key passwd: %w", err)
 	}
 	for _, f := range files {
-		if data, err := os.ReadFile(f.path); err != nil || !bytes.Equal(data, f.was) {
+		if data, err := readKeyFile(f.path); err != nil || !bytes.Equal(data, f.was) {
 			return nil, problem(api.Refused, "again, with the passphrase that it has now: "+c.typed, "another command has changed %s meanwhile; this one has changed nothing", f.name)
 		}
 	}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -153,9 +153,12 @@ func draftUnsigned(ctx context.Context, v *view, now time.Time, rel *manifest.Re
 	return checkDraft(ctx, v, &draftPlan{plan: plan, release: rel, star: star, wish: k.wishes})
 }
 
+// maxSignedBytes bounds a file that holds a signed plan or test result.
+const maxSignedBytes = 1 << 20
+
 // readPlan opens a signed plan for this swarm, now.
 func readPlan(ctx context.Context, v *view, path string) (*draftPlan, error) {
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, "a signed plan", maxSignedBytes)
 	if err != nil {
 		return nil, fmt.Errorf("read the plan: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"syscall"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -57,6 +58,7 @@ var causes = []struct {
 	{bundle.ErrPlatforms, api.Usage, "build one --variant per platform: --variant arm=PATH,platform=linux/arm64"},
 	{join.ErrInvite, api.Usage, "ask the operator for a new invite: starling invite"},
 	{canonical.ErrTooLarge, api.Usage, "look for the right file"},
+	{bounded.ErrTooLarge, api.Usage, ""},
 	{fs.ErrNotExist, api.Usage, "check the path"},
 	{syscall.ENOSPC, api.Failed, "make room on the disk, or write to another"},
 	{syscall.EFBIG, api.Failed, "a stick with FAT holds no file of 4 GiB: write it to this disk, and then: split -b 4000M -d -a 1 --numeric-suffixes=1 FILE.star /media/stick/FILE.star."},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -229,7 +230,7 @@ func (h home) keptTrust() (*trust.Bundle, error) {
 	var best *trust.Bundle
 	var newest *trust.Set
 	for _, path := range []string{h.path("node", "trust"), h.path("trust")} {
-		data, err := os.ReadFile(path)
+		data, err := bounded.ReadFile(path, "trust metadata", trust.MaxBundleBytes)
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}

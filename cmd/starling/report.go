@@ -5,10 +5,10 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"math"
-	"os"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
@@ -34,7 +34,7 @@ result, it writes a draft for starling key cosign.`,
 }
 
 func (c *cli) submitReport(ctx context.Context, path string) error {
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, "a signed test result", maxSignedBytes)
 	if err != nil {
 		return fmt.Errorf("read the result: %w", err)
 	}

@@ -334,11 +334,11 @@ func (c *cli) homeOf(keys home, name string) (home, error) {
 	if err != nil {
 		return "", err
 	}
-	mine, err := os.ReadFile(h.path("keys", "operator.key"))
+	mine, err := readKeyFile(h.path("keys", "operator.key"))
 	if err != nil || !missing(h.path(operatorFile)) || !missing(h.path(robotFile)) {
 		return c.newHome(name)
 	}
-	if given, err := os.ReadFile(keys.path("keys", "operator.key")); err != nil || !bytes.Equal(mine, given) {
+	if given, err := readKeyFile(keys.path("keys", "operator.key")); err != nil || !bytes.Equal(mine, given) {
 		return c.newHome(name)
 	}
 	return h, nil
@@ -355,7 +355,7 @@ func (c *cli) givenHome() home {
 // copyKeys puts the keys of another folder here, and leaves those that are here alone.
 func (h home) copyKeys(from home) error {
 	for _, role := range []string{trust.RoleOwner, trust.RoleOperator} {
-		data, err := os.ReadFile(from.path("keys", role+".key"))
+		data, err := readKeyFile(from.path("keys", role+".key"))
 		if errors.Is(err, os.ErrNotExist) || !missing(h.path("keys", role+".key")) {
 			continue
 		}

@@ -147,7 +147,7 @@ func (c *cli) livePage(ctx context.Context, o uiOptions) (*ui.Page, *node.Status
 
 // isUnlocked reports whether the operator's key opens without a passphrase now.
 func (h home) isUnlocked() bool {
-	data, err := os.ReadFile(h.path("keys", "operator.key"))
+	data, err := readKeyFile(h.path("keys", "operator.key"))
 	if err != nil {
 		return false
 	}

@@ -142,7 +142,7 @@ that runs keeps the operator's key, with which it lets robots in.`,
 
 // unlockedUntil says whether the key in a role's file is unlocked, and until when. It asks nobody.
 func (c *cli) unlockedUntil(h home, role string) (time.Time, bool) {
-	data, err := os.ReadFile(h.path("keys", role+".key"))
+	data, err := readKeyFile(h.path("keys", role+".key"))
 	if err != nil {
 		return time.Time{}, false
 	}

@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
@@ -88,7 +89,10 @@ func Invite(c *config.Config) (*join.Invite, error) {
 		return nil, fmt.Errorf("%w: %w; ask the operator for one with: starling invite", config.ErrConfig, err)
 	}
 	defer in.Close()
-	data, err := io.ReadAll(io.LimitReader(in, join.MaxInviteBytes+1))
+	data, err := bounded.Read(in, c.Join, "an invite", join.MaxInviteBytes)
+	if errors.Is(err, bounded.ErrTooLarge) {
+		return nil, fmt.Errorf("%w: %w", join.ErrInvite, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read the invite %s: %w", c.Join, err)
 	}

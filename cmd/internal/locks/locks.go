@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
@@ -126,10 +126,7 @@ func readFile(path string) (data []byte, err error) {
 		return nil, err
 	}
 	defer file.Close()
-	if data, err = io.ReadAll(io.LimitReader(file, maxFileBytes+1)); len(data) > maxFileBytes {
-		return nil, fmt.Errorf("it has more than %d MiB", maxFileBytes>>20)
-	}
-	return data, err
+	return bounded.Read(file, "it", "a lock file", maxFileBytes)
 }
 
 // add notes a version of a dependency.

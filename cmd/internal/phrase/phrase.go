@@ -8,9 +8,18 @@ import (
 	"slices"
 	"unicode/utf16"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 )
+
+// maxFileBytes leaves room for a random key file that is used as a passphrase.
+const maxFileBytes = 8 << 20
+
+// ReadFile returns the unmodified content of a passphrase file.
+func ReadFile(path string) ([]byte, error) {
+	return bounded.ReadFile(path, "a passphrase file", maxFileBytes)
+}
 
 // Meant is what its writer would type: the text of the file without byte-order mark and last line
 // ends, in UTF-8. New keys are sealed under it. Spaces count.

@@ -124,18 +124,19 @@ func (out *Checked) read(path string) (contents, error) {
 		return c, err
 	}
 	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
 		return c, errors.Join(ErrNotPreserved, err)
+	}
+	z, err := zip.NewReader(f, info.Size())
+	if err != nil || len(z.File) > 4*evidence.MaxFiles {
+		return c, fmt.Errorf("%w, or one that is cut short", ErrNotPreserved)
 	}
 	sum := sha256.New()
 	if out.Bytes, err = io.Copy(sum, f); err != nil {
 		return c, err
 	}
 	out.Digest = manifest.Digest(sum.Sum(nil))
-	z, err := zip.NewReader(f, out.Bytes)
-	if err != nil || len(z.File) > 4*evidence.MaxFiles {
-		return c, fmt.Errorf("%w, or one that is cut short", ErrNotPreserved)
-	}
 	left := int64(3 * evidence.MaxBytes)
 	for _, file := range z.File {
 		if file.Mode().IsDir() && file.UncompressedSize64 == 0 { // somebody has packed it anew

@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
 )
 
 const (
@@ -39,12 +39,7 @@ var ErrForecast = errors.New("is no forecast")
 
 // ReadForecast reads a file.
 func ReadForecast(path string) (*Forecast, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	data, err := io.ReadAll(io.LimitReader(file, maxForecastBytes))
+	data, err := bounded.ReadFile(path, "a forecast", maxForecastBytes)
 	if err != nil {
 		return nil, err
 	}
