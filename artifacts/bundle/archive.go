@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -43,11 +44,26 @@ func cutTag(path string) (file, tag string) {
 // uncompressed tar file is read where it lies, others from a file without a name
 // in the system's temporary directory.
 type archiveSource struct {
-	path   string // as the caller named it
+	ctx    context.Context // of the tree
+	path   string          // as the caller named it
 	files  []*os.File
 	before []fs.FileInfo            // of those files that have a name, nil for others
 	parts  map[string]*archiveEntry // by path
 	spool  *spool                   // of what does not lie in one piece in the archive
+}
+
+// A cancellableFile fails all reads once its context is cancelled.
+type cancellableFile struct {
+	ctx  context.Context
+	file *os.File
+}
+
+// ReadAt implements io.ReaderAt.
+func (f cancellableFile) ReadAt(p []byte, offset int64) (int, error) {
+	if f.ctx.Err() != nil {
+		return 0, context.Cause(f.ctx)
+	}
+	return f.file.ReadAt(p, offset)
 }
 
 // An archiveEntry is one name in an archive.
@@ -104,7 +120,7 @@ func (a *archiveSource) close() error {
 
 // openArchive lists a tar or zip file, or the container image in it.
 func (t *tree) openArchive(real string) error {
-	a := &archiveSource{path: t.path}
+	a := &archiveSource{ctx: t.ctx, path: t.path}
 	t.from, t.packed = a, true
 	if !isArchiveName(t.path) && !isArchiveName(real) {
 		t.notes = append(t.notes, Warning{Name: t.path, What: "is an archive, and the image is what is in it", Advice: "to ship the file itself, name a directory that holds it"})
@@ -161,6 +177,9 @@ func (l *layer) readForm(form *archiveForm, r *io.SectionReader) error {
 	if err != nil {
 		return err
 	}
+	if len(files) > maxArchiveEntries {
+		return errNames
+	}
 	for _, f := range files {
 		name, ok := l.name(f.Name)
 		if !ok {
@@ -178,11 +197,14 @@ func (l *layer) readForm(form *archiveForm, r *io.SectionReader) error {
 			}
 		}
 		if f.Mode&fs.ModeSymlink != 0 {
-			target, err := io.ReadAll(io.LimitReader(p.bytes, maxDocument))
+			target, err := io.ReadAll(io.LimitReader(p.bytes, maxArchivePath+1))
 			if err != nil {
 				return err
 			}
 			p.target, p.bytes = string(target), nil
+			if !l.checkTarget(name, p.target) {
+				continue
+			}
 		}
 		dir, base := path.Split(name)
 		l.names[path.Join(resolve(strings.TrimSuffix(dir, "/"), l.names, nil), base)] = p
@@ -193,6 +215,17 @@ func (l *layer) readForm(form *archiveForm, r *io.SectionReader) error {
 // fill makes entries of all names, and of directories that only stand in them.
 func (t *tree) fill(a *archiveSource, names map[string]*archiveEntry) error {
 	for _, p := range sortedPaths(names) {
+		if err := t.ctx.Err(); err != nil {
+			return err
+		}
+		if len(names) > maxArchiveEntries {
+			return fmt.Errorf("image %s: %w", t.path, errNames)
+		}
+		if len(p) > maxArchivePath { // links in the path have made it longer
+			t.faults.add(badName, p, "")
+			delete(names, p)
+			continue
+		}
 		for i := strings.LastIndexByte(p, '/'); i > 0; i = strings.LastIndexByte(p[:i], '/') {
 			switch dir := names[p[:i]]; {
 			case dir == nil:
@@ -264,7 +297,7 @@ func (a *archiveSource) plain(f *os.File) (*io.SectionReader, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	a.files, a.before = append(a.files, f), append(a.before, info)
-	return a.unpack(io.NewSectionReader(f, 0, info.Size()))
+	return a.unpack(io.NewSectionReader(cancellableFile{a.ctx, f}, 0, info.Size()))
 }
 
 // unpack returns r, or if it is compressed, a spool of what it holds.

@@ -86,13 +86,19 @@ func Build(ctx context.Context, spec Spec, builder ed25519.PrivateKey, out strin
 	}
 	b := &build{ctx: ctx, images: map[string]*image{}, progress: progress}
 	defer b.close()
-	if err := b.open(spec, out); err != nil {
+	if err := checkOutput(spec, out); err != nil {
+		return nil, err
+	}
+	if err := b.open(spec); err != nil {
+		return nil, err
+	}
+	if err := b.validate(spec); err != nil {
 		return nil, err
 	}
 	var r *manifest.Release
 	err := replace(out, func(f *os.File) (err error) {
 		b.to = newWriter(out, f, spec.Plain)
-		if r, err = b.list(spec); err == nil {
+		if r, err = b.list(spec, b.cut); err == nil {
 			err = b.finish(r, spec, builder)
 		}
 		return cmp.Or(err, b.to.settle())
@@ -173,10 +179,7 @@ func (b *build) take(k *block) error {
 
 // open lists all paths before a byte is read, so that what is wrong is said soon, and all of
 // it together.
-func (b *build) open(spec Spec, out string) error {
-	if info, err := os.Stat(out); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("build release: %s is there and no file; name a file: -o FILE.star", out) // a device would be replaced
-	}
+func (b *build) open(spec Spec) error {
 	var all FaultsError
 	for _, v := range spec.Variants {
 		if b.images[v.imageKey()] != nil {
@@ -187,11 +190,7 @@ func (b *build) open(spec Spec, out string) error {
 			b.total += v.Image.Manifest().Bytes()
 			continue
 		}
-		in, _ := cutTag(v.Path)
-		if err := outside(out, in); err != nil {
-			return err
-		}
-		t, err := spec.Examined.take(v.Path, Reading{Platform: v.Match[platformLabel], FollowLinks: spec.FollowLinks, Container: v.Driver == ContainerDriver})
+		t, err := spec.Examined.take(b.ctx, v.Path, Reading{Platform: v.Match[platformLabel], FollowLinks: spec.FollowLinks, Container: v.Driver == ContainerDriver})
 		var faulty *FaultsError
 		if errors.As(err, &faulty) {
 			all.Faults = append(all.Faults, faulty.Faults...)
@@ -208,6 +207,23 @@ func (b *build) open(spec Spec, out string) error {
 	}
 	if len(all.Faults) > 0 {
 		return &all
+	}
+	return nil
+}
+
+// checkOutput refuses a path at which the bundle must not be written.
+func checkOutput(spec Spec, out string) error {
+	if info, err := os.Stat(out); err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("build release: %s is there and no file; name a file: -o FILE.star", out) // a device would be replaced
+	}
+	for _, v := range spec.Variants {
+		if v.Image != nil {
+			continue
+		}
+		in, _ := cutTag(v.Path)
+		if err := outside(out, in); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -235,8 +251,8 @@ func outside(out, in string) error {
 	return nil
 }
 
-// list reads all images, writes their chunks, and returns the release without provenance.
-func (b *build) list(spec Spec) (*manifest.Release, error) {
+// list calls cut once for each image, and returns the release without provenance.
+func (b *build) list(spec Spec, cut func(*image) (*manifest.Manifest, error)) (*manifest.Release, error) {
 	r := &manifest.Release{
 		Format: manifest.PlainReleaseFormat, Component: spec.Component, Version: spec.Version, Counter: spec.Counter,
 		From: spec.From, Fallbacks: spec.Fallbacks, SecurityFloor: spec.SecurityFloor, Notes: spec.Notes, Needs: slices.Clone(spec.Needs),
@@ -247,14 +263,19 @@ func (b *build) list(spec Spec) (*manifest.Release, error) {
 	}
 	variants := slices.Clone(spec.Variants)
 	slices.SortStableFunc(variants, func(a, b VariantSpec) int { return strings.Compare(a.Name, b.Name) })
+	done := map[*image]bool{}
 	for _, v := range variants {
 		i := b.images[v.imageKey()]
-		if i.manifest == nil {
-			m, err := b.cut(i)
+		if !done[i] {
+			m, err := cut(i)
 			if err != nil {
 				return nil, fmt.Errorf("variant %q: %w", v.Name, err)
 			}
-			i.manifest, i.encoded = m, m.Encode()
+			i.manifest, i.encoded, done[i] = m, m.Encode(), true
+			if len(i.encoded) > manifest.MaxBytes {
+				return nil, fmt.Errorf("%w image %s: its list of files exceeds %d MiB; use fewer files or shorter paths",
+					manifest.ErrInvalid, v.Path, manifest.MaxBytes>>20)
+			}
 		}
 		driver := v.Driver
 		if driver == "" {
@@ -324,20 +345,11 @@ func (b *build) finish(r *manifest.Release, spec Spec, builder ed25519.PrivateKe
 	if b.ctx.Err() != nil {
 		return context.Cause(b.ctx)
 	}
-	p := provenanceOf(r, cmp.Or(spec.Tool, defaultTool()), spec.Source)
-	if len(p.Tool) > MaxSourceBytes || len(p.Source) > MaxSourceBytes {
-		return fmt.Errorf("build release: tool or source above %d bytes", MaxSourceBytes)
+	x, err := newIndex(r, spec, builder)
+	if err != nil {
+		return err
 	}
-	if err := envelope.Fits(envelope.Builder, p); err != nil {
-		return fmt.Errorf("build release: %w", err)
-	}
-	x := &index{Format: Format, Provenance: p.seal(builder).Encode(), Stored: b.to.stored}
-	r.Provenance = manifest.Sum(x.Provenance)
-	x.Release = r.Encode()
-	if len(x.Release) > manifest.MaxReleaseBytes {
-		return fmt.Errorf("build release: %w: %d bytes encoded, the limit is %d; use fewer variants, or shorter commands to run",
-			canonical.ErrTooLarge, len(x.Release), manifest.MaxReleaseBytes)
-	}
+	x.Stored = b.to.stored
 	encoded := map[manifest.Digest][]byte{}
 	for _, i := range b.images {
 		encoded[manifest.Sum(i.encoded)] = i.encoded
@@ -350,4 +362,23 @@ func (b *build) finish(r *manifest.Release, spec Spec, builder ed25519.PrivateKe
 		delete(encoded, v.Manifest) // two variants may have one
 	}
 	return b.to.finish(x)
+}
+
+// newIndex signs the provenance of r, adds its digest to r, and returns an index with both.
+func newIndex(r *manifest.Release, spec Spec, builder ed25519.PrivateKey) (*index, error) {
+	p := provenanceOf(r, cmp.Or(spec.Tool, defaultTool()), spec.Source)
+	if len(p.Tool) > MaxSourceBytes || len(p.Source) > MaxSourceBytes {
+		return nil, fmt.Errorf("build release: tool or source above %d bytes", MaxSourceBytes)
+	}
+	if err := envelope.Fits(envelope.Builder, p); err != nil {
+		return nil, fmt.Errorf("build release: %w", err)
+	}
+	x := &index{Format: Format, Provenance: p.seal(builder).Encode()}
+	r.Provenance = manifest.Sum(x.Provenance)
+	x.Release = r.Encode()
+	if len(x.Release) > manifest.MaxReleaseBytes {
+		return nil, fmt.Errorf("build release: %w: %d bytes encoded, the limit is %d; use fewer variants, or shorter commands to run",
+			canonical.ErrTooLarge, len(x.Release), manifest.MaxReleaseBytes)
+	}
+	return x, nil
 }

@@ -27,7 +27,7 @@ func robotTree(b *testing.B) (dir string, bytes int64) {
 		from := os.DirFS(filepath.Join(strings.TrimSpace(string(root)), part))
 		require.NoError(b, errors.Join(os.CopyFS(filepath.Join(dir, part), from), os.CopyFS(filepath.Join(dir, "other", part), inverted{from})))
 	}
-	t, err := openTree(dir, Reading{})
+	t, err := openTree(b.Context(), dir, Reading{})
 	require.NoError(b, err)
 	require.NoError(b, t.close())
 	model := make([]byte, 1<<30-t.bytes)

@@ -43,7 +43,7 @@ const openFlags = unix.O_NOFOLLOW | unix.O_NONBLOCK
 // many are read. Memory does not grow with the bytes of the image, only with its
 // names and chunks.
 func BuildImage(ctx context.Context, path string, progress func(done, total int64)) (*manifest.Manifest, error) {
-	t, err := openOf(path, (*tree).openFolder)
+	t, err := openOf(ctx, path, (*tree).openFolder)
 	if err != nil {
 		return nil, err
 	}

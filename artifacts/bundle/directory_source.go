@@ -116,7 +116,7 @@ func (f *directorySource) list(t *tree, r *os.Root, p string) error {
 		if err := f.add(t, p, info); err != nil {
 			return err
 		}
-		if !info.IsDir() {
+		if !info.IsDir() || len(p) > manifest.MaxPathBytes { // add has reported a long path
 			continue
 		}
 		below, err := r.OpenRoot(d.Name())

@@ -19,7 +19,7 @@ func TestOnlyWhatWasListedIsRead(t *testing.T) {
 			require.NoError(t, os.WriteFile(filepath.Join(d, p), []byte(filepath.Base(d)), 0o644))
 		}
 	}
-	tr, err := openTree(dir, Reading{})
+	tr, err := openTree(t.Context(), dir, Reading{})
 	require.NoError(t, err)
 	files := 0
 	for i := range tr.entries {

@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -45,12 +46,9 @@ func Look(path, platform string) (*Found, error) {
 // Examine lists what Build would make of path, whatever that is, and all that is wrong with it
 // or odd. Errors are those of Build, for what has no list: nothing is there, or it is damaged.
 func Examine(path string, how Reading) (*Found, error) {
-	t, err := listOf(how.lister(path))
-	if err != nil {
-		return nil, err
-	}
-	defer t.close() //nolint:errcheck // open for reading only
-	return t.examine()
+	var e Examined
+	defer e.Close() //nolint:errcheck // open for reading only
+	return e.Examine(path, how)
 }
 
 func (t *tree) examine() (*Found, error) {
@@ -113,6 +111,9 @@ func (w *warnings) tree(t *tree) error {
 	w.foreign, w.able = map[string][]string{}, map[string][]string{}
 	skip := ""
 	for i := range t.entries {
+		if t.ctx.Err() != nil {
+			return context.Cause(t.ctx)
+		}
 		e := &t.entries[i]
 		if skip != "" && strings.HasPrefix(e.Path, skip) {
 			continue

@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"context"
 	"errors"
 	"slices"
 )
@@ -17,7 +18,14 @@ type examinedKey struct {
 
 // Examine is the function of that name.
 func (e *Examined) Examine(path string, how Reading) (*Found, error) {
-	t, err := listOf(how.lister(path))
+	return e.ExamineContext(context.Background(), path, how)
+}
+
+// ExamineContext is like Examine, but stops when ctx is cancelled. ctx must last until the end of
+// the Build or Check that follows.
+func (e *Examined) ExamineContext(ctx context.Context, path string, how Reading) (*Found, error) {
+	file, list := how.lister(path)
+	t, err := listOf(ctx, file, list)
 	if err != nil {
 		return nil, err
 	}
@@ -35,10 +43,10 @@ func (e *Examined) Examine(path string, how Reading) (*Found, error) {
 }
 
 // take is openTree, which hands over a tree that was examined. e may be nil.
-func (e *Examined) take(path string, how Reading) (*tree, error) {
+func (e *Examined) take(ctx context.Context, path string, how Reading) (*tree, error) {
 	key := examinedKey{path, how}
 	if e == nil || e.trees[key] == nil {
-		return openTree(path, how)
+		return openTree(ctx, path, how)
 	}
 	defer delete(e.trees, key)
 	return e.trees[key], nil

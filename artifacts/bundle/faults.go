@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
 const (
@@ -113,7 +115,15 @@ func (f *faults) add(kind faultKind, name, more string) {
 		k.More++
 		return
 	}
-	k.Names = append(k.Names, strings.TrimSpace(strconv.Quote(name)+" "+more))
+	k.Names = append(k.Names, strings.TrimSpace(strconv.Quote(abbreviate(name))+" "+abbreviate(more)))
+}
+
+// abbreviate shortens text that is longer than any valid path.
+func abbreviate(text string) string {
+	if len(text) <= manifest.MaxPathBytes {
+		return text
+	}
+	return fmt.Sprintf("%.100s... (%d bytes)", text, len(text))
 }
 
 // link notes a link, and where it leads.

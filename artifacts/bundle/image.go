@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 // A tree is what makes an image, listed and ready to be read.
 type tree struct {
+	ctx     context.Context  // cancels the listing, and reads from archives
 	path    string           // as the caller named it
 	entries []manifest.Entry // sorted by path
 	bytes   int64            // of all files
@@ -71,7 +73,10 @@ type Reading struct {
 // taken for what it holds: a tar or zip file (see isPacked), or a container image, as an OCI
 // image layout or as docker save writes it. Of several images it takes the one for the
 // platform, with the tag after p and a colon.
-func openTree(p string, how Reading) (*tree, error) { return openOf(how.lister(p)) }
+func openTree(ctx context.Context, p string, how Reading) (*tree, error) {
+	file, list := how.lister(p)
+	return openOf(ctx, file, list)
+}
 
 // lister is what openOf and listOf take to read p in this way.
 func (how Reading) lister(p string) (file string, list func(*tree, string, fs.FileInfo) error) {
@@ -94,8 +99,8 @@ func (how Reading) lister(p string) (file string, list func(*tree, string, fs.Fi
 
 // openOf is listOf for a tree that can be an image: all that this cannot hold is one
 // *FaultsError that names it and says what to do.
-func openOf(p string, list func(t *tree, real string, info fs.FileInfo) error) (*tree, error) {
-	t, err := listOf(p, list)
+func openOf(ctx context.Context, p string, list func(t *tree, real string, info fs.FileInfo) error) (*tree, error) {
+	t, err := listOf(ctx, p, list)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +123,7 @@ func (t *tree) fit() error {
 
 // listOf lists what is at p by the function list, which sets from and adds entries and
 // faults; it is told where links lead and what is there.
-func listOf(p string, list func(t *tree, real string, info fs.FileInfo) error) (*tree, error) {
+func listOf(ctx context.Context, p string, list func(t *tree, real string, info fs.FileInfo) error) (*tree, error) {
 	real, err := filepath.EvalSymlinks(p)
 	if err != nil {
 		return nil, fmt.Errorf("read image: %w", err)
@@ -127,8 +132,9 @@ func listOf(p string, list func(t *tree, real string, info fs.FileInfo) error) (
 	if err != nil {
 		return nil, fmt.Errorf("read image: %w", err)
 	}
-	t := &tree{path: p}
+	t := &tree{ctx: ctx, path: p}
 	if err = list(t, real, info); err != nil {
+		err = cmp.Or(context.Cause(ctx), err) // an interrupted read is not damage
 		if t.from != nil {
 			err = errors.Join(err, t.close())
 		}
@@ -144,8 +150,8 @@ func (t *tree) close() error { return t.from.close() }
 // the owner may execute: the rest is the umask's and would differ between two checkouts of
 // one source. raw is where a link points.
 func (t *tree) add(p string, mode fs.FileMode, size int64, raw string) error {
-	if len(t.entries) == manifest.MaxEntries {
-		return fmt.Errorf("image %s: more than %d names; pack the tree into fewer files", t.path, manifest.MaxEntries)
+	if err := t.ctx.Err(); err != nil {
+		return err
 	}
 	if !validPath(p) {
 		if dir := path.Dir(p); dir == "." || validPath(dir) { // else the directory is named already
@@ -185,7 +191,7 @@ func (t *tree) add(p string, mode fs.FileMode, size int64, raw string) error {
 		return nil
 	}
 	t.entries = append(t.entries, e)
-	return nil
+	return t.checkLimits()
 }
 
 func validPath(p string) bool {

@@ -72,7 +72,7 @@ type blobs func(name string) (*io.SectionReader, error)
 
 // openLayout lists the image in a layout that is a directory.
 func (t *tree) openLayout(real string) error {
-	a := &archiveSource{path: t.path}
+	a := &archiveSource{ctx: t.ctx, path: t.path}
 	t.from = a
 	root, err := os.OpenRoot(real)
 	if err != nil {
@@ -89,7 +89,7 @@ func (t *tree) openLayout(real string) error {
 			return nil, errors.Join(err, f.Close())
 		}
 		a.files, a.before = append(a.files, f), append(a.before, info)
-		return io.NewSectionReader(f, 0, info.Size()), nil
+		return io.NewSectionReader(cancellableFile{a.ctx, f}, 0, info.Size()), nil
 	})
 }
 
@@ -147,6 +147,9 @@ func (t *tree) stack(a *archiveSource, n int, blob func(i int) (*io.SectionReade
 			return fmt.Errorf("image %s: layer %d of %d: %w", t.path, i+1, n, err)
 		}
 		l.over(names)
+		if len(names) > maxArchiveEntries {
+			return fmt.Errorf("image %s: %w", t.path, errNames)
+		}
 	}
 	t.confine(names)
 	return t.fill(a, names)

@@ -2,13 +2,12 @@ package bundle
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
-
-	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
 // A spool holds what must be unpacked to be read, one after the other, in a file without a name
@@ -32,7 +31,7 @@ func (a *archiveSource) keep(r io.Reader) (*io.SectionReader, error) {
 		a.spool = &spool{file: f}
 	}
 	start := a.spool.end
-	_, err := io.CopyBuffer(a.spool, onlyReader{r}, make([]byte, spoolBytes))
+	_, err := io.CopyBuffer(a.spool, cancellableReader{a.ctx, r}, make([]byte, spoolBytes))
 	if err == nil {
 		err = a.spool.file.Truncate(a.spool.end) // zeros at the end
 	}
@@ -46,7 +45,7 @@ func (a *archiveSource) keep(r io.Reader) (*io.SectionReader, error) {
 	if err != nil {
 		return nil, damagedPack(err)
 	}
-	return io.NewSectionReader(a.spool.file, start, a.spool.end-start), nil
+	return io.NewSectionReader(cancellableFile{a.ctx, a.spool.file}, start, a.spool.end-start), nil
 }
 
 // spoolBytes is how much is written at once, or left out as zeros.
@@ -56,7 +55,7 @@ var zeros [spoolBytes]byte
 
 // maxSpool bounds all that is unpacked: no image is larger, and few bytes can stand for any number
 // of zeros.
-const maxSpool = manifest.MaxPieces * manifest.MaxPieceBytes
+const maxSpool = maxImageBytes
 
 var errSpool = fmt.Errorf("it unpacks to more than %d GiB, which no image can hold", int64(maxSpool>>30))
 
@@ -74,5 +73,17 @@ func (s *spool) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// An onlyReader hides how else r could be copied: in one piece, with all its zeros.
-type onlyReader struct{ io.Reader }
+// A cancellableReader fails all reads once its context is cancelled. It also hides a WriteTo
+// method, which would copy everything in one write, including the zeros.
+type cancellableReader struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+// Read implements io.Reader.
+func (c cancellableReader) Read(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return c.r.Read(p)
+}

@@ -9,6 +9,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
 const (
@@ -16,6 +18,11 @@ const (
 	// opaque takes all in its directory (OCI image specification, "Whiteouts").
 	whiteout = ".wh."
 	opaque   = ".wh..wh..opq"
+
+	// maxArchivePath and maxArchiveEntries bound the work of listing an archive. They exceed the
+	// limits of an image, because a later layer may delete what an earlier layer added.
+	maxArchivePath    = 4 * manifest.MaxPathBytes
+	maxArchiveEntries = 4 * manifest.MaxEntries
 )
 
 // A layer is what one archive says.
@@ -32,7 +39,7 @@ type layer struct {
 func (l *layer) readTar(r *io.SectionReader, below map[string]*archiveEntry) error {
 	at := io.NewSectionReader(r, 0, r.Size()) // a Seeker: contents are passed over
 	end := int64(0)                           // of what was read
-	for tr := tar.NewReader(at); ; {
+	for tr, entries := tar.NewReader(at), 1; ; entries++ {
 		h, err := tr.Next()
 		if err == io.EOF && below == nil {
 			return ended(r, end)
@@ -42,6 +49,9 @@ func (l *layer) readTar(r *io.SectionReader, below map[string]*archiveEntry) err
 		}
 		if err != nil {
 			return fmt.Errorf("it is no whole tar file: %w", err)
+		}
+		if entries > maxArchiveEntries {
+			return errNames
 		}
 		offset, err := at.Seek(0, io.SeekCurrent)
 		if err != nil {
@@ -139,6 +149,9 @@ func (l *layer) add(h *tar.Header, body *io.SectionReader, below map[string]*arc
 		}
 		p = old
 	case tar.TypeSymlink:
+		if !l.checkTarget(name, h.Linkname) {
+			return
+		}
 		p.target = h.Linkname
 	case tar.TypeDir, tar.TypeChar, tar.TypeBlock, tar.TypeFifo:
 	default:
@@ -148,9 +161,22 @@ func (l *layer) add(h *tar.Header, body *io.SectionReader, below map[string]*arc
 	l.names[name] = p
 }
 
-// name is a name in an archive as a path in the image; it is not ok for the image itself, and
-// for one that leads out of it.
+// checkTarget reports whether a link's target is short enough to resolve, or records a fault.
+func (l *layer) checkTarget(name, target string) bool {
+	if len(target) > maxArchivePath {
+		l.faults.link(linkBad, name, target)
+		return false
+	}
+	return true
+}
+
+// name converts a name in an archive to a path in the image. ok is false for the image's root,
+// and for a name that is too long or leads out of the image.
 func (l *layer) name(name string) (clean string, ok bool) {
+	if len(name) > maxArchivePath {
+		l.faults.add(badName, name, "")
+		return "", false
+	}
 	if slices.Contains(strings.Split(name, "/"), "..") {
 		l.faults.add(climbsOut, name, "")
 		return "", false
@@ -167,6 +193,9 @@ const maxLinks = 40
 func resolve(dir string, layer, below map[string]*archiveEntry) string {
 	done, rest := "", dir
 	for links := 0; rest != ""; {
+		if len(done) > manifest.MaxPathBytes { // no image can hold it
+			return path.Join(done, rest)
+		}
 		var part string
 		part, rest, _ = strings.Cut(rest, "/")
 		next := path.Join(done, part)

@@ -34,7 +34,7 @@ func FuzzTar(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte, layered bool) {
 		path := filepath.Join(t.TempDir(), "a.tar")
 		require.NoError(t, os.WriteFile(path, data, 0o600))
-		tr, err := openOf(path, func(tr *tree, real string, _ os.FileInfo) error {
+		tr, err := openOf(t.Context(), path, func(tr *tree, real string, _ os.FileInfo) error {
 			if !layered {
 				return tr.openArchive(real)
 			}
@@ -54,7 +54,7 @@ func FuzzTar(f *testing.F) {
 
 // openTwice lists a tar file as a layer over itself.
 func (t *tree) openTwice(real string) error {
-	a := &archiveSource{path: t.path}
+	a := &archiveSource{ctx: t.ctx, path: t.path}
 	t.from = a
 	f, err := os.Open(real)
 	if err != nil {

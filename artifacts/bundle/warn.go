@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -146,7 +147,7 @@ func (w *warnings) file(shown string, e *manifest.Entry, head []byte) {
 // None of it stops a build. What cannot be read is passed over: BuildImage says why.
 // Examine says more, and does the same for archives.
 func Warnings(path string) []string {
-	t, err := listOf(path, (*tree).openFolder)
+	t, err := listOf(context.Background(), path, (*tree).openFolder)
 	if err != nil {
 		return nil
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
+var errChunks = fmt.Errorf("%w: more than %d different chunks; make two components of it", canonical.ErrTooLarge, MaxChunks)
+
 // A writer writes a bundle as its images are read, each chunk once.
 type writer struct {
 	path   string // of the bundle, for errors
@@ -77,7 +79,7 @@ func (w *writer) take(b *block) error {
 		switch {
 		case w.holds(k.Digest):
 		case len(w.stored) == MaxChunks:
-			return fmt.Errorf("%w: more than %d different chunks; make two components of it", canonical.ErrTooLarge, MaxChunks)
+			return errChunks
 		case len(b.packed[i]) == 0:
 			w.list(k.Digest, k.Bytes)
 			to += int(k.Bytes)

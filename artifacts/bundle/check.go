@@ -1,0 +1,90 @@
+package bundle
+
+import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+)
+
+// chunkRecordBytes is the largest size of one chunk's entry in an encoded manifest.
+const chunkRecordBytes = 40
+
+// Check returns the error with which Build would refuse spec, and writes no bundle. It reads the
+// files' content only if the release is close to a limit that depends on the content.
+func Check(ctx context.Context, spec Spec) error {
+	b := &build{ctx: ctx, images: map[string]*image{}}
+	defer b.close()
+	if err := b.open(spec); err != nil {
+		return err
+	}
+	if err := b.validate(spec); err != nil || !b.nearChunkLimits() {
+		return err
+	}
+	chunks := map[manifest.Digest]bool{}
+	_, err := b.list(spec, func(i *image) (m *manifest.Manifest, err error) {
+		if i.built != nil {
+			m = i.built.Manifest()
+		} else if m, err = i.tree.cut(ctx, nil, func(*block) error { return nil }); err != nil {
+			return nil, err
+		}
+		for _, c := range m.Chunks {
+			chunks[c.Digest] = true
+		}
+		if len(chunks) > MaxChunks {
+			return nil, errChunks
+		}
+		return m, nil
+	})
+	return err
+}
+
+// validate assembles the release from manifests without chunks. That finds every error that does
+// not depend on file content, before any content is read.
+func (b *build) validate(spec Spec) error {
+	r, err := b.list(spec, func(i *image) (*manifest.Manifest, error) {
+		if i.built != nil {
+			return i.built.Manifest(), nil
+		}
+		if err := i.tree.checkLimits(); err != nil { // settings and locks were added
+			return nil, err
+		}
+		return &manifest.Manifest{Format: manifest.FormatOf(i.tree.entries), Entries: i.tree.entries}, nil
+	})
+	if err != nil {
+		return err
+	}
+	// The index is discarded, and its size does not depend on the key.
+	_, err = newIndex(r, spec, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
+	return err
+}
+
+// nearChunkLimits reports whether chunks of average size would overflow the bundle or a manifest.
+// It uses the manifests of validate.
+func (b *build) nearChunkLimits() bool {
+	chunks := b.total / manifest.AverageChunkBytes
+	for _, i := range b.images {
+		if int64(len(i.encoded))+chunks*chunkRecordBytes > manifest.MaxBytes {
+			return true
+		}
+	}
+	return chunks > MaxChunks
+}
+
+// maxImageBytes bounds the total size of an image's files.
+const maxImageBytes = manifest.MaxPieces * manifest.MaxPieceBytes
+
+// checkLimits refuses a tree with more names or bytes than an image can hold.
+func (t *tree) checkLimits() error {
+	switch {
+	case len(t.entries) > manifest.MaxEntries:
+		return fmt.Errorf("image %s: %w", t.path, errNames)
+	case uint64(t.bytes) > maxImageBytes: // unsigned, because a sparse file can overflow the sum
+		return fmt.Errorf("image %s: its files total more than %d GiB, which no image can hold; "+
+			"remove large files, or split it into components", t.path, int64(maxImageBytes>>30))
+	}
+	return nil
+}
+
+var errNames = fmt.Errorf("more than %d names; pack the tree into fewer files", manifest.MaxEntries)
