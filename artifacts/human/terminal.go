@@ -13,6 +13,9 @@ import (
 // Nothing is dropped, and applying it twice changes nothing more.
 func Printable(s string) string {
 	return replaceInvisible(s, func(char string) string {
+		if len(char) == 1 && char != "\n" && char != "\t" {
+			return fmt.Sprintf(`\x%02x`, char)
+		}
 		return strings.Trim(strconv.QuoteToASCII(char), `"`)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -227,7 +228,7 @@ func besideScenario(ctx context.Context, name, path string, seed uint64, news io
 			f.simulatedRobots = robotsIn(run)
 		}
 		if simulated[i], whole = marksOf(run); !whole {
-			return nil, usagef("no rollout of %s comes to its end: netsim run %s --seed %d says why", s.Name, quote(name), r.Seed)
+			return nil, usagef("no rollout of %s comes to its end: netsim run %s --seed %d says why", s.Name, human.ShellQuote(name), r.Seed)
 		}
 		return r, nil
 	})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -175,9 +176,9 @@ func TestLinesOfAChild(t *testing.T) {
 }
 
 func TestQuote(t *testing.T) {
-	require.Equal(t, "a/b-1.yaml", quote("a/b-1.yaml"))
-	require.Equal(t, `'it'\''s a.yaml'`, quote("it's a.yaml"))
-	require.Equal(t, "''", quote(""))
+	require.Equal(t, "a/b-1.yaml", human.ShellQuote("a/b-1.yaml"))
+	require.Equal(t, `'it'\''s a.yaml'`, human.ShellQuote("it's a.yaml"))
+	require.Equal(t, "''", human.ShellQuote(""))
 }
 
 // Whoever rebuilds the program changes nothing for an engine that runs already.

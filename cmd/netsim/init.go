@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -51,7 +52,7 @@ the node has measured them since it started. Nothing in the swarm changes.`,
 			if err := writeNew(out, text); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is written; its first lines say what is guessed\nnext: netsim run %s\n", out, quote(out))
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is written; its first lines say what is guessed\nnext: netsim run %s\n", out, human.ShellQuote(out))
 			return err
 		},
 	}

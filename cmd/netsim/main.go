@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
@@ -88,7 +89,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case errors.Is(err, errBroken):
 		return exitBroken
 	}
-	fmt.Fprintf(stderr, "netsim: %s\n", strings.TrimPrefix(err.Error(), "netsim: ")) // as package netsim says it
+	fmt.Fprintf(stderr, "netsim: %s\n", plain.Lines(strings.TrimPrefix(err.Error(), "netsim: "))) // as package netsim says it
 	if errors.As(err, &usage{}) || errors.Is(err, scenario.ErrScenario) {
 		return exitUsage
 	}

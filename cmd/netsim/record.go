@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
@@ -186,6 +187,6 @@ func (r *recording) end(news io.Writer, verdict error) error {
 		fmt.Fprintf(news, "%s is empty: the run ended before the swarm was founded\n", path)
 		return verdict
 	}
-	fmt.Fprintf(news, "to look at this run: starling ui %s\n", quote(path))
+	fmt.Fprintf(news, "to look at this run: starling ui %s\n", human.ShellQuote(path))
 	return verdict
 }

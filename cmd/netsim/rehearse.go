@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -127,7 +128,7 @@ func refused(err error) error {
 
 // again is the command that rehearses one seed again, without the seed.
 func (o *rehearseOptions) again() string {
-	return fmt.Sprintf("netsim rehearse --plan %s --release %s --swarm %s --runs 1", quote(o.plan), quote(o.release), quote(o.swarm))
+	return fmt.Sprintf("netsim rehearse --plan %s --release %s --swarm %s --runs 1", human.ShellQuote(o.plan), human.ShellQuote(o.release), human.ShellQuote(o.swarm))
 }
 
 func (o *rehearseOptions) show(out io.Writer, sub *netsim.Subject, reports []*netsim.Report) error {
@@ -170,6 +171,6 @@ func (o *rehearseOptions) sign(cmd *cobra.Command, sub *netsim.Subject, key ed25
 		return err
 	}
 	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "%s is the simulation result that a rollout of %s (%s) waits for; all runs are in %s.json\nnext: starling report submit %s\n",
-		o.out, sub.Release.Version, sub.Release.Digest().Short(), o.out, quote(o.out))
+		o.out, sub.Release.Version, sub.Release.Digest().Short(), o.out, human.ShellQuote(o.out))
 	return err
 }

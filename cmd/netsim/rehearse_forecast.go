@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/netsim"
@@ -39,7 +40,7 @@ func writeForecast(news io.Writer, path string, sub *netsim.Subject, reports []*
 	if err := writeFile(path, append(data, '\n')); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(news, "to hold the rollout against these runs: starling ui --forecast %s\n", quote(path))
+	_, err = fmt.Fprintf(news, "to hold the rollout against these runs: starling ui --forecast %s\n", human.ShellQuote(path))
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -68,7 +69,7 @@ operator's laptop sees it, or a deciding robot while that is off, with faults an
 				defer func() { err = o.record.end(cmd.ErrOrStderr(), err) }()
 			}
 			p := newProgress(cmd.ErrOrStderr(), runs, verbose, asJSON)
-			reports, err := e.series(cmd.Context(), s, o, runs, p, "netsim run "+quote(s.name))
+			reports, err := e.series(cmd.Context(), s, o, runs, p, "netsim run "+human.ShellQuote(s.name))
 			if err != nil {
 				return err
 			}

@@ -182,7 +182,7 @@ func (w *sweep) take(s source, seed uint64, r *netsim.Report, err error) {
 
 // fails tells of a run that went wrong; the caller holds mu.
 func (w *sweep) fails(s source, seed uint64, what string, err error) {
-	f := failedRun{s.label(), seed, what, fmt.Sprintf("netsim run %s --seed %d -v", quote(s.name), seed)}
+	f := failedRun{s.label(), seed, what, fmt.Sprintf("netsim run %s --seed %d -v", human.ShellQuote(s.name), seed)}
 	w.failures = append(w.failures, f)
 	w.p.end()
 	fmt.Fprintf(w.out, "%s seed %d: %s\n  replay: %s\n", s.label(), seed, what, f.Replay)

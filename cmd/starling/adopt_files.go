@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // dropIn has a unit start what the link points to.
@@ -15,10 +17,10 @@ func (p *adoptedUnit) dropIn(current string) string {
 
 // script is the file run of the release to go back to: it does what the unit did.
 func (p *adoptedUnit) script() string {
-	words := []string{"exec", shellQuote(p.path)}
+	words := []string{"exec", human.ShellQuote(p.path)}
 	for _, w := range p.argv[1:] {
 		if strings.Contains(p.prefix, ":") { // the unit takes them as they stand
-			words = append(words, shellQuote(w))
+			words = append(words, human.ShellQuote(w))
 		} else {
 			words = append(words, shellWord(w))
 		}
@@ -35,7 +37,7 @@ func (p *adoptedUnit) changeDir() string {
 		dir = "/"
 	case "~":
 	default:
-		dir = shellQuote(dir)
+		dir = human.ShellQuote(dir)
 	}
 	if may {
 		return "cd " + dir + " 2>/dev/null || cd /\n"
@@ -55,7 +57,7 @@ func shellWord(w string) string {
 	if variable.MatchString(w) {
 		return w
 	}
-	w = dollar.ReplaceAllStringFunc(shellQuote(w), func(s string) string {
+	w = dollar.ReplaceAllStringFunc(human.ShellQuote(w), func(s string) string {
 		if s == "$$" {
 			return "$"
 		}
@@ -68,12 +70,4 @@ func shellWord(w string) string {
 		w = rest + `"`
 	}
 	return w
-}
-
-// shellQuote writes a word as a shell reads it back.
-func shellQuote(s string) string {
-	if s != "" && strings.Trim(s, "/._-+=:,@%0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ") == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -140,7 +141,7 @@ its configuration. Nodes with prometheus: true in theirs can be scraped.`,
   starling alerts prometheus-rules --json`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return c.answer(rulesFile{"starling.prometheus-rules/v1", prometheusRules}, func() { c.say("%s", strings.TrimSuffix(prometheusRules, "\n")) })
+			return c.answer(rulesFile{"starling.prometheus-rules/v1", prometheusRules}, func() { c.say("%s", plain.Lines(strings.TrimSuffix(prometheusRules, "\n"))) })
 		},
 	}
 }

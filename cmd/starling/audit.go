@@ -14,8 +14,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/audited"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/audit"
@@ -89,9 +91,13 @@ only under a trust root that you know to be the swarm's.`,
 
 // audit prints the sheet, and exports it if a file is named.
 func (c *cli) audit(ctx context.Context, robot, when, file string) error {
-	at, err := audited.When(when, time.Now())
+	now := time.Now()
+	at, err := human.Time(when, now)
+	if err == nil && at.After(now) {
+		err = fmt.Errorf("%q is yet to come: it is now %s", when, now.In(at.Location()).Format(time.DateTime+" MST"))
+	}
 	if err != nil {
-		return problem(api.Usage, `write it as "3 June 14:32", "2026-06-03 14:32", "yesterday 14:32" or "2h ago"`, "--at %q: %v", when, err)
+		return problem(api.Usage, `write it as "3 June 14:32", "2026-06-03 14:32", "yesterday 14:32" or "2h ago"`, "--at %v", err)
 	}
 	if _, err := os.Lstat(file); err == nil {
 		return problem(api.Refused, "name a new file with -o", "%s is there already, and is never written over", file)
@@ -134,8 +140,8 @@ func (c *cli) audit(ctx context.Context, robot, when, file string) error {
 		return err
 	}
 	return c.answer(sheet, func() {
-		c.say("%s\n%s holds the records for this sheet: %s", sheet.Text(), file, bytesWords(int64(len(data))))
-		c.next("whoever gets it checks it with: starling audit verify %s --root %s", shellQuote(file), sheet.Root)
+		c.say("%s\n%s holds the records for this sheet: %s", plain.Lines(sheet.Text()), file, bytesWords(int64(len(data))))
+		c.next("whoever gets it checks it with: starling audit verify %s --root %s", human.ShellQuote(file), sheet.Root)
 	})
 }
 
@@ -199,7 +205,7 @@ func (c *cli) verifyAudit(file, root string) error {
 		if pin == nil {
 			trusted = ", which you must know to be the swarm's"
 		}
-		c.say("%s\nnothing was changed since %s exported it; the keys are members' under trust root %s%s", sheet.Text(), sheet.ExportedBy, sheet.Root, trusted)
+		c.say("%s\nnothing was changed since %s exported it; the keys are members' under trust root %s%s", plain.Lines(sheet.Text()), sheet.ExportedBy, sheet.Root, trusted)
 	})
 }
 

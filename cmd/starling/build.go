@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node/api"
@@ -93,7 +94,7 @@ platform=linux/arm64; of several images, name one by its tag: PATH:TAG.`,
 			}
 			return c.answer(viewBuilt(o.out, rel, warnings), func() {
 				c.sayRelease(rel, nil)
-				c.next("starling release sign %s", shellQuote(o.out))
+				c.next("starling release sign %s", human.ShellQuote(o.out))
 			})
 		},
 	}

@@ -6,6 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -75,7 +77,7 @@ func (c *cli) check(args []string, o *buildOptions) error {
 			if err := b.Close(); err != nil {
 				return err
 			}
-			return problem(api.Usage, "starling release verify "+shellQuote(v.Path), "%s is a release already", v.Path)
+			return problem(api.Usage, "starling release verify "+human.ShellQuote(v.Path), "%s is a release already", v.Path)
 		}
 		e, err := examine(&bundle.Spec{Variants: []bundle.VariantSpec{v}, FollowLinks: o.follow}, true)
 		if err != nil {
@@ -106,15 +108,15 @@ func (c *cli) check(args []string, o *buildOptions) error {
 			if len(args) == 1 {
 				more := map[bool]string{true: " --follow-links"}[o.follow]
 				if o.run != "" {
-					more += " --run " + shellQuote(o.run)
+					more += " --run " + human.ShellQuote(o.run)
 				}
 				if o.settings != "" {
-					more += " --settings " + shellQuote(o.settings)
+					more += " --settings " + human.ShellQuote(o.settings)
 				}
 				if o.driver != bundle.DefaultDriver {
 					more += " --driver " + o.driver
 				}
-				c.next("starling release build %s%s --version V", shellQuote(args[0]), more)
+				c.next("starling release build %s%s --version V", human.ShellQuote(args[0]), more)
 			}
 		}
 	}); err != nil || out.Good {
@@ -137,7 +139,7 @@ func (v *checkedView) add(f findingView) {
 // sayFinding prints what, which names and what to do.
 func (c *cli) sayFinding(f *findingView) {
 	colour := map[string]string{"refused": red, "fails": red, "note": yellow}[f.Weight]
-	weight := c.paint(colour, f.Weight) + strings.Repeat(" ", len("refused")-len(f.Weight))
+	weight := c.paint(colour, f.Weight) + plain.Safe(strings.Repeat(" ", len("refused")-len(f.Weight)))
 	switch {
 	case f.Weight == "refused" && len(f.Names) > 0:
 		c.say("%s  %s: %s", weight, f.Image, f.What)
@@ -151,7 +153,7 @@ func (c *cli) sayFinding(f *findingView) {
 	case len(f.Names) > 0:
 		c.say("%s  %s: %s", weight, f.Names[0], f.What)
 	default:
-		c.say("%s  %s", weight, f.What)
+		c.say("%s  %s", weight, plain.Message(f.What))
 	}
 	if f.Advice != "" {
 		c.say("         → %s", f.Advice)

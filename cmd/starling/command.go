@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -21,7 +22,7 @@ func command(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system 
 	if len(v.Run) == 0 {
 		w := bundle.Warning{Name: "variant " + v.Name, What: "names no command to run, so robots must know it from their configuration: run, unit, or driver: data for files without a program", Advice: "--run COMMAND names one"}
 		if at := named(found, "run"); strings.Count(at, "/") == 1 {
-			w.What, w.Advice = "names no command to run, and the file run lies in a folder", "--run "+shellQuote(at)
+			w.What, w.Advice = "names no command to run, and the file run lies in a folder", "--run "+human.ShellQuote(at)
 		}
 		if slices.ContainsFunc(manifest.ComposeFiles, func(name string) bool { return found.File(name) != nil }) && !bundle.IsArchive(v.Path) {
 			w.What, w.Advice = "has a compose file, and names no command to run", "--driver compose ships its images, and has robots run it"
@@ -44,7 +45,7 @@ func command(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system 
 		}
 		w := bundle.Warning{Name: run, What: "is to be run, and is neither in the image nor a command of this machine", Advice: "see that all robots have it"}
 		if at := named(found, run); at != "" {
-			w.What, w.Advice, w.Fails = "is to be run, and lies elsewhere in the image", "--run "+shellQuote(at), true
+			w.What, w.Advice, w.Fails = "is to be run, and lies elsewhere in the image", "--run "+human.ShellQuote(at), true
 		}
 		system = append(system, w)
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/install"
@@ -83,7 +84,7 @@ func (d *demo) say(format string, args ...any) {
 		return
 	}
 	d.lastSaid = text
-	if _, err := fmt.Fprintf(d.out, "%6.1fs  %s\n", time.Since(d.began).Seconds(), text); err != nil && d.unread != nil {
+	if _, err := fmt.Fprintf(d.out, "%6.1fs  %s\n", time.Since(d.began).Seconds(), plain.Message(text)); err != nil && d.unread != nil {
 		d.unread()
 	}
 }
@@ -376,6 +377,6 @@ func (d *demo) showLogs(w io.Writer) {
 			continue
 		}
 		lines := strings.Split(strings.TrimSpace(string(data)), "\n")
-		fmt.Fprintf(w, "--- %s\n%s\n", path, strings.Join(lines[max(0, len(lines)-8):], "\n"))
+		fmt.Fprintf(w, "--- %s\n%s\n", path, plain.Lines(strings.Join(lines[max(0, len(lines)-8):], "\n")))
 	}
 }

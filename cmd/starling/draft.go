@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/halt"
@@ -236,6 +237,6 @@ func waitsForOthers(d *draft, r *review, file, then string) error {
 	if err := d.write(file); err != nil {
 		return err
 	}
-	return problem(api.BadSignature, fmt.Sprintf("there: starling key cosign %s; with that file back here: %s", shellQuote(file), then),
+	return problem(api.BadSignature, fmt.Sprintf("there: starling key cosign %s; with that file back here: %s", human.ShellQuote(file), then),
 		"nothing has changed yet: %s has %s", file, r.lacks())
 }

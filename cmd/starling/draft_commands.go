@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node"
@@ -84,11 +85,11 @@ func (c *cli) cosign(file string) error {
 	return c.answer(out, func() {
 		if out.Lacks != "" {
 			c.say("signed: %s has %s", file, out.Lacks)
-			c.next("there: starling key cosign %s", shellQuote(file))
+			c.next("there: starling key cosign %s", human.ShellQuote(file))
 			return
 		}
 		c.say("%s has all the signatures that it needs", file)
-		c.next("send it back to who made it, or on an operator's laptop: starling key publish %s", shellQuote(file))
+		c.next("send it back to who made it, or on an operator's laptop: starling key publish %s", human.ShellQuote(file))
 	})
 }
 
@@ -147,7 +148,7 @@ func (c *cli) publishDraft(ctx context.Context, file string, stolen bool) error 
 		return outdated(err, a.v.trust)
 	}
 	if lacks := r.lacks(); lacks != "" {
-		return problem(api.BadSignature, "there: starling key cosign "+shellQuote(file), "nothing has changed: %s has %s", file, lacks)
+		return problem(api.BadSignature, "there: starling key cosign "+human.ShellQuote(file), "nothing has changed: %s has %s", file, lacks)
 	}
 	if err := a.confirm(r); err != nil {
 		return err
@@ -242,7 +243,7 @@ func (c *cli) collect(h home, set *trust.Set, file string, rel *manifest.Release
 		return nil, err
 	}
 	if r.lacks() != "" {
-		return nil, waitsForOthers(d, r, path, "starling release sign "+shellQuote(file))
+		return nil, waitsForOthers(d, r, path, "starling release sign "+human.ShellQuote(file))
 	}
 	operator, err := c.openKey(h, operatorRole)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -51,5 +52,5 @@ func (v *view) awaitsCosigners(sealed []byte, file string) error {
 	if err != nil || r.lacks() == "" {
 		return err
 	}
-	return waitsForOthers(d, r, file, "starling key publish "+shellQuote(file))
+	return waitsForOthers(d, r, file, "starling key publish "+human.ShellQuote(file))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -155,7 +156,7 @@ func (r *drillRun) saw(good bool, format string, args ...any) {
 	text := map[bool]string{true: "yes  ", false: "NO   "}[good] + fmt.Sprintf(format, args...)
 	r.record.Seen, r.record.Passed = append(r.record.Seen, text), r.record.Passed && good
 	if !r.c.json {
-		r.c.say("%s", text)
+		r.c.say("%s", plain.Lines(text))
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"encoding/json"
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -75,7 +75,7 @@ func (r *drillRun) loseLeader(ctx context.Context) error {
 	if q.Leader == "" || q.Alive <= q.Need {
 		return problem(api.Refused, "switch more deciding robots on; or add --sim", "the swarm has no robot to spare: %s", q.Text)
 	}
-	fmt.Fprintf(r.c.err, "%s leads. Park it, and take its power away; or there: sudo systemctl stop starlingd\n", q.Leader)
+	plain.Fprintf(r.c.err, "%s leads. Park it, and take its power away; or there: sudo systemctl stop starlingd\n", q.Leader)
 	if _, err := r.until(ctx, time.Time{}, func(_ *node.Status, all []node.NodeView) bool {
 		return slices.ContainsFunc(all, func(n node.NodeView) bool { return n.ID == q.Leader && n.State != "alive" && n.State != "suspect" })
 	}); err != nil {

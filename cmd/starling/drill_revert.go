@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -73,7 +74,7 @@ func (r *drillRun) revert(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 		defer cancel()
 		if left := r.c.sendCommand(ctx, r.v, rollout.Intent{Verb: rollout.VerbRollback, Rollout: started.ID, Reason: "the drill is over"}); left != nil {
-			fmt.Fprintf(r.c.err, "the drill's rollout may still be open (%s): keep %s parked, and type: starling rollback %d\n", problemOf(left).Reason, r.arg, started.ID)
+			plain.Fprintf(r.c.err, "the drill's rollout may still be open (%s): keep %s parked, and type: starling rollback %d\n", problemOf(left).Reason, r.arg, started.ID)
 		}
 	}
 	return err

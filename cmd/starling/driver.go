@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/contract"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -69,7 +70,7 @@ func (c *cli) checkDriver(ctx context.Context, script, release string) (err erro
 	if info, err := os.Stat(script); err != nil {
 		return err
 	} else if info.Mode().IsRegular() && info.Mode()&0o111 == 0 {
-		return problem(api.Usage, "chmod +x "+shellQuote(script), "%s is not executable", script)
+		return problem(api.Usage, "chmod +x "+human.ShellQuote(script), "%s is not executable", script)
 	}
 	dir, err := scratch("starling-driver-")
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	_ "github.com/starling-swarm/starling/cmd/internal/archives" // that bundle reads them
 	"github.com/starling-swarm/starling/gossip/member"
@@ -129,7 +130,7 @@ func startable(v bundle.VariantSpec) error {
 	}
 	path := filepath.Join(v.Path, run)
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Mode()&0o111 == 0 {
-		return problem(api.Usage, "chmod +x "+shellQuote(path), "%s is what robots are to run, and is not executable", path)
+		return problem(api.Usage, "chmod +x "+human.ShellQuote(path), "%s is what robots are to run, and is not executable", path)
 	}
 	return nil
 }

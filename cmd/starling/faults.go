@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -17,7 +18,7 @@ func faultsProblem(e *bundle.FaultsError) *api.Problem {
 	}
 	var images []string
 	for i := range e.Faults {
-		images = append(images, shellQuote(e.Faults[i].Image))
+		images = append(images, human.ShellQuote(e.Faults[i].Image))
 	}
 	return newProblem(api.Failed, "all names, and whether they are mended: starling release check "+strings.Join(slices.Compact(images), " "), "%v", e)
 }

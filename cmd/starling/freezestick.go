@@ -72,7 +72,7 @@ func (c *cli) prepareFreezes(path, reason string) error {
 	s.Freezes = nil
 	return c.answer(s, func() {
 		c.say("%s freezes updates of %s, without a key; make a new one before %s. Nothing is frozen now.", path, swarm, s.Until.Format(time.DateOnly))
-		c.next("when it is needed, on any robot: sudo starling freeze --from %s", shellQuote(path))
+		c.next("when it is needed, on any robot: sudo starling freeze --from %s", human.ShellQuote(path))
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node"
@@ -81,7 +82,7 @@ func (c *cli) sayRelease(r *manifest.Release, t *trust.Set) {
 	c.say("%s %s, counter %d   %s", r.Component, r.Version, r.Counter, r.Digest())
 	rows := [][]string{{"VARIANT", "FOR", "SIZE", "IMAGE", "RUNS"}}
 	for _, v := range r.Variants {
-		match := labelWords(v.Match)
+		match := human.FormatLabels(v.Match)
 		if match == "" {
 			match = "every robot"
 		}
@@ -189,11 +190,11 @@ func (c *cli) showFile(path string) error {
 		}
 		if out.Root == "" {
 			c.say("not signed by an owner")
-			c.next("starling release sign %s", shellQuote(path))
+			c.next("starling release sign %s", human.ShellQuote(path))
 			return
 		}
 		c.say("says it is signed under trust root %s", out.Root)
-		c.next("starling release verify %s --root %s", shellQuote(path), out.Root)
+		c.next("starling release verify %s --root %s", human.ShellQuote(path), out.Root)
 	})
 }
 
@@ -305,7 +306,7 @@ func (c *cli) verified(path string, b *bundle.Bundle, pin *manifest.Digest, d *d
 			c.say("packs that lead to it: %d, of which the operator has signed %d; robots use no others", n, out.Packs)
 		}
 		if out.Root == "" {
-			c.next("starling release sign %s", shellQuote(path))
+			c.next("starling release sign %s", human.ShellQuote(path))
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
@@ -176,7 +177,7 @@ func (c *cli) sayInvite(i *invitation) {
 		say, what, how = c.note, "this line", "LINE"
 	}
 	say("%s lets %d robot(s) into %s until %s", what, i.Uses, i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
-	say("they ask %s, labels: %s", strings.Join(i.Addrs, " or "), orDash(labelWords(i.Labels)))
+	say("they ask %s, labels: %s", strings.Join(i.Addrs, " or "), orDash(human.FormatLabels(i.Labels)))
 	if i.Text != "" {
 		say("→ on the robot: sudo starling join %s --service", how)
 	} else {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -165,7 +166,7 @@ func (c *cli) sayInvites(all []listedInvite) {
 		add(i.Replaces != "", "replaces "+string(i.Replaces))
 		add(i.Role != member.Robot.String(), i.Role)
 		add(i.NoVote, "not deciding")
-		add(len(i.Labels) > 0, labelWords(i.Labels))
+		add(len(i.Labels) > 0, human.FormatLabels(i.Labels))
 		rows = append(rows, []string{i.ID, left, i.Expires.Local().Format("2006-01-02 15:04"), orDash(strings.Join(who, ", ")), orDash(strings.Join(what, ", "))})
 	}
 	c.table(rows)

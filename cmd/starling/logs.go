@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -214,11 +215,11 @@ func (r *logReader) print(page *node.Logs) {
 			continue
 		}
 		if l.Unread != was && l.Unread != "" {
-			fmt.Fprintf(r.c.err, "-- %s: %s\n", l.Name, l.Unread)
+			plain.Fprintf(r.c.err, "-- %s: %s\n", l.Name, l.Unread)
 		}
 		for _, line := range l.Lines {
 			if line.Gap {
-				fmt.Fprintf(r.c.err, "-- %s: %s\n", l.Name, line.Text)
+				plain.Fprintf(r.c.err, "-- %s: %s\n", l.Name, line.Text)
 				continue
 			}
 			text := line.Text
@@ -228,7 +229,7 @@ func (r *logReader) print(page *node.Logs) {
 			if len(page.Logs) > 1 {
 				text = fmt.Sprintf("%-*s | %s", width, l.Name, text)
 			}
-			r.c.say("%s", text)
+			r.c.say("%s", plain.Lines(text)) // keeps tabs
 		}
 	}
 	if r.c.json && news {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -43,7 +44,7 @@ func (c *cli) sayNodes(all *node.Nodes) {
 			runs, phase, said = r.Running.String(), phaseWords(&r), age(r.AgeSeconds)+" ago"
 			break
 		}
-		rows = append(rows, []string{string(w.ID), sight.StateWords(w), sight.RoleWords(w), runs, phase, said, labelWords(w.Labels)})
+		rows = append(rows, []string{string(w.ID), sight.StateWords(w), sight.RoleWords(w), runs, phase, said, human.FormatLabels(w.Labels)})
 		agents = append(agents, agentWords(w))
 	}
 	if slices.ContainsFunc(agents[1:], func(a string) bool { return a != "-" }) {
@@ -126,7 +127,7 @@ func (c *cli) sayNode(w *node.NodeView, x *node.Explanation, links *node.Links) 
 	rows := [][]string{
 		{"node", fmt.Sprintf("%s, member %d, %s", w.ID, w.Index, sight.RoleWords(w))},
 		{"state", fmt.Sprintf("%s since %s, as seen by %s", sight.StateWords(w), age(w.SinceSeconds), x.SeenBy)},
-		{"labels", orDash(labelWords(w.Labels))},
+		{"labels", orDash(human.FormatLabels(w.Labels))},
 	}
 	for _, r := range w.Reports {
 		rows = append(rows, reportRows(&r)...)

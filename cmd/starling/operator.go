@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -85,7 +86,7 @@ func (c *cli) inviteOperator(ctx context.Context, name string, o inviteOptions) 
 	}
 	return c.answer(out, func() {
 		c.say("It lets one laptop in until %s, while the agent here runs. On that of %s:", i.Expires.Local().Format("2006-01-02 15:04"), name)
-		c.say("  starling operator join %s", cmp.Or(out.Text, shellQuote(out.File)))
+		c.say("  starling operator join %s", cmp.Or(out.Text, human.ShellQuote(out.File)))
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -42,7 +43,10 @@ robot: starling rollback --local`,
 			}
 			if until != "" {
 				var err error
-				if p.Until, err = time.Parse(time.DateOnly, until); err != nil || !p.Until.After(time.Now()) {
+				if p.Until, err = human.Date(until, time.Now()); err != nil {
+					return usageError("--until " + err.Error())
+				}
+				if !p.Until.After(time.Now()) {
 					return usageError(fmt.Sprintf("--until %q: want a day to come, such as %s", until, time.Now().AddDate(0, 3, 0).Format(time.DateOnly)))
 				}
 			}

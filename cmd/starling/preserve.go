@@ -121,7 +121,7 @@ func (p *preservation) run(ctx context.Context) (err error) {
 		return err
 	}
 	p.c.tellPreserved(p.file, checked, "")
-	p.c.next("keep a copy elsewhere; to read it: unzip -p %s SUMMARY.txt", shellQuote(p.file))
+	p.c.next("keep a copy elsewhere; to read it: unzip -p %s SUMMARY.txt", human.ShellQuote(p.file))
 	if len(checked.Missing) == 0 {
 		return nil
 	}

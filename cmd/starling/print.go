@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -20,7 +22,7 @@ func (c *cli) printJSON(v any) {
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
-		fmt.Fprintf(c.err, "error: print the answer: %v\n", err)
+		plain.Fprintf(c.err, "error: print the answer: %v\n", err)
 	}
 }
 
@@ -29,7 +31,7 @@ func (c *cli) printLine(v any) {
 	e := json.NewEncoder(c.out)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
-		fmt.Fprintf(c.err, "error: print the answer: %v\n", err)
+		plain.Fprintf(c.err, "error: print the answer: %v\n", err)
 	}
 }
 
@@ -43,20 +45,20 @@ func (c *cli) answer(v any, text func()) error {
 	return nil
 }
 
-// say prints a line of text.
-func (c *cli) say(format string, args ...any) { fmt.Fprintf(c.out, format+"\n", args...) }
+// say prints a line of text. Like next, note and table, it escapes control characters in its arguments.
+func (c *cli) say(format string, args ...any) { plain.Fprintf(c.out, format+"\n", args...) }
 
 // next prints what to do next, for people.
 func (c *cli) next(format string, args ...any) {
 	if !c.quiet && !c.json {
-		fmt.Fprintf(c.out, "→ "+format+"\n", args...)
+		plain.Fprintf(c.out, "→ "+format+"\n", args...)
 	}
 }
 
 // note prints what goes on while a command works, apart from its answer.
 func (c *cli) note(format string, args ...any) {
 	if !c.quiet {
-		fmt.Fprintf(c.err, format+"\n", args...)
+		plain.Fprintf(c.err, format+"\n", args...)
 	}
 }
 
@@ -64,19 +66,24 @@ func (c *cli) note(format string, args ...any) {
 func (c *cli) table(rows [][]string) {
 	w := tabwriter.NewWriter(c.out, 0, 4, 3, ' ', 0)
 	for _, r := range rows {
-		fmt.Fprintln(w, strings.TrimRight(strings.Join(r, "\t"), "\t"))
+		cells := make([]string, len(r))
+		for i, cell := range r {
+			cells[i] = human.Printable(cell)
+		}
+		fmt.Fprintln(w, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
 	}
 	// Writing to memory and then to the terminal: an error shows when the process ends.
 	_ = w.Flush()
 }
 
 // paint colours text on a terminal; the words never depend on it.
-func (c *cli) paint(code, text string) string {
+func (c *cli) paint(code, text string) plain.Safe {
+	text = human.Printable(text)
 	f, ok := c.out.(*os.File)
 	if c.noColor || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" || !ok || !term.IsTerminal(int(f.Fd())) {
-		return text
+		return plain.Safe(text)
 	}
-	return "\x1b[" + code + "m" + text + "\x1b[0m"
+	return plain.Safe("\x1b[" + code + "m" + text + "\x1b[0m")
 }
 
 // The colours in use.
@@ -86,18 +93,7 @@ const (
 	yellow = "33"
 )
 
-// bytesWords is 41.2 MiB for people.
-func bytesWords(n int64) string {
-	for _, u := range []struct {
-		name string
-		size int64
-	}{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}} {
-		if n >= u.size {
-			return fmt.Sprintf("%.1f %s", float64(n)/float64(u.size), u.name)
-		}
-	}
-	return fmt.Sprintf("%d B", n)
-}
+func bytesWords(n int64) string { return human.FormatBytes(n) }
 
 // age is a number of seconds for people: 14s, 3m, 2h, 5d.
 func age(seconds int64) string {
@@ -112,17 +108,7 @@ func age(seconds int64) string {
 	return fmt.Sprintf("%dd", seconds/86400)
 }
 
-// span is a duration for people: no zero units at its end.
-func span(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
-}
+func span(d time.Duration) string { return human.FormatDuration(d) }
 
 // percent is 12.5 % of 125 per mille.
 func percent(permille int) string {
@@ -130,15 +116,6 @@ func percent(permille int) string {
 		return fmt.Sprintf("%d %%", permille/10)
 	}
 	return fmt.Sprintf("%d.%d %%", permille/10, permille%10)
-}
-
-// labelWords is "model=mk1 site=north", sorted by name.
-func labelWords(labels map[string]string) string {
-	var out []string
-	for _, k := range sortedKeys(labels) {
-		out = append(out, k+"="+labels[k])
-	}
-	return strings.Join(out, " ")
 }
 
 // orDash is s, or a dash for nothing.

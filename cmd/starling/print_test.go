@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 func TestWordsForNumbers(t *testing.T) {
@@ -13,7 +15,7 @@ func TestWordsForNumbers(t *testing.T) {
 		{age(0), "0s"}, {age(119), "119s"}, {age(600), "10m"}, {age(7200), "2h"}, {age(5 * 86400), "5d"},
 		{span(0), "0s"}, {span(2 * time.Hour), "2h"}, {span(90 * time.Minute), "1h30m"}, {span(30 * time.Second), "30s"}, {span(10 * time.Minute), "10m"},
 		{percent(50), "5 %"}, {percent(451), "45.1 %"},
-		{labelWords(map[string]string{"site": "north", "model": "mk1"}), "model=mk1 site=north"},
+		{human.FormatLabels(map[string]string{"site": "north", "model": "mk1"}), "model=mk1 site=north"},
 	} {
 		require.Equal(t, c.want, c.got)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
@@ -113,9 +114,9 @@ func (c *cli) end(err error) int {
 		c.printJSON(p)
 		return p.Code.Info().Exit
 	}
-	fmt.Fprintf(c.err, "error: %s\n", p.Reason)
+	fmt.Fprintf(c.err, "error: %s\n", plain.Message(p.Reason))
 	if p.Next != "" {
-		fmt.Fprintf(c.err, "→ %s\n", p.Next)
+		fmt.Fprintf(c.err, "→ %s\n", plain.Message(p.Next))
 	}
 	return p.Code.Info().Exit
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // progressEvery is how often a progress line may change: often enough to be seen to
@@ -39,10 +41,10 @@ func (p *progress) tell(done, total int64) {
 	switch {
 	case p.tty && (now.Sub(p.shown) >= progressEvery || done == total):
 		p.shown = now
-		fmt.Fprintf(p.c.err, "\r%s  %s\x1b[K", p.what, progressWords(done, total, now.Sub(p.began)))
+		fmt.Fprintf(p.c.err, "\r%s  %s\x1b[K", human.Printable(p.what), progressWords(done, total, now.Sub(p.began)))
 	case !p.tty && p.c.verbose && done*10/total > p.tenth:
 		p.tenth = done * 10 / total
-		fmt.Fprintf(p.c.err, "%s  %s\n", p.what, progressWords(done, total, now.Sub(p.began)))
+		fmt.Fprintf(p.c.err, "%s  %s\n", human.Printable(p.what), progressWords(done, total, now.Sub(p.began)))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -27,7 +28,7 @@ func (c *cli) prompt(f *os.File, question string, read func() ([]byte, error)) (
 		return nil, fmt.Errorf("ask at the terminal: %w", err)
 	}
 	defer c.time.pause()()
-	fmt.Fprint(c.err, question)
+	fmt.Fprint(c.err, plain.Lines(question))
 	type answer struct {
 		text []byte
 		err  error

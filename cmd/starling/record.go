@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -61,7 +62,7 @@ its last two seconds. It has no logs and no keys.`,
 			done.Seconds = int64(time.Since(began) / time.Second)
 			return c.answer(done, func() {
 				c.say("recorded %s, %d events", age(done.Seconds), done.Events)
-				c.next("starling ui %s", shellQuote(args[0]))
+				c.next("starling ui %s", human.ShellQuote(args[0]))
 			})
 		},
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node"
@@ -47,7 +48,7 @@ writes FILE.star.draft for starling key cosign; type it again when that is back.
 			}
 			return c.answer(out, func() {
 				c.say("%s %s (%s) is signed; %s", out.Release.Component, out.Release.Version, out.Release.Digest.Short(), out.Text)
-				c.next("starling release import %s", shellQuote(args[0]))
+				c.next("starling release import %s", human.ShellQuote(args[0]))
 			})
 		},
 	}

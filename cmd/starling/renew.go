@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"crypto/ed25519"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node"
@@ -49,6 +51,16 @@ const ownerSoon = 60 * 24 * time.Hour
 
 func (c *cli) renew(ctx context.Context, today string) error {
 	now := time.Now()
+	if today != "" {
+		date, err := human.Date(today, now)
+		if err != nil {
+			return usageError("--today " + err.Error())
+		}
+		if !strings.ContainsAny(today, "0123456789") { // "today" agrees with any clock
+			return usageError("--today confirms this machine's clock: write the date, such as 2027-03-01")
+		}
+		today = date.Format(time.DateOnly)
+	}
 	if today != "" && today != day(now) {
 		return problem(api.Usage, "set the clock first: sudo timedatectl set-ntp true", "--today %s: this machine's clock says %s", today, day(now))
 	}

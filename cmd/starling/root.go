@@ -74,7 +74,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 func typed(args []string) string {
 	words := []string{"starling"}
 	for _, a := range args {
-		words = append(words, shellQuote(a))
+		words = append(words, human.ShellQuote(a))
 	}
 	return strings.Join(words, " ")
 }

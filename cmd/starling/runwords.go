@@ -7,6 +7,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -15,7 +16,7 @@ import (
 func runWords(text string) ([]string, error) {
 	file, err := syntax.NewParser(syntax.Variant(syntax.LangBash)).Parse(strings.NewReader(text), "")
 	if err != nil {
-		return nil, usageError("--run " + shellQuote(text) + ": " + err.Error())
+		return nil, usageError("--run " + human.ShellQuote(text) + ": " + err.Error())
 	}
 	if len(file.Stmts) == 0 {
 		return nil, nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -91,7 +92,7 @@ func unsettled(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning
 		case inRelease && e == nil:
 			w.What, w.Advice = "is not in the release", "put it there, or write the whole path of the robot's own"
 		case inRelease && e.Mode&0o100 == 0:
-			w.What, w.Advice = "is not executable", "chmod +x "+shellQuote(w.Name)
+			w.What, w.Advice = "is not executable", "chmod +x "+human.ShellQuote(w.Name)
 		case !inRelease && e != nil && e.Kind == manifest.File:
 			w.What, w.Advice = "is looked for on the robot's PATH", "for the one in the release write ./"+w.Name
 		default:

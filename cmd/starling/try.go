@@ -136,7 +136,7 @@ func (o *tryOptions) startable(path string) error {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(path, "run")); len(run) == 0 && err != nil {
-		return problem(api.Usage, "--run COMMAND names it; starling release check "+shellQuote(path)+" says more", "%s has no file run, and no command was named", path)
+		return problem(api.Usage, "--run COMMAND names it; starling release check "+human.ShellQuote(path)+" says more", "%s has no file run, and no command was named", path)
 	}
 	return nil
 }

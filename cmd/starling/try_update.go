@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -107,6 +108,6 @@ func (t *trial) lastWords(w io.Writer) {
 			continue
 		}
 		lines := strings.Split(strings.TrimSpace(string(data)), "\n")
-		fmt.Fprintf(w, "--- %s\n%s\n", name, strings.Join(lines[max(0, len(lines)-10):], "\n"))
+		fmt.Fprintf(w, "--- %s\n%s\n", name, plain.Lines(strings.Join(lines[max(0, len(lines)-10):], "\n")))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/cmd/internal/ui"
 	"github.com/starling-swarm/starling/cmd/internal/unlocked"
@@ -221,7 +222,7 @@ func (c *cli) servePage(ctx context.Context, page *ui.Page, status *node.Status,
 func (c *cli) sayPage(doc pageDoc, code string) {
 	c.say("open %s", doc.URL)
 	if doc.PhoneURL != "" {
-		c.say("\n%son a phone in this network, until %s: %s", code, doc.PhoneUntil.Local().Format("15:04"), doc.PhoneURL)
+		c.say("\n%son a phone in this network, until %s: %s", plain.Safe(code), doc.PhoneUntil.Local().Format("15:04"), doc.PhoneURL)
 		if doc.Fingerprint == "" {
 			c.say("It only looks, without logs, and is not encrypted: others in this network may read along.")
 		} else {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/cmd/internal/tree"
 	"github.com/starling-swarm/starling/cmd/internal/ui"
@@ -90,7 +91,7 @@ func (c *cli) followInTree(ctx context.Context, cl *api.Client, id uint64, view 
 		w.print(end.Scene)
 	}
 	for _, line := range end.Notes {
-		c.say("%s", line)
+		c.say("%s", plain.Lines(line))
 	}
 	if err != nil && end.Left {
 		c.say("%s", problemOf(err).Reason) // that is no error

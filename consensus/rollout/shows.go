@@ -2,9 +2,9 @@ package rollout
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
@@ -64,11 +64,5 @@ func inWords(d time.Duration) string {
 	default:
 		d = d.Round(time.Second)
 	}
-	s := d.String()
-	for _, zero := range []string{"m0s", "h0m"} {
-		if strings.HasSuffix(s, zero) {
-			s = s[:len(s)-2]
-		}
-	}
-	return s
+	return human.FormatDuration(d)
 }

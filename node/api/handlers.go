@@ -12,11 +12,11 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -261,12 +261,7 @@ func (s *Server) postLabels(r *http.Request) (any, error) {
 	if err := s.n.SetLabels(r.Context(), id, q.Labels); err != nil {
 		return nil, err
 	}
-	var all []string
-	for k, v := range s.labelsOf(id) {
-		all = append(all, k+"="+v)
-	}
-	slices.Sort(all)
-	text := fmt.Sprintf("%s is labelled %s", id, cmp.Or(strings.Join(all, " "), "with nothing"))
+	text := fmt.Sprintf("%s is labelled %s", id, cmp.Or(human.FormatLabels(s.labelsOf(id)), "with nothing"))
 	for _, k := range slices.Sorted(maps.Keys(q.Labels)) {
 		if q.Labels[k] == "" && was[k] == "" {
 			text += fmt.Sprintf("; it had no label %s to take away", k)

@@ -10,7 +10,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"unicode"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // isJournal reports whether w is systemd's journal (JOURNAL_STREAM in systemd.exec(5)).
@@ -70,7 +71,7 @@ func (j *journal) Handle(ctx context.Context, r slog.Record) error {
 	why := ""
 	r.Attrs(func(a slog.Attr) bool {
 		if cause(a.Key) {
-			why += ": " + strings.Map(plain, strings.ReplaceAll(strings.TrimSpace(a.Value.String()), "\n", "; "))
+			why += ": " + human.Printable(strings.ReplaceAll(strings.TrimSpace(a.Value.String()), "\n", "; "))
 		}
 		return true
 	})
@@ -84,16 +85,8 @@ func (j *journal) Handle(ctx context.Context, r slog.Record) error {
 	if rest != "" {
 		rest = "  " + rest
 	}
-	_, err := fmt.Fprintf(j.to.w, "<%d>%s%s%s\n", priority(r.Level), r.Message, why, rest)
+	_, err := fmt.Fprintf(j.to.w, "<%d>%s%s%s\n", priority(r.Level), human.Printable(r.Message), why, rest)
 	return err
-}
-
-// plain leaves out what a terminal would obey: others have written some of the words.
-func plain(r rune) rune {
-	if unicode.IsControl(r) {
-		return -1
-	}
-	return r
 }
 
 // priority is syslog's number for a level.

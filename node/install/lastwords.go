@@ -11,7 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
+
+	"github.com/starling-swarm/starling/node/internal/text"
 )
 
 const (
@@ -128,20 +129,5 @@ func brief(line string) string {
 	return line
 }
 
-// plain is a line as it may go into reports and onto terminals: valid text without
-// control characters, at most MaxSaid bytes.
-func plain(line string) string {
-	line = strings.Map(func(r rune) rune {
-		switch {
-		case r == '\t':
-			return ' '
-		case !unicode.IsPrint(r):
-			return -1
-		}
-		return r
-	}, strings.ToValidUTF8(line, "?"))
-	for n := MaxSaid; len(line) > MaxSaid; n-- {
-		line = strings.ToValidUTF8(line[:n], "")
-	}
-	return strings.TrimSpace(line)
-}
+// plain returns a printable line of at most MaxSaid bytes, for reports.
+func plain(line string) string { return strings.TrimSpace(text.Plain(line, MaxSaid)) }

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -40,7 +40,7 @@ func (f *File) swarm() (*swarm, error) {
 		})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: the list of members: %s", ErrDamaged, plain.Line(err.Error()))
+		return nil, fmt.Errorf("%w: the list of members: %s", ErrDamaged, human.Printable(err.Error()))
 	}
 	return s, nil
 }

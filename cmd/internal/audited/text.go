@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 const (
@@ -31,7 +31,7 @@ type page struct {
 }
 
 func (p *page) say(format string, args ...any) {
-	p.WriteString(plain.Line(strings.TrimRight(fmt.Sprintf(format, args...), " ")) + "\n")
+	p.WriteString(human.Printable(strings.TrimRight(fmt.Sprintf(format, args...), " ")) + "\n")
 }
 
 func (p *page) row(name, format string, args ...any) {

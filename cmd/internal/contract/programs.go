@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -41,7 +42,7 @@ func (p *programs) write(s update.Slot) (dir string, err error) {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return "", err
 	}
-	quoted := "'" + strings.ReplaceAll(p.dir, "'", `'\''`) + "'"
+	quoted := human.ShellQuote(p.dir)
 	return dir, os.WriteFile(filepath.Join(dir, "run"), fmt.Appendf(nil, program, quoted, s), 0o755)
 }
 

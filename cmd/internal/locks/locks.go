@@ -15,7 +15,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -154,14 +153,9 @@ func atCommit(version, source string) string {
 	return version
 }
 
-// Plain is s on one line, harmless in a terminal, and not too long.
+// Plain returns s as one printable line of at most maxText bytes.
 func Plain(s string) string {
-	s = strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return ' '
-	}, s)
+	s = human.Printable(s)
 	return strings.ToValidUTF8(s[:min(len(s), maxText)], "")
 }
 

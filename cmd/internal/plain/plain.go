@@ -1,32 +1,74 @@
-// Package plain makes text from robots and files harmless in a terminal.
+// Package plain applies human.Printable to the formatted output of commands.
 package plain
 
 import (
-	"strconv"
+	"fmt"
+	"io"
 	"strings"
-	"unicode"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // shortRunes is how much of a text Short keeps.
 const shortRunes = 600
 
-// Line is s as one line that no terminal obeys: what is not to be seen is written as Go would.
-func Line(s string) string {
-	var out strings.Builder
-	for _, r := range s {
-		if unicode.IsGraphic(r) {
-			out.WriteRune(r)
-		} else {
-			out.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
-		}
-	}
-	return out.String()
-}
-
-// Short is the Line of the beginning of s, and says if there was more.
+// Short returns the beginning of s as one printable line, and marks it if there was more.
 func Short(s string) string {
 	if all := []rune(s); len(all) > shortRunes {
-		return Line(string(all[:shortRunes])) + " [cut]"
+		return human.Printable(string(all[:shortRunes])) + " [cut]"
 	}
-	return Line(s)
+	return human.Printable(s)
+}
+
+// Safe is text that is already printable, apart from the program's own colours and line breaks.
+type Safe string
+
+// Lines makes s printable, but keeps its line breaks and tabs.
+func Lines(s string) Safe {
+	var out strings.Builder
+	for {
+		i := strings.IndexAny(s, "\n\t")
+		if i < 0 {
+			return Safe(out.String() + human.Printable(s))
+		}
+		out.WriteString(human.Printable(s[:i]) + s[i:i+1])
+		s = s[i+1:]
+	}
+}
+
+// Message is Lines for an error message. It indents the continuation lines unless they all are,
+// so that a line break in a file name cannot start what looks like another message.
+func Message(s string) Safe {
+	if strings.Count(s, "\n") != strings.Count(s, "\n ") {
+		s = strings.ReplaceAll(strings.TrimRight(s, "\n"), "\n", "\n  ")
+	}
+	return Lines(s)
+}
+
+// Sprintf is fmt.Sprintf that makes each argument one printable line, unless it is Safe.
+func Sprintf(format string, args ...any) Safe {
+	if false {
+		_ = fmt.Sprintf(format, args...) // makes go vet check the callers' formats
+	}
+	wrapped := make([]any, len(args))
+	for i, arg := range args {
+		switch arg.(type) {
+		case Safe, int: // an int may be the width in %*s
+			wrapped[i] = arg
+		default:
+			wrapped[i] = printable{arg}
+		}
+	}
+	return Safe(fmt.Sprintf(string(Lines(format)), wrapped...))
+}
+
+// Fprintf writes the result of Sprintf to w.
+func Fprintf(w io.Writer, format string, args ...any) (int, error) {
+	return io.WriteString(w, string(Sprintf(format, args...)))
+}
+
+type printable struct{ value any }
+
+func (p printable) Format(f fmt.State, verb rune) {
+	fmt.Fprint(f, human.Printable(fmt.Sprintf(fmt.FormatString(f, verb), p.value)))
 }

@@ -1,6 +1,7 @@
 package plain
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -10,11 +11,11 @@ import (
 func TestNoTerminalObeys(t *testing.T) {
 	for text, want := range map[string]string{
 		"it's 3 °C":        "it's 3 °C",
-		"a\nb\r\x1b[2J":    `a\nb\r\x1b[2J`,
+		"a\nb\r\x1b[2J":    `a\nb\x0d\x1b[2J`,
 		"\u009b\u202egood": `\u009b\u202egood`,
-		"\xff":             "\ufffd",
+		"\xff":             `\xff`,
 	} {
-		require.Equal(t, want, Line(text))
+		require.Equal(t, want, string(Sprintf("%v", errors.New(text))))
 		require.Equal(t, want, Short(text))
 	}
 }
@@ -23,5 +24,13 @@ func TestOnlyShortCuts(t *testing.T) {
 	full := strings.Repeat("ü", shortRunes)
 	require.Equal(t, full, Short(full))
 	require.Equal(t, full+" [cut]", Short(full+"x"))
-	require.Equal(t, full+"x", Line(full+"x"))
+	require.Equal(t, full+"x", string(Sprintf("%s", full+"x")))
+}
+
+func TestOnlyTheProgramsOwnLayoutIsKept(t *testing.T) {
+	got := Sprintf("%s %-*s|%.1f\n%s", Safe("\x1b[31m"), 3, "a", 1.26, []string{"b\n"})
+	require.EqualValues(t, "\x1b[31m a  |1.3\n[b\\n]", got)
+	require.EqualValues(t, "a\tb\n\\x1b", Lines("a\tb\n\x1b"))
+	require.EqualValues(t, "open a\n  error: b", Message("open a\nerror: b"))
+	require.EqualValues(t, "a\n    b", Message("a\n    b"))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 )
 
@@ -102,13 +103,11 @@ func (s Style) tame(text string) string {
 		switch {
 		case r == '\n' || r == '\t' || unicode.Is(unicode.Zs, r):
 			out.WriteByte(' ')
-		case size == 1 && (r < ' ' || r > '~'):
-			fmt.Fprintf(&out, `\x%02x`, text[0])
 		case r == '\u200d' || unicode.Is(unicode.Variation_Selector, r) || isSkinTone(r) || accent && accents >= maxAccents:
-		case !unicode.IsPrint(r) || unicode.Is(unicode.Regional_Indicator, r) || s.ASCII && size > 1:
+		case unicode.Is(unicode.Regional_Indicator, r) || s.ASCII && size > 1:
 			fmt.Fprintf(&out, `\u%04x`, r)
 		default:
-			out.WriteRune(r)
+			out.WriteString(human.Printable(text[:size]))
 		}
 		if accents++; !accent {
 			accents = 0

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/internal/alert"
@@ -130,7 +131,7 @@ func silent(v *verdict) {
 	for _, w := range v.members {
 		if id := string(w.ID); !isOn(w) && w.Role != "operator" && !v.goodbyes[id] {
 			v.holds(id, "", v.cfg.SilentFor, alert.Words{
-				Text: id + " has been silent for " + span(v.cfg.SilentFor) + " or more, and said no goodbye", Next: next, Over: id + " is not silent any more",
+				Text: id + " has been silent for " + human.FormatDuration(v.cfg.SilentFor) + " or more, and said no goodbye", Next: next, Over: id + " is not silent any more",
 			})
 		}
 	}
@@ -205,16 +206,4 @@ func trust(v *verdict) {
 		v.cannotTell("", "expires")
 	}
 	v.warned("trust_expires", "", "expires", 0, renewed)
-}
-
-// span is a time without zeros at its end.
-func span(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
 }

@@ -3,10 +3,10 @@ package logs
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 const (
@@ -30,14 +30,10 @@ func Clean(s string) string {
 		switch colour := colourAt(s); {
 		case colour > 0:
 			n = colour
-		case r == '\t' || unicode.IsGraphic(r) && (r != utf8.RuneError || n > 1):
-			out = append(out, s[:n]...)
-		case n == 1:
-			out = fmt.Appendf(out, `\x%02x`, s[0])
-		case r <= 0xffff:
-			out = fmt.Appendf(out, `\u%04x`, r)
+		case r == '\t':
+			out = append(out, '\t')
 		default:
-			out = fmt.Appendf(out, `\U%08x`, r)
+			out = append(out, human.Printable(s[:n])...)
 		}
 		if s = s[n:]; len(out) <= MaxLineBytes-len(cutMark) {
 			fits = len(out)

@@ -15,7 +15,7 @@ func TestClean(t *testing.T) {
 		"\x1b[1;31m[ERROR]\x1b[0m no map\r":   "[ERROR] no map",
 		"\x1b]0;title\a\x1b[2J":               `\x1b]0;title\x07\x1b[2J`,
 		"\x1b[\x1b[0m2J":                      `\x1b[2J`,
-		"failed\rall is well\nsecond\b\x7f":   `failed\x0dall is well\x0asecond\x08\x7f`,
+		"failed\rall is well\nsecond\b\x7f":   `failed\x0dall is well\nsecond\x08\x7f`,
 		"\u009b2J \x9b2J \xff\xc3":            `\u009b2J \x9b2J \xff\xc3`,
 		"a\u202eb\u2066c\u2028d\U000e0041":    `a\u202eb\u2066c\u2028d\U000e0041`,
 		strings.Repeat("x", MaxLineBytes):     strings.Repeat("x", MaxLineBytes),
@@ -40,7 +40,7 @@ func FuzzClean(f *testing.F) {
 func TestAnotherMachinesAnswerIsTidied(t *testing.T) {
 	a := &Answer{Refusal: "\a", Logs: []Log{{Name: "app", Where: "\a", Unread: "\a", Lines: []Line{{Text: "\a\n"}}}}}
 	require.NoError(t, a.Tidy())
-	require.Equal(t, &Answer{Refusal: `\x07`, Logs: []Log{{Name: "app", Where: `\x07`, Unread: `\x07`, Lines: []Line{{Text: `\x07\x0a`}}}}}, a)
+	require.Equal(t, &Answer{Refusal: `\x07`, Logs: []Log{{Name: "app", Where: `\x07`, Unread: `\x07`, Lines: []Line{{Text: `\x07\n`}}}}}, a)
 	for _, bad := range [][]Log{{{Name: "\x1b[2J"}}, {{Name: "app", Cursor: "\u202e"}}, make([]Log, maxLogs+1)} {
 		require.Error(t, (&Answer{Logs: bad}).Tidy())
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // RunDir holds files about services. It can be written whatever the disk does, and a boot empties it.
@@ -47,7 +49,7 @@ func filesOf(unit string) Files {
 func WriteFiles(unit, first string, argv, env []string) (Files, error) {
 	script := first + "exec"
 	for _, word := range argv {
-		script += " '" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		script += " " + human.ShellQuote(word)
 	}
 	f := filesOf(unit)
 	return f, cmp.Or(

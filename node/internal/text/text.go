@@ -3,7 +3,8 @@ package text
 
 import (
 	"strings"
-	"unicode"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // Clip shortens s to at most n bytes, at a rune.
@@ -17,16 +18,7 @@ func Clip(s string, n int) string {
 	return s[:n]
 }
 
-// Plain is s on one line, without control characters, and of at most n bytes.
-func Plain(s string, n int) string {
-	s = strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		if unicode.IsSpace(r) {
-			return ' '
-		}
-		return -1
-	}, strings.ToValidUTF8(s, "?"))
-	return Clip(s, n)
-}
+var lineBreaks = strings.NewReplacer("\n", " ", "\r", " ", "\t", " ")
+
+// Plain joins the lines of s, makes them printable, and clips the result to n bytes.
+func Plain(s string, n int) string { return Clip(human.Printable(lineBreaks.Replace(s)), n) }

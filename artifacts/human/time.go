@@ -1,0 +1,132 @@
+package human
+
+import (
+	"cmp"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+var (
+	unixPattern    = regexp.MustCompile(`^@?(\d{10}(?:\.\d+)?)$`)
+	isoPattern     = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)[Tt_]`)
+	compactPattern = regexp.MustCompile(`^(\d{4})(\d\d)(\d\d)[Tt](\d\d)(\d\d)(\d\d)`)
+	// stampPattern matches the UTC time in the names of the files that Starling writes.
+	stampPattern = regexp.MustCompile(`^(\d{4})(\d\d)(\d\d)-(\d\d)(\d\d)(\d\d)$`)
+	clockPattern = regexp.MustCompile(
+		`(?i)(?:^|[ ,])(?:at )?(\d{1,2}:\d\d(?::\d\d(?:[.,]\d+)?)?)(?: ?([ap]m)\b)?(\D.*|)$`)
+	offsetPattern = regexp.MustCompile(`(?i)^(?:UTC|GMT)?([+-])(0?\d|1[0-4])(?::?([0-5]\d))?$`)
+	abbreviation  = regexp.MustCompile(`^[A-Z]{2,4}T$|^(MSK|WIB|WITA|MES?Z|ChST)$`)
+	spacedOffset  = regexp.MustCompile(`(?i)\b(UTC|GMT) ([+-])`)
+	zoneComment   = regexp.MustCompile(`(\d) \([A-Za-z ]+\)$`) // +0200 (Central European Time)
+)
+
+// Time parses a point in time as people type it, and as Starling, date(1) and common log formats
+// print it. The default zone is that of now. A date without a year is its latest occurrence up to
+// now. Ambiguous input is an error. All errors are of type *Error.
+func Time(s string, now time.Time) (time.Time, error) {
+	text := strings.Join(strings.Fields(strings.Trim(Trim(s), "[]")), " ")
+	if strings.EqualFold(text, "now") {
+		return now, nil
+	}
+	if strings.HasSuffix(strings.ToLower(text), " ago") {
+		d, err := Duration(text[:len(text)-len(" ago")])
+		return now.Add(-d), err
+	}
+	if m := unixPattern.FindStringSubmatch(text); m != nil {
+		d, err := Duration(m[1] + "s")
+		return time.Unix(0, int64(d)).In(now.Location()), err
+	}
+	text = isoPattern.ReplaceAllString(text, "$1 ")
+	text = compactPattern.ReplaceAllString(text, "$1-$2-$3 $4:$5:$6")
+	text = stampPattern.ReplaceAllString(text, "$1-$2-$3 $4:$5:$6 UTC")
+	m := clockPattern.FindStringSubmatch(text)
+	if m == nil {
+		return time.Time{}, &Error{s, "has no time of day", "2026-06-03 14:32"}
+	}
+	layout := "15:04:05"[:2+3*strings.Count(m[1], ":")]
+	if m[2] != "" {
+		layout = "3" + layout[2:] + "PM"
+	}
+	clock, err := time.Parse(layout, m[1]+strings.ToUpper(m[2]))
+	if err != nil {
+		return time.Time{}, &Error{s, "has an invalid time of day", "14:32 or 2:32 pm"}
+	}
+	after, zone, err := cutZone(s, m[3], now)
+	if err != nil {
+		return time.Time{}, err
+	}
+	date, err := parseDate(s, strings.TrimSuffix(text, m[0])+" "+after, now.In(zone), true)
+	if err != nil {
+		return time.Time{}, err
+	}
+	t := time.Date(date.Year(), date.Month(), date.Day(),
+		clock.Hour(), clock.Minute(), clock.Second(), clock.Nanosecond(), zone)
+	advice := "it with the offset, such as " + t.Format("-07:00")
+	if t.Hour() != clock.Hour() || t.Minute() != clock.Minute() {
+		return time.Time{}, &Error{s, "was skipped when clocks were put forward", advice}
+	}
+	for _, shift := range []time.Duration{-time.Hour, time.Hour} {
+		if t.Add(shift).Format(time.DateTime) == t.Format(time.DateTime) {
+			return time.Time{}, &Error{s, "occurred twice because clocks were put back", advice}
+		}
+	}
+	return t, nil
+}
+
+// cutZone removes the time zone from text, the part of s after the time of day. Abbreviations are
+// not unique worldwide, so only the local ones count, unless there is also a numeric offset.
+func cutZone(s, text string, now time.Time) (string, *time.Location, error) {
+	text = zoneComment.ReplaceAllString(spacedOffset.ReplaceAllString(text, "$1$2"), "$1")
+	var offset, named *time.Location
+	var rest, names []string
+	for word := range strings.FieldsSeq(text) {
+		word = strings.Trim(word, "(),")
+		if m := offsetPattern.FindStringSubmatch(word); m != nil {
+			hours, _ := strconv.Atoi(m[1] + m[2]) // the pattern admits only digits
+			minutes, _ := strconv.Atoi(m[1] + "0" + m[3])
+			if offset != nil && offset.String() != offsetZone(hours, minutes).String() {
+				return "", nil, &Error{s, "has two time zones", "only one"}
+			}
+			offset = offsetZone(hours, minutes)
+		} else if zone := namedZone(word, now); zone != nil ||
+			abbreviation.MatchString(word) && word != "OCT" {
+			named, names = zone, append(names, word)
+		} else {
+			rest = append(rest, word)
+		}
+	}
+	switch {
+	case len(names) > 1:
+		return "", nil, &Error{s, "has two time zones", "only one"}
+	case len(names) == 1 && named == nil && offset == nil:
+		return "", nil, &Error{s, "has the zone abbreviation " + names[0] + ", which is not this machine's",
+			"an offset such as +02:00, or a zone such as Europe/Berlin"}
+	}
+	return strings.Join(rest, " "), cmp.Or(offset, named, now.Location()), nil
+}
+
+func offsetZone(hours, minutes int) *time.Location {
+	seconds := hours*3600 + minutes*60
+	return time.FixedZone(time.Time{}.In(time.FixedZone("", seconds)).Format("-0700"), seconds)
+}
+
+// namedZone resolves UTC, a local abbreviation or an IANA name. It returns nil for other words.
+func namedZone(word string, now time.Time) *time.Location {
+	switch strings.ToUpper(word) {
+	case "UTC", "GMT", "Z":
+		return time.UTC
+	}
+	for months := 0; months < 12; months += 3 {
+		if name, offset := now.AddDate(0, -months, 0).Zone(); name == word && name != "" {
+			return time.FixedZone(name, offset)
+		}
+	}
+	if strings.Contains(word, "/") {
+		if zone, err := time.LoadLocation(word); err == nil {
+			return zone
+		}
+	}
+	return nil
+}
