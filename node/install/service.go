@@ -55,6 +55,9 @@ func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error)
 	for _, k := range slices.Sorted(maps.Keys(d.cfg.Service)) {
 		properties = append(properties, k+"="+d.cfg.Service[k])
 	}
+	if command := noSwapCommand(l.settings.Limits, memoryCgroupV1); command != "" {
+		properties = append(properties, "ExecStartPre=-"+command) // as root: see markProperties
+	}
 	args := []string{"--quiet", "--unit=" + name, "--service-type=exec"}
 	for _, p := range append(properties, l.properties()...) {
 		args = append(args, "--property="+p)

@@ -43,5 +43,8 @@ func (d *Unit) limit(ctx context.Context, want manifest.Limits) error {
 		own.CPUPercent = int64(100 * quota / time.Second)
 	}
 	text := "# Kept by starlingd: the limits of the release, or the unit's where those are lower.\n[Service]\n" + strings.Join(limitProperties(want.Narrow(own)), "\n") + "\n"
+	if command := noSwapCommand(want.Narrow(own), memoryCgroupV1); command != "" {
+		text += "ExecStartPre=-+" + command + "\n"
+	}
 	return d.writeUnits(ctx, [][2]string{{name, text}})
 }
