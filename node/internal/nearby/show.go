@@ -2,12 +2,14 @@ package nearby
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"log"
 	"log/slog"
 	"net"
+	"strings"
 
 	"github.com/hashicorp/mdns"
 )
@@ -45,7 +47,7 @@ func serve(name string, n Neighbour) ([]*mdns.Server, error) {
 	var out []*mdns.Server
 	var errs []error
 	for iface, i := range by {
-		zone, err := mdns.NewMDNSService(name, service, domain, name+".local.", int(n.Bulk), ips[iface], n.text())
+		zone, err := newZone(name, n, ips[iface])
 		if err == nil {
 			var s *mdns.Server
 			if s, err = mdns.NewServer(&mdns.Config{Zone: zone, Iface: i, Logger: log.New(io.Discard, "", 0)}); err == nil {
@@ -56,4 +58,20 @@ func serve(name string, n Neighbour) ([]*mdns.Server, error) {
 		errs = append(errs, fmt.Errorf("nearby: answer on %s: %w", iface, err))
 	}
 	return out, errors.Join(errs...)
+}
+
+// maxLabelBytes is the longest DNS label (RFC 1035, 2.3.4).
+const maxLabelBytes = 63
+
+// newZone returns a member's DNS records. An instance name is a single label (RFC 6763, 4.3), so
+// its dots are escaped, and a long name is shortened and ends in a hash. Find ignores the name.
+func newZone(name string, n Neighbour, ips []net.IP) (*mdns.MDNSService, error) {
+	label := name
+	if len(label) > maxLabelBytes {
+		sum := sha256.Sum256([]byte(name))
+		suffix := fmt.Sprintf("-%x", sum[:4])
+		label = label[:maxLabelBytes-len(suffix)] + suffix
+	}
+	label = strings.ReplaceAll(label, ".", `\.`)
+	return mdns.NewMDNSService(label, service, domain, name+"."+domain, int(n.Bulk), ips, n.text())
 }
