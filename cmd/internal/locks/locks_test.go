@@ -78,6 +78,13 @@ func TestForms(t *testing.T) {
 			files: []string{"requirements.txt", "a==1.*\nb~=1.2\n-e git+https://u:secret@example.org/c.git@main#egg=c\nd @ https://example.org/d.zip?token=secret\n./wheels/e_f-1.2-py3-none-any.whl\n"},
 			want:  pins{"a": {"==1.*"}, "b": {"~=1.2"}, "c": {"main"}, "d": {"d.zip"}, "e-f": {"1.2"}}, unpinned: []string{"a", "b", "c", "d"},
 		},
+		"pip freeze under conda": {
+			files: []string{"requirements.txt", "numpy @ file:///builds/numpy_17/work\nPyYAML @ file:///C:/b/pyyaml_16/work\n" +
+				"six @ file:///builds/six-1.16.0-py3-none-any.whl\nlib @ file:///lib.tar.gz#sha256=0123456789abcdef\n" +
+				"-e file:///src/own#egg=own\nown2 @ file:///${PROJECT_ROOT}/own2\nown3 @ ../own3\n"},
+			want:     pins{"numpy": {"local build"}, "pyyaml": {"local build"}, "six": {"1.16.0"}, "lib": {"sha256 0123456789ab"}},
+			unpinned: []string{"numpy", "pyyaml"},
+		},
 		"conda's form":        {files: []string{"requirements.txt", "a==1\n\nnumpy=2.1.0=py312\n"}, fault: "line 3: want a requirement"},
 		"pip list":            {files: []string{"requirements.txt", "numpy 2.1.0\n"}, fault: "line 1: want a requirement"},
 		"include is missing":  {files: []string{"requirements.txt", "-r base.txt"}, fault: "line 1: base.txt: no such file"},

@@ -28,7 +28,14 @@ var (
 	egg         = regexp.MustCompile(`[#&]egg=([A-Za-z0-9._-]+)`)
 	digest      = regexp.MustCompile(`(?:[#&]sha256=|--hash[\s=]+sha256:)([0-9a-f]{12})`)
 	wheel       = regexp.MustCompile(`^([A-Za-z0-9_.]+)-([0-9][^-]*)-.*\.whl$`)
+
+	// absoluteFile excludes file:///${PROJECT_ROOT}/lib, which is relative to the project.
+	absoluteFile = regexp.MustCompile(`^(file:)?/+[^/$.]`)
 )
+
+// localBuild is the version of a package that is named only by the directory it was built in, as
+// pip freeze prints packages that conda has installed.
+const localBuild = "local build"
 
 // pipName is the one spelling of a package's name (PEP 503).
 func pipName(name string) string { return strings.ToLower(separators.ReplaceAllString(name, "-")) }
@@ -88,12 +95,14 @@ func (r *requirements) line(file, line string, constraints bool) error {
 	if m := include.FindStringSubmatch(line); m != nil {
 		return r.include(file, strings.Trim(m[4], `"'`), constraints || m[1]+m[3] == "c")
 	}
+	isEditable := editable.MatchString(line)
 	if line = editable.ReplaceAllString(line, ""); line == "" || line[0] == '-' { // where pip looks, and how
 		return nil
 	}
 	name, version, pinned, err := parseRequirement(line)
 	switch {
 	case err != nil || name == "":
+	case isEditable && version == localBuild: // the project's own source
 	case pinned && constraints:
 		r.constrained[name] = with(r.constrained[name], version)
 	case pinned:
@@ -176,7 +185,13 @@ func located(name, where, line string) (_, version string, pinned bool, err erro
 		return pipName(cmp.Or(name, m[1])), m[2], true, nil
 	}
 	if !remote {
-		return "", "", false, nil
+		if name == "" || !absoluteFile.MatchString(place) {
+			return "", "", false, nil
+		}
+		if m := digest.FindStringSubmatch(line); m != nil {
+			return pipName(name), "sha256 " + m[1], true, nil
+		}
+		return pipName(name), localBuild, false, nil
 	}
 	repository, ref, _ := strings.Cut(place, "@")
 	name = pipName(cmp.Or(name, strings.TrimSuffix(path.Base(repository), ".git")))
