@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -58,9 +59,10 @@ func TestTheFeedOfDiagnostics(t *testing.T) {
 	})}
 	go server.Serve(l) //nolint:errcheck // ends with Close
 	defer server.Close()
-	feed := func(socket string) string {
+	feed := func(socket string, options ...string) string {
 		cmd := exec.CommandContext(t.Context(), "python3", "-B", "examples/diagnostics/feed.py", "--socket", socket,
 			"/scan", "/lost", "drive: Left motor:Temperature", "drive: Left motor:Firmware", "--ros-args", "-r", "__ns:=/r1")
+		cmd.Args = slices.Insert(cmd.Args, 3, options...)
 		cmd.Env = append(os.Environ(), "PYTHONPATH=testdata/ros")
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, string(out))
@@ -76,4 +78,21 @@ func TestTheFeedOfDiagnostics(t *testing.T) {
 		require.Equal(t, map[string]map[string]float64{"values": want}, <-bodies)
 	}
 	require.Contains(t, feed(socket+"-gone"), "Starling does not answer")
+
+	t.Setenv("SECOND_ROBOT", "1")
+	t.Setenv("TOPIC", "/fleet")
+	shared := func(options ...string) (output string, values map[string]float64) {
+		output = feed(socket, append(options, "--diagnostics=/fleet")...)
+		require.Len(t, bodies, 3)
+		_, second, _ := <-bodies, <-bodies, <-bodies
+		return output, second["values"]
+	}
+	output, values := shared("--hardware-id=m*")
+	require.Empty(t, output)
+	require.Subset(t, values, map[string]float64{"diagnostics_level": 1, "drive_left_motor_temperature": 61.5})
+	output, values = shared("--name=r9*")
+	require.Contains(t, output, "no status matches")
+	require.NotContains(t, values, "diagnostics_level")
+	output, _ = shared()
+	require.Contains(t, output, "has several hardware IDs")
 }

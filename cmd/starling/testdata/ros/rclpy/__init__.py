@@ -1,4 +1,5 @@
 """Stands for rclpy: spin plays three rounds of a timer, in a time of its own."""
+import os
 import time
 from diagnostic_msgs.msg import DiagnosticArray, DiagnosticStatus, KeyValue
 
@@ -43,8 +44,12 @@ def spin(node):
     node.wait()
     for _ in range(50):
         node.subscribers["/scan"](b"")
+    publish = node.subscribers[os.environ.get("TOPIC", "/diagnostics")]
     pairs = [KeyValue("Temperature", "61.5 C"), KeyValue("Firmware", "1.2.3"), KeyValue("Current", "4")]
-    node.subscribers["/diagnostics"](DiagnosticArray(None, [DiagnosticStatus(b"\x01", "drive: Left motor", "warm", "m1", pairs)]))
-    node.subscribers["/diagnostics"](DiagnosticArray(None, [DiagnosticStatus(b"\x02", "gps", "no fix", "", [])]))
+    publish(DiagnosticArray(None, [DiagnosticStatus(b"\x01", "drive: Left motor", "warm", "m1", pairs)]))
+    publish(DiagnosticArray(None, [DiagnosticStatus(b"\x02", "gps", "no fix", "", [])]))
+    if "SECOND_ROBOT" in os.environ:
+        hot = [KeyValue("Temperature", "99 C")]
+        publish(DiagnosticArray(None, [DiagnosticStatus(b"\x02", "drive: Left motor", "hot", "r2-m1", hot)]))
     node.wait()
     node.wait()
