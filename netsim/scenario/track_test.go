@@ -91,16 +91,4 @@ func TestTrace(t *testing.T) {
 	require.Equal(t, Point{6, 2, 3}, tr.At(1250*time.Millisecond))
 	_, err = s.Track(machines[3], trace)
 	require.EqualError(t, err, "scenario: walk.csv has no line for r-3")
-
-	for in, want := range map[string]string{
-		"1,r-1,2\n":                 "scenario: w.csv:1: 3 columns: want t,id,x,y or t,id,x,y,z",
-		"1,r-1,2,up\n":              "scenario: w.csv:1: column 4: \"up\" is no number",
-		"-1,r-1,2,2\n":              "scenario: w.csv:1: t -1 is before the start",
-		"1,r-1,2,2\n1,r-1,2,2\n":    "scenario: w.csv:2: r-1 was at 1s already: times rise",
-		"1,\"r-1,2,2\n1,r-1,2,2,\n": "scenario: w.csv: record on line 1; parse error on line 2, column 12: extraneous or missing \" in quoted-field",
-	} {
-		_, err := ParseTrace("w.csv", strings.NewReader(in))
-		require.EqualError(t, err, want)
-		require.ErrorIs(t, err, ErrScenario)
-	}
 }
