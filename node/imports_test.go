@@ -36,7 +36,7 @@ var layers = map[string]int{
 	"node/install/installtest": adapter, "node/join": adapter, "node/halt": adapter, "node/config": adapter, "node/internal/netif": adapter, "node/internal/nearby": adapter, "node/internal/netnstest": adapter, "cmd/internal/machines": leaf, "cmd/internal/badlink": leaf, "cmd/internal/archives": room, "cmd/internal/compose": room, "cmd/internal/contract": room,
 	"node/internal/statedir": room, "node/internal/series": room, "node/internal/electorate": room, "node/internal/images": room, "node/internal/reports": room, "node/internal/verified": room, "node/internal/component": room, "node/internal/freeze": room, "node/internal/agent": room, "cmd/internal/deb": room, "node/internal/text": leaf, "node/internal/procgroup": leaf, "node/internal/systemd": adapter,
 	"cmd/internal/linkemu": leaf, "cmd/internal/linkemu/linkemud": command,
-	"cmd/internal/locks": room, "cmd/internal/phrase": room, "cmd/internal/plain": leaf, "cmd/internal/unlocked": adapter,
+	"cmd/internal/locks": room, "cmd/internal/phrase": room, "cmd/internal/plain": leaf, "cmd/internal/flagrules": leaf, "cmd/internal/unlocked": adapter,
 	"node/evidence": adapter, "node/internal/logs": room, "node/internal/spool": room, "cmd/internal/preserved": composition,
 	"node": composition, "node/api": composition, "node/daemon": composition,
 	"cmd/internal/eta":  machine,

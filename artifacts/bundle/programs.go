@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/executable"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -77,9 +78,9 @@ func (f *Found) Runs(command, platform string) []Warning {
 	}
 	if e.Mode&0o100 == 0 {
 		if f.packed {
-			return fail("is to be run, and is not executable", "chmod +x "+command+", and pack the tree again; some packers for Windows lose it")
+			return fail("is to be run, and is not executable", "chmod +x "+human.ShellQuote(command)+", and pack the tree again; some packers for Windows lose it")
 		}
-		fail("is to be run, and is not executable", "chmod +x "+f.shown(command))
+		fail("is to be run, and is not executable", "chmod +x "+human.ShellQuote(f.shown(command)))
 	}
 	p := f.programs[e.Path]
 	switch {

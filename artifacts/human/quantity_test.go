@@ -14,7 +14,7 @@ func TestDuration(t *testing.T) {
 		"5s ": 5 * time.Second, " 5 s": 5 * time.Second, "5S": 5 * time.Second, "5\u00a0s": 5 * time.Second, "“5s”": 5 * time.Second, "５ｓ": 5 * time.Second,
 		"30min": 30 * time.Minute, "30 Min.": 30 * time.Minute, "2 hours": 2 * time.Hour, "1 hour": time.Hour, "1 h 30 m": 90 * time.Minute, "1 h, 30 min": 90 * time.Minute,
 		"90 secs": 90 * time.Second, "1,5 h": 90 * time.Minute, "2 weeks": 14 * day, "1 day 12 hours": 36 * time.Hour, "250 µs": 250 * time.Microsecond,
-		"1.5d": 36 * time.Hour, "1:30:05": 90*time.Minute + 5*time.Second, "010s": 10 * time.Second,
+		"3 min 5 s": 185 * time.Second, "2 h 5 min": 125 * time.Minute, "1.5d": 36 * time.Hour, "1:30:05": 90*time.Minute + 5*time.Second, "010s": 10 * time.Second,
 		"1.500s": 1500 * time.Millisecond, // Go's own notation, in which a point never parts thousands
 	} {
 		got, err := Duration(text)

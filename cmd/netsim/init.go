@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/join"
@@ -52,7 +53,7 @@ the node has measured them since it started. Nothing in the swarm changes.`,
 			if err := writeNew(out, text); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is written; its first lines say what is guessed\nnext: netsim run %s\n", out, human.ShellQuote(out))
+			_, err = plain.Fprintf(cmd.OutOrStdout(), "%s is written; its first lines say what is guessed\nnext: netsim run %s\n", out, human.ShellQuote(out))
 			return err
 		},
 	}

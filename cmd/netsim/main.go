@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/cmd/internal/flagrules"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -57,6 +58,9 @@ not come; 2 a bad command line or scenario; 1 the simulation did not work; 130 C
 	root.AddCommand(&cobra.Command{Use: "scenario", Short: "How to write a scenario: every key", Long: scenarioHelp})
 	root.AddCommand(&cobra.Command{Use: "promises", Short: "What every run is held against", Long: promisesHelp()})
 	root.AddCommand(initCommand(), runCommand(), sweepCommand(), shrinkCommand(), replayCommand(), rehearseCommand(), besideCommand(), lsCommand(), childCommand())
+	for _, cmd := range root.Commands() {
+		flagrules.Apply(cmd.Flags(), nil, func(warning string) { root.PrintErrln("netsim: warning:", warning) })
+	}
 	root.Args, root.RunE = noArgs, func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 	root.CompletionOptions.DisableDefaultCmd = true
 	return root

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
@@ -184,9 +185,9 @@ func (r *recording) end(news io.Writer, verdict error) error {
 		return errors.Join(verdict, fmt.Errorf("the recording %s is not whole: %w", path, err))
 	}
 	if r.frame == nil {
-		fmt.Fprintf(news, "%s is empty: the run ended before the swarm was founded\n", path)
+		plain.Fprintf(news, "%s is empty: the run ended before the swarm was founded\n", path)
 		return verdict
 	}
-	fmt.Fprintf(news, "to look at this run: starling ui %s\n", human.ShellQuote(path))
+	plain.Fprintf(news, "to look at this run: starling ui %s\n", human.ShellQuote(path))
 	return verdict
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -133,7 +134,7 @@ func (o *rehearseOptions) again() string {
 
 func (o *rehearseOptions) show(out io.Writer, sub *netsim.Subject, reports []*netsim.Report) error {
 	if !o.asJSON {
-		fmt.Fprintf(out, "rehearsal of %s %s → %s, plan %s: %s\n", sub.Plan.Component, orNone(sub.Plan.From.Version), sub.Release.Version,
+		plain.Fprintf(out, "rehearsal of %s %s → %s, plan %s: %s\n", sub.Plan.Component, orNone(sub.Plan.From.Version), sub.Release.Version,
 			sub.Name(), netsim.RehearsalJudges)
 	}
 	return show(out, reports, o.asJSON)
@@ -170,7 +171,7 @@ func (o *rehearseOptions) sign(cmd *cobra.Command, sub *netsim.Subject, key ed25
 	if err := writeFile(o.out, report); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(cmd.ErrOrStderr(), "%s is the simulation result that a rollout of %s (%s) waits for; all runs are in %s.json\nnext: starling report submit %s\n",
+	_, err = plain.Fprintf(cmd.ErrOrStderr(), "%s is the simulation result that a rollout of %s (%s) waits for; all runs are in %s.json\nnext: starling report submit %s\n",
 		o.out, sub.Release.Version, sub.Release.Digest().Short(), o.out, human.ShellQuote(o.out))
 	return err
 }

@@ -2,13 +2,13 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"math"
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/netsim"
@@ -29,7 +29,7 @@ func writeForecast(news io.Writer, path string, sub *netsim.Subject, reports []*
 		}
 	}
 	if len(runs) == 0 {
-		_, err := fmt.Fprintf(news, "%s is not written: the rollout got under way in no run\n", path)
+		_, err := plain.Fprintf(news, "%s is not written: the rollout got under way in no run\n", path)
 		return err
 	}
 	// Rollouts name a plan by what is signed, whoever has signed it.
@@ -40,7 +40,7 @@ func writeForecast(news io.Writer, path string, sub *netsim.Subject, reports []*
 	if err := writeFile(path, append(data, '\n')); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(news, "to hold the rollout against these runs: starling ui --forecast %s\n", human.ShellQuote(path))
+	_, err = plain.Fprintf(news, "to hold the rollout against these runs: starling ui --forecast %s\n", human.ShellQuote(path))
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -185,10 +186,10 @@ func (w *sweep) fails(s source, seed uint64, what string, err error) {
 	f := failedRun{s.label(), seed, what, fmt.Sprintf("netsim run %s --seed %d -v", human.ShellQuote(s.name), seed)}
 	w.failures = append(w.failures, f)
 	w.p.end()
-	fmt.Fprintf(w.out, "%s seed %d: %s\n  replay: %s\n", s.label(), seed, what, f.Replay)
+	plain.Fprintf(w.out, "%s seed %d: %s\n  replay: %s\n", s.label(), seed, plain.Lines(what), f.Replay)
 	if w.save != "" {
 		if err := saveFailure(w.save, s, seed, what, err); err != nil {
-			fmt.Fprintf(w.out, "  not saved: %v\n", err)
+			plain.Fprintf(w.out, "  not saved: %v\n", err)
 		}
 	}
 }

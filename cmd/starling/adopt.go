@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -83,7 +84,7 @@ func (c *cli) adopt(ctx context.Context, unit, component string, undo bool) erro
 		return err
 	}
 	if missing(m.path(serviceFile)) {
-		return problem(api.Usage, "sudo starling join FILE --service --adopt "+unit, "no node runs here as a service: there is no %s", serviceFile)
+		return problem(api.Usage, "sudo starling join FILE --service --adopt "+human.ShellQuote(unit), "no node runs here as a service: there is no %s", serviceFile)
 	}
 	out := &adopted{"starling.adopt/v1", unitName(unit), component, m.path(serviceFile), undo}
 	if undo {
@@ -93,7 +94,7 @@ func (c *cli) adopt(ctx context.Context, unit, component string, undo bool) erro
 		}
 		return c.answer(out, func() {
 			c.say("%s runs its own program again; no release is installed on this robot", out.Unit)
-			c.next("to take it back: starling adopt %s", out.Unit)
+			c.next("to take it back: starling adopt %s", human.ShellQuote(out.Unit))
 		})
 	}
 	var err error
@@ -102,6 +103,6 @@ func (c *cli) adopt(ctx context.Context, unit, component string, undo bool) erro
 	}
 	return c.answer(out, func() {
 		c.say("%s goes on running, and is what this robot goes back to when a release fails", out.Unit)
-		c.next("on the operator's laptop, when all robots have joined: %s; to undo this: starling adopt %s --undo", firstShip, out.Unit)
+		c.next("on the operator's laptop, when all robots have joined: %s; to undo this: starling adopt %s --undo", firstShip, human.ShellQuote(out.Unit))
 	})
 }

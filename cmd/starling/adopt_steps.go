@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/api"
@@ -93,7 +94,7 @@ func (m machine) giveBack(ctx context.Context, unit string) (string, error) {
 			return change(file, `""`, "components", name, "unit")
 		})
 	}
-	return "", problem(api.Refused, "starling adopt "+unit, "%s is not adopted", unit)
+	return "", problem(api.Refused, "starling adopt "+human.ShellQuote(unit), "%s is not adopted", unit)
 }
 
 // removeUnitFiles removes files of ours from systemd's folder, and has systemd read it again.
@@ -240,7 +241,7 @@ func (p *adoptedUnit) reaches(dir string) error {
 			return err
 		}
 		if info.Mode()&0o001 == 0 {
-			return problem(api.Refused, "sudo chmod o+x "+dir+", and type it again", "%s runs as %s, who cannot reach releases: %s is closed to others", p.unit, p.user, dir)
+			return problem(api.Refused, "sudo chmod o+x "+human.ShellQuote(dir)+", and type it again", "%s runs as %s, who cannot reach releases: %s is closed to others", p.unit, p.user, dir)
 		}
 	}
 	return nil
@@ -262,7 +263,7 @@ func (m machine) redirect(ctx context.Context, p *adoptedUnit, current string) e
 		return err
 	}
 	if now.path != filepath.Join(current, "run") {
-		return problem(api.Refused, "take ExecStart out of the later file: systemctl cat "+p.unit, "another file of %s says what it starts, and overrides %s", p.unit, file)
+		return problem(api.Refused, "take ExecStart out of the later file: systemctl cat "+human.ShellQuote(p.unit), "another file of %s says what it starts, and overrides %s", p.unit, file)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -34,7 +35,7 @@ func (m machine) adoptable(ctx context.Context, unit string) (*adoptedUnit, erro
 	case !isService:
 		return nil, problem(api.Usage, "systemctl list-units --type=service", "%s is no service: want the one that runs the program, such as nav.service", unit)
 	case strings.HasSuffix(name, "@"):
-		return nil, problem(api.Usage, "systemctl list-units '"+name+"*'", "%s is a template, which runs nothing itself: name an instance, such as %s1.service", unit, name)
+		return nil, problem(api.Usage, "systemctl list-units "+human.ShellQuote(name+"*"), "%s is a template, which runs nothing itself: name an instance, such as %s1.service", unit, name)
 	case unit == serviceUnit || unit == freezeUnit:
 		return nil, problem(api.Usage, "systemctl list-units --type=service", "%s is Starling's own node: name the service that runs the robot's program", unit)
 	}
@@ -56,7 +57,7 @@ func judge(unit string, p map[string]string) error {
 	case p["LoadState"] == "not-found":
 		return problem(api.Usage, "systemctl list-units --type=service", "there is no %s on this machine", unit)
 	case p["LoadState"] == "masked":
-		return problem(api.Refused, "sudo systemctl unmask "+unit+" && sudo systemctl start "+unit, "%s is masked, so nothing may start it", unit)
+		return problem(api.Refused, "sudo systemctl unmask "+human.ShellQuote(unit)+" && sudo systemctl start "+human.ShellQuote(unit), "%s is masked, so nothing may start it", unit)
 	case p["LoadState"] != "loaded":
 		_, text, _ := strings.Cut(p["LoadError"], " ") // its name on the bus comes first
 		return problem(api.Refused, "systemd-analyze verify "+unit, "systemd cannot read %s: %s", unit, strings.Trim(text, `"`))
@@ -65,9 +66,9 @@ func judge(unit string, p map[string]string) error {
 	case strings.HasPrefix(path, "/run/systemd/"):
 		return problem(api.Refused, "write a unit for its program to "+unitFolder, "%s is made anew at each boot (%s), and would forget that it was adopted", unit, path)
 	case p["RootDirectory"] != "" || p["RootImage"] != "":
-		return problem(api.Refused, "take RootDirectory or RootImage out of the unit: systemctl edit --full "+unit, "%s runs in a root of its own, where it does not see releases", unit)
+		return problem(api.Refused, "take RootDirectory or RootImage out of the unit: systemctl edit --full "+human.ShellQuote(unit), "%s runs in a root of its own, where it does not see releases", unit)
 	case p["ActiveState"] != "active":
-		return problem(api.Refused, "sudo systemctl start "+unit+", and see that it is well", "%s does not run (it is %s), and what runs today is what a robot can go back to", unit, p["ActiveState"])
+		return problem(api.Refused, "sudo systemctl start "+human.ShellQuote(unit)+", and see that it is well", "%s does not run (it is %s), and what runs today is what a robot can go back to", unit, p["ActiveState"])
 	}
 	return nil
 }
@@ -87,7 +88,7 @@ func (m machine) command(ctx context.Context, prog *adoptedUnit) error {
 		return fmt.Errorf("what systemd says of %s: %w", prog.unit, err)
 	}
 	if n := len(answer.Data); n != 1 {
-		return problem(api.Refused, "have it start one program: systemctl edit --full "+prog.unit, "%s has %d ExecStart lines, and a release takes the place of one", prog.unit, n)
+		return problem(api.Refused, "have it start one program: systemctl edit --full "+human.ShellQuote(prog.unit), "%s has %d ExecStart lines, and a release takes the place of one", prog.unit, n)
 	}
 	if len(answer.Data[0]) < 3 {
 		return fmt.Errorf("what systemd says of %s: %s", prog.unit, out)
@@ -98,7 +99,7 @@ func (m machine) command(ctx context.Context, prog *adoptedUnit) error {
 		}
 	}
 	if len(prog.argv) == 0 || prog.argv[0] != prog.path {
-		return problem(api.Refused, "take the @ out of ExecStart: systemctl edit --full "+prog.unit, "%s starts its program under another name", prog.unit)
+		return problem(api.Refused, "take the @ out of ExecStart: systemctl edit --full "+human.ShellQuote(prog.unit), "%s starts its program under another name", prog.unit)
 	}
 	signs := map[string]string{"ignore-failure": "-", "no-env-expand": ":", "privileged": "+", "no-setuid": "!", "ambient": "!!"}
 	for _, f := range flags {

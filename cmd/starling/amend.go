@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -107,7 +108,7 @@ func (a *amending) propose(ctx context.Context) error {
 	if a.stolen {
 		then = " --stolen"
 	}
-	return waitsForOthers(d, r, file, "starling key publish "+file+then)
+	return waitsForOthers(d, r, file, "starling key publish "+human.ShellQuote(file)+then)
 }
 
 // takesOut reports whether a key counts no more that may have signed what the swarm goes by.

@@ -119,7 +119,7 @@ func (c *cli) audit(ctx context.Context, robot, when, file string) error {
 	case errors.Is(err, audited.ErrNoRobot):
 		return problem(api.Usage, "starling node ls", "%s: %v", at.Format("2006-01-02 15:04:05 MST"), err)
 	case errors.Is(err, audited.ErrNotCovered):
-		return problem(api.Refused, "ask on the operator's laptop, with the robots switched on that decided then; a robot's own history: starling preserve "+robot,
+		return problem(api.Refused, "ask on the operator's laptop, with the robots switched on that decided then; a robot's own history: starling preserve "+human.ShellQuote(robot),
 			"%s: %s", at.Format("2006-01-02 15:04:05 MST"), strings.Join(append([]string{err.Error()}, f.Missing...), "; "))
 	case err != nil:
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/phrase"
@@ -198,7 +199,7 @@ func (c *cli) sayBackup(file string, b *backup, m *member.Member) {
 		c.say("The owner's key is not here, and so not in it: keep its own copy.")
 	}
 	c.say("Keep it away from this laptop, and its passphrase away from both.")
-	c.next("on another laptop, when this one is lost: starling restore %s", file)
+	c.next("on another laptop, when this one is lost: starling restore %s", human.ShellQuote(file))
 }
 
 // spareKey is the key of the spare node, the same for every backup of this laptop. It is

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -181,7 +182,7 @@ func (o *buildOptions) form(args []string) (*bundle.Spec, error) {
 		return spec, nil
 	}
 	if len(args) == 1 && len(o.variants) > 0 || len(args)+len(o.variants) == 0 {
-		return nil, problem(api.Usage, "name the directory to ship: starling ship ./build --version "+o.version, "want either one PATH for all robots, or one --variant per kind of robot")
+		return nil, problem(api.Usage, "name the directory to ship: starling ship ./build --version "+human.ShellQuote(o.version), "want either one PATH for all robots, or one --variant per kind of robot")
 	}
 	var err error
 	spec.Variants, err = o.variantSpecs(args)
@@ -231,23 +232,20 @@ func (o *buildOptions) variantSpecs(args []string) (out []bundle.VariantSpec, er
 // parseVariant reads name=PATH,label=value,…
 func (o *buildOptions) parseVariant(text string) (bundle.VariantSpec, error) {
 	bad := usageError(fmt.Sprintf("--variant %q: want NAME=PATH[,LABEL=VALUE…], such as mk1=./arm,model=mk1", text))
-	parts := strings.Split(text, ",")
+	parts := strings.SplitN(text, ",", 2)
 	name, path, ok := strings.Cut(parts[0], "=")
 	if !ok || name == "" || path == "" {
 		return bundle.VariantSpec{}, bad
 	}
-	match, driver := map[string]string{}, o.driver
-	for _, p := range parts[1:] {
-		k, v, ok := strings.Cut(p, "=")
-		if !ok || k == "" || v == "" {
-			return bundle.VariantSpec{}, bad
-		}
-		if k == "driver" {
-			driver = v
-		} else {
-			match[k] = v
-		}
+	match, err := human.Labels(parts[1:]...)
+	if err != nil {
+		return bundle.VariantSpec{}, usageError(fmt.Sprintf("%v; %v", bad, err))
 	}
+	if slices.Contains(slices.Collect(maps.Values(match)), "") {
+		return bundle.VariantSpec{}, bad
+	}
+	driver := cmp.Or(match["driver"], o.driver)
+	delete(match, "driver")
 	return o.variant(name, path, driver, match), nil
 }
 

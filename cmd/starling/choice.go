@@ -26,29 +26,10 @@ type wishes struct {
 
 func (w *wishes) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.Var(once(&w.only), "only", "no other robots take part: those with a label (site=north), or by name (r03,r11); the others keep theirs until a later rollout includes them")
-	f.Var(once(&w.together), "together", "robots that switch at one moment, after all others, when every one of them is ready: site=hall-1, or by name")
+	f.StringVar(&w.only, "only", "", "no other robots take part: those with a label (site=north), or by name (r03,r11); the others keep theirs until a later rollout includes them")
+	f.StringVar(&w.together, "together", "", "robots that switch at one moment, after all others, when every one of them is ready: site=hall-1, or by name")
 	f.BoolVar(&w.replace, "replace", false, "the open rollout of the component ends here, and its canaries get this release first")
 	f.BoolVar(&w.inUse, "watch-in-use", false, "hours of watching count only while a robot works: its update lock is closed, or, without a lock, its program does not say that it charges")
-}
-
-// A onceValue names robots. It is typed once: a second time would forget the first.
-type onceValue struct {
-	to    *string
-	typed bool
-}
-
-func once(to *string) *onceValue { return &onceValue{to: to} }
-
-func (o *onceValue) Type() string   { return "string" }
-func (o *onceValue) String() string { return *cmp.Or(o.to, new(string)) }
-
-func (o *onceValue) Set(text string) error {
-	if o.typed {
-		return fmt.Errorf("%s is typed already, and one list names all robots: r03,r11", *o.to)
-	}
-	*o.to, o.typed = text, true
-	return nil
 }
 
 // agree refuses robots that are to go first, or together, and do not take part, or both.
@@ -69,8 +50,11 @@ func (w *wishes) agree(c *rollout.Choice, r *member.Roster) error {
 
 // robotsCalled are the robots that a flag names.
 func robotsCalled(flag, text string, r *member.Roster) (out member.Set, err error) {
-	who, ok := parseCanaries(text)
-	if !ok {
+	who, err := parseCanaries(text)
+	if err != nil {
+		return nil, usageError(flag + " " + err.Error())
+	}
+	if who.anybody() {
 		return nil, usageError(fmt.Sprintf("%s %q: want a label such as site=north, or robots by name: r03,r11", flag, text))
 	}
 	for _, name := range who.names {
@@ -81,7 +65,7 @@ func robotsCalled(flag, text string, r *member.Roster) (out member.Set, err erro
 		out = out.With(int(m.Index))
 	}
 	for _, m := range r.Robots() {
-		if who.label != "" && m.Labels[who.label] == who.value {
+		if who.matches(m.Labels) {
 			out = out.With(int(m.Index))
 		}
 	}

@@ -119,49 +119,66 @@ func wavesWithRobots(waves []uint16, p *rollout.Preview) []uint16 {
 	return out
 }
 
-// canaries are whom a person wants to go first: all of these robots, or only robots with a label.
+// canaries are whom a person wants to go first: all of these robots, or only robots with all labels.
 // The zero value is anybody.
 type canaries struct {
-	names        []string
-	label, value string
+	names  []string
+	labels map[string]string
 }
 
-// parseCanaries reads "r03,r11" or "site=yard"; ok is false for a share.
-func parseCanaries(text string) (c canaries, ok bool) {
-	if _, err := strconv.ParseFloat(text, 64); err == nil || strings.Contains(text, "%") {
-		return c, false
+// isShare reports whether text is meant as a percentage, even if it lacks the sign.
+func isShare(text string) bool {
+	_, err := strconv.ParseFloat(text, 64) // not human.Number: 1,2 names two robots
+	return err == nil || strings.ContainsAny(text, "%％") && !strings.Contains(text, "=")
+}
+
+// parseCanaries parses "r03,r11" or "site=yard,model=mk1". A share yields the zero value.
+func parseCanaries(text string) (c canaries, err error) {
+	if isShare(text) {
+		return c, nil
 	}
-	if k, v, labelled := strings.Cut(text, "="); labelled {
-		return canaries{label: strings.TrimSpace(k), value: strings.TrimSpace(v)}, true
+	if strings.Contains(text, "=") {
+		c.labels, err = human.Labels(text)
+		return c, err
 	}
-	for _, name := range strings.Split(text, ",") {
+	for _, name := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
 		if name = human.Word(name); name != "" && !slices.Contains(c.names, name) {
 			c.names = append(c.names, name)
 		}
 	}
 	slices.Sort(c.names)
-	return c, len(c.names) > 0
+	return c, nil
+}
+
+// matches reports whether c selects by label, and a robot with these labels has all of them.
+func (c canaries) matches(labels map[string]string) bool {
+	for key, value := range c.labels {
+		if labels[key] != value {
+			return false
+		}
+	}
+	return len(c.labels) > 0
 }
 
 func (c canaries) String() string {
-	if c.label != "" {
-		return c.label + "=" + c.value
+	if len(c.labels) > 0 {
+		return human.FormatLabels(c.labels)
 	}
 	return strings.Join(c.names, ",")
 }
 
 // anybody reports whether it does not matter who goes first.
-func (c canaries) anybody() bool { return c.label == "" && len(c.names) == 0 }
+func (c canaries) anybody() bool { return len(c.labels) == 0 && len(c.names) == 0 }
 
 // suits reports whether these canaries are those.
 func (c canaries) suits(r *member.Roster, set member.Set) bool {
 	names := r.Names(set)
 	slices.Sort(names)
-	if c.label == "" {
+	if len(c.labels) == 0 {
 		return slices.Equal(names, c.names)
 	}
 	for _, i := range set.All() {
-		if r.At(member.Index(i)).Labels[c.label] != c.value {
+		if !c.matches(r.At(member.Index(i)).Labels) {
 			return false
 		}
 	}
@@ -191,7 +208,7 @@ func (c canaries) check(v *view, p *draftPlan, e order.Electorate) error {
 	if v.status.Order.Level < rollout.ChoiceLevel && (deciding > 1 || deciding == 1 && others) { // the lot never draws them
 		return bad("name robots that do not: starling node ls shows who decides", "robots that decide for the swarm go after the others, and one by one")
 	}
-	if c.label != "" && !slices.ContainsFunc(v.roster.Robots(), func(m member.Member) bool { return m.Labels[c.label] == c.value }) {
+	if len(c.labels) > 0 && !slices.ContainsFunc(v.roster.Robots(), func(m member.Member) bool { return c.matches(m.Labels) }) {
 		return bad("the labels in use: "+labelsInUse(v.roster), "no robot has this label")
 	}
 	return nil

@@ -65,8 +65,8 @@ func TestRobotsThatAreOffComeLast(t *testing.T) {
 
 func TestCanariesMayBeNamed(t *testing.T) {
 	named := func(first string, n uint16) (*draftPlan, *view, error) {
-		c, ok := parseCanaries(first)
-		require.True(t, ok)
+		c, invalid := parseCanaries(first)
+		require.NoError(t, invalid)
 		v, p, all := newField(t, c, func(p *rollout.Plan) { p.CanaryPermille, p.CanaryMin = 0, n })
 		return p, v, p.divide(v, all)
 	}
@@ -87,8 +87,9 @@ func TestCanariesMayBeNamed(t *testing.T) {
 		require.ErrorContains(t, err, want, first)
 	}
 	for _, share := range []string{"5%", "5", "", "2.5 %"} {
-		_, ok := parseCanaries(share)
-		require.False(t, ok, share)
+		c, err := parseCanaries(share)
+		require.NoError(t, err)
+		require.True(t, c.anybody(), share)
 	}
 }
 
@@ -109,8 +110,8 @@ func TestWavesAreCountedWithoutHoles(t *testing.T) {
 
 // Canaries of one model show little of another: the plan names those that no canary is like.
 func TestAPlanNamesWhoNoCanaryIsLike(t *testing.T) {
-	c, ok := parseCanaries("r08")
-	require.True(t, ok)
+	c, invalid := parseCanaries("r08")
+	require.NoError(t, invalid)
 	v, p, all := newField(t, c, func(p *rollout.Plan) { p.CanaryPermille, p.CanaryMin = 0, 1 })
 	require.NoError(t, p.divide(v, all))
 	require.Empty(t, p.unlikeCanaries(v.roster))

@@ -41,8 +41,11 @@ starling lock.`,
   starling condition set still=yes --for 30s --json`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			d, err := parseSpan(life)
-			if err != nil || d <= 0 || d > install.MaxLease {
+			d, err := durationFlag("--for", life)
+			if err != nil {
+				return err
+			}
+			if d <= 0 || d > install.MaxLease {
 				return usageError(fmt.Sprintf("--for %q: want a time such as 1m, at most a day", life))
 			}
 			q := node.ConditionsRequest{Words: map[node.Condition]bool{}, Seconds: d.Seconds()}

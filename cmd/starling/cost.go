@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -204,7 +205,7 @@ func (c *cli) sayCost(x *cost, star string) {
 	if d, _ := x.duration(); time.Duration(x.StickSeconds)*time.Second < d {
 		c.say("%s a USB stick is faster: about %s for a person who goes to %d robots with %s", c.paint(yellow, "!"),
 			span(time.Duration(x.StickSeconds)*time.Second), x.Robots, star)
-		c.next("on each robot: starling release import %s; then it copies from there what it would fetch", star)
+		c.next("on each robot: starling release import %s; then it copies from there what it would fetch", human.ShellQuote(star))
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // demoLimit ends a demo that hangs.
@@ -135,7 +137,7 @@ func untilInterrupted(ctx context.Context) (_ context.Context, cancel, release f
 
 // sayHowToGoOn tells what --keep left behind.
 func (d *demo) sayHowToGoOn() {
-	self := d.self
+	self := human.ShellQuote(d.self)
 	if strings.Contains(self, "go-build") { // go run removes what it built
 		self = "go run ./cmd/starling"
 	}
@@ -151,5 +153,5 @@ executable file "run" that keeps running:
 End it with:
 
   %s demo --stop %s
-`, d.dir, demoPassphrase, d.home(), self, self, self, self, d.dir)
+`, d.dir, demoPassphrase, human.ShellQuote(d.home()), self, self, self, self, human.ShellQuote(d.dir))
 }

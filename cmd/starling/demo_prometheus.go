@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -48,7 +49,7 @@ func (d *demo) writePrometheus(ctx context.Context) error {
 		os.WriteFile(file, fmt.Appendf(nil, demoPrometheus, strings.Join(targets, ", ")), 0o600),
 		os.WriteFile(filepath.Join(d.dir, "starling-rules.yml"), []byte(prometheusRules), 0o600))
 	if err == nil {
-		fmt.Fprintf(d.out, "\nHave Prometheus scrape the swarm:\n\n  prometheus --config.file %s --storage.tsdb.path %s --web.listen-address 127.0.0.1:9090\n", file, filepath.Join(d.dir, "prometheus"))
+		fmt.Fprintf(d.out, "\nHave Prometheus scrape the swarm:\n\n  prometheus --config.file %s --storage.tsdb.path %s --web.listen-address 127.0.0.1:9090\n", human.ShellQuote(file), human.ShellQuote(filepath.Join(d.dir, "prometheus")))
 	}
 	return err
 }

@@ -184,7 +184,7 @@ func (c *cli) draftUnfreeze(ctx context.Context, v *view, h home, t halt.Token) 
 		return err
 	}
 	const file = "unfreeze.draft"
-	return waitsForOthers(d, r, file, "starling key publish "+file)
+	return waitsForOthers(d, r, file, "starling key publish "+human.ShellQuote(file))
 }
 
 // haltCounter is that of the newest token which the agent hands on: a stick's is ahead of the clock, and a

@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node"
@@ -75,7 +76,7 @@ imported, other robots fetch them in place of the chunks.`,
 			}
 			return c.answer(x, func() {
 				c.say("%s", x.Text)
-				c.next("carry it, and on a robot: starling release import %s", filepath.Base(out))
+				c.next("carry it, and on a robot: starling release import %s", human.ShellQuote(filepath.Base(out)))
 			})
 		},
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -48,7 +49,7 @@ func labelsInUse(r *member.Roster) string {
 	for _, m := range r.Robots() {
 		for k, val := range m.Labels {
 			if !strings.HasPrefix(k, member.PinLabel("")) {
-				in[k+"="+val] = true
+				in[human.FormatLabels(map[string]string{k: val})] = true
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -45,9 +46,9 @@ func (h home) config() (string, error) {
 
 // unconfigured says how an operator's home gets its configuration back, or else its node.
 func (h home) unconfigured() error {
-	next := "starling restore " + h.path("keys") + " --addr unix:SOCKET, which is that of a robot's agent"
+	next := "starling restore " + human.ShellQuote(h.path("keys")) + " --addr unix:SOCKET, which is that of a robot's agent"
 	if swarm, err := node.SwarmOf(h.path("node")); err == nil {
-		next = fmt.Sprintf(`printf 'swarm: %s\ndir: node\nbase: true\n' >%s; and add its profile: if that was not lan`, swarm, h.path(operatorFile))
+		next = fmt.Sprintf(`printf 'swarm: %s\ndir: node\nbase: true\n' >%s; and add its profile: if that was not lan`, swarm, human.ShellQuote(h.path(operatorFile)))
 	}
 	return problem(api.Usage, next, "%s holds an operator's keys, and %s is gone", h, operatorFile)
 }
@@ -114,7 +115,7 @@ func (c *cli) home() (home, error) {
 		}
 		return "", problem(api.Usage, "starling init NAME, or starling join FILE; or name a directory with --dir", "no swarm in %s", base)
 	}
-	return "", problem(api.Usage, "add --dir "+operated[0], "there are %d swarms in %s: which one?", len(operated), base)
+	return "", problem(api.Usage, "add --dir "+human.ShellQuote(operated[0]), "there are %d swarms in %s: which one?", len(operated), base)
 }
 
 // home is where the service of a robot has its configuration, or else its state.

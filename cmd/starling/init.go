@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -115,7 +116,7 @@ func (c *cli) dirFlag(h home) string {
 	if c.dir == "" {
 		return ""
 	}
-	return " --dir " + string(h)
+	return " --dir " + human.ShellQuote(string(h))
 }
 
 // homeFor is where a new swarm will be.
@@ -144,7 +145,7 @@ func (c *cli) newHome(name string) (home, error) {
 	abs := string(h)
 	if _, err := os.Lstat(abs); err == nil {
 		if half := home(abs); missing(half.path(operatorFile)) && missing(half.path(robotFile)) && !missing(half.path("keys")) {
-			return "", problem(api.Refused, fmt.Sprintf("if these keys are of a swarm: starling restore %s; if nobody uses them: mv %[1]s %[1]s.old, and again: %s", abs, c.typed),
+			return "", problem(api.Refused, fmt.Sprintf("if these keys are of a swarm: starling restore %s; if nobody uses them: mv %[1]s %[1]s.old, and again: %s", human.ShellQuote(abs), c.typed),
 				"%s is there already, and holds keys without a swarm", abs)
 		}
 		return "", problem(api.Refused, "if it is your swarm: starling agent; for another one: --dir", "%s is there already, and might hold a swarm's keys", abs)

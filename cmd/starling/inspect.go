@@ -290,7 +290,7 @@ func (c *cli) verified(path string, b *bundle.Bundle, pin *manifest.Digest, d *d
 			trusted = "signed under trust root " + out.Root + ", which you must know to be yours"
 		}
 	} else if pin != nil {
-		return problem(api.BadSignature, "starling release sign "+path, "%s is whole, but no owner has signed it", path)
+		return problem(api.BadSignature, "starling release sign "+human.ShellQuote(path), "%s is whole, but no owner has signed it", path)
 	}
 	out.Build = buildIn(b)
 	if err := d.metBy(rel.Component, out.Build); err != nil {

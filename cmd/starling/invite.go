@@ -68,30 +68,33 @@ func (o *inviteOptions) carryFlags(cmd *cobra.Command) {
 
 func (o *inviteOptions) request() (node.InviteRequest, error) {
 	q := node.InviteRequest{Labels: map[string]string{}, Uses: o.uses, NoVote: o.noVote, Addresses: o.addrs}
-	life, err := parseSpan(o.expires)
-	if err != nil || life < time.Second {
+	life, err := durationFlag("--expires", o.expires)
+	if err != nil {
+		return q, err
+	}
+	if life < time.Second {
 		return q, usageError(fmt.Sprintf("--expires %q: want a time such as 1h or 7d", o.expires))
 	}
 	q.Seconds = int64(life / time.Second)
 	if o.uses < 1 {
 		return q, usageError(fmt.Sprintf("--uses %d: want 1 or more", o.uses))
 	}
-	for k, v := range map[string]string{"model": o.model, "site": o.site} {
-		if v != "" {
-			q.Labels[k] = v
-		}
-	}
 	if o.role == "base" {
 		q.Role = "base"
-	} else if o.role != "" {
-		q.Labels["role"] = o.role
 	}
-	for _, l := range o.labels {
-		k, v, ok := strings.Cut(l, "=")
-		if !ok || k == "" || v == "" {
-			return q, usageError(fmt.Sprintf("--label %q: want KEY=VALUE", l))
+	var lists []string
+	for _, l := range []string{"model=" + o.model, "site=" + o.site, "role=" + o.role} {
+		if _, value, _ := strings.Cut(l, "="); value != "" && l != "role=base" {
+			lists = append(lists, l)
 		}
-		q.Labels[k] = v
+	}
+	if q.Labels, err = human.Labels(append(lists, o.labels...)...); err != nil {
+		return q, usageError("--label " + err.Error())
+	}
+	for _, key := range sortedKeys(q.Labels) {
+		if q.Labels[key] == "" {
+			return q, usageError(fmt.Sprintf("--label %q: want KEY=VALUE", key+"="))
+		}
 	}
 	return q, nil
 }
@@ -171,7 +174,7 @@ type invitation struct {
 
 // sayInvite prints the line of text alone on standard output, so that it can be piped.
 func (c *cli) sayInvite(i *invitation) {
-	say, what, how := c.say, i.File, i.File
+	say, what, how := c.say, i.File, human.ShellQuote(i.File)
 	if i.Text != "" {
 		c.say("%s", i.Text)
 		say, what, how = c.note, "this line", "LINE"

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -89,7 +90,7 @@ func (o *joinOptions) check() error {
 	case o.run && o.service:
 		return usageError("--run keeps the node in this terminal, --service gives it to systemd: want one of them")
 	case o.adopt != "" && !o.service:
-		return problem(api.Usage, "sudo starling join FILE --service --adopt "+o.adopt, "--adopt is about the node that --service sets up")
+		return problem(api.Usage, "sudo starling join FILE --service --adopt "+human.ShellQuote(o.adopt), "--adopt is about the node that --service sets up")
 	case o.group != "" && !o.service:
 		return problem(api.Usage, "write api_group: "+o.group+" in the node's configuration", "--group is about the node that --service sets up")
 	}

@@ -161,7 +161,7 @@ func (c *cli) join(ctx context.Context, args []string, o joinOptions) error {
 	return c.answer(out, func() {
 		c.say("%s is member %d of swarm %s", out.Node, out.Index, out.Swarm)
 		c.say("configuration  %s", out.Config)
-		c.next("starling agent --config %s", out.Config)
+		c.next("starling agent --config %s", human.ShellQuote(out.Config))
 	})
 }
 
@@ -214,7 +214,7 @@ func sameSwarm(swarm, dir string, i *join.Invite) error {
 	if swarm == i.Swarm {
 		return nil
 	}
-	return problem(api.Refused, "to leave it for good, stop the node and move its state away: mv "+dir+" "+dir+"."+swarm+"; then join again",
+	return problem(api.Refused, "to leave it for good, stop the node and move its state away: mv "+human.ShellQuote(dir)+" "+human.ShellQuote(dir+"."+swarm)+"; then join again",
 		"this robot belongs to swarm %s (%s), and the invite is for %s", swarm, dir, i.Swarm)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -85,7 +86,7 @@ func (a *amending) ownKey(role, of string) (envelope.Key, error) {
 	case a.people.counts(here) && (of == "" || of == a.people.name(here)):
 		return here, nil
 	case a.people.counts(here):
-		return here, problem(api.Refused, fmt.Sprintf("on that person's laptop; or here: starling key rm %s %s", role, of), "the key here is that of %s, not of %s", a.people.name(here), of)
+		return here, problem(api.Refused, fmt.Sprintf("on that person's laptop; or here: starling key rm %s %s", role, human.ShellQuote(of)), "the key here is that of %s, not of %s", a.people.name(here), of)
 	case named:
 		return lost, nil
 	}
@@ -148,7 +149,7 @@ func (c *cli) newRoleKey(role string) error {
 	}
 	return c.answer(madeKey{"starling.key/v1", role, path, key}, func() {
 		c.say("%s does not count yet. Send this line to an owner, by a way that shows it is yours:", path)
-		c.say("  starling key add %s %s %s", role, name, keyText(key))
+		c.say("  starling key add %s %s %s", role, human.ShellQuote(name), keyText(key))
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -51,8 +52,11 @@ func (c *cli) lockAction(action, short string) *cobra.Command {
   starling lock %[1]s --component app`, action),
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, err := parseSpan(life)
-			if err != nil || d <= 0 {
+			d, err := durationFlag("--for", life)
+			if err != nil {
+				return err
+			}
+			if d <= 0 {
 				return usageError(fmt.Sprintf("--for %q: want a time such as 10m, at most a day", life))
 			}
 			q.Seconds = d.Seconds()
@@ -96,7 +100,7 @@ func (c *cli) updateLock(ctx context.Context, component string, q *node.GateRequ
 	return c.answer(g, func() {
 		c.sayLock(g)
 		if q != nil && q.Action == "release" && len(g.Leases) > 0 {
-			c.next("%s holds it too, not only %s; if they agree: sudo starling lock release --owner %[1]s", g.Leases[0].Owner, q.Owner)
+			c.next("%s holds it too, not only %s; if they agree: sudo starling lock release --owner %s", g.Leases[0].Owner, q.Owner, human.ShellQuote(g.Leases[0].Owner))
 		}
 	})
 }

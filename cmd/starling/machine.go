@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -50,7 +51,7 @@ func (m machine) mayChange(again string) error {
 	}
 	for _, dir := range []string{filepath.Dir(serviceFile), unitFolder} {
 		if err := writable(m.path(dir)); errors.Is(err, syscall.EROFS) {
-			return problem(api.Refused, "sudo mount -o remount,rw "+mountOf(m.path(dir))+" && sudo "+again, "%s is on a disk that is read-only", dir)
+			return problem(api.Refused, "sudo mount -o remount,rw "+human.ShellQuote(mountOf(m.path(dir)))+" && sudo "+again, "%s is on a disk that is read-only", dir)
 		} else if err != nil {
 			return fmt.Errorf("write to %s: %w", dir, err)
 		}

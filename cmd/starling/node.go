@@ -179,13 +179,9 @@ func (c *cli) nodeLabel() *cobra.Command {
   starling node label r07 model=mk2 --json`,
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			labels := map[string]string{}
-			for _, l := range args[1:] {
-				k, v, ok := strings.Cut(l, "=")
-				if !ok || k == "" {
-					return usageError(fmt.Sprintf("label %q: want KEY=VALUE, or KEY= to take it away", l))
-				}
-				labels[k] = v
+			labels, err := human.Labels(args[1:]...)
+			if err != nil {
+				return usageError(err.Error())
 			}
 			return ask(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*api.Outcome, error) {
 				return cl.SetLabels(ctx, member.ID(args[0]), labels)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -83,9 +84,9 @@ your code, and ship with it: starling ship PATH --version V --plan FILE.yaml.`,
 			return c.answer(p.view(v), func() {
 				c.sayPlan(v, p)
 				if out != "" {
-					c.next("starling rollout start --plan %s", out)
+					c.next("starling rollout start --plan %s", human.ShellQuote(out))
 				} else {
-					c.next("starling rollout start %s, with the same flags", args[0])
+					c.next("starling rollout start %s, with the same flags", human.ShellQuote(args[0]))
 				}
 			})
 		},

@@ -128,6 +128,6 @@ func (c *cli) writePlanFile(k *planFlags, path string) error {
 	if err := writeFile(path, []byte(k.planText()), 0o644); err != nil {
 		return err
 	}
-	c.note("%s has these flags: starling ship PATH --version V --plan %s", path, path)
+	c.note("%s has these flags: starling ship PATH --version V --plan %s", path, human.ShellQuote(path))
 	return nil
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"crypto/rand"
 	"fmt"
 	"time"
@@ -87,9 +86,11 @@ func (k *planFlags) flags(cmd *cobra.Command) {
 // plan is the plan that the flags ask for, without what it is for.
 func (k *planFlags) plan(now time.Time) (*rollout.Plan, error) {
 	p := rollout.DefaultPlan()
-	if err := cmp.Or(k.sortWatch(), k.fromFile(k.file), k.sortWatch()); err != nil { // what is typed, then the file's
+	k.sortWatch() // of the command line
+	if err := k.fromFile(k.file); err != nil {
 		return nil, err
 	}
+	k.sortWatch() // of the file
 	r := &reader{err: k.preset(), lines: k.lines}
 	if f := k.cmd.Flags(); k.together != "" { // images come before, and a hall is seldom ready at once
 		if !f.Changed("prefetch") {
@@ -100,7 +101,9 @@ func (k *planFlags) plan(now time.Time) (*rollout.Plan, error) {
 		}
 	}
 	p.Component = k.component
-	if first, ok := parseCanaries(k.canary); !ok {
+	if first, err := parseCanaries(k.canary); err != nil {
+		r.unclear("--canary", err, "")
+	} else if first.anybody() {
 		p.CanaryPermille, p.CanaryMin = r.permille("--canary", k.canary), k.canaryMin
 	} else if k.first = first; len(first.names) > 0 {
 		p.CanaryPermille, p.CanaryMin = 0, uint16(len(first.names))
@@ -131,7 +134,7 @@ func (k *planFlags) plan(now time.Time) (*rollout.Plan, error) {
 	p.CanaryGate.OnFail, p.WaveGate.OnFail = choose(r, "--on-canary-fail", k.onCanaryFail, fail), choose(r, "--on-wave-fail", k.onWaveFail, fail)
 	r.holdAfter(&p, k.holdAfter)
 	for _, f := range k.floors {
-		p.Floors = append(p.Floors, r.floor(f))
+		p.Floors = append(p.Floors, r.floors(f)...)
 	}
 	p.Limit(r.transfer(k.maxRate, k.onlyWhen))
 	p.Watch(r.metrics(k.metrics))

@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/starling-swarm/starling/cmd/internal/flagrules"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -19,7 +20,8 @@ import (
 type watchFlag struct {
 	time    *string
 	metrics []string
-	timed   bool // a time was among what it was told
+	timed   bool         // a time was among what it was told
+	warn    func(string) // reports a replaced time; may be nil
 }
 
 func (w *watchFlag) String() string { return *w.time }
@@ -37,22 +39,26 @@ func (w *watchFlag) Set(text string) error {
 		}
 	}
 	if rest != nil {
-		*w.time, w.timed = strings.Join(rest, ","), true
+		later := strings.Join(rest, ",")
+		if w.timed && w.warn != nil && later != *w.time {
+			w.warn(flagrules.Replaced("watch", *w.time, later))
+		}
+		*w.time, w.timed = later, true
 	}
 	return nil
 }
 
 // sortWatch hands the metrics that --watch was told to --metrics. If it was told nothing else, its time
 // is still for a file or a preset to say.
-func (k *planFlags) sortWatch() error {
+func (k *planFlags) sortWatch() {
 	f, w := k.cmd.Flags(), &k.watched
 	if len(w.metrics) == 0 {
-		return nil
+		return
 	}
 	f.Lookup("watch").Changed = w.timed
-	all := strings.Trim(k.metrics+","+strings.Join(w.metrics, ","), ",")
+	k.metrics = strings.Trim(k.metrics+","+strings.Join(w.metrics, ","), ",")
 	w.metrics = nil
-	return f.Set("metrics", all)
+	f.Lookup("metrics").Changed = true
 }
 
 // metrics reads what a plan watches.

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
@@ -21,6 +22,7 @@ import (
 func parsePlan(t *testing.T, args ...string) (*rollout.Plan, error) {
 	cmd, k := &cobra.Command{}, &planFlags{}
 	k.flags(cmd)
+	applyFlagRules(cmd, func(warning string) { t.Log(warning) })
 	if err := cmd.ParseFlags(args); err != nil {
 		return nil, err
 	}
@@ -144,7 +146,7 @@ func TestNonsenseKnobs(t *testing.T) {
 
 func TestParseSpan(t *testing.T) {
 	for text, want := range map[string]time.Duration{"0s": 0, "90s": 90 * time.Second, "14d": 14 * 24 * time.Hour, "1d12h": 36 * time.Hour} {
-		got, err := parseSpan(text)
+		got, err := human.Duration(text)
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 	}
@@ -157,12 +159,12 @@ func FuzzKnobs(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string) {
 		r := &reader{}
 		require.LessOrEqual(t, r.permille("--canary", s), uint16(1000))
-		_ = r.floor(s)
+		_ = r.floors(s)
 		_ = r.transfer(s, s)
 		var p rollout.Plan
 		r.batch(&p, s)
 		require.LessOrEqual(t, p.BatchPermille, uint16(1000))
-		if d, err := parseSpan(s); err == nil && d >= 0 && d < math.MaxUint32*time.Second {
+		if d, err := human.Duration(s); err == nil && d >= 0 && d < math.MaxUint32*time.Second {
 			r = &reader{}
 			_ = r.seconds("--soak", s)
 			require.NoError(t, r.err, s)

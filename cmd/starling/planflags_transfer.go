@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -48,11 +49,10 @@ func (r *reader) transfer(maxRate, onlyWhen string) (t rollout.Transfer) {
 
 // rate reads "200KiB/s", which is text or a part of it; "/s" may be left out.
 func (r *reader) rate(text, part string) int64 {
-	size, by, _ := strings.Cut(part, "/")
-	n, err := human.Bytes(size)
-	if err != nil {
+	n, err := human.Rate(part)
+	if err = cmp.Or(err, human.MissingUnit(part, rollout.MinRateBytesPerSec)); err != nil {
 		r.unclear("--max-rate", err, rateWant)
-	} else if by = human.Word(by); n < rollout.MinRateBytesPerSec || by != "" && by != "s" && by != "sec" && by != "second" {
+	} else if n < rollout.MinRateBytesPerSec {
 		r.bad("--max-rate", text, rateWant)
 		return 0
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -41,7 +42,7 @@ func (r *reader) complain(flag, text string) {
 }
 
 func (r *reader) seconds(flag, text string) uint32 {
-	d, err := parseSpan(text)
+	d, err := human.Duration(text)
 	if err != nil {
 		r.unclear(flag, err, "")
 		return 0
@@ -64,14 +65,13 @@ func (r *reader) robotHours(text string) uint32 {
 
 // permille reads "5%" or "2.5 %".
 func (r *reader) permille(flag, text string) uint16 {
-	number, err := human.Percent(text)
+	v, err := human.Percentage(text)
 	if err != nil {
 		r.unclear(flag, err, "")
 		return 0
 	}
-	v, err := strconv.ParseFloat(number, 64)
 	tenths := math.Round(v * 10)
-	if err != nil || !(v >= 0 && v <= 100) || math.Abs(tenths-v*10) > 1e-9 {
+	if v < 0 || v > 100 || math.Abs(tenths-v*10) > 1e-9 {
 		r.bad(flag, text, "a share of 0% to 100%, to a tenth")
 		return 0
 	}
@@ -96,7 +96,7 @@ func (r *reader) waves(text string) (out []uint16) {
 
 // batch reads a share or a number.
 func (r *reader) batch(p *rollout.Plan, text string) {
-	if strings.Contains(text, "%") {
+	if strings.Contains(human.Trim(text), "%") {
 		p.BatchPermille = r.permille("--batch", text)
 		return
 	}
@@ -108,15 +108,24 @@ func (r *reader) batch(p *rollout.Plan, text string) {
 	p.BatchPermille, p.BatchMax = 0, uint16(n)
 }
 
-func (r *reader) floor(text string) rollout.Floor {
-	rest, n, ok := cutLast(human.Trim(text), ":")
-	k, v, ok2 := strings.Cut(rest, "=")
-	low, err := strconv.ParseUint(strings.TrimSpace(n), 10, 16)
-	if !ok || !ok2 || err != nil {
-		r.bad("--floor", text, "LABEL=VALUE:N, such as role=fire:2")
-		return rollout.Floor{}
+// floorEnd matches the count that ends one floor of a comma-separated list.
+var floorEnd = regexp.MustCompile(`(:\s*\d+)\s*,`)
+
+// floors parses "role=fire:2" or "role=fire:2,site=yard:1".
+func (r *reader) floors(text string) (out []rollout.Floor) {
+	for floor := range strings.SplitSeq(floorEnd.ReplaceAllString(human.Trim(text), "$1\n"), "\n") {
+		label, count, _ := cutLast(floor, ":")
+		least, badCount := strconv.ParseUint(strings.TrimSpace(count), 10, 16)
+		labels, err := human.Labels(label)
+		if badCount != nil || err != nil || len(labels) != 1 {
+			r.bad("--floor", text, "LABEL=VALUE:N, such as role=fire:2, with one label for each count; put a value with a comma in double quotes")
+			return nil
+		}
+		for key, value := range labels {
+			out = append(out, rollout.Floor{Label: key, Value: value, MinAvailable: uint16(least)})
+		}
 	}
-	return rollout.Floor{Label: strings.TrimSpace(k), Value: strings.TrimSpace(v), MinAvailable: uint16(low)}
+	return out
 }
 
 func (r *reader) holdAfter(p *rollout.Plan, stage string) {
@@ -139,8 +148,14 @@ func choose[T any](r *reader, flag, text string, from map[string]T) T {
 	return v
 }
 
-// parseSpan reads a time as people type it.
-func parseSpan(s string) (time.Duration, error) { return human.Duration(s) }
+// durationFlag parses the value of a flag. The caller checks the range.
+func durationFlag(flag, text string) (time.Duration, error) {
+	d, err := human.Duration(text)
+	if err != nil {
+		return 0, usageError(flag + " " + err.Error())
+	}
+	return d, nil
+}
 
 func cutLast(s, sep string) (before, after string, found bool) {
 	if i := strings.LastIndex(s, sep); i >= 0 {

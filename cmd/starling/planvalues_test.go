@@ -34,7 +34,7 @@ func TestPlansAsPeopleTypeThem(t *testing.T) {
 		"--hold-after=canary":     {"--hold-after=Canary"},
 		"--only-when=still":       {"--only-when=Still "},
 		"--max-rate=up=200kB/s":   {"--max-rate=Up=200 KB / s", "--max-rate=up = 200KB/sec"},
-		"--max-rate=1MB/s":        {"--max-rate=1 MB", "--max-rate=1000kB/s"},
+		"--max-rate=1MB/s":        {"--max-rate=1 MB", "--max-rate=8Mbit/s", "--max-rate=1.0 MB/s", "--max-rate=1000kB/s"},
 		"--on-operator-lost=hold": {"--on-operator-lost=HOLD"},
 	} {
 		want := plan(clean)
@@ -47,7 +47,10 @@ func TestPlansAsPeopleTypeThem(t *testing.T) {
 		"--watch=1:30":          `may be minutes or hours: want 1m30s or 1h30m`,
 		"--canary=5":            `--canary "5" has no %: want a share such as 5%`,
 		"--waves=2,5%,100%":     `want a % behind each share, and a point within one: 2%,5% or 2.5%`,
-		"--max-rate=2Mbit/s":    `may count bits: want a rate such as 200KiB/s`,
+		"--max-rate=200":        `only 200 bytes`,
+		"--floor=a=b,c=d:2":     `one label for each count`,
+		"--canary=site=a,b":     `may be one label or several`,
+		"--max-rate=2Mb/s":      `may count bits: want a rate such as 200KiB/s`,
 		"--max-rate=200KiB/min": `want a rate such as 200KiB/s`,
 	} {
 		_, err := parsePlan(t, flag)

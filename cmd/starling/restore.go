@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -308,7 +309,7 @@ func (c *cli) keysAndHome(args []string) (keys, h home, err error) {
 		}
 		if keys = home(dir); !missing(keys.path("operator.key")) {
 			if filepath.Base(dir) != "keys" {
-				return "", "", problem(api.Usage, "mv "+dir+" "+filepath.Join(filepath.Dir(dir), "keys"), "a copy of the keys must lie in a folder named keys")
+				return "", "", problem(api.Usage, "mv "+human.ShellQuote(dir)+" "+human.ShellQuote(filepath.Join(filepath.Dir(dir), "keys")), "a copy of the keys must lie in a folder named keys")
 			}
 			keys = home(filepath.Dir(dir))
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
@@ -285,7 +286,7 @@ func (v *view) before(ctx context.Context, to string, none error) (*node.Rollout
 		return nil, none
 	}
 	if len(v.status.Components) > 1 && !strings.Contains(to, "/") {
-		return nil, problem(api.Usage, "starling rollback --to COMPONENT/"+to, "robots have several components, and no last rollout says which is meant")
+		return nil, problem(api.Usage, "starling rollback --to COMPONENT/"+human.ShellQuote(to), "robots have several components, and no last rollout says which is meant")
 	}
 	return &node.RolloutView{ID: all.Started, Component: v.status.Components[0].Name, Status: "reverted", Final: true}, nil
 }

@@ -32,9 +32,10 @@ type cli struct {
 	timeout    time.Duration
 	passphrase string // file that holds it
 
-	machine machine // what join --service and adopt change
-	args    []string
-	typed   string // the command line, for messages
+	machine  machine // what join --service and adopt change
+	args     []string
+	typed    string   // the command line, for messages
+	replaced []string // warnings about repeated flags
 
 	began  bool             // the arguments were understood and a command runs
 	secret []byte           // the passphrase, once somebody gave it
@@ -123,6 +124,9 @@ The way in:
 		c.versionCommand(), exitCodesCommand(), systemFilesCommand(),
 	)
 	eachCommand(root, c.completeNames)
+	eachCommand(root, func(cmd *cobra.Command) {
+		applyFlagRules(cmd, func(warning string) { c.replaced = append(c.replaced, warning) })
+	})
 	root.SetHelpCommand(helpCommand(root))
 	return root
 }
@@ -133,6 +137,9 @@ func (c *cli) before(cmd *cobra.Command, _ []string) error {
 		return fmt.Errorf("--timeout %s: want a time above zero", c.timeout)
 	}
 	c.began = true
+	for _, warning := range c.replaced {
+		c.note("warning: %s", warning)
+	}
 	limit := c.timeout
 	if limit == 0 && cmd.Annotations["endless"] == "" {
 		limit = callTime

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -97,7 +98,7 @@ func (c *cli) saySetUp(out *joined, unit string) {
 		c.next("on the operator's laptop, when all robots have joined: %s", firstShip)
 	case len(out.Waits) > 0:
 		c.say("%s runs here: nothing is installed beside it before you say what drives this robot", strings.Join(out.Waits, ", "))
-		c.next("starling adopt %s; if no service drives this robot: sudo %s --adopt %s", out.Waits[0], c.typed, noUnit)
+		c.next("starling adopt %s; if no service drives this robot: sudo %s --adopt %s", human.ShellQuote(out.Waits[0]), c.typed, noUnit)
 	default:
 		c.next("what you ship on the operator's laptop runs here; how it fares: starling status")
 	}
@@ -138,7 +139,7 @@ func (c *cli) serviceConfig(i *join.Invite, o joinOptions) (*config.Config, erro
 // allowGroup writes a group into a configuration.
 func allowGroup(text []byte, group string) ([]byte, error) {
 	if _, err := user.LookupGroup(group); err != nil {
-		return nil, problem(api.Usage, "sudo groupadd --system "+group+", and type it again", "no group %s on this machine", group)
+		return nil, problem(api.Usage, "sudo groupadd --system "+human.ShellQuote(group)+", and type it again", "no group %s on this machine", group)
 	}
 	return config.Set(text, config.Word(group), "api_group")
 }
@@ -230,7 +231,7 @@ func (m machine) start(ctx context.Context) error {
 	for _, unit := range []string{serviceUnit, freezeUnit} {
 		for _, args := range [][]string{{"daemon-reload"}, {"enable", "--quiet", unit}, {"restart", unit}} {
 			if _, err := m.systemctl(ctx, args...); err != nil {
-				return problem(api.Failed, "journalctl -u "+unit+" -n 20", "%v", err)
+				return problem(api.Failed, "journalctl -u "+human.ShellQuote(unit)+" -n 20", "%v", err)
 			}
 		}
 	}

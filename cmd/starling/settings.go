@@ -72,7 +72,7 @@ func unsettled(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning
 	if v.Settings == nil {
 		for _, name := range settingsNames {
 			if found.File(name) != nil && bundle.IsArchive(v.Path) {
-				odd = append(odd, bundle.Warning{Name: v.Path + ":" + name, What: "is not read in an archive", Advice: "name a copy of it: --settings " + name, Fails: true})
+				odd = append(odd, bundle.Warning{Name: v.Path + ":" + name, What: "is not read in an archive", Advice: "name a copy of it: --settings " + human.ShellQuote(name), Fails: true})
 			}
 		}
 		return odd, nil

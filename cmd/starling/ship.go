@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -248,7 +249,7 @@ func (c *cli) signAndImport(ctx context.Context, file string) error {
 	}
 	c.note("signed; %s", out.Text)
 	if !out.Published {
-		return problem(api.NoQuorum, "when enough deciding robots are on: starling release import "+file+", then starling rollout start "+out.Release.Version,
+		return problem(api.NoQuorum, "when enough deciding robots are on: starling release import "+human.ShellQuote(file)+", then starling rollout start "+out.Release.Version,
 			"the release is signed, but the swarm does not have it yet: %s", out.Text)
 	}
 	return c.importFile(ctx, file)

@@ -65,12 +65,11 @@ Nothing is left behind, and no swarm of yours is touched.`,
 
 // link is what the flags make of the links between robots.
 func (o *tryOptions) link() (badlink.Link, error) {
-	text, err := human.Percent(o.loss)
+	percent, err := human.Percentage(o.loss)
 	if err != nil {
 		return badlink.Link{}, usageError("--loss " + err.Error())
 	}
-	percent, err := strconv.ParseFloat(text, 64)
-	if err != nil || percent < 0 || percent > 50 || o.delay < 0 || o.delay > 10*time.Second {
+	if percent < 0 || percent > 50 || o.delay < 0 || o.delay > 10*time.Second {
 		return badlink.Link{}, usageError(fmt.Sprintf("--delay %s --loss %s: want up to 10s, and 0%% to 50%%", o.delay, o.loss))
 	}
 	return badlink.Link{Delay: o.delay, Loss: percent / 100}, nil

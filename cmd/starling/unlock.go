@@ -52,8 +52,11 @@ may run on robots, stays locked unless you add --owner.`,
 }
 
 func (c *cli) unlock(ctx context.Context, life string, owner bool) error {
-	d, err := parseSpan(life)
-	if err != nil || d < time.Second || d > unlocked.MaxTime {
+	d, err := durationFlag("--for", life)
+	if err != nil {
+		return err
+	}
+	if d < time.Second || d > unlocked.MaxTime {
 		return usageError(fmt.Sprintf("--for %q: want a time such as 10m or 8h, up to %s", life, span(unlocked.MaxTime)))
 	}
 	h, err := c.home()

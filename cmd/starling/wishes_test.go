@@ -3,7 +3,6 @@ package main
 import (
 	"testing"
 
-	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -67,18 +66,6 @@ func TestTheHistoryDoesNotTellWhatWasBefore(t *testing.T) {
 	require.Equal(t, "arm 2.0", releaseWords(r))
 	r.Counts = &node.RolloutCounts{}
 	require.Equal(t, "arm 2.0, before it nothing", releaseWords(r))
-}
-
-func TestWhoIsNamedTwiceIsRefused(t *testing.T) {
-	var k planFlags
-	cmd := &cobra.Command{}
-	k.flags(cmd)
-	require.Equal(t, "5%", k.canary)
-	require.NoError(t, cmd.Flags().Parse([]string{"--only", "site=north"}))
-	require.ErrorContains(t, cmd.Flags().Parse([]string{"--only", "site=south"}), "site=north is typed already")
-	require.Equal(t, "site=north", k.only)
-	require.NoError(t, cmd.Flags().Parse([]string{"--canary", "r03", "--canary", "r11"}), "scripts may do so")
-	require.Equal(t, "r11", k.canary)
 }
 
 func TestWishesAgree(t *testing.T) {

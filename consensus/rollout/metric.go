@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 const (
@@ -61,10 +62,10 @@ func ParseWatch(text string) (Watch, error) {
 	if err := CheckMetricName(w.Name); err != nil || !limited {
 		return w, err
 	}
-	number, isShare := strings.CutSuffix(strings.TrimSpace(limit), "%")
-	percent, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	percent, err := human.Percentage(limit)
+	signed := percent < 0 || strings.HasPrefix(human.Trim(limit), "+")
 	permille := math.Round(10 * percent)
-	if err != nil || !isShare || (number[0] != '+' && number[0] != '-') || !(permille > -1000 && permille <= maxLimitPermille) || permille == 0 {
+	if err != nil || !signed || !(permille > -1000 && permille <= maxLimitPermille) || permille == 0 {
 		return w, fmt.Errorf("%s: want %s=+10%% if it may rise by 10 %%, or %[2]s=-10%% if it may fall by as much", text, w.Name)
 	}
 	w.LimitPermille = int16(permille)

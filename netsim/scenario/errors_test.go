@@ -33,7 +33,7 @@ var wrong = []struct{ name, line, want string }{
 	{"voters", `world: {voters: {count: ^9}}`, `9 is out of bounds: want 1 to 7`},
 	{"idle link", `world: {links: [^{from: cart-1, to: all}]}`, `this link changes nothing: set latency, jitter, rate, queue, loss or mtu`},
 	{"link of truth", `world: {links: [^{from: leader, to: all, loss: 1%}]}`, `a link lies between the same machines all the time: pick by name, kind or label, not "leader"`},
-	{"rate", `world: {links: [{from: cart-1, to: all, rate: ^2MB}]}`, `"2MB" is no rate: write 2Mbit/s, 250kbit/s or 96bit/s`},
+	{"rate", `world: {links: [{from: cart-1, to: all, rate: ^2000}]}`, `"2000" is no rate: write 2Mbit/s, 250kbit/s or 200KiB/s`},
 	{"operators", `operators: ^[]`, `0 operators: want 1 or 2`},
 	{"operator's name", `operators: [{name: ^leader}]`, `"leader" means something else in a pick: choose another name`},
 	{"two of a name", "operators: [{name: cart-2}]", `4:16: two machines are called "cart-2"`},

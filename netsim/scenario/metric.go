@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // maxMetrics bounds the metrics of a scenario, and maxWatched those of a plan.
@@ -35,7 +37,6 @@ type Change struct {
 
 var (
 	metricName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
-	watchLimit = regexp.MustCompile(`^(\+\d{1,3}|-\d{1,2})(\.\d)?%$`)
 )
 
 func (c *checker) metrics() {
@@ -70,7 +71,10 @@ func (c *checker) watched(path string, all []string) {
 	for i, text := range all {
 		name, limit, limited := strings.Cut(text, "=")
 		c.measured(fmt.Sprintf("%s[%d]", path, i), name)
-		if limited && !watchLimit.MatchString(limit) {
+		percent, err := human.Percentage(limit)
+		rises := strings.HasPrefix(human.Trim(limit), "+") && percent >= 0.1 && percent < 1000
+		falls := percent >= -99.9 && percent <= -0.1
+		if limited && (err != nil || !rises && !falls) {
 			c.fail(fmt.Sprintf("%s[%d]", path, i), "want %s=+10%% if it may rise by 10 %%, or %[1]s=-10%% if it may fall by as much", name)
 		}
 	}

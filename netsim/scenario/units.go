@@ -12,12 +12,6 @@ import (
 // Bytes is a size: "8MiB", "500kB", "512B" or a plain number of bytes.
 type Bytes int64
 
-// byteUnits are what MarshalText writes.
-var byteUnits = []struct {
-	suffix string
-	n      int64
-}{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}}
-
 // UnmarshalText reads a size.
 func (b *Bytes) UnmarshalText(text []byte) error {
 	n, err := human.Bytes(string(text))
@@ -29,12 +23,7 @@ func (b *Bytes) UnmarshalText(text []byte) error {
 
 // MarshalText writes b in the largest binary unit that keeps it whole.
 func (b Bytes) MarshalText() ([]byte, error) {
-	for _, u := range byteUnits {
-		if b > 0 && int64(b)%u.n == 0 {
-			return fmt.Appendf(nil, "%d%s", int64(b)/u.n, u.suffix), nil
-		}
-	}
-	return fmt.Appendf(nil, "%dB", int64(b)), nil
+	return []byte(human.FormatBytesExact(int64(b))), nil
 }
 
 // Rate is a speed of a link in bits per second: "2Mbit/s", "250kbit/s", "96bit/s".
@@ -47,15 +36,11 @@ var rateUnits = []struct {
 
 // UnmarshalText reads a rate.
 func (r *Rate) UnmarshalText(text []byte) error {
-	typed := strings.ReplaceAll(human.Word(string(text)), " ", "")
-	for _, u := range rateUnits {
-		s, ok := strings.CutSuffix(typed, strings.ToLower(u.suffix))
-		if n, err := strconv.ParseInt(s, 10, 64); ok && err == nil && n >= 0 && n <= math.MaxInt64/u.n {
-			*r = Rate(n * u.n)
-			return nil
-		}
+	n, err := human.BitRate(string(text))
+	if err == nil {
+		*r = Rate(n)
 	}
-	return fmt.Errorf("%q is no rate: write 2Mbit/s, 250kbit/s or 96bit/s", text)
+	return err
 }
 
 // MarshalText writes r in the largest unit that keeps it whole.
@@ -93,17 +78,12 @@ func (s Share) Check() error {
 
 // UnmarshalText reads a share of 0% to 100%.
 func (s *Share) UnmarshalText(text []byte) error {
-	bad := fmt.Errorf("%q is no share: write 5%% or 0.25%%, at most 100%%", text)
-	number, err := human.Percent(string(text))
-	whole, decimals, point := strings.Cut(number, ".")
-	if err != nil || len(whole) > 3 || len(decimals) > 4 || (point && decimals == "") {
-		return bad
+	percent, err := human.Percentage(string(text))
+	millionths := math.Round(percent * float64(Percent))
+	if err != nil || percent < 0 || percent > 100 || millionths/float64(Percent) != percent {
+		return fmt.Errorf("%q is no share: write 5%% or 0.25%%, at most 100%%", text)
 	}
-	v, err := strconv.ParseUint(whole+decimals+strings.Repeat("0", 4-len(decimals)), 10, 31)
-	if err != nil || whole == "" || Share(v) > Whole {
-		return bad
-	}
-	*s = Share(v)
+	*s = Share(millionths)
 	return nil
 }
 

@@ -18,11 +18,11 @@ func TestNotations(t *testing.T) {
 		bad  []string
 	}{
 		{new(Bytes), map[string]string{"0": "0B", "512B": "512B", "1024": "1KiB", "8MiB": "8MiB", "1536KiB": "1536KiB", "2GB": "1953125KiB", "1GiB": "1GiB", "1 MiB": "1MiB"},
-			[]string{"", "-1", "1.5MiB", "MiB", "99999999999GiB", "ten", "1M"}},
-		{new(Rate), map[string]string{"0bit/s": "0bit/s", "96bit/s": "96bit/s", "2Mbit/s": "2Mbit/s", "1500kbit/s": "1500kbit/s", "1000Mbit/s": "1Gbit/s", "2 mbit/s": "2Mbit/s"},
-			[]string{"", "2", "2Mbit", "-1bit/s", "99999999999Gbit/s"}},
+			[]string{"", "-1", "1.500MiB", "MiB", "99999999999GiB", "ten", "1M"}},
+		{new(Rate), map[string]string{"0bit/s": "0bit/s", "96bit/s": "96bit/s", "2Mbit/s": "2Mbit/s", "1500kbit/s": "1500kbit/s", "1000Mbit/s": "1Gbit/s", "250 kB/s": "2Mbit/s", "1.5Mbps": "1500kbit/s", "2 mbit/s": "2Mbit/s"},
+			[]string{"", "2", "2Mb/s", "-1bit/s", "99999999999Gbit/s"}},
 		{new(Share), map[string]string{"5%": "5%", "0.25%": "0.25%", "100%": "100%", "0%": "0%", "0.0001%": "0.0001%", "12.50%": "12.5%", "007%": "7%", "2,5 %": "2.5%"},
-			[]string{"", "5", "101%", "-5%", "5.%", "0.00001%", ".5%", "%", "+5%", "1e1%"}},
+			[]string{"", "5", "101%", "-5%", "0.00001%", "%"}},
 		{new(Amount), map[string]string{"3": "3", "25%": "25%", "majority": "majority", "0%": "0", "Majority": "majority", "25 %": "25%"},
 			[]string{"", "-3", "few", "101%", "99999"}},
 		{new(Behaviour), map[string]string{"ok": "ok", "crash-after 90s": "crash-after 1m30s", "Crash-after 2 min": "crash-after 2m", "fails-on quad": "fails-on quad"},

@@ -378,3 +378,16 @@ func (s *Server) postPublish(r *http.Request) (any, error) {
 	}
 	return &Outcome{Schema: DoneSchema, Published: true, Text: "it is published"}, nil
 }
+
+// boolParameter parses an optional query parameter.
+func boolParameter(r *http.Request, name string) (bool, error) {
+	text := r.FormValue(name)
+	if is, ok := human.Bool(text); ok || text == "" {
+		return is, nil
+	}
+	is, err := strconv.ParseBool(text) // 1 and 0
+	if err != nil {
+		return false, fmt.Errorf("%w: %s=%s: want true or false", node.ErrRequest, name, text)
+	}
+	return is, nil
+}

@@ -18,9 +18,9 @@ type measured struct {
 }
 
 func (s *Server) getMetrics(r *http.Request) (any, error) {
-	day, err := strconv.ParseBool(r.FormValue("day"))
-	if err != nil && r.FormValue("day") != "" {
-		return nil, fmt.Errorf("%w: day=%s: want true or false", node.ErrRequest, r.FormValue("day"))
+	day, err := boolParameter(r, "day")
+	if err != nil {
+		return nil, err
 	}
 	return s.n.Metrics(r.Context(), member.ID(r.FormValue("node")), day)
 }

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -29,7 +30,7 @@ func Share(path, group string) error {
 	}
 	g, err := user.LookupGroup(group)
 	if err != nil {
-		return fmt.Errorf("%w: %w; make it with: sudo groupadd %s", ErrGroup, err, group)
+		return fmt.Errorf("%w: %w; make it with: sudo groupadd %s", ErrGroup, err, human.ShellQuote(group))
 	}
 	gid, err := strconv.Atoi(g.Gid)
 	if err != nil {

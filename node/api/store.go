@@ -29,7 +29,12 @@ type collectRequest struct {
 // to it: not unless asked, for a client from before cannot read such a file. If it
 // breaks off, fewer bytes come than were promised, and the connection ends.
 func (s *Server) getBundle(w http.ResponseWriter, r *http.Request) {
-	e, err := s.n.Export(r.Context(), r.PathValue("component"), r.PathValue("version"), r.URL.Query().Get("packs") == "true")
+	packs, err := boolParameter(r, "packs")
+	if err != nil {
+		s.fail(w, err)
+		return
+	}
+	e, err := s.n.Export(r.Context(), r.PathValue("component"), r.PathValue("version"), packs)
 	if err != nil {
 		s.fail(w, err)
 		return

@@ -14,6 +14,8 @@ import (
 	"syscall"
 
 	machine "github.com/starling-swarm/starling/node/update"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // hopeless says why a probe can never succeed, with the key that is to blame, and what must change
@@ -104,7 +106,7 @@ func (p *Probe) noProgram(c *Component) string {
 	case info.IsDir():
 		return name + " is a folder: name the program in it"
 	case info.Mode()&0o111 == 0:
-		return "nobody may run " + name + ": chmod +x " + name
+		return "nobody may run " + name + ": chmod +x " + human.ShellQuote(name)
 	}
 	return ""
 }

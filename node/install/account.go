@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -24,7 +25,7 @@ func accountOf(s manifest.Settings) (a account, err error) {
 	if a.user = s.User; a.user != "" {
 		u, err := lookupUser(s.User)
 		if err != nil {
-			return account{}, refuse("no user "+s.User+" here: sudo useradd --system "+s.User, ErrUnable, ErrLater)
+			return account{}, refuse("no user "+s.User+" here: sudo useradd --system "+human.ShellQuote(s.User), ErrUnable, ErrLater)
 		}
 		a.uid, _ = idOf(u.Uid)
 		a.gid, _ = idOf(u.Gid)
@@ -39,7 +40,7 @@ func accountOf(s manifest.Settings) (a account, err error) {
 		if !is {
 			g, err := user.LookupGroup(name)
 			if err != nil {
-				return account{}, refuse("no group "+name+" here: sudo groupadd --system "+name, ErrUnable, ErrLater)
+				return account{}, refuse("no group "+name+" here: sudo groupadd --system "+human.ShellQuote(name), ErrUnable, ErrLater)
 			}
 			gid, _ = idOf(g.Gid)
 		}

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -133,7 +134,7 @@ func (d *Unit) Capabilities() Capabilities {
 }
 
 // Output is the command that shows the program's output.
-func (d *Unit) Output() string { return "journalctl -u " + d.cfg.Unit }
+func (d *Unit) Output() string { return "journalctl -u " + human.ShellQuote(d.cfg.Unit) }
 
 // Find reads the links and asks systemd.
 func (d *Unit) Find(ctx context.Context) (Found, error) {
@@ -176,7 +177,7 @@ func (d *Unit) mayRun(ctx context.Context) {
 }
 
 // byHand says what has happened, and what a person does about it.
-func (d *Unit) byHand() string { return ByHand + ": systemctl start " + d.cfg.Unit }
+func (d *Unit) byHand() string { return ByHand + ": systemctl start " + human.ShellQuote(d.cfg.Unit) }
 
 // Install gives Python sources the times that their bytecode knows. An image lies in its slot as
 // it is run.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/internal/systemd"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -224,7 +225,7 @@ func (d *Unit) tell(ctx context.Context, epoch uint64, news turnOrExit) bool {
 	switch {
 	case news.exit != nil:
 		exits, exit = d.exited, *news.exit
-		exit.Slot, exit.Log = slot, "journalctl -u "+d.cfg.Unit
+		exit.Slot, exit.Log = slot, "journalctl -u "+human.ShellQuote(d.cfg.Unit)
 	case news.turn != nil:
 		turns, turn = d.turns, *news.turn
 		turn.Slot = slot

@@ -44,7 +44,7 @@ func (s *Sheet) Text() string {
 	p.say("%s of swarm %s at %s", s.Robot.ID, s.Swarm, s.At.Format("Mon 2 January 2006 15:04:05 MST (UTC-07:00)"))
 	labels := []string{"key " + s.Robot.Key.Short()}
 	for _, k := range slices.Sorted(maps.Keys(s.Robot.Labels)) {
-		labels = append(labels, k+"="+s.Robot.Labels[k])
+		labels = append(labels, human.FormatLabels(map[string]string{k: s.Robot.Labels[k]}))
 	}
 	p.row("robot", "%s", strings.Join(labels, ", "))
 	var agree []string

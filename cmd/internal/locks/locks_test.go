@@ -118,7 +118,7 @@ func TestCompare(t *testing.T) {
 func TestRecordOfAStranger(t *testing.T) {
 	r, err := Decode([]byte(`{"format":1,"files":[{"path":"a\u001b[2J","packages":{"b\n":["\u009b1"]}}]}`))
 	require.NoError(t, err)
-	require.Equal(t, []File{{Path: "a [2J", Packages: pins{"b ": {" 1"}}}}, r.Files)
+	require.Equal(t, []File{{Path: `a\x1b[2J`, Packages: pins{`b\n`: {`\u009b1`}}}}, r.Files)
 	_, err = Decode([]byte(`{"format":2,"files":7}`))
 	require.ErrorContains(t, err, "update starling")
 	_, err = Decode([]byte(`{}`))

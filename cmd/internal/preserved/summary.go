@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node"
@@ -113,7 +114,7 @@ func (s *summary) ran() {
 			}
 		}
 		for _, k := range slices.Sorted(maps.Keys(status.Self.Labels)) {
-			s.say("label %s=%s", k, status.Self.Labels[k])
+			s.say("label %s", human.FormatLabels(map[string]string{k: status.Self.Labels[k]}))
 		}
 		for _, c := range status.Here {
 			s.say("%s: runs %s, in phase %s; the last that proved good is %s; %d crashes, %d failed probes", c.Name, s.name(c.Running), c.Phase, s.name(c.Committed), c.Crashes, c.Failures)

@@ -9,6 +9,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -51,7 +52,13 @@ type acted struct {
 
 func (a *action) pending() bool { return a != nil && a.step != finished }
 
-func (a *action) command() string { return "starling " + strings.Join(a.args, " ") }
+func (a *action) command() string {
+	line := "starling"
+	for _, arg := range a.args {
+		line += " " + human.ShellQuote(arg)
+	}
+	return line
+}
 
 // asking is the action whose question has the keys, or nil. A halt goes first.
 func (m *model) asking() *action {

@@ -164,14 +164,8 @@ func (s Style) bar(permille, width int) string {
 	return s.paint(cyan, s.draw(strings.Repeat("█", full))) + s.paint(faint, s.draw(strings.Repeat("░", width-full))) + fmt.Sprintf(" %3d %%", permille/10)
 }
 
-// countdown is 1:12 or 19:59:03.
-func countdown(d time.Duration) string {
-	n := int64((d + time.Second - 1) / time.Second)
-	if n >= 3600 {
-		return fmt.Sprintf("%d:%02d:%02d", n/3600, n/60%60, n%60)
-	}
-	return fmt.Sprintf("%d:%02d", n/60, n%60)
-}
+// countdown rounds d up to seconds. It shows units, because 1:12 may be minutes or hours.
+func countdown(d time.Duration) string { return (d + time.Second - 1).Truncate(time.Second).String() }
 
 // age is 14s, 3m, 2h or 5d.
 func age(d time.Duration) string {

@@ -92,7 +92,7 @@ func TestDisk(t *testing.T) {
 		})
 		s.warn(node.Warning{Code: "disk_refuses", Text: "r02 says that " + reports.DiskRefuses})
 		s.start(config.Alerts{})
-		s.within(minute, "begun: the disk of r01 is 96 % full; r02: its disk takes nothing: read-only [2Jfile system")
+		s.within(minute, "begun: the disk of r01 is 96 % full; r02: its disk takes nothing: read-only \\x1b[2Jfile system")
 		require.Equal(t, []string{"r02"}, s.Alerts().Older)
 		s.measure("r01", "disk_percent", 91)
 		s.change(func() { s.nodes[2].Reports = nil }) // as after a start

@@ -169,7 +169,7 @@ func TestWebhook(t *testing.T) {
 	}))
 	defer server.Close()
 	for path, want := range map[string]string{
-		"/": "", "/moved": "it answers 302 Found: write into alerts.webhook the URL that it leads to", "/secret": "it answers 404 Not Found: no /… [2Jhere",
+		"/": "", "/moved": "it answers 302 Found: write into alerts.webhook the URL that it leads to", "/secret": "it answers 404 Not Found: no /… \\x1b[2Jhere",
 	} {
 		c := Config{Alerts: config.Alerts{Webhook: server.URL + path, WebhookHeaders: config.Variables{"Authorization": "Bearer b"}}}
 		_, err := c.post(t.Context(), &api.AlertMessage{Text: "low"}, 1)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/install"
 )
 
@@ -63,7 +64,7 @@ func failure(l install.Log, said string, err error) error {
 type journal struct{ install.Log }
 
 // Where is the command.
-func (j journal) Where() string { return "journalctl -u " + j.Unit }
+func (j journal) Where() string { return "journalctl -u " + human.ShellQuote(j.Unit) }
 
 // Keep hands over the journal as text, with times in UTC.
 func (j journal) Keep(ctx context.Context, file func(string, func(io.Writer) error)) {

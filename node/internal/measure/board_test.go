@@ -226,7 +226,7 @@ func TestASourceThatFailsIsTold(t *testing.T) {
 		pass(time.Second)
 		require.Empty(t, m.report(Now).Faults, "the program may be coming up")
 		pass(time.Second)
-		require.Equal(t, []Trouble{{Name: "app/nav", Words: "connection refused", Age: 2}}, m.report(Now).Faults)
+		require.Equal(t, []Trouble{{Name: "app/nav", Words: `connection\x1b refused`, Age: 2}}, m.report(Now).Faults)
 		f.set("7", time.Time{}, nil)
 		pass(time.Second)
 		require.Empty(t, m.report(Now).Faults)

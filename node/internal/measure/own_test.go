@@ -139,7 +139,7 @@ func TestAnotherMembersReportIsNotTrusted(t *testing.T) {
 	}
 	r, err := ParseReport((&Report{Format: format, Facts: map[string]string{"kernel": "6\x1b[2J"}, Breaches: []Trouble{{Name: "\a", Words: "a\nb"}}}).Encode())
 	require.NoError(t, err)
-	require.Equal(t, &Report{Format: format, Facts: map[string]string{"kernel": "6[2J"}, Breaches: []Trouble{{Words: "a b"}}}, r)
+	require.Equal(t, &Report{Format: format, Facts: map[string]string{"kernel": `6\x1b[2J`}, Breaches: []Trouble{{Name: `\x07`, Words: "a b"}}}, r)
 	_, err = ParseReport((&Report{Format: format + 1}).Encode())
 	require.ErrorIs(t, err, canonical.ErrFuture)
 }

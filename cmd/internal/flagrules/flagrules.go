@@ -1,0 +1,97 @@
+// Package flagrules corrects two defaults of pflag: it reads 010 as octal, and it silently keeps
+// only the last value of a repeated flag.
+package flagrules
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+)
+
+// An Action is the handling of a flag that is repeated with a different value.
+type Action int
+
+const (
+	// Replace uses the later value and warns. Scripts rely on it to override their defaults.
+	Replace Action = iota
+	// Join combines both values into a comma-separated list.
+	Join
+	// Refuse is a usage error.
+	Refuse
+	// Pass gives each value to a flag that accumulates by itself.
+	Pass
+)
+
+// A Rule selects the Action for the values of a repeated flag.
+type Rule func(earlier, later string) Action
+
+// Always returns a Rule that ignores the values.
+func Always(a Action) Rule { return func(_, _ string) Action { return a } }
+
+// Apply makes the integer flags of set decimal, and handles repeated flags by the rule for their
+// name. The default is Replace, which calls warn. Slice and boolean flags are left unchanged.
+func Apply(set *pflag.FlagSet, rules map[string]Rule, warn func(string)) {
+	set.VisitAll(func(f *pflag.Flag) {
+		switch f.Value.(type) {
+		case *value, pflag.SliceValue:
+			return
+		}
+		if f.Value.Type() != "bool" {
+			f.Value = &value{Value: f.Value, flag: f, rule: rules[f.Name], warn: warn}
+		}
+	})
+}
+
+type value struct {
+	pflag.Value
+	flag    *pflag.Flag
+	rule    Rule
+	warn    func(string)
+	earlier string
+}
+
+func (v *value) Set(text string) error {
+	if v.flag.Changed && v.earlier != "" {
+		if text == v.earlier {
+			return nil
+		}
+		action := Replace
+		if v.rule != nil {
+			action = v.rule(v.earlier, text)
+		}
+		switch action {
+		case Replace:
+			v.warn(Replaced(v.flag.Name, v.earlier, text))
+		case Join:
+			text = strings.TrimSuffix(v.earlier+","+text, ",")
+		case Refuse:
+			return fmt.Errorf("it is already set to %q: give --%s only once", v.earlier, v.flag.Name)
+		}
+	}
+	v.earlier = text
+	if want, integer := integerTypes[v.Type()]; integer {
+		if v.Value.Set(leadingZeros.ReplaceAllString(human.Trim(text), "$1$2")) != nil {
+			return fmt.Errorf("want a number%s, in digits only", want)
+		}
+		return nil
+	}
+	return v.Value.Set(text)
+}
+
+// Replaced is the warning for a flag whose later value overrides an earlier one.
+func Replaced(name, earlier, later string) string {
+	return fmt.Sprintf("--%s is given more than once: %q replaces %q", name, later, earlier)
+}
+
+var (
+	// leadingZeros spares 0x, which is unambiguous, and makes 0o10 invalid.
+	leadingZeros = regexp.MustCompile(`^([+-]?)0[0_]*([\doO])`)
+	// integerTypes describes the range of each integer type in use.
+	integerTypes = map[string]string{
+		"int": "", "uint16": " from 0 to 65535", "uint32": " from 0 to 4294967295", "uint64": " of 0 or more",
+	}
+)

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+)
+
+func TestNoFlagIsOctalOrDropsAValueSilently(t *testing.T) {
+	lists := map[string][]string{
+		"demand": {"revision", "locks"}, "requires": requirable, "canary": {"r03", "r11"},
+		"waves": {"15%", "100%"}, "max-rate": {"up=1MB", "down=2MB"}, "only": {"r03", "r11"},
+		"together": {"r03", "r11"}, "metrics": {"aa", "bb"}, "only-when": {"idle", "still"},
+	}
+	c := &cli{}
+	eachCommand(c.root(), func(cmd *cobra.Command) {
+		set := cmd.LocalFlags()
+		set.VisitAll(func(f *pflag.Flag) {
+			name := cmd.CommandPath() + " --" + f.Name
+			values, isList := lists[f.Name]
+			switch kind := f.Value.Type(); {
+			case kind == "bool":
+				return
+			case strings.Contains(kind, "int"):
+				require.NoError(t, set.Set(f.Name, "010"), name)
+				require.Equal(t, "10", f.Value.String(), name)
+				require.Error(t, set.Set(f.Name, "0o10"), name)
+				values = []string{"11", "22"}
+			case !isList:
+				values = []string{"11s", "22s"}
+			}
+			require.NoError(t, set.Set(f.Name, values[0]), name)
+			c.replaced = nil
+			if err := set.Set(f.Name, values[1]); err != nil {
+				require.ErrorContains(t, err, "only once", name)
+				return
+			}
+			require.Contains(t, f.Value.String(), values[1], name)
+			if !strings.Contains(f.Value.String(), values[0]) {
+				require.False(t, isList, name)
+				require.Contains(t, fmt.Sprint(c.replaced), values[0], name)
+			}
+		})
+	})
+}
+
+func TestRepeatedPlanFlags(t *testing.T) {
+	for repeated, once := range map[string]string{
+		"--metrics a --watch b --metrics c":     "--metrics a,c,b",
+		"--waves 10% --waves 100%":              "--waves 10%,100%",
+		"--waves 100% --waves 75%,100%":         "--waves 75%,100%",
+		"--canary 10% --canary r1 --canary r2":  "--canary r1,r2",
+		"--max-rate up=1MB --max-rate down=1MB": "--max-rate 1MB",
+		"--floor a=b:1 --floor c=d:2":           "--floor a=b:1,c=d:2",
+		"--hold-after wave --hold-after wave":   "--hold-after wave",
+	} {
+		got, err := parsePlan(t, strings.Fields(repeated)...)
+		require.NoError(t, err, repeated)
+		want, err := parsePlan(t, strings.Fields(once)...)
+		require.NoError(t, err, once)
+		got.Seed = want.Seed
+		require.Equal(t, want, got, repeated)
+	}
+	for _, repeated := range []string{
+		"--only a=b --only c=d", "--canary a=b --canary c=d", "--canary r1 --canary 5%",
+		"--max-rate 1MB --max-rate peer=1MB", "--hold-after canary --hold-after wave",
+	} {
+		_, err := parsePlan(t, strings.Fields(repeated)...)
+		require.ErrorContains(t, err, "only once", repeated)
+	}
+}
+
+func TestSelectorNeedsAllItsLabels(t *testing.T) {
+	c, err := parseCanaries("site=north,role=hil")
+	require.NoError(t, err)
+	require.True(t, c.matches(map[string]string{"site": "north", "role": "hil", "model": "mk1"}))
+	require.False(t, c.matches(map[string]string{"site": "north"}))
+}
