@@ -95,6 +95,9 @@ func (s *traceSet) parse(text []byte) (_ Trace, line int, _ error) {
 			return nil, line, fmt.Errorf("the line exceeds %d KiB: check that this is a CSV file",
 				maxTraceLineBytes>>10)
 		}
+		if cell := spreadsheetError.Find(l); cell != nil { // it would pass for a comment
+			return nil, line, fmt.Errorf("column 1 is %s: correct the formula", cell)
+		}
 	}
 	layout, body, skipped, err := findTraceLayout(text)
 	if err != nil {
@@ -131,6 +134,10 @@ func (s *traceSet) parse(text []byte) (_ Trace, line int, _ error) {
 	}
 	if cells.ambiguousLine > 0 && !cells.decimalComma {
 		return nil, cells.ambiguousLine, errSeparators
+	}
+	if cells.elapsed && layout.t.scale == 0 && hasSerialDates(trace) {
+		return nil, skipped + 1, errors.New("the times look like a spreadsheet's day numbers: " +
+			"name the column t_days, or t_s if they are seconds")
 	}
 	if cells.stamped {
 		for _, track := range trace {

@@ -18,11 +18,15 @@ const (
 	maxTraceValue = 1e8
 	// Seconds in this range, the years 1973 to 2096, are Unix times.
 	minUnixTime, maxUnixTime = maxTraceValue, 4e9
+	// unixEpochDay is 1970-01-01 as a spreadsheet's day number.
+	unixEpochDay  = 25569
+	secondsPerDay = 24 * 60 * 60
 )
 
 var (
-	maybeThousands = regexp.MustCompile(`^[-+]?[1-9]\d{0,2},\d{3}$`)
-	errSeparators  = errors.New("the decimal mark is ambiguous: " +
+	maybeThousands   = regexp.MustCompile(`^[-+]?[1-9]\d{0,2},\d{3}$`)
+	spreadsheetError = regexp.MustCompile(`^#(N/A|NAME\?|(DIV/0|VALUE|REF|NUM|NULL)!)`)
+	errSeparators    = errors.New("the decimal mark is ambiguous: " +
 		"save the file with decimal points and without thousands separators")
 
 	// traceDay completes a time without a date or zone, independently of the machine's clock.
@@ -117,6 +121,8 @@ func (c *traceCells) time(text string) (time.Duration, error) {
 	switch f *= cmp.Or(scale, 1); {
 	case f < 0:
 		return 0, fmt.Errorf("t %g is before the start", f)
+	case scale == secondsPerDay && f > unixEpochDay*secondsPerDay:
+		f -= unixEpochDay * secondsPerDay
 	case f <= maxTraceValue:
 		c.elapsed = true
 		return time.Duration(f * float64(time.Second)), nil
@@ -143,4 +149,14 @@ func parseTimestamp(text string) (time.Duration, error) {
 		err = fmt.Errorf("%.40q is outside the years 1970 to 2096", text)
 	}
 	return t.Sub(time.Unix(0, 0)), err
+}
+
+// hasSerialDates reports whether the times, read as a spreadsheet's day numbers instead of seconds,
+// span less than a week between the years 2009 and 2064.
+func hasSerialDates(trace Trace) bool {
+	first, last := math.Inf(1), 0.0
+	for _, track := range trace {
+		first, last = min(first, track[0].At.Seconds()), max(last, track[len(track)-1].At.Seconds())
+	}
+	return 40_000 < first && first < last && last < min(first+7, 60_000)
 }

@@ -30,6 +30,7 @@ var (
 	timeScales = map[string]float64{
 		"s": 1, "sec": 1, "secs": 1, "seconds": 1, "ms": 1e-3, "milliseconds": 1e-3, "us": 1e-6,
 		"µs": 1e-6, "usec": 1e-6, "ns": 1e-9, "min": 60, "minutes": 60, "h": 3600, "utc": 0,
+		"days": secondsPerDay,
 	}
 	lengthScales = map[string]float64{
 		"m": 1, "metres": 1, "meters": 1, "km": 1e3, "cm": 1e-2, "mm": 1e-3, "ft": 0.3048, "feet": 0.3048,
@@ -61,7 +62,7 @@ func findTraceLayout(text []byte) (l *traceLayout, body []byte, skipped int, err
 				l = header
 			}
 		case err == nil:
-			return header, rest[len(line):], lines + 1, nil
+			return header.withUnitsRow(rest[len(line):], lines+1)
 		case !errors.Is(err, errTraceHeader):
 			return nil, nil, lines, err
 		default:
@@ -80,6 +81,26 @@ func findTraceLayout(text []byte) (l *traceLayout, body []byte, skipped int, err
 		return nil, nil, skipped, errTraceHeader
 	}
 	return l, body, skipped, nil
+}
+
+// withUnitsRow applies a row of units below the header, if body starts with one. Its results are
+// those of findTraceLayout.
+func (l *traceLayout) withUnitsRow(body []byte, skipped int) (*traceLayout, []byte, int, error) {
+	line, rest, _ := bytes.Cut(body, []byte("\n"))
+	units, err := newTraceCSV(line, l.delimiter).Read()
+	if err != nil || strings.ContainsAny(l.t.in(units)+l.x.in(units), "0123456789") {
+		return l, body, skipped, nil // errors are reported with the data rows
+	}
+	header := slices.Clone(l.header)
+	for i, unit := range units[:min(len(units), len(header))] {
+		if unit = strings.Trim(unit, " ()[]-"); unit != "" {
+			header[i] += " (" + unit + ")"
+		}
+	}
+	if l, err = parseTraceHeader(header, l.delimiter); err != nil {
+		return nil, nil, skipped, err
+	}
+	return l, rest, skipped + 1, nil
 }
 
 // splitTraceLine splits a line at the first delimiter that yields three cells. Commas and spaces
