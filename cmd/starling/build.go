@@ -29,7 +29,7 @@ type buildOptions struct {
 	locks                                                    []string
 	saidBefore                                               *string // the revision of a release that is built again; nil is none
 	requires                                                 *requirements
-	staged                                                   map[string]string    // the directory of each compose file: see stageComposed
+	staged                                                   stagedProjects       // see stageComposed
 	agents                                                   []bundle.VariantSpec // of a release of Starling itself: see stageAgents
 	counter, floor                                           uint64
 	plain, follow                                            bool
@@ -130,7 +130,7 @@ func (c *cli) build(ctx context.Context, args []string, o *buildOptions) (*manif
 	if err != nil {
 		return nil, nil, err
 	}
-	warnings = append(found.texts(), warnings...)
+	warnings = slices.Concat(o.staged.warnings(spec.Variants), found.texts(), warnings)
 	if o.carry != nil {
 		done, err := o.carry(spec)
 		defer done()
@@ -210,7 +210,7 @@ func (o *buildOptions) variantSpecs(args []string) (out []bundle.VariantSpec, er
 		composeOf(&out[i])
 		home := out[i].Path
 		if out[i].Driver == manifest.ComposeDriver {
-			home, out[i].Path = filepath.Dir(home), cmp.Or(o.staged[home], home)
+			home, out[i].Path = filepath.Dir(home), cmp.Or(o.staged[composeSourceOf(&out[i])].dir, home)
 		}
 		if err := giveSettings(&out[i], cmp.Or(o.settings, settingsIn(home))); err != nil {
 			return nil, err

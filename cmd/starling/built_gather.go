@@ -68,10 +68,8 @@ func (o *buildOptions) gather(ctx context.Context, spec *bundle.Spec) (warnings 
 
 // origin is where what a variant is made of lies, without links.
 func (o *buildOptions) origin(path string) string {
-	for home, staged := range o.staged {
-		if staged == path {
-			path = home
-		}
+	if p := o.staged.in(path); p.source != "" {
+		path = p.source
 	}
 	if file, _, tagged := strings.Cut(path, ":"); tagged && missing(path) {
 		path = file

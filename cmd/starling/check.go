@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -51,7 +53,7 @@ It ends with exit code 0 only if a build would succeed, and robots get all that 
 			if len(args)+len(o.variants) == 0 {
 				return problem(api.Usage, "starling release check ./build", "nothing to check: name a directory or archive")
 			}
-			done, err := c.stageComposed(cmd.Context(), args, &o)
+			done, err := o.stageComposed(cmd.Context(), args)
 			defer done()
 			if err != nil {
 				return err
@@ -87,8 +89,9 @@ func (c *cli) check(args []string, o *buildOptions) error {
 		for _, f := range e.faults {
 			out.add(findingView{Weight: "refused", Image: v.Path, What: f.What, Names: f.Names, More: f.More, Advice: f.Advice})
 		}
-		for _, w := range append(e.odd, e.system...) {
-			f := findingView{Weight: "note", Image: v.Path, What: w.What, Names: []string{w.Name}, Advice: w.Advice}
+		project := o.staged.in(v.Path)
+		for _, w := range slices.Concat(project.Warnings, e.odd, project.Needs, e.system) {
+			f := findingView{Weight: "note", Image: cmp.Or(project.source, v.Path), What: w.What, Names: []string{w.Name}, Advice: w.Advice}
 			if w.Fails {
 				f.Weight = "fails"
 			}

@@ -6,46 +6,118 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/compose"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// stageComposed has each compose file among the paths stand for a directory with it and the images that it names,
-// until done is called. A file that another driver is to have stays as it is.
-func (c *cli) stageComposed(ctx context.Context, args []string, o *buildOptions) (done func(), err error) {
+// A composeSource is a compose file and the platform that it is staged for.
+type composeSource struct{ path, platform string }
+
+func composeSourceOf(v *bundle.VariantSpec) composeSource {
+	return composeSource{v.Path, v.Match[member.PlatformLabel]}
+}
+
+// A stagedProject is the directory that replaces a compose file in a build.
+type stagedProject struct {
+	dir, source string
+	compose.Result
+}
+
+type stagedProjects map[composeSource]stagedProject
+
+// in returns the project that is staged in dir, or the zero value.
+func (all stagedProjects) in(dir string) stagedProject {
+	for _, p := range all {
+		if p.dir == dir {
+			return p
+		}
+	}
+	return stagedProject{}
+}
+
+// warnings returns the warnings about the variants' projects, each once.
+func (all stagedProjects) warnings(variants []bundle.VariantSpec) (lines []string) {
+	for _, v := range variants {
+		for _, w := range all.in(v.Path).Warnings {
+			if !slices.Contains(lines, w.String()) {
+				lines = append(lines, w.String())
+			}
+		}
+	}
+	return lines
+}
+
+// checkProcessors refuses a variant whose images do not run on a robot that would get it.
+func (all stagedProjects) checkProcessors(variants []bundle.VariantSpec, robots []member.Member) error {
+	for _, v := range variants {
+		p := all.in(v.Path)
+		for _, robot := range robots {
+			has := robot.Labels[member.PlatformLabel]
+			// The label describes the node's build, which may be 32-bit on a 64-bit system.
+			if p.Platform == "" || has == "" || !within(v.Robots(), robot.Labels) ||
+				compose.Runs(has, p.Platform) || compose.Runs(p.Platform, has) {
+				continue
+			}
+			return problem(api.Failed, "pull or build the images with --platform "+has+
+				"; for a mixed fleet, use one --variant NAME=PATH,platform=OS/ARCH for each platform",
+				"the images of %s are for %s, but %s is %s", p.source, p.Platform, robot.ID, has)
+		}
+	}
+	return nil
+}
+
+// stageComposed replaces each compose file among the variants by a directory with the resolved
+// project and its images, until done is called.
+func (o *buildOptions) stageComposed(ctx context.Context, args []string) (done func(), err error) {
 	done = func() {
-		for _, dir := range o.staged {
-			_ = os.RemoveAll(dir) // what is left lies where the system clears up
+		for _, p := range o.staged {
+			_ = os.RemoveAll(p.dir) // it is in the system's temporary directory
 		}
 	}
 	variants, wrong := o.variantSpecs(args)
-	if wrong != nil { // whoever goes on says it, after what is wrong with the flags
+	if wrong != nil { // the caller reports it, after any errors in the flags
 		return done, nil
 	}
-	o.staged = map[string]string{}
+	o.staged = stagedProjects{}
 	for _, v := range variants {
-		if v.Driver != manifest.ComposeDriver || o.staged[v.Path] != "" {
+		key := composeSourceOf(&v)
+		if v.Driver != manifest.ComposeDriver || o.staged[key].dir != "" {
 			continue
 		}
-		if o.staged[v.Path], err = scratch("starling-compose-"); err != nil {
-			return done, fmt.Errorf("make a directory for the images: %w", err)
-		}
-		warnings, err := compose.Stage(ctx, v.Path, o.staged[v.Path], probeFiles(commandsOf(&v))...)
-		if errors.Is(err, compose.ErrNoImages) {
-			return done, problem(api.Failed, "pull or build them first: docker compose build, podman pull", "%s: %v", v.Path, err)
-		}
-		if err != nil {
-			return done, problem(api.Failed, "mend it, and try again", "%v", err)
-		}
-		for _, w := range warnings {
-			c.note("warning: %s", w)
+		if o.staged[key], err = stageProject(ctx, &v); err != nil {
+			return done, err
 		}
 	}
 	return done, nil
+}
+
+func stageProject(ctx context.Context, v *bundle.VariantSpec) (p stagedProject, err error) {
+	var settings manifest.Settings
+	if v.Settings != nil {
+		if settings, err = manifest.ParseSettings(v.Settings); err != nil {
+			return p, err
+		}
+	}
+	if p.dir, err = scratch("starling-compose-"); err != nil {
+		return p, fmt.Errorf("make a directory for the images: %w", err)
+	}
+	result, err := compose.Stage(ctx, compose.Source{
+		Path: v.Path, Env: settings.Env, Platform: v.Match[member.PlatformLabel], Also: probeFiles(commandsOf(v)),
+	}, p.dir)
+	if errors.Is(err, compose.ErrNoImages) {
+		return p, problem(api.Failed, "pull or build them first: docker compose pull, docker compose build", "%v", err)
+	}
+	if err != nil {
+		return p, problem(api.Failed, "correct the project and try again", "%v", err)
+	}
+	p.source, p.Result = v.Path, *result
+	return p, nil
 }
 
 // composeOf makes v a variant of driver compose if its path is called so, and finds the file in a directory that is

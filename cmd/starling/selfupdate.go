@@ -32,7 +32,7 @@ func (c *cli) stage(ctx context.Context, args []string, o *buildOptions) (done f
 		if len(args) > 1 {
 			return func() {}, problem(api.Usage, "one for each kind of robot: --variant NAME=PATH,LABEL=VALUE; for packages of Starling: --component agent", "want one PATH")
 		}
-		return c.stageComposed(ctx, args, o)
+		return o.stageComposed(ctx, args)
 	}
 	dir, err := scratch("starling-agent-")
 	if err != nil {
@@ -43,7 +43,7 @@ func (c *cli) stage(ctx context.Context, args []string, o *buildOptions) (done f
 	if errors.Is(err, errNoAgent) && len(args) == 1 { // a robot's own software may be called so
 		done()
 		c.note("%s is neither a package of Starling nor a starlingd: it is for robots whose robot.yaml has a component agent", args[0])
-		return c.stageComposed(ctx, args, o)
+		return o.stageComposed(ctx, args)
 	}
 	return done, err
 }

@@ -1,157 +1,193 @@
 package compose
 
 import (
-	"archive/tar"
-	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
-	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 )
 
-func parse(t *testing.T, text string) *file {
-	path := filepath.Join(t.TempDir(), "compose.yaml")
-	require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
-	f, err := read(path)
-	require.NoError(t, err)
-	return f
-}
-
-func TestWhatAFileNames(t *testing.T) {
-	f := parse(t, `
-services:
-  nav:
-    image: nav:1.5
-    env_file: [nav.env, {path: more.env, required: false}]
-    volumes:
-      - ./config:/config:ro
-      - data:/data
-      - /dev/ttyUSB0:/dev/ttyUSB0
-      - {type: bind, source: ./maps, target: /maps}
-      - {type: volume, source: data, target: /d}
-  cam:
-    image: registry.example:5000/vendor/cam
-    env_file: cam.env
-  web: {image: nav:1.5}
-configs: {lidar: {file: ./lidar.yaml}}
-volumes: {data: {}}
-`)
-	images, err := f.images()
-	require.NoError(t, err)
-	require.Equal(t, []string{"nav:1.5", "registry.example:5000/vendor/cam:latest"}, images)
-	beside, err := f.beside()
-	require.NoError(t, err)
-	require.Equal(t, []mention{{path: "cam.env"}, {path: "config"}, {path: "lidar.yaml"}, {path: "maps", writable: true}, {path: "more.env", optional: true}, {path: "nav.env"}}, beside)
-}
-
-func TestWhatCannotGoOut(t *testing.T) {
-	for text, want := range map[string]string{
-		"include: [more.yaml]": "make one file of them",
-		"services: {nav: {extends: {file: a.yaml, service: b}}}": "make one file of them",
-		"services: {nav: {image: 'nav@sha256:00'}}":              "name it by a tag",
-		"services: {nav: {image: nav, pull_policy: always}}":     "only what was signed",
-		"version: '3'":                                             "it has no services",
-		"services: {nav: {build: .}}":                              "service nav is built, and has no image: give it a name (image: nav:1.0)",
-		"services: {nav: {command: x}}":                            "service nav has no image",
-		"services: {nav: {image: 'nav:${TAG}'}}":                   "write it out",
-		"services: {nav: {image: nav, volumes: ['../x:/x']}}":      "../x, which does not lie beside it",
-		"services: {nav: {image: nav, env_file: 'a/../../b.env'}}": "../b.env, which does not lie beside it",
-	} {
-		f := parse(t, text)
-		_, err := f.images()
-		if err == nil {
-			_, err = f.beside()
-		}
-		require.ErrorContains(t, err, want, text)
-	}
-}
-
-// Engines name the same layers differently, and link them. A robot gets each once.
-func TestEachLayerOnce(t *testing.T) {
-	var b bytes.Buffer
-	w := tar.NewWriter(&b)
-	file := func(name, body string) {
-		require.NoError(t, w.WriteHeader(&tar.Header{Name: name, Size: int64(len(body)), Mode: 0o600}))
-		_, err := w.Write([]byte(body))
-		require.NoError(t, err)
-	}
-	file("aa.json", `{"a":1}`)
-	file("bb.json", `{"b":1}`)
-	file("base.tar", "base")
-	file("one/layer.tar", "base")
-	require.NoError(t, w.WriteHeader(&tar.Header{Name: "two/layer.tar", Linkname: "../base.tar", Typeflag: tar.TypeSymlink}))
-	file("repositories", "{}")
-	file("manifest.json", `[{"Config":"bb.json","RepoTags":["localhost/cam:1"],"Layers":["one/layer.tar"]},{"Config":"aa.json","RepoTags":["docker.io/library/nav:1"],"Layers":["base.tar","two/layer.tar"]}]`)
-	require.NoError(t, w.Close())
-	a := archive{dir: t.TempDir(), files: map[string]string{}}
-	require.NoError(t, a.read(&b))
-	require.NoError(t, a.list([]string{"cam:1", "nav:1"}))
-	layers, err := os.ReadDir(filepath.Join(a.dir, "layers"))
-	require.NoError(t, err)
-	require.Len(t, layers, 1)
-	names, err := os.ReadDir(a.dir)
-	require.NoError(t, err)
-	require.Len(t, names, 4, "two configs, the list and the layers: %v", names)
-	list, err := os.ReadFile(filepath.Join(a.dir, "manifest.json"))
-	require.NoError(t, err)
-	require.Contains(t, string(list), `"RepoTags":["cam:1"]`)
-	require.Contains(t, string(list), `"RepoTags":["nav:1"]`)
-}
-
-func TestFilesAsPeopleHaveThem(t *testing.T) {
-	from, to := t.TempDir(), t.TempDir()
-	const text = "\ufeffx-usual: &usual {image: base, restart: always}\r\nservices:\r\n" +
-		"  nav:\r\n    <<: *usual\r\n    image: nav:1\r\n    volumes: ['${PWD}/maps:/maps:ro', './maps/hall:/hall', '.:/all:z,ro']\r\n" +
-		"  cam:\r\n    <<: *usual\r\n    env_file: [{path: local.env, required: false}]\r\n  debug: {extends: cam, profiles: [debug]}\r\n"
-	require.NoError(t, os.CopyFS(from, fstest.MapFS{
-		"docker-compose.robot.yml": {Data: []byte(text)}, "docker-compose.robot.override.yml": {}, "compose.yaml": {Data: []byte("for the laptop")}, "maps/hall/1.pgm": {},
-	}))
-	path := filepath.Join(from, "docker-compose.robot.yml")
-	require.True(t, Is(path))
+func TestNames(t *testing.T) {
+	require.True(t, Is("robot/docker-compose.robot.yml"))
 	require.False(t, Is("composer.yaml"))
-	images, warnings, err := stageFiles(t.Context(), path, to, nil)
-	require.NoError(t, err)
-	require.Equal(t, []string{"base:latest", "nav:1"}, images)
-	require.Len(t, warnings, 2)
-	require.Contains(t, warnings[0], "maps/hall goes into the release")
-	require.Contains(t, warnings[1], "override.yml does not count")
-	for name, want := range map[string]string{"compose.yaml": text, "starling-images/services.json": `["cam","nav"]`, "maps/hall/1.pgm": ""} {
-		got, err := os.ReadFile(filepath.Join(to, name))
-		require.NoError(t, err)
-		require.Equal(t, want, string(got))
-	}
-	require.NoDirExists(t, filepath.Join(to, "maps/maps"))
-
-	require.NoError(t, os.RemoveAll(filepath.Join(from, "maps/hall")))
-	_, _, err = stageFiles(t.Context(), path, t.TempDir(), nil)
-	require.ErrorContains(t, err, "it mounts ./maps/hall, which is not there; for what a service keeps")
 }
 
-func TestVariablesAndMergedKeys(t *testing.T) {
-	from, to := t.TempDir(), t.TempDir()
-	require.NoError(t, os.CopyFS(from, fstest.MapFS{"conf/a": {}, "my maps/b": {}, "logs/c": {}, "hall.env": {}, "deep/d": {},
-		".env": {Data: []byte("\ufeffexport MAPS=\"./my maps\"\r\nSITE=hall # the small one\r\n#CONF=./other\r\n")},
-		"compose.yaml": {Data: []byte(`
-x-a: &a {image: "a:1", stop_grace_period: 1m30s}
-x-b: &b {image: "b:1", env_file: "${SITE}.env"}
-services:
-  cam: {image: "cam:1", <<: *a, stop_grace_period: 5s}
-  nav:
-    <<: [*a, *b]
-    volumes: ["${CONF:-./conf}:/conf:ro", "$MAPS:/maps:ro", "${STARLING_DATA:-./logs}:/logs", "${OWN}/x:/x", "${A:-${PWD}/deep}:/d:ro"]
-`)}}))
-	images, _, err := stageFiles(t.Context(), filepath.Join(from, "compose.yaml"), to, nil)
-	require.NoError(t, err)
-	require.Equal(t, []string{"a:1", "cam:1"}, images)
-	for _, name := range []string{"conf/a", "my maps/b", "hall.env", "deep/d"} {
-		require.FileExists(t, filepath.Join(to, name))
+func TestOtherVariablesAreLeftToRobots(t *testing.T) {
+	const service = `
+    command: [sh, -c, "echo $$PWD ${SECRET} ${A:-${B:+x}}"]
+    environment: ["DOMAIN=${DOMAIN}", SECRET]
+    ports: ["${PORT}:80", "${WEB:-8080}:81/udp", "9000-9010:9000-9010"]
+    devices: ["${MOTORS:?which port}", "/dev/lidar:/dev/ttyUSB0:rw"]
+    volumes: ["${STARLING_DATA}/maps:/maps", "~/calibration:/c:ro", "${BAGS:-/bags}:/bags", "${LOGS}:/logs", "${WHOLE}", "db:/db", /scratch]
+    env_file: [/etc/robot.env, {path: "~/more.env", required: false}]
+    privileged: "${PRIVILEGED:-false}"
+    mem_limit: "${MEMORY}"
+`
+	t.Setenv("SECRET", "from-the-shell")
+	t.Setenv("TAG", "2")
+	l := newLaptop(t, files{
+		".env":         "\ufeffexport DOMAIN=7 # hall\r\nLOGS=${HOME}/logs\r\n",
+		"compose.yaml": "volumes: {db: }\nservices:\n  nav:\n    image: nav:${TAG:-1}" + service,
+	})
+	findings := l.stage()
+	l.equal("services.nav", fmt.Sprintf("%s    pull_policy: never\n    image: %s", service, l.value("services.nav.image")))
+	l.equal("x-starling", `{format: 1, fixed: {TAG: "1"}}`)
+	require.Contains(t, l.read(".env"), "DOMAIN=7")
+	for _, want := range []string{
+		"MOTORS: is a required variable", "MEMORY, PORT, SECRET, WHOLE: these variables have no value",
+		"~/calibration: on a robot, the home folder", "${HOME}/logs: on a robot", "/bags, /etc/robot.env: each robot must",
+		"${MOTORS}, /dev/lidar: each robot must", `TAG: is set in this shell, which is ignored: the release uses "1"`, "name: robot_db",
+	} {
+		require.Contains(t, findings, want)
 	}
-	require.NoDirExists(t, filepath.Join(to, "logs"))
-	grace, err := os.ReadFile(filepath.Join(to, "starling-images/grace.json"))
-	require.NoError(t, err)
-	require.Equal(t, "90", string(grace))
-	_, err = parse(t, "services: {nav: {stop_grace_period: 30}}").grace()
-	require.ErrorContains(t, err, "such as 1m30s")
+}
+
+func TestMountedFilesTravel(t *testing.T) {
+	l := newLaptop(t, files{
+		".env": "SITE=yard\nMAPS='./my maps'", "my maps/hall.yaml": "hall", "my maps/yard.yaml": "", "a$b/x": "dollar",
+		"../shared/urdf": strings.Repeat("x", 2048), "hall.env": "A=1", "conf/a": "conf", "key": "key", "token": "", "sec.json": "{}", "probe": "probe",
+		"compose.yaml": `
+secrets: {key: {file: key}, token: {file: token}}
+services:
+  nav:
+    image: nav:1
+    build: {context: ., secrets: [token]}
+    secrets: [key]
+    security_opt: ["seccomp:sec.json", "apparmor:unconfined"]
+    env_file: ["${SITE}.env", {path: absent.env, required: false}]
+    volumes:
+      - ${MAPS}/${SITE:-dock}.yaml:/${SITE}.yaml:ro,z
+      - ../shared:/shared:ro
+      - ${PWD}/a$$b:/dollar
+      - ${BOTH:-./new:/new}
+      - {type: bind, source: "${CONF:-conf}", target: /conf, read_only: true}
+`})
+	l.Env, l.Also = map[string]string{"SITE": "hall"}, []string{"./probe", "no/such"}
+	for link, target := range map[string]string{"loop": ".", "dangling": "nowhere", "linked": "../key"} {
+		require.NoError(t, os.Symlink(target, filepath.Join(l.root, "robot/conf", link)))
+	}
+	findings := l.stage()
+	l.equal("services.nav.volumes", `["SLOT/my maps/hall.yaml:/${SITE}.yaml:ro,z", "SLOT/starling-outside/1/shared:/shared:ro",
+"SLOT/a$$b:/dollar", "SLOT/new:/new", {type: bind, source: "SLOT/conf", target: /conf, read_only: true}]`)
+	l.equal("services.nav.env_file", `["SLOT/hall.env"]`)
+	l.equal("services.nav.security_opt", `["seccomp=SLOT/sec.json", "apparmor:unconfined"]`)
+	l.equal("secrets", `{key: {file: "SLOT/key"}}`)
+	for _, name := range []string{"my maps/hall.yaml", "a$b/x", "starling-outside/1/shared/urdf", "conf/loop/linked", "key", "sec.json", "probe"} {
+		require.NotEmpty(t, l.read(name))
+	}
+	require.DirExists(t, filepath.Join(l.release, "new"))
+	require.NoFileExists(t, filepath.Join(l.release, "token"))
+	require.NoFileExists(t, filepath.Join(l.release, "my maps/yard.yaml"))
+	require.Regexp(t, `\.\./shared: is outside .*\(2(\.0)? KiB\)`, findings)
+	for _, want := range []string{"new: does not exist", "a$b: is mounted writable", "secret key: goes into the release", "SITE=hall"} {
+		require.Contains(t, findings, want)
+	}
+}
+
+func TestFilesAreMergedAsByDocker(t *testing.T) {
+	l := newLaptop(t, files{
+		".env": "PART=cam\nRATE=30",
+		"compose.yaml": "\ufeffversion: '3.7'\r\n" + `
+x-usual: &usual {restart: always, ports: ["80:80"], cap_add: [SYS_NICE], stop_grace_period: 1m30s}
+include: ["${PART}/compose.yaml"]
+services:
+  nav:
+    <<: *usual
+    extends: {file: base/base.yaml, service: base}
+    depends_on: [cam]
+    environment: {VERSION: 1.10, DEBUG: true}
+    volumes: ["/a:/data"]
+    devices: ["/dev/a:/dev/motors"]
+`,
+		"compose.override.yaml": `services: {nav: {cap_add: !reset [], ports: ["80:80/tcp"], volumes: ["${B}:/data"], devices: ["${D}:/dev/motors"]}}`,
+		"base/base.yaml":        `services: {base: {image: "nav:1", volumes: ["./conf:/conf:ro", "~/x:/x"]}}`, "base/conf": "base",
+		"cam/.env": "TAG=1\nRATE=5\nGAIN='a$b'\nMODE=raw", "cam/lens": "lens",
+		"cam/compose.yaml": `services: {cam: {image: "nav:${TAG}", environment: ["R=$RATE", "G=${GAIN:?}", MODE], volumes: ["./lens:/l:ro"]}}`,
+	})
+	findings := l.stage()
+	require.Contains(t, findings, "compose.override.yaml: is merged")
+	require.Contains(t, findings, "compose.yaml:10: compose reads 1.10 as 1.1")
+	l.equal("services.nav.volumes", `["SLOT/base/conf:/conf:ro", "~/x:/x", "${B}:/data"]`)
+	l.equal("services.nav.devices", `["${D}:/dev/motors"]`)
+	l.equal("services.nav.ports", `["80:80/tcp"]`)
+	l.equal("services.nav.cap_add", `null`)
+	l.equal("services.nav.depends_on", `[cam]`)
+	l.equal("services.nav.environment", `{VERSION: "1.1", DEBUG: "true"}`)
+	l.equal("services.cam.environment", `["R=${RATE}", "G=${GAIN:-a$$b}", "MODE=${MODE-raw}"]`)
+	require.Equal(t, "base lens 90", l.read("base/conf")+" "+l.read("cam/lens")+" "+l.read("starling-images/grace.json"))
+	first := l.read("compose.yaml")
+	l.stage()
+	require.Equal(t, first, l.read("compose.yaml"), "builds are reproducible")
+
+	l.write(files{".env": "PART=cam\nCOMPOSE_FILE=compose.yaml:field.yaml", "field.yaml": "services: {nav: {cap_add: [NET_RAW]}}"})
+	l.stage()
+	l.equal("services.nav.cap_add", `[SYS_NICE, NET_RAW]`)
+}
+
+func TestProfiles(t *testing.T) {
+	l := newLaptop(t, files{"compose.yaml": `services:
+  nav: {image: "nav:1", depends_on: {viewer: {condition: service_started, required: false}}}
+  spare: {image: "nav:1", scale: 0}
+  viewer: {image: "nav:${DESK}", profiles: [desk], volumes: ["./${DESK}:/x"]}
+  plotter: {extends: viewer}
+`})
+	require.Contains(t, l.stage(), "plotter, viewer: left out")
+	require.Equal(t, `["nav"]`, l.read("starling-images/services.json"))
+	require.NotContains(t, l.read("compose.yaml"), "viewer")
+	l.Env = map[string]string{"COMPOSE_PROFILES": "field, desk", "DESK": "1"}
+	l.stage()
+	require.Equal(t, `["nav","plotter","viewer"]`, l.read("starling-images/services.json"))
+	l.equal("services.viewer.profiles", "null")
+}
+
+func TestRefusedProjects(t *testing.T) {
+	l := newLaptop(t, files{"huge": ""})
+	require.NoError(t, os.Truncate(filepath.Join(l.root, "robot/huge"), maxReleaseBytes+1))
+	nav := func(keys string) string { return `services: {nav: {image: "nav:1", ` + keys + "}}\n" }
+	many, bomb := "services:\n", "x-0: &a0 [x]\n"
+	for i := range maxServices + 1 {
+		many += fmt.Sprintf("  s%d: {image: 'nav:1'}\n", i)
+	}
+	for i := range 40 {
+		bomb += fmt.Sprintf("x-%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
+	}
+	for _, c := range [][2]string{
+		{"", "empty compose file"},
+		{"services: {nav: {image: 'nav:${TAG}'}}", "service nav: image nav:${TAG} needs a value for TAG"},
+		{"services: {nav: {image: 'nav:${TAG'}}", "invalid interpolation format for services.nav.image"},
+		{"services: {nav: {command: x}}", "it has no image"},
+		{"services: {nav: {image: Nav}}", "want a name such as"},
+		{"services:\n  nav:\n\timage: x", "line 3"},
+		{nav("privleged: true"), "privleged"},
+		{nav("ports: ['eighty:80']"), "eighty"},
+		{nav("depends_on: [cam]"), `undefined service "cam"`},
+		{nav("volumes: ['db:/db']"), "undefined volume db"},
+		{nav("volumes: ['./${SITE}.yaml:/m']"), "needs a value for SITE"},
+		{nav("volumes: [{type: volume, source: '${STARLING_DATA}/m', target: /m}]"), "use type bind"},
+		{nav("volumes: [{type: bind, source: ./none, target: /m}]"), "none does not exist"},
+		{nav("env_file: none.env"), "none.env does not exist"},
+		{nav("profiles: [desk]"), "set COMPOSE_PROFILES"},
+		{nav("stop_grace_period: 2h"), "the limit is 1h"},
+		{nav("extends: {service: a, file: [x]}"), "wrong kind"},
+		{nav("pre_start: [{image: other, command: x}]"), "pre_start with its own image"},
+		{nav("") + "models: {m: {model: x}}", "models are not supported"},
+		{nav("") + "volumes: {v: {driver_opts: {o: bind, device: '${PWD}/v'}}}", "a volume outlives the release"},
+		{"include: [compose.yaml]", "include cycle"},
+		{"include: ['oci://registry.example/x']", "is a remote file"},
+		{"include: [huge]", "too large"},
+		{nav("volumes: ['./huge:/h']"), "the mounts exceed the limit"},
+		{strings.Repeat("#", maxFileBytes+1), "too large"},
+		{"x-a: " + strings.Repeat("[", 100) + strings.Repeat("]", 100), "nested more than 64"},
+		{many, "the limit is 256"},
+		{bomb, "alias"},
+	} {
+		l.write(files{"compose.yaml": c[0]})
+		_, err := l.try()
+		if err == nil || !strings.Contains(err.Error(), c[1]) {
+			t.Errorf("%.80q: want %q, got %v", c[0], c[1], err)
+		}
+	}
 }

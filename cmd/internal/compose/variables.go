@@ -1,37 +1,185 @@
 package compose
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/template"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
 )
 
-var (
-	// variable is $NAME, ${NAME}, ${NAME:-default} or ${NAME:?complaint}, the last two also without the colon.
-	variable = regexp.MustCompile(`\$(\w+)|\$\{(\w+)(?::?-([^{}]*)|:?\?[^{}]*)?\}`)
-	// assignment is a line of .env, whose value may be quoted.
-	assignment = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+)?(\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(.*?)(?:[ \t]#.*)?$)`)
-)
+// mark replaces the $ of compose's variable syntax in all strings of a loaded project. A $ in such
+// a string is therefore literal, as in the directory names and values that the loader inserts.
+const mark = "\x00"
 
-// expand puts in the variables that the release knows itself, by .env or by a default. The others stay: they
-// are the robot's.
-func (f *file) expand(text string) string {
-	known := map[string]string{}
-	for _, m := range assignment.FindAllStringSubmatch(f.dotEnv, -1) {
-		known[m[1]] = cmp.Or(m[2], m[3], strings.TrimSpace(m[4]))
+// unmark converts a marked string back to compose's syntax.
+var unmark = strings.NewReplacer(mark, "$", "$", "$$").Replace
+
+// display converts a marked string for a message.
+var display = strings.NewReplacer(mark, "$").Replace
+
+// A reference is one use of a variable, such as ${name:-arg}.
+type reference struct{ name, op, arg string }
+
+func (r reference) String() string { return mark + "{" + r.name + r.op + r.arg + "}" }
+
+var referenceStart = regexp.MustCompile(`^\x00(?:([A-Za-z_]\w*)|\{([A-Za-z_]\w*)(:?[-+?])?)`)
+
+// rewrite replaces each outermost reference in a marked string.
+func rewrite(text string, replace func(reference) string) string {
+	var out strings.Builder
+	for {
+		i := strings.Index(text, mark)
+		if i < 0 {
+			return out.String() + text
+		}
+		out.WriteString(text[:i])
+		text = text[i:]
+		switch m := referenceStart.FindStringSubmatch(text); {
+		case m != nil && m[1] != "":
+			out.WriteString(replace(reference{name: m[1]}))
+			text = text[len(m[0]):]
+		case m != nil && closingBrace(text) > 0:
+			end := closingBrace(text)
+			out.WriteString(replace(reference{m[2], m[3], text[len(m[0]):end]}))
+			text = text[end+1:]
+		default: // $$, or a $ that starts no name
+			out.WriteByte('$')
+			text = strings.TrimPrefix(text[1:], mark)
+		}
 	}
-	for range 3 { // a value or a default may name another
-		text = variable.ReplaceAllStringFunc(text, func(ref string) string {
-			m := variable.FindStringSubmatch(ref)
-			switch name := m[1] + m[2]; {
-			case name == "PWD" || name == "STARLING_SLOT":
-				return "."
-			case strings.HasPrefix(name, "STARLING_"):
-				return "$" + name
-			default:
-				return cmp.Or(known[name], m[3], ref)
+}
+
+// closingBrace returns the index of the brace that closes the first one. If the braces are
+// unbalanced, it returns that of the last closing brace, or -1.
+func closingBrace(text string) int {
+	depth := 0
+	for i, c := range text {
+		if c == '{' {
+			depth++
+		} else if c == '}' {
+			if depth--; depth == 0 {
+				return i
 			}
-		})
+		}
 	}
-	return text
+	return strings.LastIndex(text, "}")
+}
+
+// references returns the outermost references in a marked string.
+func references(text string) (all []reference) {
+	rewrite(text, func(r reference) string { all = append(all, r); return "" })
+	return all
+}
+
+// robotVariables are set on every robot, to values that are unknown at build time.
+var robotVariables = []string{
+	"HOME", "PWD", "PATH", "COMPOSE_PROJECT_NAME",
+	"STARLING_SLOT", "STARLING_DATA", "STARLING_CACHE", "STARLING_COMPONENT", "STARLING_VERSION",
+}
+
+// starlingVariable starts the only references that robots expand in a release's env.
+var starlingVariable = regexp.MustCompile(`\$(\{?STARLING_[A-Z]+\b)`)
+
+// variables holds the values known at build time. The shell's environment is never among them.
+type variables struct {
+	values map[string]string // marked; a robot variable's value is a reference to itself
+	fixed  map[string]string // the variables that were resolved for all robots, with their values
+}
+
+func readVariables(dir string, releaseEnv map[string]string) (*variables, error) {
+	values := map[string]string{}
+	for _, name := range robotVariables {
+		if name != "COMPOSE_PROJECT_NAME" { // .env may set it; load supplies the default
+			values[name] = reference{name: name}.String()
+		}
+	}
+	for name, value := range releaseEnv {
+		values[name] = rewrite(starlingVariable.ReplaceAllString(value, mark+"$1"), reference.String)
+	}
+	data, err := bounded.ReadFile(filepath.Join(dir, ".env"), "a .env file", maxFileBytes)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EISDIR) { // a venv
+		return nil, err
+	}
+	if bytes.Contains(data, []byte(mark)) {
+		return nil, errors.New(".env is not UTF-8 text: save it as UTF-8")
+	}
+	all, err := dotenv.ParseWithLookup(bytes.NewReader(data), func(name string) (string, bool) {
+		value, ok := values[name]
+		return value, ok
+	})
+	if err != nil {
+		return nil, fmt.Errorf(".env: %w", err)
+	}
+	maps.Copy(all, values)
+	return &variables{values: all, fixed: map[string]string{}}, nil
+}
+
+// preview substitutes known values and defaults. References to other variables remain.
+func (v *variables) preview(text string) string { return v.evaluate(text, map[string]string{}) }
+
+// fix is preview for a value that goes into the release.
+func (v *variables) fix(text string) string { return v.evaluate(text, v.fixed) }
+
+func (v *variables) evaluate(text string, used map[string]string) string {
+	return rewrite(text, func(r reference) string {
+		value, known := v.values[r.name]
+		set := known && (value != "" || !strings.HasPrefix(r.op, ":"))
+		result := value
+		switch op := strings.TrimPrefix(r.op, ":"); {
+		case op == "+" && set:
+			result = v.evaluate(r.arg, used)
+		case op == "-" && !set:
+			result = v.evaluate(r.arg, used)
+			value = result
+		case op != "+" && !set:
+			return reference{name: r.name}.String()
+		}
+		if !strings.Contains(value, mark) {
+			used[r.name] = value
+		}
+		return result
+	})
+}
+
+// resolve is fix for a value that must be complete at build time.
+func (v *variables) resolve(text string) (string, error) {
+	text = v.fix(text)
+	if unknown := references(text); len(unknown) > 0 {
+		return "", fmt.Errorf("%s needs a value for %s when the release is built: set it in .env "+
+			"or under env in starling-release.yaml (the shell's environment is not used)",
+			display(text), unknown[0].name)
+	}
+	return text, nil
+}
+
+// withDefaults turns the values from an included project's own .env into defaults, because robots
+// read only the top-level .env.
+func (v *variables) withDefaults(text string, scope template.Mapping) string {
+	return rewrite(text, func(r reference) string {
+		r.arg = v.withDefaults(r.arg, scope)
+		value, scoped := scope(r.name)
+		_, global := v.values[r.name]
+		nonEmpty := strings.HasPrefix(r.op, ":")
+		switch {
+		case global, !scoped, nonEmpty && value == "":
+			return r.String()
+		case strings.HasSuffix(r.op, "+"):
+			return r.arg
+		case strings.ContainsAny(rewrite(value, func(reference) string { return "" }), "{}\n"):
+			v.fixed[r.name] = display(value) // the syntax of defaults cannot express it
+			return value
+		}
+		return reference{r.name, cmp.Or(strings.Replace(r.op, "?", "-", 1), "-"), value}.String()
+	})
 }

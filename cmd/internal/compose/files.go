@@ -1,0 +1,197 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+)
+
+// outsideDir holds the files from above the project: ../../maps is outsideDir/2/maps.
+const outsideDir = "starling-outside"
+
+// slotDir is the release's directory on a robot.
+var slotDir = reference{"STARLING_SLOT", ":-", "."}.String()
+
+// A localFile is a file or folder of this machine that goes into the release.
+type localFile struct {
+	path     string // as the loader returns it; relative to the project once it is in a fileSet
+	optional bool   // it is skipped if it is missing
+	create   bool   // it becomes an empty folder if it is missing
+	writable bool   // by a service
+}
+
+// A fileSet collects the local files that a project refers to.
+type fileSet struct {
+	root   string // the project's directory
+	vars   *variables
+	report *report
+	files  []localFile
+	err    error
+}
+
+// collect adds the files of a model, and replaces their paths by those on a robot.
+func (set *fileSet) collect(model object) error {
+	for _, kind := range []string{"configs", "secrets"} {
+		for name, c := range objects(model[kind]) {
+			path := as[string](c["file"])
+			if path == "" {
+				continue
+			}
+			if c["file"] = set.add(localFile{path: path}); kind == "secrets" && !strings.HasPrefix(path, onRobot) {
+				set.report.warn("secret "+name, "goes into the release, which every member can read",
+					"to keep it private, give the absolute path of a file on the robot")
+			}
+		}
+	}
+	for _, s := range objects(model["services"]) {
+		mapItems(s["volumes"], set.mount)
+		mapItems(s["env_file"], set.envFile)
+		if files, ok := s["env_file"].([]any); ok {
+			s["env_file"] = slices.DeleteFunc(files, func(v any) bool { return v == nil })
+		}
+		labels := as[[]any](s["label_file"])
+		for i := range labels {
+			labels[i] = set.add(localFile{path: as[string](labels[i])})
+		}
+		options := as[[]any](s["security_opt"])
+		for i := range options {
+			options[i] = set.securityOption(as[string](options[i]))
+		}
+	}
+	return set.err
+}
+
+func (set *fileSet) mount(m object) any {
+	if source := as[string](m["source"]); m["type"] == "bind" {
+		create := as[object](m["bind"])["create_host_path"]
+		m["source"] = set.add(localFile{
+			path: source, writable: m["read_only"] != true,
+			create: m[afterSource] != nil || m["bind"] != nil && create != false,
+		})
+	} else if source != "" {
+		m["source"] = strings.TrimPrefix(source, onRobot)
+		if m["type"] == "volume" && m[written] == nil && strings.Contains(set.vars.preview(as[string](m["source"])), "/") {
+			set.err = errors.Join(set.err, fmt.Errorf("the mount of %s has type volume, but its source is a path: "+
+				"use type bind", display(as[string](m["source"]))))
+		}
+	}
+	switch {
+	case m[written] != nil:
+		return m[written]
+	case m[afterSource] != nil:
+		return fmt.Sprintf("%s:%s", m["source"], m[afterSource])
+	}
+	return m
+}
+
+// envFile returns nil for an optional local file that does not exist.
+func (set *fileSet) envFile(f object) any {
+	path := as[string](f["path"])
+	optional, local := f["required"] == false, !strings.HasPrefix(path, onRobot)
+	f["path"] = set.add(localFile{path: path, optional: optional})
+	if _, err := os.Stat(path); optional && local && errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if f["format"] == nil && (local || !optional) {
+		return f["path"]
+	}
+	return f
+}
+
+// securityOption adds the profile of seccomp=FILE.
+func (set *fileSet) securityOption(option string) string {
+	for _, prefix := range []string{"seccomp=", "seccomp:"} {
+		file, ok := strings.CutPrefix(option, prefix)
+		if preview := set.vars.preview(file); ok && isLocal(preview) && preview != "unconfined" && preview != "builtin" {
+			return "seccomp=" + set.add(localFile{path: absolute(set.root, fromProject(set.vars.fix(file), "."))})
+		}
+	}
+	return option
+}
+
+// add records a file and returns its path on a robot.
+func (set *fileSet) add(f localFile) string {
+	if path, ok := strings.CutPrefix(f.path, onRobot); ok {
+		if !f.optional {
+			set.report.needPath(set.vars.preview(path))
+		}
+		return path
+	}
+	rel, err := filepath.Rel(set.root, f.path)
+	if err == nil {
+		rel, err = set.vars.resolve(rel)
+	}
+	if err != nil {
+		set.err = errors.Join(set.err, err)
+		return f.path
+	}
+	if f.path = rel; !slices.Contains(set.files, f) {
+		set.files = append(set.files, f)
+	}
+	return strings.TrimSuffix(slotDir+"/"+inRelease(rel), "/.")
+}
+
+// inRelease returns where the release holds a clean path relative to the project.
+func inRelease(rel string) string {
+	levels := 0
+	for rel += "/"; strings.HasPrefix(rel, "../"); levels++ {
+		rel = rel[len("../"):]
+	}
+	if levels == 0 {
+		return filepath.Clean(rel)
+	}
+	return filepath.Join(outsideDir, fmt.Sprint(levels), rel)
+}
+
+const keepData = "to keep data, mount a named volume or a folder in ${STARLING_DATA}"
+
+// copyTo copies the files into the release's directory.
+func (set *fileSet) copyTo(ctx context.Context, dir string) error {
+	c, err := newCopier(dir)
+	if err != nil {
+		return err
+	}
+	for _, f := range set.files {
+		source, name := filepath.Join(set.root, f.path), inRelease(f.path)
+		info, err := os.Stat(source)
+		switch missing := errors.Is(err, fs.ErrNotExist); {
+		case f.optional && (missing || err == nil && info.IsDir() && f.path == ".env"):
+			continue
+		case missing && f.create:
+			set.report.warn(f.path, "does not exist, so the release has an empty folder there", keepData)
+			err = os.MkdirAll(filepath.Join(dir, name), 0o755)
+		case missing:
+			err = fmt.Errorf("%s does not exist: create it, or give the absolute path of a file on the robot", f.path)
+		default:
+			var size int64
+			size, err = c.plan(ctx, source, name, nil)
+			set.describe(f, size)
+		}
+		set.err = errors.Join(set.err, err)
+	}
+	if _, taken := c.entries[manifest.ComposeImages]; taken {
+		return fmt.Errorf("the name %s is reserved for the release's images: rename that folder", manifest.ComposeImages)
+	}
+	if set.err != nil {
+		return set.err
+	}
+	return c.copy(ctx)
+}
+
+func (set *fileSet) describe(f localFile, size int64) {
+	if !filepath.IsLocal(f.path) {
+		set.report.warn(f.path, "is outside the project's folder and goes into the release ("+human.FormatBytes(size)+")",
+			"to use the robot's own copy, give its absolute path")
+	}
+	if f.writable {
+		set.report.warn(f.path, "is mounted writable, but the next release replaces it", "add :ro; "+keepData)
+	}
+}

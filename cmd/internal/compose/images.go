@@ -1,0 +1,191 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	imageref "github.com/distribution/reference"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+)
+
+// An imageUse is a place where a project names an image.
+type imageUse struct {
+	name     string // as written, with :latest if it has neither tag nor digest
+	ref      imageref.Named
+	platform string // the service's platform key, or empty
+	mounted  bool   // as a volume, so that its processor does not matter
+	setTag   func(string)
+}
+
+// images resolves the names of all images that the project runs or mounts.
+func (p *project) images() (uses []imageUse, err error) {
+	for name, s := range p.services() {
+		add := func(o object, key string, mounted bool) {
+			use, bad := p.imageUse(strings.TrimPrefix(as[string](o[key]), onRobot), as[string](s["platform"]))
+			if bad != nil {
+				err = errors.Join(err, fmt.Errorf("service %s: %w", name, bad))
+				return
+			}
+			use.mounted, use.setTag, o[key] = mounted, func(tag string) { o[key] = tag }, use.name
+			uses = append(uses, use)
+		}
+		if s["image"] == nil && s["build"] != nil {
+			s["image"] = p.name + "-" + name // as docker compose build names it
+		}
+		add(s, "image", false)
+		for _, item := range as[[]any](s["volumes"]) {
+			if mount := as[object](item); mount["type"] == "image" {
+				add(mount, "source", true)
+			}
+		}
+	}
+	return uses, err
+}
+
+func (p *project) imageUse(name, platform string) (use imageUse, err error) {
+	if use.name, err = p.vars.resolve(name); err != nil {
+		return use, fmt.Errorf("image %w", err)
+	}
+	if use.platform, err = p.vars.resolve(platform); err != nil {
+		return use, fmt.Errorf("platform %w", err)
+	}
+	if use.name == "" {
+		return use, errors.New("it has no image: add image or build")
+	}
+	if use.ref, err = imageref.ParseNormalizedNamed(use.name); err != nil {
+		return use, fmt.Errorf("image %q: %w; want a name such as acme/nav:1.2", use.name, err)
+	}
+	if imageref.IsNameOnly(use.ref) { // docker save would write all tags
+		use.name, use.ref = use.name+":latest", imageref.TagNameOnly(use.ref)
+	}
+	return use, nil
+}
+
+// ownTag returns the image's name on robots. It includes the digest of the config, so it never
+// names two images, and no public registry is responsible for it.
+func (use *imageUse) ownTag(configDigest string) string {
+	tag := configDigest[:24]
+	if tagged, ok := use.ref.(imageref.Tagged); ok {
+		tag = fmt.Sprintf("%.100s-%s", tagged.Tag(), tag) // a tag has at most 128 characters
+	}
+	return "localhost/starling/" + repository(use.ref) + ":" + tag
+}
+
+// repository returns an image's name without registry and tag.
+func repository(ref imageref.Named) string { return strings.TrimPrefix(imageref.Path(ref), "library/") }
+
+// saveImages writes the images into dir as docker load reads them, and renames them in the project.
+func saveImages(ctx context.Context, uses []imageUse, platform, dir string, r *report) error {
+	var names []string
+	for _, use := range uses {
+		names = append(names, use.name)
+	}
+	e, err := findEngine(ctx, slices.Compact(slices.Sorted(slices.Values(names))), r)
+	if err != nil {
+		return err
+	}
+	s := &imageSet{engine: e, dir: dir, scratch: archive{dir: filepath.Join(dir, "saving")}, tags: map[string]string{}}
+	if err := os.MkdirAll(s.scratch.dir, 0o755); err != nil {
+		return err
+	}
+	for _, use := range uses {
+		if err := s.add(ctx, use, platform); err != nil {
+			return fmt.Errorf("image %s: %w", use.name, err)
+		}
+	}
+	if r.Platform = s.platform; platform == "" {
+		r.need(s.platform, "is the platform of the images",
+			"for other robots, add a variant: --variant NAME=PATH,platform=OS/ARCH")
+	}
+	list, err := json.Marshal(s.images)
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.RemoveAll(s.scratch.dir), os.WriteFile(filepath.Join(dir, "manifest.json"), list, 0o644))
+}
+
+// An imageSet is the image folder of a release while it is written.
+type imageSet struct {
+	engine   engine
+	dir      string
+	scratch  archive
+	images   []*savedImage
+	tags     map[string]string // by name and requested platform
+	platform string            // a platform that runs all images so far
+}
+
+func (s *imageSet) add(ctx context.Context, use imageUse, robots string) error {
+	key := fmt.Sprintln(use.name, use.platform, use.mounted)
+	if s.tags[key] == "" {
+		image, err := s.save(ctx, use, robots)
+		if err != nil {
+			return err
+		}
+		tag := use.ownTag(image.Config)
+		if err := s.scratch.moveTo(s.dir, image); err != nil {
+			return err
+		}
+		i := slices.IndexFunc(s.images, func(other *savedImage) bool { return other.Config == image.Config })
+		if i < 0 {
+			image.RepoTags, s.images = []string{tag}, append(s.images, image)
+		} else if !slices.Contains(s.images[i].RepoTags, tag) {
+			s.images[i].RepoTags = append(s.images[i].RepoTags, tag)
+		}
+		s.tags[key] = tag
+	}
+	use.setTag(s.tags[key])
+	return nil
+}
+
+// save returns the image of use, after checking its name and processor.
+func (s *imageSet) save(ctx context.Context, use imageUse, robots string) (*savedImage, error) {
+	want := cmp.Or(use.platform, robots)
+	image, err := s.engine.save(ctx, &s.scratch, use.name)
+	if want != "" && s.engine == "docker" && (err != nil || !Runs(want, image.platform())) {
+		// The containerd store may hold several platforms. Docker before 28 lacks this flag, and
+		// then the first result gives the better message.
+		if other, bad := s.engine.save(ctx, &s.scratch, "--platform", want, use.name); bad == nil {
+			image, err = other, nil
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, tag := range image.RepoTags { // podman takes acme/nav:1 for nav:1 if that is missing
+		if ref, err := imageref.ParseNormalizedNamed(tag); err == nil && repository(ref) != repository(use.ref) {
+			return nil, fmt.Errorf("%w: %s has only %s", ErrNoImages, s.engine, tag)
+		}
+	}
+	if use.mounted {
+		return image, nil
+	}
+	has := image.platform()
+	for _, want := range []string{robots, use.platform} {
+		if want != "" && !Runs(want, has) {
+			return nil, fmt.Errorf("it is for %s, not %s: pull or build it with --platform %[2]s", has, want)
+		}
+	}
+	if s.platform == "" || Runs(has, s.platform) {
+		s.platform = has
+	} else if !Runs(s.platform, has) {
+		return nil, fmt.Errorf("it is for %s, but other images are for %s: pull or build all with one --platform",
+			has, s.platform)
+	}
+	return image, nil
+}
+
+// Runs reports whether a machine can run an image, given their platforms. 64-bit processors run the
+// 32-bit images of their family.
+func Runs(machine, image string) bool {
+	machine = (&bundle.VariantSpec{Match: map[string]string{"platform": machine}}).Robots()["platform"]
+	return machine == image || strings.HasPrefix(image, machine+"/") || // "linux" names no processor
+		machine == "linux/arm64" && image == "linux/arm" || machine == "linux/amd64" && image == "linux/386"
+}

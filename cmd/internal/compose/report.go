@@ -1,0 +1,144 @@
+package compose
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+)
+
+// A report collects the findings for a Result, each once.
+type report struct{ Result }
+
+func (r *report) warn(name, what, advice string) { addFinding(&r.Warnings, name, what, advice) }
+
+// need records a requirement. Requirements of one kind share a finding.
+func (r *report) need(name, what, advice string) {
+	i := slices.IndexFunc(r.Needs, func(w bundle.Warning) bool { return w.What == what })
+	if name = display(name); i < 0 {
+		addFinding(&r.Needs, name, what, advice)
+	} else if !slices.Contains(strings.Split(r.Needs[i].Name, ", "), name) {
+		r.Needs[i].Name += ", " + name
+	}
+}
+
+func addFinding(list *[]bundle.Warning, name, what, advice string) {
+	if w := (bundle.Warning{Name: display(name), What: what, Advice: advice}); !slices.Contains(*list, w) {
+		*list = append(*list, w)
+	}
+}
+
+// needPath records the preview of a path on the robot.
+func (r *report) needPath(path string) {
+	switch {
+	case path == "" || strings.HasPrefix(path, mark+"{STARLING_"):
+	case strings.HasPrefix(path, "~") || strings.HasPrefix(path, mark+"{HOME}"):
+		r.warn(path, "on a robot, the home folder is the component's data folder, which starts empty",
+			"for a user's files, give the absolute path, or set HOME under env in robot.yaml")
+	default:
+		r.need(path, "each robot must provide these paths", "compose mounts an empty folder in place of a missing one")
+	}
+}
+
+// reportVariables lists the variables that are left to robots, and those that are not.
+func (p *project) reportVariables() {
+	const advice = "set them under env in robot.yaml or starling-release.yaml, or in .env"
+	unset := map[string]bool{} // true if it is required
+	var scan func(text string) string
+	scan = func(text string) string {
+		for _, r := range references(text) {
+			value, known := p.vars.values[r.name]
+			if required := strings.HasSuffix(r.op, "?"); !known && (r.op == "" || required) || r.op == ":?" && value == "" {
+				unset[r.name] = unset[r.name] || required
+			} else if !known && strings.HasSuffix(r.op, "-") {
+				scan(r.arg)
+			}
+		}
+		return text
+	}
+	mapStrings(p.model, scan)
+	for _, name := range p.inherited() {
+		scan(reference{name: name}.String())
+	}
+	for _, name := range slices.Sorted(maps.Keys(unset)) {
+		if unset[name] {
+			p.report.warn(name, "is a required variable without a value: a robot that lacks it defers the release",
+				strings.Replace(advice, "them", "it", 1))
+		} else {
+			p.report.need(name, "these variables have no value unless a robot sets them", advice)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.vars.fixed)) {
+		value := p.vars.fixed[name]
+		if shell, ok := os.LookupEnv(name); ok && shell != value {
+			p.report.warn(name, fmt.Sprintf("is set in this shell, which is ignored: the release uses %q", value),
+				"to change it, set it in .env or under env in starling-release.yaml")
+		}
+		p.report.need(name+"="+value, "these values select images, files or services for all robots",
+			"a robot's env cannot change that selection")
+	}
+	if shell := os.Getenv("COMPOSE_FILE"); shell != "" && shell != p.vars.values["COMPOSE_FILE"] {
+		p.report.warn("COMPOSE_FILE", "is set in this shell, which is ignored", "set it in .env")
+	}
+}
+
+// inherited returns the variables that the project passes on by name, without a reference.
+func (p *project) inherited() (names []string) {
+	for _, s := range p.services() {
+		for _, item := range as[[]any](s["environment"]) {
+			if name := as[string](item); !strings.ContainsAny(name, "="+mark) {
+				names = append(names, name)
+			}
+		}
+		for name, value := range as[object](s["environment"]) {
+			if value == nil {
+				names = append(names, name)
+			}
+		}
+	}
+	for _, kind := range []string{"configs", "secrets"} {
+		for _, c := range objects(p.model[kind]) {
+			if name, ok := c["environment"].(string); ok {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// reportResources lists the devices, runtimes and engine objects that robots must provide.
+func (p *project) reportResources() {
+	for _, s := range p.services() {
+		for _, item := range as[[]any](s["devices"]) {
+			device, _ := cutColon(p.vars.preview(as[string](item)))
+			p.report.need(device, "each robot must provide these devices", "a service does not start without its devices")
+		}
+		if runtime := p.vars.preview(as[string](s["runtime"])); runtime != "" {
+			p.report.need(runtime, "each robot's engine must have this runtime", "install it before you ship")
+		}
+		if s["gpus"] != nil || as[object](as[object](as[object](s["deploy"])["resources"])["reservations"])["devices"] != nil {
+			p.report.need("GPU", "each robot's engine must be set up for it", "install the vendor's container toolkit")
+		}
+		if s["ipc"] != nil {
+			p.report.need("ipc", "needs Docker's compose tool: a robot with only podman-compose defers the release",
+				"install docker-compose, which also works with podman.socket")
+		}
+	}
+	for _, kind := range []string{"networks", "volumes", "configs", "secrets"} {
+		for key, resource := range objects(p.model[kind]) {
+			name, named := resource["name"].(string)
+			if !named {
+				name = key
+			}
+			if resource["external"] == true {
+				p.report.need(p.vars.preview(name), "each robot must provide these external "+kind, "create them in its engine")
+			} else if kind == "volumes" && !named {
+				p.report.need(key, "these volumes belong to the component and start empty",
+					"to reuse one from an earlier docker compose up, give its name, such as name: "+p.name+"_"+key)
+			}
+		}
+	}
+}
