@@ -42,6 +42,9 @@ func (d *DirSlot) Commit(ctx context.Context, p Payload) error {
 		return err
 	}
 	d.dropImages(ctx, p.Slot)
+	if err := d.dropVolumes(ctx, p.Slot); err != nil {
+		d.log.Warn("unused volumes not removed; retrying at the next commit", "err", err)
+	}
 	return nil
 }
 

@@ -67,8 +67,8 @@ func TestContainersOfAComposeFileGetTheirGrace(t *testing.T) {
 	needEngine(t)
 	r := robot{t: t, root: t.TempDir(), composed: true}
 	d := r.driver()
-	if _, _, err := d.composer(); err != nil {
-		t.Skip(err)
+	if !d.Capabilities().Compose {
+		t.Skip("needs a compose tool")
 	}
 	p := r.write(update.A, fmt.Sprintf(`trap 'sleep %.0f; : >"$STARLING_DATA/parked"; exit' TERM; `, 2*d.cfg.Grace.Seconds())+ready)
 	require.NoError(t, os.WriteFile(filepath.Join(d.SlotDir(update.A), manifest.ComposeGrace), []byte("50"), 0o644))

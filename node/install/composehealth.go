@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,9 +27,14 @@ func (d *DirSlot) composeWatches(s update.Slot) []Watch {
 	if composeIn(d.SlotDir(s)) == "" {
 		return nil
 	}
-	_, e, err := d.composer()
-	w := &composeWatch{engine: e, project: d.project(), restarts: map[string]int{}, due: time.Now().Add(composeWithin)}
-	if err := errors.Join(err, readDocument(filepath.Join(d.SlotDir(s), manifest.ComposeServices), &w.services)); err != nil {
+	e, err := d.composeEngine(context.Background()) // bounded by engineTimeout
+	w := &composeWatch{engine: e, project: d.project(), stopping: d.Stopping, restarts: map[string]int{}, due: time.Now().Add(composeWithin)}
+	if c := d.composeReleaseIn(s); c.resolved() {
+		w.services, w.always = c.project.Started(), c.project.AlwaysRestarted()
+	} else {
+		err = errors.Join(err, readDocument(filepath.Join(d.SlotDir(s), manifest.ComposeServices), &w.services))
+	}
+	if err != nil {
 		return unwatchable(err)
 	}
 	return []Watch{{Name: "services", Prober: w, Every: composeEvery, Timeout: time.Minute}}
@@ -39,9 +45,11 @@ type composeWatch struct {
 	engine   *engine
 	project  string
 	services []string
-	due      time.Time      // from when on a service without a container has failed
-	restarts map[string]int // by container, when it was last asked
-	ends     int            // how often a look has found that something had ended
+	always   []string                   // the services that restart after exit status 0 too
+	stopping func(context.Context) bool // reports a systemctl stop in progress
+	due      time.Time                  // from when on a service without a container has failed
+	restarts map[string]int             // by container, when it was last asked
+	ends     int                        // how often a look has found that something had ended
 }
 
 // A serviceContainer is what an engine says of one.
@@ -58,29 +66,50 @@ type serviceContainer struct {
 	}
 }
 
-func (c *serviceContainer) service() string { return c.Config.Labels["com.docker.compose.service"] }
+const serviceLabel = "com.docker.compose.service"
 
-// failed reports whether it has ended with an error, or though it is to run always.
-func (c *serviceContainer) failed() bool {
-	policy := c.HostConfig.RestartPolicy.Name
-	return c.State.ExitCode != 0 && c.State.Status != "running" || c.State.Status == "exited" && (policy == "always" || policy == "unless-stopped")
+func (c *serviceContainer) service() string { return c.Config.Labels[serviceLabel] }
+
+// containersOf returns the IDs of a project's containers.
+func (e *engine) containersOf(ctx context.Context, project string) ([]string, error) {
+	out, err := e.ask(ctx, "ps", "--all", "--quiet", "--filter", ofProject(project))
+	return strings.Fields(out), err
 }
 
-// Probe looks at each container once. What has failed is started again, as every program is.
-func (w *composeWatch) Probe(ctx context.Context) error {
-	out, err := w.engine.ask(ctx, "ps", "--all", "--quiet", "--filter", ofProject(w.project))
-	var all []serviceContainer
-	if err == nil && out != "" {
-		if out, err = w.engine.ask(ctx, append([]string{"inspect"}, strings.Fields(out)...)...); err == nil {
-			err = json.Unmarshal([]byte(out), &all)
-		}
+func (e *engine) inspect(ctx context.Context, ids []string) (all []serviceContainer, err error) {
+	if len(ids) == 0 {
+		return nil, nil
 	}
+	out, err := e.ask(ctx, append([]string{"inspect"}, ids...)...)
+	if err == nil {
+		err = json.Unmarshal([]byte(out), &all)
+	}
+	return all, err
+}
+
+// failed reports whether c has ended with an error, or has ended although it should always run.
+func (w *composeWatch) failed(c *serviceContainer) bool {
+	policy := c.HostConfig.RestartPolicy.Name // set only by older releases
+	always := slices.Contains(w.always, c.service()) || policy == "always" || policy == "unless-stopped"
+	return c.State.ExitCode != 0 && c.State.Status != "running" || c.State.Status == "exited" && always
+}
+
+// Probe checks each container once, and restarts those that have failed.
+func (w *composeWatch) Probe(ctx context.Context) error {
+	ids, err := w.engine.containersOf(ctx, w.project)
 	if err != nil {
 		return err
 	}
+	all, err := w.engine.inspect(ctx, ids)
+	if err != nil {
+		return err
+	}
+	if w.stopping(ctx) {
+		return errNotYet
+	}
 	err = w.judge(all, time.Now())
 	for i := range all {
-		if !all[i].failed() {
+		if !w.failed(&all[i]) {
 			continue
 		}
 		if _, again := w.engine.ask(ctx, "start", strings.TrimPrefix(all[i].Name, "/")); again != nil {
@@ -103,7 +132,7 @@ func (w *composeWatch) judge(all []serviceContainer, now time.Time) error {
 			w.due = now.Add(composeWithin)
 		}
 		switch status := c.State.Status; {
-		case c.failed():
+		case w.failed(c):
 			ended = fmt.Errorf("%s has ended with exit status %d", name, c.State.ExitCode)
 		case known && c.RestartCount > before:
 			ended = fmt.Errorf("%s has ended, and was started again", name)

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -21,10 +23,11 @@ import (
 func (d *DirSlot) Capabilities() Capabilities {
 	c := d.slots.Capabilities()
 	c.Limits = d.cfg.Launcher.services()
-	_, err := d.engine()
-	c.Container = err == nil
-	_, _, err = d.composer()
-	c.Compose = err == nil
+	all := d.engineChoice(manifest.ContainerDriver).available()
+	c.Container = len(all) > 0
+	c.Compose = slices.ContainsFunc(all, func(e *engine) bool {
+		return hasComposeTool(context.Background(), e) // bounded by engineTimeout
+	})
 	return c
 }
 
@@ -65,15 +68,14 @@ func (d *DirSlot) containerArgs(l *launch) (args []string, input string) {
 		}
 	}
 	args = append(args, "--env-file", "/dev/stdin")
-	return slices.Concat(args, d.cfg.ContainerOptions, l.options(), []string{l.image.tag()}, l.argv), input
+	args = append(args, d.cfg.ContainerOptions...)
+	return slices.Concat(args, volumeOptions(d.project(), configIn(l.dir).volumes(), args), l.options(), []string{l.image.tag()}, l.argv), input
 }
 
 // startContainer starts the payload from the image in its slot.
 func (d *DirSlot) startContainer(ctx context.Context, l *launch) (*process, error) {
-	e, err := d.engine()
-	if err != nil {
-		return nil, err
-	}
+	e := l.engine
+	d.engineChoice(manifest.ContainerDriver).keep(e, d.log)
 	if !e.knows(ctx, l.image.tag()) { // Install has given it the image, and it has lost it
 		if err := d.load(ctx, *e, l.dir, []containerImage{*l.image}); err != nil {
 			return nil, err
@@ -142,6 +144,7 @@ func (d *DirSlot) stopContainers(ctx context.Context, of ...update.Slot) error {
 	if err != nil {
 		return nil // none runs then
 	}
+	e = d.engineChoice(manifest.ContainerDriver).previous(ctx, e)
 	there, err := e.ask(ctx, "ps", "--all", "--format", "{{.Names}}", "--filter", "name="+d.hostedName())
 	if err != nil {
 		return err
@@ -151,7 +154,7 @@ func (d *DirSlot) stopContainers(ctx context.Context, of ...update.Slot) error {
 		if !slices.Contains(strings.Fields(there), name) {
 			continue
 		}
-		d.askToStop(ctx, e, d.cfg.Grace, name)
+		e.stop(ctx, d.log, d.cfg.Grace, name)
 		if err := d.keepOutput(ctx, e, name); err != nil {
 			d.log.Warn("the container's output is lost with it", "err", err)
 		}
@@ -162,11 +165,11 @@ func (d *DirSlot) stopContainers(ctx context.Context, of ...update.Slot) error {
 	return nil
 }
 
-// askToStop gives containers their grace. One that a cut has left half made cannot stop, and can be removed.
-func (d *DirSlot) askToStop(ctx context.Context, e *engine, grace time.Duration, names ...string) {
+// stop gives containers their grace. One that a cut has left half made cannot stop, and can be removed.
+func (e *engine) stop(ctx context.Context, log *slog.Logger, grace time.Duration, names ...string) {
 	seconds := strconv.Itoa(int((grace + time.Second - 1) / time.Second))
 	if _, err := e.run(ctx, grace+engineTimeout, nil, append([]string{"stop", "-t", seconds}, names...)...); err != nil {
-		d.log.Warn("containers not stopped in good order; they are removed by force", "err", err)
+		log.Warn("containers not stopped in good order; they are removed by force", "err", err)
 	}
 }
 

@@ -73,6 +73,7 @@ func (c containerCheck) Probe(ctx context.Context) error {
 type imageConfig struct {
 	User        string
 	Healthcheck healthcheck
+	Volumes     map[string]struct{}
 }
 
 // configIn reads that of the container image in a slot. If it cannot, the engine says what is wrong.

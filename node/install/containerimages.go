@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -22,18 +23,24 @@ import (
 const loadedFile = "loaded"
 
 // installContainer gives the engine the image in a slot.
-func (d *DirSlot) installContainer(ctx context.Context, p Payload) error {
+func (d *DirSlot) installContainer(ctx context.Context, l *launch) error {
+	p := l.Payload
 	dir := d.SlotDir(p.Slot)
 	held, err := d.imagesOf(p.Slot)
 	if err != nil || len(held) == 0 {
 		return err
 	}
-	e, err := d.engineOf(dir)
+	e, err := d.engineOf(ctx, dir)
 	if err != nil {
 		return err
 	}
 	if err := e.answers(ctx); err != nil {
 		return err
+	}
+	if composeIn(dir) != "" && !p.Rollback {
+		if err := d.composeRelease(l).check(ctx, e); err != nil {
+			return refuse(err.Error(), ErrLater)
+		}
 	}
 	// What the engine has without us is not ours to remove.
 	held = slices.DeleteFunc(held, func(i string) bool { return e.knows(ctx, i) })
@@ -46,7 +53,7 @@ func (d *DirSlot) installContainer(ctx context.Context, p Payload) error {
 	}
 	began := time.Now()
 	if i := containerIn(dir); i == nil {
-		err = d.nameImages(ctx, dir)
+		err = d.loadComposeImages(ctx, e, dir)
 	} else if !e.knows(ctx, i.tag()) {
 		err = d.load(ctx, *e, dir, []containerImage{*i})
 	}
@@ -57,6 +64,48 @@ func (d *DirSlot) installContainer(ctx context.Context, p Payload) error {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
 	}
 	d.log.Info("container images loaded", "images", len(held), "took", time.Since(began).Round(time.Millisecond))
+	return nil
+}
+
+// ownTags reports whether a compose image has tags that identify its content. Releases built by an
+// older Starling use the author's tags, which the other slot may use for another image.
+func (i containerImage) ownTags() bool {
+	return len(i.RepoTags) > 0 && strings.HasSuffix(i.RepoTags[0], fmt.Sprintf("%.24s", i.id()))
+}
+
+// handles returns the names by which an engine finds and removes a compose image.
+func (i containerImage) handles() []string {
+	if i.ownTags() {
+		return i.RepoTags
+	}
+	return []string{i.id()}
+}
+
+// hasOwnTags is ownTags for the compose release in a slot.
+func hasOwnTags(dir string) bool {
+	all, err := imagesIn(filepath.Join(dir, manifest.ComposeImages))
+	return err == nil && slices.ContainsFunc(all, containerImage.ownTags)
+}
+
+// loadComposeImages makes the images of a slot available under the names in its compose file.
+func (d *DirSlot) loadComposeImages(ctx context.Context, e *engine, dir string) error {
+	dir = filepath.Join(dir, manifest.ComposeImages)
+	all, err := imagesIn(dir)
+	if err != nil {
+		return err
+	}
+	for _, image := range all {
+		if slices.ContainsFunc(image.handles(), func(name string) bool { return !e.knows(ctx, name) }) {
+			return d.load(ctx, *e, dir, all)
+		}
+	}
+	for _, image := range slices.DeleteFunc(all, containerImage.ownTags) {
+		for _, tag := range image.RepoTags {
+			if _, err := e.ask(ctx, "tag", image.id(), tag); err != nil {
+				return err
+			}
+		}
+	}
 	return nil
 }
 
@@ -71,18 +120,17 @@ func (d *DirSlot) imagesOf(s update.Slot) (out []string, err error) {
 	}
 	all, err := imagesIn(filepath.Join(dir, manifest.ComposeImages))
 	for i := range all {
-		out = append(out, all[i].id())
+		out = append(out, all[i].handles()...)
 	}
 	return out, err
 }
 
 // engineOf is the engine for the release in a folder: compose may have another.
-func (d *DirSlot) engineOf(dir string) (*engine, error) {
+func (d *DirSlot) engineOf(ctx context.Context, dir string) (*engine, error) {
 	if composeIn(dir) == "" {
 		return d.engine()
 	}
-	_, e, err := d.composer()
-	return e, err
+	return d.composeEngine(ctx)
 }
 
 // dropImages takes from the engine of the slot's release what lies in no slot any more.
@@ -91,7 +139,7 @@ func (d *DirSlot) dropImages(ctx context.Context, s update.Slot) {
 	if err != nil || len(all) == 0 {
 		return
 	}
-	e, err := d.engineOf(d.SlotDir(s))
+	e, err := d.engineOf(ctx, d.SlotDir(s))
 	if err != nil {
 		return
 	}

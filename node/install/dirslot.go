@@ -233,13 +233,14 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 	if err := d.slots.Install(ctx, p); err != nil {
 		return err
 	}
-	if _, err := d.settle(p); err != nil {
+	l, err := d.settle(p)
+	if err != nil {
 		return err
 	}
 	if err := d.noteInstalled(p); err != nil {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
 	}
-	err := d.installContainer(ctx, p)
+	err = d.installContainer(ctx, l)
 	d.dropImages(ctx, p.Slot) // of what was in the slot: releases that fail in a row come to no commit
 	if err != nil {
 		return err

@@ -35,8 +35,8 @@ func engineContract(t *testing.T, r robot) {
 		t.Run(name, func(t *testing.T) {
 			need(t)
 			r.t, r.root, r.engine = t, t.TempDir(), name
-			if _, _, err := r.driver().composer(); r.composed && err != nil {
-				t.Skip(err)
+			if r.composed && !r.driver().Capabilities().Compose {
+				t.Skip("needs a compose tool")
 			}
 			kind{robot: r, make: dirSlot}.keepsContract(t)
 		})

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
 // engines are the programs that run containers, by their command line. Both understand all that is asked of
@@ -29,26 +31,29 @@ const (
 
 // An engine is one of them.
 type engine struct {
+	name string // as configured
 	path string
 	by   Launcher
 	env  []string
 }
 
-// engine is the one that runs this component's containers.
-func (d *DirSlot) engine() (*engine, error) { return findEngine(d.cfg.Engine, d.cfg.Launcher) }
-
-// findEngine looks for the program that a configuration names, or the first that is here.
-func findEngine(name string, by Launcher) (*engine, error) {
-	names := engines
-	if name != "" {
-		names = []string{name}
+// engine returns the engine for releases that are a single container.
+func (d *DirSlot) engine() (*engine, error) {
+	all, err := d.engineChoice(manifest.ContainerDriver).candidates()
+	if err != nil {
+		return nil, err
 	}
+	return all[0], nil
+}
+
+// findEngines returns those of the named programs that are installed.
+func findEngines(names []string, by Launcher) (found []*engine) {
 	for _, name := range names {
 		if path, err := exec.LookPath(name); err == nil {
-			return &engine{path: path, by: by}, nil
+			found = append(found, &engine{name: name, path: path, by: by})
 		}
 	}
-	return nil, refuse("neither "+strings.Join(names, " nor ")+" is here, and the release is a container", ErrUnable, ErrLater)
+	return found
 }
 
 // run returns what a command of the engine wrote.
@@ -140,7 +145,8 @@ func containerIn(dir string) *containerImage {
 
 func (i *containerImage) tag() string { return i.RepoTags[0] }
 
-// id is how engines know the image: by the digest of its config, after which a compose file's is named.
+// id returns the digest of a compose image's config. It is the image's ID, except in Docker's
+// containerd store.
 func (i *containerImage) id() string { return strings.TrimSuffix(filepath.Base(i.Config), ".json") }
 
 // knows reports whether the engine has an image of that name, or ID.

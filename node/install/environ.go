@@ -22,6 +22,9 @@ var notForPayloads = []string{"NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", 
 // environ is the payload's environment: ours, what programs expect of a service where that says
 // nothing, and the words that tell a payload where it is.
 func (d *DirSlot) environ(l *launch) []string {
+	if l.compose != nil {
+		return l.compose.env
+	}
 	env := environ(notForPayloads...)
 	if l.as.uid != 0 {
 		env = environ(append([]string{"HOME", "USER", "LOGNAME"}, notForPayloads...)...)

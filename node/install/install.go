@@ -95,6 +95,9 @@ type Payload struct {
 	Manifest  manifest.Digest
 	Component string
 	Run       []string // relative to the slot; empty: what the configuration says
+	// Rollback tells Install that the release is not newer than the committed one. A driver
+	// should then install it if at all possible.
+	Rollback bool
 }
 
 // An Exit is a payload's end that nobody had asked for.

@@ -21,6 +21,8 @@ type launch struct {
 	Payload
 	dir      string          // of the slot, behind its links
 	image    *containerImage // nil unless it is a container
+	compose  *composeRelease // nil unless it is a compose file
+	engine   *engine         // nil unless it is one of these two
 	argv     []string        // of a container: what that is given to run, if anything
 	settings manifest.Settings
 	as       account
@@ -30,6 +32,9 @@ type launch struct {
 func (l *launch) name() string {
 	if l.image != nil {
 		return "the container"
+	}
+	if l.compose != nil {
+		return "the compose file"
 	}
 	return l.argv[0]
 }
@@ -52,11 +57,14 @@ func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 	if !isEngines(l.dir) {
 		return l, nil
 	}
-	e, err := d.engineOf(l.dir)
-	if err != nil {
+	if l.engine, err = d.engineOf(ctx, l.dir); err != nil {
 		return nil, err
 	}
-	return l, e.answers(ctx)
+	if err := l.engine.answers(ctx); err != nil || l.image != nil {
+		return l, err
+	}
+	l.compose = d.composeRelease(l)
+	return l, l.compose.useEngine(ctx, l.engine)
 }
 
 // settle is a launch without its command.
@@ -93,7 +101,7 @@ func (d *DirSlot) command(l *launch) (argv []string, err error) {
 		return argv, nil
 	}
 	if composeIn(l.dir) != "" {
-		return d.composeCommand(l.dir)
+		return nil, nil // see prepareCompose
 	}
 	if len(argv) == 0 || argv[0] == "" {
 		return nil, fmt.Errorf("%w: give the release's variant a run, or the component in the configuration", ErrNoCommand)

@@ -42,14 +42,18 @@ func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error)
 	}
 	name := d.serviceName()
 	files, err := systemd.WriteFiles(name, serviceScript, l.argv, d.environ(l))
-	marks, unmarked := d.markProperties()
+	marks, unmarked := d.markProperties(l)
 	if err := cmp.Or(err, unmarked); err != nil {
 		return nil, refuse("tell systemd what to run: "+err.Error(), ErrUnable)
+	}
+	grace := d.cfg.Grace
+	if l.compose != nil { // at shutdown, the services stop before their engine
+		grace, marks = l.compose.stopTimeout(grace), append(marks, "After=docker.service podman.service")
 	}
 	properties := append(marks,
 		"Description=Starling runs "+d.component, "WorkingDirectory="+l.dir, "EnvironmentFile="+files.Environment,
 		"StandardOutput=append:"+out.Name(), "StandardError=inherit", "IgnoreSIGPIPE=no",
-		fmt.Sprintf("TimeoutStopSec=%dms", max(d.graceOf(l.dir).Milliseconds(), 1)),
+		fmt.Sprintf("TimeoutStopSec=%dms", max(grace.Milliseconds(), 1)),
 		"RemainAfterExit=yes", // else systemd forgets how it ended
 	)
 	for _, k := range slices.Sorted(maps.Keys(d.cfg.Service)) {

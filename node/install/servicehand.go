@@ -23,14 +23,18 @@ func (d *DirSlot) mark(kind string) string {
 
 // markProperties have the service keep its marks, as root whoever runs the payload. ExecStop runs also when
 // systemd stops it for a reason of its own, such as memory.
-func (d *DirSlot) markProperties() ([]string, error) {
+func (d *DirSlot) markProperties(l *launch) ([]string, error) {
+	script := `[ "$SERVICE_RESULT" != success ] || : >` + d.mark(markStopped) + "\n"
+	if l.compose != nil {
+		script += l.compose.stopScript(d.cfg.Grace)
+	}
 	stop := d.mark(".stop.sh")
 	return []string{
 		"PermissionsStartOnly=yes",
 		"ExecStartPre=-/bin/rm -f " + d.mark(markStopped),
 		"ExecStartPre=-/bin/cp /dev/null " + d.mark(markWanted),
 		"ExecStop=-" + systemd.Shell + " " + stop,
-	}, os.WriteFile(stop, []byte(`[ "$SERVICE_RESULT" != success ] || : >`+d.mark(markStopped)+"\n"), 0o600)
+	}, os.WriteFile(stop, []byte(script), 0o600)
 }
 
 func (d *DirSlot) unmark(kind string) error {

@@ -126,7 +126,7 @@ func (l *launch) options() (out []string) {
 		out = append(out, "--group-add="+g)
 	}
 	for _, device := range devicesOf(l.settings) {
-		out = append(out, "--device="+device)
+		out = append(out, "--device="+device+":"+device) // else podman names it after a link's target
 	}
 	return out
 }

@@ -58,9 +58,9 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 	if err := d.takeData(l.Slot); err != nil {
 		return fmt.Errorf("give %s its data: %w", l.name(), err)
 	}
-	if composeIn(l.dir) != "" {
-		if err := d.nameImages(ctx, l.dir); err != nil {
-			return fmt.Errorf("start the compose file from slot %s: %w", l.Slot, err)
+	if l.compose != nil {
+		if err := d.prepareCompose(ctx, l); err != nil {
+			return err
 		}
 	}
 	d.furnish(l)

@@ -231,7 +231,9 @@ func (r *Runner) stage(ctx context.Context, a update.Stage) update.Event {
 	if err := img.Seal(ctx); err != nil {
 		return update.StageFailed{Op: a.Op, Err: err.Error(), Damaged: errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrIncomplete)}
 	}
-	if err := r.cfg.Installer.Install(ctx, r.payload(a.Slot, a.Content)); err != nil {
+	p := r.payload(a.Slot, a.Content)
+	p.Rollback = p.Release.Counter <= r.Status().Committed.Counter
+	if err := r.cfg.Installer.Install(ctx, p); err != nil {
 		return update.StageFailed{Op: a.Op, Err: err.Error(), Later: later(err)}
 	}
 	return update.StageDone{Op: a.Op}

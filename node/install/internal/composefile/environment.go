@@ -1,0 +1,97 @@
+package composefile
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// resolveEnvironment gives a service the environment that Docker's current tool would give it. It
+// may add a file to files.
+func (p *Project) resolveEnvironment(service string, t Tool, files map[string][]byte) error {
+	s := p.service(service)
+	list := as[[]any](s["environment"])
+	env := child(s, "environment")
+	for _, item := range list {
+		name, value, assigned := strings.Cut(as[string](item), "=")
+		if env[name] = nil; assigned {
+			env[name] = value
+		}
+	}
+	for name := range env {
+		if value, ok := p.env[name]; ok && env[name] == nil {
+			env[name] = value
+		}
+	}
+	present, err := p.envFiles(s)
+	if delete(s, "env_file"); err != nil || len(present) == 0 {
+		return err
+	}
+	if !t.PodmanCompose && !t.Version.Before(Version{2, 0, 0}) || hasFormat(present) {
+		s["env_file"] = present
+		return nil
+	}
+	values, err := p.readEnvFiles(present)
+	// Old podman-compose passes the files to podman, which keeps quotes and comments in the values.
+	// It also logs its command lines, so the values must stay in a file.
+	viaFile, file := t.PodmanCompose && t.Version.Before(Version{1, 2, 0}), service+"-values.env"
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if _, set := env[name]; set {
+			continue
+		}
+		if viaFile && !strings.ContainsAny(values[name], "\r\n") {
+			files[file], s["env_file"] = fmt.Appendf(files[file], "%s=%s\n", name, values[name]), []any{file}
+		} else {
+			env[name] = values[name]
+		}
+	}
+	return err
+}
+
+// envFiles returns the env files of a service that exist: paths, or mappings if they have a format.
+func (p *Project) envFiles(s object) (present []any, err error) {
+	for _, item := range as[[]any](s["env_file"]) {
+		path := as[string](item) + as[string](at(item, "path"))
+		if rest, ok := strings.CutPrefix(path, "~/"); ok {
+			path = filepath.Join(p.env["HOME"], rest)
+		} else if !filepath.IsAbs(path) {
+			path = filepath.Join(p.dir, path)
+		}
+		switch _, err := os.Stat(path); {
+		case !errors.Is(err, fs.ErrNotExist) && at(item, "format") != nil:
+			present = append(present, item)
+		case !errors.Is(err, fs.ErrNotExist):
+			present = append(present, path)
+		case at(item, "required") != false:
+			return nil, fmt.Errorf("env_file %s is missing", path)
+		}
+	}
+	return present, nil
+}
+
+func hasFormat(files []any) bool {
+	return slices.ContainsFunc(files, func(file any) bool { return at(file, "format") != nil })
+}
+
+func (p *Project) readEnvFiles(paths []any) (map[string]string, error) {
+	all := map[string]string{}
+	for _, path := range paths {
+		values, err := readEnvFile(as[string](path), func(name string) (string, bool) {
+			if value, ok := p.env[name]; ok {
+				return value, true
+			}
+			value, ok := all[name]
+			return value, ok
+		})
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all, values)
+	}
+	return all, nil
+}

@@ -1,0 +1,180 @@
+// Package composefile interprets a release's compose file on a robot. It resolves the robot's
+// variables, finds keys that a compose tool would ignore, and renders the file that the tool runs.
+// It starts no programs.
+package composefile
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/interpolation"
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/tree"
+	"github.com/sirupsen/logrus"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
+)
+
+// compose-go logs each unset variable to standard error, bypassing the node's log.
+func init() { logrus.SetOutput(io.Discard) }
+
+const maxFileBytes = 4 << 20
+
+type object = map[string]any
+
+// as returns v if it has type T, and otherwise the zero value.
+func as[T any](v any) T {
+	t, _ := v.(T)
+	return t
+}
+
+// at returns the value at a path of keys, or nil.
+func at(v any, path ...string) any {
+	for _, key := range path {
+		v = as[object](v)[key]
+	}
+	return v
+}
+
+func sortedKeys(v any) []string { return slices.Sorted(maps.Keys(as[object](v))) }
+
+// A Project is a compose file whose variables have been resolved.
+type Project struct {
+	// Resolved is false for a release built by an older Starling. Its file is as its author wrote
+	// it, and must be run as it is.
+	Resolved bool
+
+	dir   string
+	model object
+	env   map[string]string
+}
+
+// Load reads a compose file. env holds NAME=VALUE pairs, which override the .env file beside it.
+func Load(path string, env []string) (*Project, error) {
+	p := &Project{dir: filepath.Dir(path), env: map[string]string{}}
+	for _, pair := range env {
+		name, value, _ := strings.Cut(pair, "=")
+		p.env[name] = value
+	}
+	defaults, err := readEnvFile(filepath.Join(p.dir, ".env"), p.lookup)
+	if err == nil {
+		maps.Copy(defaults, p.env)
+		p.env = defaults
+	} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EISDIR) {
+		return nil, err
+	}
+	data, err := bounded.ReadFile(path, "a compose file", maxFileBytes)
+	if err != nil {
+		return nil, err
+	}
+	if err := yaml.Unmarshal(data, &p.model); err != nil {
+		return nil, fmt.Errorf("%s: %w", filepath.Base(path), err)
+	}
+	p.Resolved = at(p.model, "x-starling", "format") == 1
+	p.model, err = interpolation.Interpolate(p.model, interpolation.Options{LookupValue: p.lookup, TypeCastMapping: casts()})
+	if unset, ok := errors.AsType[*template.MissingRequiredError](err); ok {
+		return nil, fmt.Errorf("the compose file needs %s: set it under env in robot.yaml", unset.Variable)
+	}
+	if err != nil {
+		short := strings.NewReplacer("error while interpolating services.", "", "failed to cast to expected type: ", "")
+		return nil, errors.New(short.Replace(err.Error()))
+	}
+	return p, nil
+}
+
+func (p *Project) lookup(name string) (string, bool) {
+	value, ok := p.env[name]
+	return value, ok
+}
+
+func readEnvFile(path string, lookup dotenv.LookupFn) (map[string]string, error) {
+	data, err := bounded.ReadFile(path, "an env file", maxFileBytes)
+	if err != nil {
+		return nil, err
+	}
+	values, err := dotenv.ParseWithLookup(bytes.NewReader(data), lookup)
+	if err != nil { // its text would quote the file, which may hold secrets, in a health report
+		return nil, fmt.Errorf("%s is not a valid env file", path)
+	}
+	return values, nil
+}
+
+// casts converts the text of a variable where its type matters: to podman-compose, "false" is true.
+func casts() map[tree.Path]interpolation.Cast {
+	all := map[tree.Path]interpolation.Cast{
+		"services.*.scale": toInt, "services.*.deploy.replicas": toInt,
+		"networks.*.internal": toBool, "networks.*.enable_ipv6": toBool,
+	}
+	for key := range strings.FieldsSeq("init privileged read_only stdin_open tty healthcheck.disable volumes.[].read_only") {
+		all[tree.Path("services.*."+key)] = toBool
+	}
+	return all
+}
+
+func toInt(text string) (any, error) {
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		return nil, fmt.Errorf("want a whole number, not %q", text)
+	}
+	return n, nil
+}
+
+func toBool(text string) (any, error) {
+	switch strings.ToLower(text) {
+	case "true", "yes", "y", "on":
+		return true, nil
+	case "false", "no", "n", "off":
+		return false, nil
+	}
+	return nil, fmt.Errorf("want true or false, not %q", text)
+}
+
+func (p *Project) names() []string { return sortedKeys(p.model["services"]) }
+
+func (p *Project) service(name string) object { return as[object](at(p.model, "services", name)) }
+
+func replicas(s object) int {
+	for _, v := range []any{s["scale"], at(s, "deploy", "replicas")} {
+		if n, ok := v.(int); ok {
+			return n
+		}
+	}
+	return 1
+}
+
+// Started returns the services that get a container.
+func (p *Project) Started() []string {
+	return slices.DeleteFunc(p.names(), func(name string) bool { return replicas(p.service(name)) == 0 })
+}
+
+// AlwaysRestarted returns the services that must be restarted even after exit status 0.
+func (p *Project) AlwaysRestarted() []string {
+	return slices.DeleteFunc(p.names(), func(name string) bool {
+		s := p.service(name)
+		if policy := at(s, "deploy", "restart_policy"); policy != nil {
+			return cmp.Or(as[string](at(policy, "condition")), "any") != "any"
+		}
+		return s["restart"] != "always" && s["restart"] != "unless-stopped"
+	})
+}
+
+// Overruled returns the variables whose value on this robot differs from the value that selected
+// the release's images and files.
+func (p *Project) Overruled() []string {
+	fixed := at(p.model, "x-starling", "fixed")
+	return slices.DeleteFunc(sortedKeys(fixed), func(name string) bool {
+		return p.env[name] == "" || p.env[name] == at(fixed, name)
+	})
+}

@@ -1,0 +1,166 @@
+package composefile
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Rendered is the name of the compose file that Render returns. JSON is the subset of YAML that all
+// tools read alike.
+const Rendered = "compose.json"
+
+// Options are the facts about a robot that Render needs.
+type Options struct {
+	Tool     Tool
+	LogBytes int64               // the limit of each service's log in the engine
+	Volumes  map[string][]string // the VOLUME paths of each image, by tag
+}
+
+// Render returns the files that the tool runs, by name. They contain no variables.
+func (p *Project) Render(o Options) (map[string][]byte, error) {
+	out := &Project{dir: p.dir, env: p.env, model: as[object](mapStrings(p.model, strings.Clone))}
+	delete(out.model, "x-starling")
+	out.nameVolumes(o.Volumes)
+	files := map[string][]byte{}
+	for _, name := range out.names() {
+		s := out.service(name)
+		// With any restart policy, the engine would start the containers at boot, before the node
+		// has decided which release runs. The node restarts services instead.
+		delete(s, "restart")
+		delete(as[object](s["deploy"]), "restart_policy")
+		boundLog(s, o.LogBytes)
+		nameDevices(s)
+		if err := out.resolveEnvironment(name, o.Tool, files); err != nil {
+			return nil, err
+		}
+		if o.Tool.PodmanCompose {
+			adaptToPodmanCompose(s)
+		}
+	}
+	if !o.Tool.PodmanCompose && o.Tool.Version.Before(Version{1, 28, 0}) {
+		out.adaptToVersionedFormat()
+	}
+	escaped := mapStrings(out.model, func(s string) string { return strings.ReplaceAll(s, "$", "$$") })
+	var err error
+	files[Rendered], err = json.MarshalIndent(escaped, "", "  ")
+	return files, err
+}
+
+// mapStrings returns a copy of a model in which f has replaced each string value.
+func mapStrings(v any, f func(string) string) any {
+	switch v := v.(type) {
+	case string:
+		return f(v)
+	case []any:
+		out := slices.Clone(v)
+		for i := range out {
+			out[i] = mapStrings(out[i], f)
+		}
+		return out
+	case object:
+		out := maps.Clone(v)
+		for key := range out {
+			out[key] = mapStrings(out[key], f)
+		}
+		return out
+	}
+	return v
+}
+
+// child returns the mapping under key, adding it if necessary.
+func child(o object, key string) object {
+	if as[object](o[key]) == nil {
+		o[key] = object{}
+	}
+	return as[object](o[key])
+}
+
+// boundLog limits the log files that engines keep, which by default grow without bound.
+func boundLog(s object, limit int64) {
+	logging := child(s, "logging")
+	if logging["driver"] == nil {
+		logging["driver"] = "json-file"
+	}
+	if driver := logging["driver"]; (driver == "json-file" || driver == "k8s-file") && at(logging, "options", "max-size") == nil {
+		child(logging, "options")["max-size"] = strconv.FormatInt(limit, 10)
+	}
+}
+
+// nameDevices makes each device appear under the name that the file uses, such as a udev link.
+// podman would name it after the link's target. In a privileged container, engines skip the list
+// wholly or partly and copy the host's device nodes without links, so it is mounted instead.
+func nameDevices(s object) {
+	var devices []any
+	for _, item := range as[[]any](s["devices"]) {
+		parts := strings.Split(as[string](item), ":")
+		if strings.HasPrefix(parts[0], "/") && (len(parts) == 1 || !strings.HasPrefix(parts[1], "/")) {
+			parts = slices.Insert(parts, 1, parts[0])
+		}
+		if s["privileged"] == true && len(parts) > 1 && isAlias(parts[0], parts[1]) && !covered(s, parts[1]) {
+			s["volumes"] = append(as[[]any](s["volumes"]), parts[0]+":"+parts[1])
+		} else {
+			devices = append(devices, strings.Join(parts, ":"))
+		}
+	}
+	if delete(s, "devices"); len(devices) > 0 {
+		s["devices"] = devices
+	}
+}
+
+// isAlias reports whether a device is plugged in, and name is not the name of its node.
+func isAlias(device, name string) bool {
+	node, err := os.Stat(device)
+	if err != nil || node.Mode()&fs.ModeDevice == 0 {
+		return false
+	}
+	_, notLink := os.Readlink(device)
+	return name != device || notLink == nil
+}
+
+// adaptToPodmanCompose rewrites forms that some versions of podman-compose misread.
+func adaptToPodmanCompose(s object) {
+	for key, separator := range map[string]string{"sysctls": "=", "extra_hosts": ":"} {
+		pairs, ok := s[key].(object)
+		if !ok {
+			continue
+		}
+		list := []any{}
+		for _, name := range sortedKeys(pairs) {
+			values, several := pairs[name].([]any)
+			if !several {
+				values = []any{pairs[name]}
+			}
+			for _, value := range values {
+				list = append(list, fmt.Sprint(name, separator, value))
+			}
+		}
+		s[key] = list
+	}
+	if s["scale"] != nil {
+		child(s, "deploy")["replicas"] = s["scale"]
+	}
+	groups := as[[]any](s["group_add"])
+	for i := range groups {
+		groups[i] = fmt.Sprint(groups[i])
+	}
+}
+
+// adaptToVersionedFormat serves docker-compose before 1.28, which Ubuntu 20.04 has. It pulls only
+// missing images, and the node loads all images before each start.
+func (p *Project) adaptToVersionedFormat() {
+	p.model["version"] = "2.4"
+	if p.Uses("secrets") {
+		p.model["version"] = "3.7"
+	} else {
+		delete(p.model, "secrets")
+	}
+	for _, name := range p.names() {
+		delete(p.service(name), "pull_policy")
+	}
+}
