@@ -37,9 +37,9 @@ func TestOtherVariablesAreLeftToRobots(t *testing.T) {
 	l.equal("x-starling", `{format: 1, fixed: {TAG: "1"}}`)
 	require.Contains(t, l.read(".env"), "DOMAIN=7")
 	for _, want := range []string{
-		"MOTORS: is a required variable", "MEMORY, PORT, SECRET, WHOLE: these variables have no value",
-		"~/calibration: on a robot, the home folder", "${HOME}/logs: on a robot", "/bags, /etc/robot.env: each robot must",
-		"${MOTORS}, /dev/lidar: each robot must", `TAG: is set in this shell, which is ignored: the release uses "1"`, "name: robot_db",
+		"MOTORS: is a required variable", "MEMORY, PORT, SECRET, WHOLE: no value",
+		"~/calibration: on a robot, the home folder", "${HOME}/logs: on a robot", "/bags, /etc/robot.env: must exist",
+		"${MOTORS}, /dev/lidar: must be plugged in", `TAG: is set in this shell, which is ignored: the release uses "1"`, "name: robot_db",
 	} {
 		require.Contains(t, findings, want)
 	}
@@ -156,7 +156,7 @@ func TestRefusedProjects(t *testing.T) {
 	}
 	for _, c := range [][2]string{
 		{"", "empty compose file"},
-		{"services: {nav: {image: 'nav:${TAG}'}}", "service nav: image nav:${TAG} needs a value for TAG"},
+		{"services: {nav: {image: 'nav:${TAG}'}}", "an image name needs a value for TAG"},
 		{"services: {nav: {image: 'nav:${TAG'}}", "invalid interpolation format for services.nav.image"},
 		{"services: {nav: {command: x}}", "it has no image"},
 		{"services: {nav: {image: Nav}}", "want a name such as"},

@@ -27,6 +27,15 @@ type imageUse struct {
 
 // images resolves the names of all images that the project runs or mounts.
 func (p *project) images() (uses []imageUse, err error) {
+	var unset []string // one variable often affects all services, so they share an error
+	for _, s := range p.services() {
+		for _, r := range references(p.vars.preview(as[string](s["image"]))) {
+			unset = append(unset, r.name)
+		}
+	}
+	if len(unset) > 0 {
+		return nil, unsetError("an image name", unset)
+	}
 	for name, s := range p.services() {
 		add := func(o object, key string, mounted bool) {
 			use, bad := p.imageUse(strings.TrimPrefix(as[string](o[key]), onRobot), as[string](s["platform"]))

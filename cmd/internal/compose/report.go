@@ -39,13 +39,13 @@ func (r *report) needPath(path string) {
 		r.warn(path, "on a robot, the home folder is the component's data folder, which starts empty",
 			"for a user's files, give the absolute path, or set HOME under env in robot.yaml")
 	default:
-		r.need(path, "each robot must provide these paths", "compose mounts an empty folder in place of a missing one")
+		r.need(path, "must exist on each robot", "compose mounts an empty folder in place of a missing one")
 	}
 }
 
 // reportVariables lists the variables that are left to robots, and those that are not.
 func (p *project) reportVariables() {
-	const advice = "set them under env in robot.yaml or starling-release.yaml, or in .env"
+	const advice = "set values under env in robot.yaml or starling-release.yaml, or in .env"
 	unset := map[string]bool{} // true if it is required
 	var scan func(text string) string
 	scan = func(text string) string {
@@ -66,9 +66,9 @@ func (p *project) reportVariables() {
 	for _, name := range slices.Sorted(maps.Keys(unset)) {
 		if unset[name] {
 			p.report.warn(name, "is a required variable without a value: a robot that lacks it defers the release",
-				strings.Replace(advice, "them", "it", 1))
+				advice)
 		} else {
-			p.report.need(name, "these variables have no value unless a robot sets them", advice)
+			p.report.need(name, "no value unless a robot sets one", advice)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.vars.fixed)) {
@@ -77,7 +77,7 @@ func (p *project) reportVariables() {
 			p.report.warn(name, fmt.Sprintf("is set in this shell, which is ignored: the release uses %q", value),
 				"to change it, set it in .env or under env in starling-release.yaml")
 		}
-		p.report.need(name+"="+value, "these values select images, files or services for all robots",
+		p.report.need(name+"="+value, "selects images, files or services for all robots",
 			"a robot's env cannot change that selection")
 	}
 	if shell := os.Getenv("COMPOSE_FILE"); shell != "" && shell != p.vars.values["COMPOSE_FILE"] {
@@ -114,7 +114,7 @@ func (p *project) reportResources() {
 	for _, s := range p.services() {
 		for _, item := range as[[]any](s["devices"]) {
 			device, _ := cutColon(p.vars.preview(as[string](item)))
-			p.report.need(device, "each robot must provide these devices", "a service does not start without its devices")
+			p.report.need(device, "must be plugged in on each robot", "a service does not start without its devices")
 		}
 		if runtime := p.vars.preview(as[string](s["runtime"])); runtime != "" {
 			p.report.need(runtime, "each robot's engine must have this runtime", "install it before you ship")
@@ -134,9 +134,9 @@ func (p *project) reportResources() {
 				name = key
 			}
 			if resource["external"] == true {
-				p.report.need(p.vars.preview(name), "each robot must provide these external "+kind, "create them in its engine")
+				p.report.need(p.vars.preview(name), "must be among the "+kind+" of each robot's engine", "compose does not create external "+kind)
 			} else if kind == "volumes" && !named {
-				p.report.need(key, "these volumes belong to the component and start empty",
+				p.report.need(key, "volumes belong to the component and start empty",
 					"to reuse one from an earlier docker compose up, give its name, such as name: "+p.name+"_"+key)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -155,12 +156,20 @@ func (v *variables) evaluate(text string, used map[string]string) string {
 // resolve is fix for a value that must be complete at build time.
 func (v *variables) resolve(text string) (string, error) {
 	text = v.fix(text)
-	if unknown := references(text); len(unknown) > 0 {
-		return "", fmt.Errorf("%s needs a value for %s when the release is built: set it in .env "+
-			"or under env in starling-release.yaml (the shell's environment is not used)",
-			display(text), unknown[0].name)
+	var unset []string
+	for _, r := range references(text) {
+		unset = append(unset, r.name)
+	}
+	if len(unset) > 0 {
+		return "", unsetError(display(text), unset)
 	}
 	return text, nil
+}
+
+func unsetError(subject string, names []string) error {
+	return fmt.Errorf("%s needs a value for %s at build time: use .env, or env in "+
+		"starling-release.yaml (the shell's environment is ignored)",
+		subject, strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", "))
 }
 
 // withDefaults turns the values from an included project's own .env into defaults, because robots
