@@ -31,6 +31,7 @@ type buildOptions struct {
 	requires                                                 *requirements
 	staged                                                   stagedProjects       // see stageComposed
 	agents                                                   []bundle.VariantSpec // of a release of Starling itself: see stageAgents
+	built                                                    *manifest.Release    // the release in out, if ship was given a .star file
 	counter, floor                                           uint64
 	plain, follow                                            bool
 	carry                                                    func(*bundle.Spec) (done func(), err error) // adds what the build leaves out; nil is nothing
@@ -119,7 +120,7 @@ func (c *cli) build(ctx context.Context, args []string, o *buildOptions) (*manif
 	}
 	spec.Examined = &bundle.Examined{}
 	defer spec.Examined.Close() //nolint:errcheck // open for reading only
-	found, err := examine(spec, false)
+	found, err := examine(ctx, spec, false)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -219,6 +220,9 @@ func (o *buildOptions) variantSpecs(args []string) (out []bundle.VariantSpec, er
 	for _, v := range out {
 		if bundle.IsArchive(v.Path) { // it may end in a tag
 			continue
+		}
+		if err := refuseRelease(v); err != nil {
+			return nil, err
 		}
 		if _, err := os.Stat(v.Path); errors.Is(err, fs.ErrNotExist) {
 			return nil, problem(api.Usage, "check the path", "there is no %s", v.Path)

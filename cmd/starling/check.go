@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -58,7 +60,7 @@ It ends with exit code 0 only if a build would succeed, and robots get all that 
 			if err != nil {
 				return err
 			}
-			return c.check(args, &o)
+			return c.check(cmd.Context(), args, &o)
 		},
 	}
 	o.imageFlags(cmd)
@@ -66,7 +68,7 @@ It ends with exit code 0 only if a build would succeed, and robots get all that 
 }
 
 // check says what there is to say of what lies at args.
-func (c *cli) check(args []string, o *buildOptions) error {
+func (c *cli) check(ctx context.Context, args []string, o *buildOptions) error {
 	variants, err := o.variantSpecs(args)
 	if err != nil {
 		return err
@@ -74,14 +76,10 @@ func (c *cli) check(args []string, o *buildOptions) error {
 	out := checkedView{Schema: "starling.checked/v1", Good: true, Findings: []findingView{}}
 	var names int
 	var bytes int64
-	for _, v := range variants {
-		if b, err := bundle.Open(v.Path); err == nil {
-			if err := b.Close(); err != nil {
-				return err
-			}
-			return problem(api.Usage, "starling release verify "+human.ShellQuote(v.Path), "%s is a release already", v.Path)
-		}
-		e, err := examine(&bundle.Spec{Variants: []bundle.VariantSpec{v}, FollowLinks: o.follow}, true)
+	trees := &bundle.Examined{}
+	defer trees.Close() //nolint:errcheck // open for reading only
+	for i, v := range variants {
+		e, err := examine(ctx, &bundle.Spec{Variants: variants[i : i+1], FollowLinks: o.follow, Examined: trees}, true)
 		if err != nil {
 			out.add(refusal(v.Path, err))
 			continue
@@ -101,6 +99,17 @@ func (c *cli) check(args []string, o *buildOptions) error {
 			out.add(findingView{Weight: "note", Image: v.Path, What: "has names with a backslash, and robots whose starling is older put the release off", Names: []string{image}, Advice: "update starling on the robots first"})
 		}
 		names, bytes = names+e.names, bytes+e.bytes
+	}
+	if !slices.ContainsFunc(out.Findings, func(f findingView) bool { return f.Weight == "refused" }) {
+		// Each PATH is a release of its own. All --variant flags form one release.
+		for _, release := range append(slices.Collect(slices.Chunk(variants[:len(args)], 1)), variants[len(args):]) {
+			if err := o.dryRun(ctx, release, trees); err != nil {
+				out.add(refusal(release[0].Path, err))
+			}
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return err
 	}
 	if err := c.answer(out, func() {
 		for _, f := range out.Findings {
@@ -126,6 +135,21 @@ func (c *cli) check(args []string, o *buildOptions) error {
 		return err
 	}
 	return outcome{api.Failed}
+}
+
+// dryRun returns the error with which a build would refuse a release of these variants, if any.
+func (o *buildOptions) dryRun(ctx context.Context, variants []bundle.VariantSpec, trees *bundle.Examined) error {
+	if len(variants) == 0 {
+		return nil
+	}
+	spec := bundle.Spec{
+		Component: manifest.DefaultComponent, Version: "1", Counter: 1,
+		Variants: variants, FollowLinks: o.follow, Examined: trees,
+	}
+	if _, err := o.gather(ctx, &spec); err != nil { // its warnings concern flags of the build
+		return err
+	}
+	return bundle.Check(ctx, spec)
 }
 
 // refusal is an error of the whole image as a finding.

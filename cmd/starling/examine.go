@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -27,12 +28,13 @@ type examined struct {
 
 // examine looks at all images of a spec. A run that is not told is looked for in them, and added
 // to the spec. What robots must have of their own is looked up if all is to be known.
-func examine(s *bundle.Spec, all bool) (*examined, error) {
+func examine(ctx context.Context, s *bundle.Spec, all bool) (*examined, error) {
 	out := &examined{}
 	seen := map[string]*bundle.Found{}
-	look := bundle.Examine
-	if s.Examined != nil {
-		look = s.Examined.Examine
+	trees := s.Examined
+	if trees == nil {
+		trees = &bundle.Examined{}
+		defer trees.Close() //nolint:errcheck // open for reading only
 	}
 	for i := range s.Variants {
 		v := &s.Variants[i]
@@ -46,7 +48,7 @@ func examine(s *bundle.Spec, all bool) (*examined, error) {
 		found := seen[key]
 		if found == nil {
 			var err error
-			found, err = look(v.Path, bundle.Reading{Platform: v.Match[member.PlatformLabel], FollowLinks: s.FollowLinks, Container: contained})
+			found, err = trees.ExamineContext(ctx, v.Path, bundle.Reading{Platform: v.Match[member.PlatformLabel], FollowLinks: s.FollowLinks, Container: contained})
 			if err != nil {
 				return nil, fmt.Errorf("variant %s: %w", v.Name, err)
 			}
@@ -112,7 +114,7 @@ func shippable(s *bundle.Spec) error {
 			dirs.Variants = append(dirs.Variants, v)
 		}
 	}
-	found, err := examine(&dirs, false)
+	found, err := examine(context.Background(), &dirs, false)
 	if err == nil && len(found.faults) > 0 {
 		err = &bundle.FaultsError{Faults: found.faults}
 	}
@@ -133,4 +135,18 @@ func startable(v bundle.VariantSpec) error {
 		return problem(api.Usage, "chmod +x "+human.ShellQuote(path), "%s is what robots are to run, and is not executable", path)
 	}
 	return nil
+}
+
+// refuseRelease refuses a .star file in place of a program. Other drivers may ship one as data.
+func refuseRelease(v bundle.VariantSpec) error {
+	info, err := os.Stat(v.Path)
+	if err != nil || !info.Mode().IsRegular() || v.Driver != bundle.DefaultDriver {
+		return nil
+	}
+	if _, err := releaseIn(v.Path); err != nil {
+		return nil // an ordinary file
+	}
+	path := human.ShellQuote(v.Path)
+	return problem(api.Usage, "to roll it out: starling ship "+path+"; to check it: starling release verify "+path,
+		"%s is a release already", v.Path)
 }

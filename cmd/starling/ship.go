@@ -25,6 +25,9 @@ func (c *cli) shipCommand() *cobra.Command {
 rollout watch do. The plan is shown, and you are asked once. It ends when the
 rollout is over or held; Ctrl-C leaves the watch, and the rollout goes on.
 
+If PATH is a .star file, that release is signed if necessary, imported and rolled out.
+It needs no --version, and flags that would change it are refused.
+
 In a swarm that has not started yet the release becomes what robots run first; where
 robots run programs that were adopted, it waits for the start instead.
 
@@ -36,6 +39,9 @@ for each kind of processor. Programs go on meanwhile.`,
 		Args:        cobra.ArbitraryArgs,
 		Annotations: endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.useBuilt(cmd, args); err != nil {
+				return err
+			}
 			k.component = o.component
 			return c.ship(cmd.Context(), args, o, k, detach)
 		},
@@ -53,18 +59,20 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 	if err != nil {
 		return err
 	}
-	done, err := c.stage(ctx, args, o)
-	defer done()
-	if err != nil {
-		return err
-	}
-	// What would stop it later is found before anything is signed.
-	spec, err := o.form(args)
-	if err != nil {
-		return err
-	}
-	if err := shippable(spec); err != nil {
-		return err
+	spec := &bundle.Spec{}
+	if o.built == nil {
+		done, err := c.stage(ctx, args, o)
+		defer done()
+		if err != nil {
+			return err
+		}
+		// What would stop it later is found before anything is signed.
+		if spec, err = o.form(args); err != nil {
+			return err
+		}
+		if err := shippable(spec); err != nil {
+			return err
+		}
 	}
 	if _, err := k.plan(time.Now()); err != nil {
 		return err
@@ -92,11 +100,13 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 		return err
 	}
 	o.carry = func(s *bundle.Spec) (func(), error) { return c.carry(ctx, h, v, s) }
-	rel, err := c.buildAgain(ctx, args, o, before)
-	if err != nil {
-		return err
+	rel := o.built
+	if rel == nil {
+		if rel, err = c.buildAgain(ctx, args, o, before); err != nil {
+			return err
+		}
+		c.note("built %s", rel.Describe())
 	}
-	c.note("built %s", rel.Describe())
 	built, err := c.verifyBuild(ctx, v, rel, o.out, v.active(rel.Component), &k.demand)
 	if err != nil {
 		return err
@@ -118,7 +128,7 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 	if err := c.endOpen(ctx, v, p); err != nil {
 		return err
 	}
-	if err := c.signAndImport(ctx, o.out); err != nil {
+	if err := c.signAndImport(ctx, v, o, now); err != nil {
 		return err
 	}
 	if err := v.load(ctx); err != nil {
@@ -176,6 +186,9 @@ func mayShip(ctx context.Context, v *view, o *buildOptions, replace bool) (befor
 	l, ok := v.trust.Release(o.component, o.version)
 	if !ok {
 		return before, nil
+	}
+	if o.built != nil && o.built.Ref() != l.Ref {
+		return before, signedAlready(o, l.Ref)
 	}
 	if err := v.goesOut(o.component, l.Ref.Digest); err != nil {
 		return before, err
@@ -245,7 +258,15 @@ func (c *cli) shipFirst(ctx context.Context, o *buildOptions) error {
 	})
 }
 
-func (c *cli) signAndImport(ctx context.Context, file string) error {
+func (c *cli) signAndImport(ctx context.Context, v *view, o *buildOptions, now time.Time) error {
+	file := o.out
+	if o.built != nil {
+		if published, err := isPublished(ctx, v, o.built, now); err != nil {
+			return err
+		} else if published {
+			return c.importFile(ctx, file)
+		}
+	}
 	out, err := c.sign(ctx, file)
 	if err != nil {
 		return err

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// useBuilt makes o refer to the release in args, if that is a single .star file. It verifies the
+// whole file, so that a damaged copy is never signed.
+func (o *buildOptions) useBuilt(cmd *cobra.Command, args []string) error {
+	if len(args) != 1 {
+		return nil
+	}
+	path := args[0]
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return nil
+	}
+	b, err := bundle.Open(path)
+	if err != nil {
+		// Other formats use the suffix too, such as Starlark.
+		isPayload := errors.Is(err, bundle.ErrNotBundle) && (o.run != "" || cmd.Flags().Changed("driver"))
+		if isPayload || !strings.EqualFold(filepath.Ext(path), ".star") {
+			return nil
+		}
+		return err
+	}
+	defer b.Close()
+	if flags := o.contradicting(cmd.Flags(), b); len(flags) > 0 {
+		return problem(api.Usage, "remove these flags, or build a new release: starling ship PATH --version V",
+			"%s is the finished release %s, which %s cannot change",
+			path, b.Release().Target(), strings.Join(flags, " and "))
+	}
+	rel := b.Release()
+	o.built, o.out, o.component, o.version = rel, path, rel.Component, rel.Version
+	return b.Verify(cmd.Context())
+}
+
+// contradicting returns the build flags that were set, except those that agree with the release.
+func (o *buildOptions) contradicting(set *pflag.FlagSet, b *bundle.Bundle) (flags []string) {
+	rel := b.Release()
+	provenance, _ := b.Provenance()
+	run, runErr := runWords(o.run)
+	agrees := map[string]bool{
+		"component":      o.component == rel.Component,
+		"version":        o.version == rel.Version,
+		"counter":        o.counter == rel.Counter,
+		"security-floor": o.floor == rel.SecurityFloor,
+		"notes":          o.notes == rel.Notes,
+		"source":         o.source == provenance.Source,
+		"from":           slices.Equal(o.from, rel.From),
+		"requires":       o.requires.standIn(rel) == nil,
+		"driver": !slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool {
+			return v.Driver != o.driver
+		}),
+		"run": runErr == nil && !slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool {
+			return !slices.Equal(v.Run, run)
+		}),
+	}
+	build := &cobra.Command{}
+	new(buildOptions).flags(build)
+	set.Visit(func(f *pflag.Flag) {
+		if (f.Name == "out" || build.Flags().Lookup(f.Name) != nil) && !agrees[f.Name] {
+			flags = append(flags, "--"+f.Name)
+		}
+	})
+	return flags
+}
+
+// isPublished reports whether the swarm has the owner's signature on rel, and that signature needs
+// no renewal. Shipping rel then needs neither the owner's key nor write access to its file.
+func isPublished(ctx context.Context, v *view, rel *manifest.Release, now time.Time) (bool, error) {
+	l, ok := v.trust.Release(rel.Component, rel.Version)
+	if !ok || l.Ref != rel.Ref() || v.trust.Expires().Sub(now) < renewWithin {
+		return false, nil
+	}
+	all, err := v.client.Releases(ctx)
+	if err != nil {
+		return false, fmt.Errorf("list the signed releases: %w", err)
+	}
+	return all.Trust.Published, nil
+}
