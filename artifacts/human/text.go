@@ -19,7 +19,10 @@ var spaces = strings.NewReplacer("\u00a0", " ", "\u2007", " ", "\u2009", " ", "\
 // Text is the file's text in UTF-8, without what saving and sending have added: a byte-order
 // mark, UTF-16, no-break spaces, the line ends of old Macs, a fence of backquotes, the > of a
 // mail that quotes. Each line keeps its number. What it does not know stays as it is.
-func Text(data []byte) []byte {
+func Text(data []byte) []byte { return []byte(unwrapped(spaces.Replace(toUTF8(data)))) }
+
+// toUTF8 converts UTF-16, and removes a byte-order mark.
+func toUTF8(data []byte) string {
 	switch {
 	case bytes.HasPrefix(data, []byte("\xff\xfe")):
 		data = fromUTF16(data[2:], binary.LittleEndian)
@@ -30,11 +33,15 @@ func Text(data []byte) []byte {
 	case len(data) > 1 && data[0] == 0 && data[1] != 0:
 		data = fromUTF16(data, binary.BigEndian)
 	}
-	text := spaces.Replace(string(data))
+	return strings.TrimLeft(string(data), "\ufeff")
+}
+
+// unwrapped converts CR line ends, and removes mail quoting and a code fence.
+func unwrapped(text string) string {
 	if !strings.Contains(text, "\n") {
 		text = strings.ReplaceAll(text, "\r", "\n")
 	}
-	return []byte(unfenced(unquoted(text)))
+	return unfenced(unquoted(text))
 }
 
 func fromUTF16(data []byte, order binary.ByteOrder) []byte {

@@ -1,88 +1,180 @@
 package human
 
 import (
+	"bytes"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
-// YAML is Text for a file of YAML. Typographic quotes around a whole value are plain ones there, a
-// long dash before an item of a list is a short one, and tabs indent where no line has spaces
-// for that. Where such a character may be meant it stays: see Hint.
+// YAML is Text for a YAML file. It also replaces typographic quotes around a whole value, a long
+// dash before a list item, and tabs in a file that only tabs indent. It never changes quoted text
+// or the content of a block scalar. Hint describes the characters that it cannot repair.
 func YAML(data []byte) []byte {
-	text := string(Text(data))
-	if !strings.ContainsAny(text, "\t–—"+quotes) {
+	text := unwrapped(toUTF8(data))
+	if !strings.ContainsFunc(text, func(r rune) bool { return r == '\t' || r >= utf8.RuneSelf }) {
 		return []byte(text)
 	}
-	lines := strings.SplitAfter(text, "\n")
-	tabs := tabbed(lines)
-	list := -1 // how far the items are indented whose dashes are long
-	var out strings.Builder
-	above := "" // the last line that says something
-	for _, line := range lines {
-		body := strings.TrimLeft(line, " \t")
-		indent := line[:len(line)-len(body)]
-		if tabs {
-			indent = strings.ReplaceAll(indent, "\t", "  ")
-		}
-		for _, dash := range []string{"– ", "— "} {
-			if rest, ok := strings.CutPrefix(body, dash); ok && (strings.HasSuffix(above, ":") || list == len(indent)) {
-				body, list = "- "+rest, len(indent)
-			}
-		}
-		if said, _, _ := strings.Cut(" "+body, " #"); strings.TrimSpace(said) != "" {
-			above = strings.TrimSpace(said)
-		}
-		out.WriteString(indent + plainQuotes(body))
+	m := mender{tabs: tabbed(spaces.Replace(text)), dashes: -1}
+	for line := range strings.Lines(text) {
+		m.line(line)
 	}
-	return []byte(out.String())
+	return m.out.Bytes()
 }
 
 // tabbed reports whether tabs alone indent the lines, so that two spaces can stand for each.
-func tabbed(lines []string) bool {
+func tabbed(text string) bool {
 	found := false
-	for _, line := range lines {
+	for line := range strings.Lines(text) {
 		if strings.TrimSpace(line) != "" && line[0] == ' ' {
 			return false
 		}
-		found = found || line != "" && line[0] == '\t'
+		found = found || line[0] == '\t'
 	}
 	return found
 }
 
-// plainQuotes puts plain quotes where typographic ones stand around a whole key or value.
-func plainQuotes(line string) string {
-	if !strings.ContainsAny(line, quotes) {
-		return line
+// A mender follows enough of YAML's syntax to tell text from structure.
+type mender struct {
+	out  bytes.Buffer
+	tabs bool // tabs indent the file
+
+	quote  byte   // the open quote, or 0
+	flow   int    // the number of open brackets
+	plain  bool   // inside an unquoted scalar
+	block  bool   // inside a block scalar
+	margin string // the indentation of the block scalar, as typed
+	parent int    // the column of the last key or dash; its value continues in deeper lines
+	wanted bool   // the last key has no value yet
+	dashes int    // the column of the list with long dashes
+}
+
+// blanks are the ordinary spaces and those that the replacer spaces knows.
+const blanks = " \t\u00a0\u2007\u2009\u202f\u3000\u200b\u2060\ufeff"
+
+func (m *mender) indentation(typed string) string {
+	if m.tabs {
+		typed = strings.ReplaceAll(typed, "\t", "  ")
 	}
-	var out strings.Builder
-	before, flow, in := '\n', 0, rune(0) // the last character but spaces; open brackets; the plain quote that is open
-	for i := 0; i < len(line); {
-		r, size := utf8.DecodeRuneInString(line[i:])
-		starts := strings.ContainsRune("\n:-[{,", before) && (i == 0 || strings.ContainsRune(" \t[{", rune(line[i-1])))
+	return spaces.Replace(typed)
+}
+
+func (m *mender) line(line string) {
+	body := strings.TrimLeft(line, blanks)
+	typed := line[:len(line)-len(body)]
+	indent, empty := m.indentation(typed), strings.TrimSpace(body) == ""
+	switch {
+	case m.quote != 0:
+		m.scan(line, m.out.Len())
+		return
+	case m.block && (empty && m.margin != "" || !empty && len(indent) > m.parent):
+		if m.margin == "" {
+			m.margin = typed
+			if n := len(line) - len(strings.TrimLeft(line, " ")); n > m.parent {
+				m.margin = line[:n]
+			}
+		}
+		if content, ok := strings.CutPrefix(line, m.margin); ok {
+			m.out.WriteString(m.indentation(m.margin) + content)
+		} else if empty {
+			m.out.WriteString(body)
+		} else {
+			m.out.WriteString(indent + body)
+		}
+		return
+	case empty:
+		m.out.WriteString(body)
+		return
+	}
+	m.block, m.margin = false, ""
+	m.plain = m.plain && (m.flow > 0 || len(indent) > m.parent)
+	r, size := utf8.DecodeRuneInString(body)
+	if (r == '–' || r == '—') && startsBlank(body[size:]) && !m.plain && (m.wanted || m.dashes == len(indent)) {
+		body, m.dashes = "-"+body[size:], len(indent)
+	}
+	start := m.out.Len()
+	m.out.WriteString(indent)
+	m.scan(body, start)
+}
+
+// startsBlank reports whether s starts with a space or is the end of a line.
+func startsBlank(s string) bool {
+	r, _ := utf8.DecodeRuneInString(strings.TrimLeft(s, "\u200b\u2060\ufeff"))
+	return s == "" || unicode.IsSpace(r)
+}
+
+// scan copies the rest of a line, which starts at offset start of the output.
+func (m *mender) scan(s string, start int) {
+	token, separated := m.out.Len()-start, true // the column of the current key or value
+	for s != "" {
+		r, n := utf8.DecodeRuneInString(s)
+		text := s[:n]
 		switch {
-		case in != 0:
-			if r == in {
-				in = 0
+		case m.quote != 0:
+			if m.quote == '"' && r == '\\' && len(s) > 1 {
+				text, n = s[:2], 2
+			} else if s[0] == m.quote { // '' closes the quote and opens it again
+				m.quote = 0
 			}
-		case r == '#' && (i == 0 || line[i-1] == ' '):
-			return out.String() + line[i:]
-		case (r == '"' || r == '\'') && starts:
-			in = r
-		case r == '[' || r == '{':
-			flow++
-		case starts && strings.ContainsRune(quotes, r):
-			if value, n := quotedValue(line[i+size:], r, flow > 0); n > 0 {
-				out.WriteString(value)
-				i, before = i+size+n, '"'
-				continue
-			}
+		case r == '\r' || r == '\n':
+		case strings.ContainsRune(blanks, r):
+			text, n = m.gap(s)
+		case r == '#' && (separated || !m.plain):
+			text, n, m.plain = s, len(s), false
+		case r == ':' && (startsBlank(s[1:]) || m.flow > 0 && (!m.plain || s[1] == '"' || s[1] == '\'')):
+			m.plain, m.wanted, m.parent = false, true, token
+		case m.flow > 0 && (r == ']' || r == '}'):
+			m.plain, m.wanted, m.flow = false, false, m.flow-1
+		case m.flow > 0 && r == ',':
+			m.plain = false
+		case (r == '[' || r == '{') && (m.flow > 0 || !m.plain):
+			m.plain, m.flow = false, m.flow+1
+		case !m.plain && !m.block:
+			token = m.out.Len() - start
+			text, n = m.token(s, token)
 		}
-		out.WriteString(line[i : i+size])
-		if i += size; r != ' ' && r != '\t' {
-			before = r
-		}
+		m.out.WriteString(text)
+		s, separated = s[n:], unicode.IsSpace(r) || separated && text == ""
 	}
-	return out.String()
+}
+
+// gap returns the replacement for the n bytes of spaces that s starts with. An ideographic space
+// inside a value stays, because people type it on purpose.
+func (m *mender) gap(s string) (text string, n int) {
+	rest := strings.TrimLeft(s, blanks)
+	text = s[:len(s)-len(rest)]
+	if m.plain && rest != "" && !strings.Contains("#:,]}\r\n", rest[:1]) && strings.Trim(text, " \u3000") == "" {
+		return text, len(text)
+	}
+	return spaces.Replace(text), len(text)
+}
+
+// token returns the replacement for the first n bytes of the key, value or indicator at s.
+func (m *mender) token(s string, column int) (text string, n int) {
+	r, n := utf8.DecodeRuneInString(s)
+	m.wanted = false
+	switch {
+	case column == 0 && strings.HasPrefix(s, "---") && startsBlank(s[3:]):
+		n = 3
+	case (r == '-' || r == '?') && startsBlank(s[1:]):
+		m.parent = column
+	case r == '"' || r == '\'':
+		m.quote = s[0]
+	case r == '&' || r == '!': // an anchor or a tag precedes the value
+		if n = strings.IndexAny(s, blanks+",]}\r\n"); n < 0 {
+			n = len(s)
+		}
+	case (r == '|' || r == '>') && m.flow == 0:
+		m.block = true
+	case strings.ContainsRune(quotes, r):
+		if value, length := quotedValue(s[n:], r, m.flow > 0); length > 0 {
+			return value, n + length
+		}
+		fallthrough
+	default:
+		m.plain = true
+	}
+	return s[:n], n
 }
 
 // quotedValue is what stands before the next quote of the same kind as open, in plain ones, and how
@@ -97,7 +189,7 @@ func quotedValue(s string, open rune, inFlow bool) (string, int) {
 		return "", 0
 	}
 	_, size := utf8.DecodeRuneInString(s[end:])
-	after := strings.TrimSpace(s[end+size:])
+	after := strings.TrimLeft(s[end+size:], blanks+"\r\n")
 	if after != "" && after[0] != '#' && after[0] != ':' && !(inFlow && strings.ContainsRune(",]}", rune(after[0]))) {
 		return "", 0
 	}
