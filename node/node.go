@@ -55,6 +55,8 @@ type Config struct {
 	// the robot otherwise an operator's node is asked to change that.
 	Name  string
 	Named bool
+	// FormerName is another reading of Name, or empty. A member with that name is not renamed.
+	FormerName string
 	// Invite lets the node join if Dir belongs to no swarm yet.
 	Invite *join.Invite
 	// Network is the way to other machines; nil is the operating system's.

@@ -50,13 +50,13 @@ func (n *Node) keepName(ctx context.Context) error {
 	case err != nil:
 		n.log.Warn("keeps its name: which one it wished for when it joined is not known", "err", err)
 		return nil
-	case ok && wish == n.cfg.Name:
+	case ok && (wish == n.cfg.Name || wish == n.cfg.FormerName):
 		return nil
 	}
 	told := false
 	for n.cfg.Named {
 		v := n.keeper.View()
-		if goesBy(v.ID, n.cfg.Name) {
+		if goesBy(v.ID, n.cfg.Name) || n.cfg.FormerName != "" && goesBy(v.ID, n.cfg.FormerName) {
 			return nil
 		}
 		id, err := n.askName(ctx, v)

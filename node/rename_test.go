@@ -32,3 +32,12 @@ func TestRenamed(t *testing.T) {
 	_, err := s.op.rename(s.ctx, r.key(), "no name!")
 	require.ErrorIs(t, err, ErrRequest)
 }
+
+func TestMemberKeepsItsFormerName(t *testing.T) {
+	s := newSwarm(t, 1)
+	s.wait("joined", s.robots[0].taking)
+	r := s.again(0, func(c *Config) { c.Name, c.Named, c.FormerName = "010", true, "r01" })
+	s.wait("restarted", r.taking)
+	require.NoError(t, r.keepName(s.ctx))
+	require.NotNil(t, s.op.view().Roster.ByID("r01"))
+}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -23,7 +25,7 @@ type source struct {
 
 // open reads a scenario: a file, or one of the library by name.
 func open(name string) (source, error) {
-	data, err := os.ReadFile(name)
+	data, err := bounded.ReadFile(name, "a scenario", yamlfile.MaxBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		s, inLibrary := scenario.Open(name)
 		if inLibrary != nil {

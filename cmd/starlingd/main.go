@@ -3,7 +3,7 @@
 // and asked how it does over a unix socket; see the command starling.
 //
 //	starlingd --config /etc/starling/agent.yaml
-//	starlingd --config FILE --check
+//	starlingd --config FILE --check [--print]
 //	starlingd --config FILE --freeze-service
 //	starlingd --version
 //
@@ -62,6 +62,7 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 	flags.SetOutput(stderr)
 	file := flags.String("config", "", "the configuration `FILE`")
 	check := flags.Bool("check", false, "check the configuration and end")
+	show := flags.Bool("print", false, "like --check, and print the settings as they were understood, without secrets")
 	apart := flags.Bool("freeze-service", false, "run no node, but what hears \"starling freeze\" beside it; that freezes updates, and is no safety function")
 	startedBy := flags.String("started-by", "", "for starlingd itself: the `PATH` of the installed one, when that starts a release of component agent")
 	version := flags.Bool("version", false, "print the version and end")
@@ -81,12 +82,8 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 		_, err := fmt.Fprintln(stdout, describe())
 		return err
 	}
-	if *check {
-		c, notes, err := config.Check(*file, env)
-		if err != nil {
-			return unnamed(*file, err)
-		}
-		return report(c, notes, stdout)
+	if *check || *show {
+		return unnamed(*file, checkConfig(*file, env, *startedBy != "", *show, stdout, stderr))
 	}
 	if *apart {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
@@ -103,6 +100,27 @@ func unnamed(file string, err error) error {
 	}
 	p := api.ProblemOf(err)
 	return &api.Problem{Schema: p.Schema, Code: p.Code, Reason: p.Reason, Next: "name the configuration: starlingd --config /etc/starling/robot.yaml; the service has it already: starling status"}
+}
+
+// checkConfig implements --check. For a self-update it accepts every file that the daemon starts
+// with. With show, stdout carries only the settings.
+func checkConfig(file string, env []string, selfUpdate, show bool, stdout, stderr io.Writer) error {
+	check := config.Check
+	if selfUpdate {
+		check = config.CheckRunnable
+	}
+	c, notes, err := check(file, env)
+	if show && c != nil {
+		text, printErr := c.Print()
+		if printErr == nil {
+			_, printErr = stdout.Write(text)
+		}
+		err, stdout = errors.Join(err, printErr), stderr
+	}
+	if err != nil {
+		return err
+	}
+	return report(c, notes, stdout)
 }
 
 // report says what a configuration would do, and notes.
@@ -136,7 +154,7 @@ func runDaemon(file, startedBy string, env []string, stderr io.Writer) error {
 }
 
 func usage(w io.Writer, flags *flag.FlagSet) {
-	fmt.Fprint(w, "usage: starlingd --config FILE [--check]\n\nStarlingd makes this machine a member of a swarm.\n\n")
+	fmt.Fprint(w, "usage: starlingd --config FILE [--check [--print]]\n\nStarlingd makes this machine a member of a swarm.\n\n")
 	flags.PrintDefaults()
 	fmt.Fprint(w, "\nexit codes:\n")
 	for _, c := range api.Codes() {

@@ -36,6 +36,7 @@ func TestWhatItSaysAndReturns(t *testing.T) {
 	require.NoError(t, err)
 	write(t, filepath.Join(dir, "invite.json"), string(i.Encode()))
 	typo := write(t, filepath.Join(dir, "typo.yaml"), "dir: state\nlisten:\n  gosip: \":1\"\n")
+	pasted := write(t, filepath.Join(dir, "pasted.yaml"), "dir: state\njoin: invite.json\n---\nname: a\n")
 	alone := write(t, filepath.Join(dir, "alone.yaml"), "dir: other\nbase: true\nlisten: {gossip: \"127.0.0.1:0\", bulk: \"127.0.0.1:0\", control: \"127.0.0.1:0\"}\n")
 	for _, tt := range []struct {
 		args   []string
@@ -49,8 +50,11 @@ func TestWhatItSaysAndReturns(t *testing.T) {
 		{[]string{"stray"}, 2, "", []string{`"stray"`}},
 		{nil, 2, "", []string{"dir is missing", "next: name the configuration: starlingd --config "}},
 		{[]string{"--config", filepath.Join(dir, "none.yaml")}, 2, "", []string{"none.yaml", "--config"}},
-		{[]string{"--config", typo}, 2, "", []string{"typo.yaml", "[3:3]", "gosip", "^", "next: "}},
+		{[]string{"--config", typo}, 2, "", []string{"typo.yaml", ":3:3:", "gosip", "^", "next: "}},
 		{[]string{"--config", good, "--check"}, 0, "would join swarm orchard-3", nil},
+		{[]string{"--config", good, "--check", "--print"}, 0, "\nreserve: 64MiB\n", []string{"is good"}},
+		{[]string{"--config", pasted, "--check"}, 2, "", []string{"pasted.yaml:3:1: a second document"}},
+		{[]string{"--config", pasted, "--started-by", "starlingd", "--check"}, 0, "is good", nil},
 		{[]string{"--config", alone, "--check"}, 2, "", []string{"starling join FILE"}},
 		{[]string{"--config", alone}, 2, "", []string{"belongs to no swarm yet", "next: starling join FILE"}},
 	} {

@@ -25,7 +25,7 @@ const invited = "story: [{at: 1m, invite: {groups: new}}]\n"
 // wrong are lines with a ^ before what is complained of, and the complaint; without
 // a ^ the complaint says line and column itself.
 var wrong = []struct{ name, line, want string }{
-	{"unknown key", `^sede: 4`, `no key "sede" here; did you mean "seed"?`},
+	{"unknown key", `^sede: 4`, `unknown field "sede"; did you mean seed?`},
 	{"wrong type", `seed: ^many`, `want a whole number from 0, got "many"`},
 	{"routing", `world: {routing: ^flood}`, `"flood": want none, mesh or star`},
 	{"star without hub", `world: ^{routing: star}`, `a star needs a machine in its middle: set hub`},

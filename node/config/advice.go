@@ -1,20 +1,39 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
-// Check is Load for who asks whether a file is good. It also refuses probes that can never succeed
-// on this machine, for they would throw back every release; notes are about what may yet change. A
-// node does not refuse them: what it runs is there, and goes on.
+// Check validates a file for "starlingd --check". It is CheckRunnable, and also refuses the
+// mistakes that Load tolerates.
 func Check(path string, env []string) (c *Config, notes []string, err error) {
-	c, src, err := load(path, env)
+	if c, notes, err = CheckRunnable(path, env); c != nil {
+		err = errors.Join(c.tolerated, err)
+	}
+	return c, notes, err
+}
+
+// CheckRunnable is Load, and also refuses probes that can never succeed on this machine, because
+// they would roll back every release. The notes are warnings. An update of the daemon uses this
+// check, so it must accept every file that earlier releases accepted.
+func CheckRunnable(path string, env []string) (c *Config, notes []string, err error) {
+	src, err := open(path, env)
 	if err != nil {
 		return nil, nil, err
 	}
-	all, names := c.faults(), slices.Sorted(maps.Keys(c.Components))
+	c, doc, err := src.loadCompatibly()
+	if c == nil {
+		return nil, nil, err
+	}
+	var all faults
+	names := slices.Sorted(maps.Keys(c.Components))
 	if c.Base { // it runs no program
 		names = nil
 	}
@@ -32,23 +51,36 @@ func Check(path string, env []string) (c *Config, notes []string, err error) {
 			}
 		}
 	}
-	return c, append(notes, c.fewBytes()...), src.explain(path, all, env)
+	for _, text := range c.ambiguous {
+		notes = append(notes, "warning: "+text)
+	}
+	return c, notes, errors.Join(err, src.explain(doc, all))
 }
 
-// fewBytes are notes on sizes without a unit that was most likely meant: they count bytes.
-func (c *Config) fewBytes() (notes []string) {
-	rate := c.Transfer.MaxRate
-	for _, s := range []struct {
-		key   string
-		bytes Bytes
-		unit  string // that people leave out here
+// missingUnits finds sizes and rates that are bare numbers too small to be meant as bytes.
+func (s *source) missingUnits(doc *yamlfile.Document) (all faults) {
+	for _, size := range []struct {
+		path  string
+		least int64
+		hint  string
 	}{
-		{"reserve", c.Reserve, "MiB"}, {"store.high", Bytes(c.Store.High.Bytes), "%"}, {"transfer.max_rate.up", rate.Up, "kB"}, {"transfer.max_rate.down", rate.Down, "kB"},
-		{"transfer.max_rate.peer", rate.Peer, "kB"}, {"transfer.max_rate.control", rate.Control, "kB"},
+		{"reserve", 64 << 10, ""},
+		{"store.high", 1 << 20, shareHint},
+		{"store.low", 1 << 20, shareHint},
+		{"transfer.max_rate.up", 1000, ""},
+		{"transfer.max_rate.down", 1000, ""},
+		{"transfer.max_rate.peer", 1000, ""},
+		{"transfer.max_rate.control", 100, ""},
 	} {
-		if s.bytes > 0 && s.bytes < 1000 {
-			notes = append(notes, fmt.Sprintf("warning: %s is %d bytes: if that is not meant, write the unit, such as %[2]d%s", s.key, s.bytes, s.unit))
+		text, overridden := variables(s.env)[variableOf(size.path)]
+		if !overridden {
+			text = doc.Text(size.path)
+		}
+		if err := human.MissingUnit(text, size.least); err != nil {
+			all.bad(strings.ReplaceAll(size.path, ".", "/"), "%s: %v%s", size.path, err, size.hint)
 		}
 	}
-	return notes
+	return all
 }
+
+const shareHint = "; a share of the disk needs a percent sign, as in 85%"

@@ -22,7 +22,7 @@ type Alerts struct {
 	// Webhook is a URL to which each message is posted as JSON.
 	Webhook string `yaml:"webhook"`
 	// WebhookHeaders are sent with it: "Authorization: Bearer TOKEN".
-	WebhookHeaders Variables `yaml:"webhook_headers"`
+	WebhookHeaders Variables `yaml:"webhook_headers" legacy:"verbatim"`
 	// Disable has rules that are off, a list: silent, battery, disk, threshold, held, quorum, lies, trust, or all.
 	Disable []string `yaml:"disable"`
 	// Ignore has robots of which nothing is told, a list of names.
@@ -52,17 +52,19 @@ type AlertLevel float64
 
 // UnmarshalText reads "15%".
 func (l *AlertLevel) UnmarshalText(text []byte) error {
-	number, err := human.Percent(string(text))
+	f, err := human.Percentage(string(text))
 	if err != nil {
 		return err
 	}
-	f, err := strconv.ParseFloat(number, 64)
-	if err != nil || !(f > 0 && f < 100) { // nor NaN
+	if f <= 0 || f >= 100 {
 		return fmt.Errorf("%q: want more than 0%% and less than 100%%; disable switches a rule off", text)
 	}
 	*l = AlertLevel(f)
 	return nil
 }
+
+// String formats l as UnmarshalText reads it.
+func (l AlertLevel) String() string { return formatNumber(float64(l)) + "%" }
 
 // WithDefaults is a with what it does not say.
 func (a Alerts) WithDefaults() Alerts {

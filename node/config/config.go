@@ -8,12 +8,10 @@ package config
 
 import (
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
 // ErrConfig is wrapped by every complaint about a configuration.
@@ -58,7 +56,7 @@ type Config struct {
 	// Alerts says what people are told, and how.
 	Alerts Alerts `yaml:"alerts"`
 	// Scraped lets Prometheus scrape this node.
-	Scraped Prometheus `yaml:"prometheus"`
+	Scraped Prometheus `yaml:"prometheus" toggle:"enabled" example:"listen: HOST:PORT"`
 	// API is the unix socket of the local API; empty is api.sock in Dir.
 	API string `yaml:"api"`
 	// APIGroup is a group of this machine that may use the local API as the robot's program
@@ -69,6 +67,10 @@ type Config struct {
 	Base bool `yaml:"base"`
 	// Log says what is logged and how.
 	Log Log `yaml:"log"`
+
+	tolerated  error
+	ambiguous  []string
+	formerName string
 }
 
 // Listen are addresses HOST:PORT or :PORT. Port 0 picks a free port once and keeps it.
@@ -100,7 +102,7 @@ type Component struct {
 	Reload []string `yaml:"reload"`
 	// Env has variables that are true of this machine, for the program and its probes: "LIDAR: /dev/ttyUSB1".
 	// They count more than the release's.
-	Env Variables `yaml:"env"`
+	Env Variables `yaml:"env" legacy:"verbatim"`
 	// Limits bound the program.
 	Limits Limits `yaml:"limits"`
 	// User runs the program, in place of root or of the one that the release names.
@@ -188,41 +190,34 @@ func (b *Bytes) UnmarshalText(text []byte) error {
 	return err
 }
 
-// Load reads path, applies env (as os.Environ gives it) and checks the result.
-// An empty path is an empty file in the current folder.
+// String formats b exactly, as UnmarshalText reads it.
+func (b Bytes) String() string { return human.FormatBytesExact(int64(b)) }
+
+// Load reads path, applies env (as os.Environ gives it) and checks the result. An empty path is
+// an empty file in the current folder. Load accepts the mistakes that earlier releases accepted,
+// so that a robot still starts after an update; see [Config.Tolerated].
 func Load(path string, env []string) (*Config, error) {
-	c, src, err := load(path, env)
+	src, err := open(path, env)
 	if err != nil {
 		return nil, err
 	}
-	return c, src.explain(path, c.faults(), env)
+	c, _, err := src.loadCompatibly()
+	return c, err
 }
 
-// load does not check what it has read.
-func load(path string, env []string) (*Config, *source, error) {
-	c, base, src := &Config{}, ".", &source{}
-	if path != "" {
-		data, err := os.ReadFile(path)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%w: %w; write one or name it with --config", ErrConfig, err)
-		}
-		if src, err = c.read(data); err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", path, err)
-		}
-		base = filepath.Dir(path)
-	}
-	if err := c.override(env); err != nil {
-		return nil, nil, err
-	}
-	c.resolve(base)
-	return c, src, c.absolute()
-}
-
-// Parse reads YAML strictly. Errors show the line and mark the column.
+// Parse decodes a file as Load does, without environment, defaults or validation. Errors show
+// the line and mark the column.
 func Parse(data []byte) (*Config, error) {
-	var c Config
-	if _, err := c.read(data); err != nil {
-		return nil, err
+	c, src := &Config{}, source{data: data}
+	_, strictErr := src.decode(yamlfile.Strict, c)
+	if strictErr == nil {
+		return c, nil
 	}
-	return &c, nil
+	for _, mode := range []yamlfile.Mode{yamlfile.Lenient, yamlfile.Legacy} {
+		if _, err := src.decode(mode, c); err == nil {
+			c.tolerated = strictErr
+			return c, nil
+		}
+	}
+	return nil, strictErr
 }

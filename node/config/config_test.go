@@ -77,7 +77,7 @@ func TestADirectoryIsOneRobot(t *testing.T) {
 func TestUnknownKeyShowsLineAndColumn(t *testing.T) {
 	_, err := Parse([]byte("dir: x\nlisten:\n  gosip: \":1\"\n"))
 	require.ErrorIs(t, err, ErrConfig)
-	require.ErrorContains(t, err, "[3:3]")
+	require.ErrorContains(t, err, "3:3:")
 	require.ErrorContains(t, err, "gosip")
 	require.ErrorContains(t, err, "^")
 }
@@ -143,7 +143,7 @@ func TestBytes(t *testing.T) {
 		require.NoError(t, b.UnmarshalText([]byte(in)), in)
 		require.Equal(t, want, b, in)
 	}
-	for _, in := range []string{"", "-1", "1.5MiB", "MiB", "99999999999GiB", "ten"} {
+	for _, in := range []string{"", "-1", "MiB", "99999999999GiB", "ten"} {
 		var b Bytes
 		require.Error(t, b.UnmarshalText([]byte(in)), in)
 	}

@@ -1,74 +1,82 @@
 package config
 
 import (
+	"errors"
 	"fmt"
-	"reflect"
-	"strconv"
+	"maps"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
 // EnvPrefix starts the environment variables that override the file: the path of
 // the key in capitals, joined by underscores (STARLING_LISTEN_GOSSIP).
 const EnvPrefix = "STARLING_"
 
-// override applies the environment to scalar keys.
-func (c *Config) override(env []string) error {
-	vars := map[string]string{}
-	for _, kv := range env {
-		if k, v, ok := strings.Cut(kv, "="); ok && strings.HasPrefix(k, EnvPrefix) {
-			vars[strings.TrimPrefix(k, EnvPrefix)] = v
-		}
-	}
-	return overrideStruct(reflect.ValueOf(c).Elem(), "", vars)
+// variableOf returns the variable for a key such as listen.gossip or listen/gossip.
+func variableOf(key string) string {
+	return EnvPrefix + strings.ToUpper(strings.NewReplacer(".", "_", "/", "_").Replace(key))
 }
 
-func overrideStruct(v reflect.Value, prefix string, vars map[string]string) error {
-	for i := range v.NumField() {
-		key := prefix + strings.ToUpper(v.Type().Field(i).Tag.Get("yaml"))
-		f := v.Field(i)
-		if _, mark := f.Addr().Interface().(*Mark); f.Kind() == reflect.Struct && !mark {
-			if err := overrideStruct(f, key+"_", vars); err != nil {
-				return err
-			}
-			continue
-		}
-		val, ok := vars[key]
-		if !ok {
-			continue
-		}
-		switch p := f.Addr().Interface().(type) {
-		case *string:
-			*p = val
-		case *bool:
-			is, ok := human.Bool(val)
-			if b, err := strconv.ParseBool(val); err == nil { // 1 and 0 too
-				is, ok = b, true
-			}
-			if !ok {
-				return fmt.Errorf("%w: %s%s=%q: want true or false", ErrConfig, EnvPrefix, key, val)
-			}
-			*p = is
-		case *Mark:
-			if err := p.UnmarshalText([]byte(val)); err != nil {
-				return fmt.Errorf("%w: %s%s: %w", ErrConfig, EnvPrefix, key, err)
-			}
-		case *AlertLevel:
-			if err := p.UnmarshalText([]byte(val)); err != nil {
-				return fmt.Errorf("%w: %s%s: %w", ErrConfig, EnvPrefix, key, err)
-			}
-		case *time.Duration:
-			var err error
-			if *p, err = human.Duration(val); err != nil {
-				return fmt.Errorf("%w: %s%s: %w", ErrConfig, EnvPrefix, key, err)
-			}
-		case *Bytes:
-			if err := p.UnmarshalText([]byte(val)); err != nil {
-				return fmt.Errorf("%w: %s%s: %w", ErrConfig, EnvPrefix, key, err)
-			}
+// variables returns the variables of env that start with EnvPrefix.
+func variables(env []string) map[string]string {
+	vars := map[string]string{}
+	for _, kv := range env {
+		if name, value, ok := strings.Cut(kv, "="); ok && strings.HasPrefix(name, EnvPrefix) {
+			vars[name] = value
 		}
 	}
-	return nil
+	return vars
+}
+
+// override applies the environment to scalar keys.
+func (c *Config) override(env []string) error {
+	vars := variables(env)
+	var errs []error
+	yamlfile.Scalars(c, func(path string, set func(string) error) {
+		if value, ok := vars[variableOf(path)]; ok {
+			if err := set(value); err != nil {
+				errs = append(errs, fmt.Errorf("%w: %s: %w", ErrConfig, variableOf(path), err))
+			}
+		}
+	})
+	return errors.Join(errs...)
+}
+
+// unusedVariables finds variables that name a section of the file but override nothing. Other
+// variables with the prefix belong to the command line and to programs.
+func unusedVariables(env []string) (all faults) {
+	var known []string
+	sections := []string{variableOf("components.")}
+	yamlfile.Scalars(&Config{}, func(path string, _ func(string) error) {
+		known = append(known, variableOf(path))
+		if section, _, nested := strings.Cut(path, "."); nested {
+			sections = append(sections, variableOf(section+"."))
+		}
+	})
+	for _, name := range slices.Sorted(maps.Keys(variables(env))) {
+		inSection := slices.ContainsFunc(sections, func(s string) bool { return strings.HasPrefix(name, s) })
+		if !inSection || slices.Contains(known, name) {
+			continue
+		}
+		hint := "variables set only single values outside components, so use the file"
+		if near := human.Nearest(name, known); near != "" {
+			hint = "did you mean " + near + "?"
+		}
+		all.bad("", "%s has no effect: %s", name, hint)
+	}
+	return all
+}
+
+// setBy returns the variable that sets key or a key below it, or "".
+func setBy(env []string, key string) string {
+	want := variableOf(key)
+	for _, kv := range env {
+		if name, _, _ := strings.Cut(kv, "="); key != "" && (name == want || strings.HasPrefix(name, want+"_")) {
+			return name
+		}
+	}
+	return ""
 }

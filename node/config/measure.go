@@ -6,7 +6,6 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -63,22 +62,36 @@ type Bound struct {
 
 // UnmarshalText reads "80", "-0.5", "2,5", "15%" or "2GiB".
 func (b *Bound) UnmarshalText(text []byte) error {
-	s := strings.Replace(human.Trim(string(text)), "−", "-", 1)
-	number, err := human.Percent(strings.TrimSuffix(s, "%") + "%")
-	if err != nil {
-		return fmt.Errorf("%q has a comma that may part thousands: write it with a point, or without", text)
-	}
-	n, err := strconv.ParseFloat(number, 64)
-	if err != nil && strings.HasSuffix(s, "B") {
+	s := human.Trim(string(text))
+	if strings.HasSuffix(s, "B") {
 		bytes, err := human.Bytes(s)
 		*b = Bound{float64(bytes), true}
 		return err
 	}
-	if err != nil || math.IsNaN(n) || math.Abs(n) > math.MaxFloat32 {
+	n, err := human.Number(strings.TrimSuffix(s, "%"))
+	if err != nil && strings.Contains(s, ",") {
+		return err
+	}
+	if err != nil || math.Abs(n) > math.MaxFloat32 {
 		return fmt.Errorf("%q: want a number in the metric's own unit, such as 80 or 0.5, or a size such as 2GiB", text)
 	}
 	*b = Bound{n, true}
 	return nil
+}
+
+// String formats b as UnmarshalText reads it. It is empty if b is not set.
+func (b Bound) String() string {
+	if !b.Set {
+		return ""
+	}
+	return formatNumber(b.Value)
+}
+
+func boundOf(value *float64) Bound {
+	if value == nil {
+		return Bound{}
+	}
+	return Bound{*value, true}
 }
 
 func (b Bound) pointer() *float64 {

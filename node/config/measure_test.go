@@ -77,6 +77,6 @@ func TestMeasureThatCannotBe(t *testing.T) {
 	} {
 		_, err := ParseRelease("release.yaml", []byte("measure:\n  "+keys+"\n"))
 		require.ErrorContains(t, err, want, keys)
-		require.ErrorContains(t, err, ">  2 |", keys)
+		require.ErrorContains(t, err, " 2 |", keys)
 	}
 }

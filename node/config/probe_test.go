@@ -45,7 +45,7 @@ func TestProbesThatCanNeverSucceed(t *testing.T) {
 		_, err := check(probe)
 		require.ErrorIs(t, err, ErrConfig, probe)
 		require.ErrorContains(t, err, strings.ReplaceAll(want, "DIR", dir), probe)
-		require.ErrorContains(t, err, "robot.yaml: config: [5:", probe)
+		require.ErrorContains(t, err, "robot.yaml:5:", probe)
 		require.ErrorContains(t, err, `components.app: probe "a" can never succeed`, probe)
 		_, err = Load(file, nil)
 		require.NoError(t, err, "a robot starts with it: what it runs goes on")

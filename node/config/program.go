@@ -29,20 +29,23 @@ const maxCores = 48
 
 // UnmarshalText reads "1.5" or "150%".
 func (c *Cores) UnmarshalText(text []byte) error {
-	number, err := human.Percent(string(text))
-	n, bad := strconv.ParseFloat(number, 64)
+	n, err := human.Percentage(string(text))
 	if !strings.ContainsAny(string(text), "%％") {
-		if n, err = strconv.ParseFloat(strings.Replace(string(text), ",", ".", 1), 64); n > maxCores {
+		// No machine has thousands of cores, so a comma is a decimal separator.
+		if n, err = human.Number(strings.Replace(string(text), ",", ".", 1)); n > maxCores {
 			return fmt.Errorf("%s would be as many cores: write a share, such as %[1]s%%", text)
 		}
-		n, bad = n*100, nil
+		n *= 100
 	}
-	if err != nil || bad != nil || !(n == 0 || 1 <= n && n <= math.MaxInt32) {
+	if err != nil || !(n == 0 || 1 <= n && n <= math.MaxInt32) {
 		return fmt.Errorf("%q: want a number of cores such as 1.5, or a share of one such as 150%%", text)
 	}
 	*c = Cores(math.Round(n))
 	return nil
 }
+
+// String formats c as UnmarshalText reads it.
+func (c Cores) String() string { return strconv.FormatInt(int64(c), 10) + "%" }
 
 // Variables are an environment. Each value is the text that was written: 1.10 stays 1.10.
 type Variables map[string]string

@@ -14,7 +14,8 @@ type Prometheus struct {
 	Listen string `yaml:"listen"`
 }
 
-// UnmarshalYAML reads true or false in the place of the keys, too.
+// UnmarshalYAML reads true or false in the place of the keys, too. It serves programs that
+// decode a Config with a YAML library of their own.
 func (p *Prometheus) UnmarshalYAML(read func(any) error) error {
 	if read(&p.Enabled) == nil {
 		return nil

@@ -22,7 +22,7 @@ Made from the comments in ` + "`node/config`" + ` (` + "`go test ./node/config -
 file is good, and what it would do. A key that is not here is an error, with its line.
 
 Keys outside ` + "`components`" + ` that are one value can be set by the environment: ` + "`STARLING_LISTEN_GOSSIP`" + ` is ` + "`listen.gossip`" + `. Times are written 90s, 15m or 2h;
-sizes 64MiB, 2MB or in bytes.
+sizes 64MiB, 1.5GB or in bytes. [YAML files](yaml.md) has the rules for text, numbers and quotes.
 `
 
 // A page of keys is made from the types that read them.
@@ -93,6 +93,9 @@ func (r *reference) table(t *testing.T, name, prefix string) {
 	type part struct{ name, prefix string }
 	var parts []part
 	for _, f := range r.structs[name].Fields.List {
+		if key(f) == "" {
+			continue
+		}
 		k := prefix + key(f)
 		text := r.row(f)
 		require.NotEmpty(t, text, "say in a comment what %s is", k)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
 // releaseFile has the keys of a Component that a release may bring along.
@@ -23,9 +24,10 @@ type releaseFile struct {
 // of the file called name.
 func ParseRelease(name string, data []byte) (manifest.Settings, error) {
 	var f releaseFile
-	src, err := decode(data, &f)
+	src := source{path: name, data: data}
+	doc, err := src.decode(yamlfile.Strict, &f)
 	if err != nil {
-		return manifest.Settings{}, fmt.Errorf("%s: %w", name, err)
+		return manifest.Settings{}, err
 	}
 	c := Component{Env: f.Env, Limits: f.Limits, User: f.User, Groups: f.Groups, Devices: f.Devices, Probes: f.Probes}
 	s := c.Settings()
@@ -44,7 +46,7 @@ func ParseRelease(name string, data []byte) (manifest.Settings, error) {
 			all.bad(fmt.Sprintf("probes/%d/%s", i, key), "probe %q: %s", p.Name, never)
 		}
 	}
-	if err := src.explain(name, all, nil); err != nil {
+	if err := src.explain(doc, all); err != nil {
 		return manifest.Settings{}, err
 	}
 	return s, nil

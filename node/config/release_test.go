@@ -21,7 +21,7 @@ func TestSettingsOfARelease(t *testing.T) {
 	}, s)
 	for text, want := range map[string]string{
 		"limit: {}":                                  "did you mean limits?",
-		"\nlimits: {memory: 512}":                    "[2:10] limits.memory: nothing runs in 512 bytes",
+		"\nlimits: {memory: 512}":                    ":2:10: limits.memory: nothing runs in 512 bytes",
 		"limits: {cpu: 150}":                         "such as 150%",
 		"limits: {cpu: half}":                        "want a number of cores",
 		"env: [A=1]":                                 "NAME: value",

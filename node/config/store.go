@@ -3,7 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
-	"strconv"
+	"math"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -40,16 +40,15 @@ func (m *Mark) UnmarshalText(text []byte) error {
 		*m = off
 		return nil
 	}
-	if strings.Contains(string(text), "%") {
-		share, err := human.Percent(string(text))
+	if strings.Contains(human.Trim(string(text)), "%") {
+		f, err := human.Percentage(string(text))
 		if err != nil {
 			return err
 		}
-		f, err := strconv.ParseFloat(share, 64)
-		if err != nil || !(f >= 0.1 && f <= 100) { // nor NaN
+		if f < 0.1 || f > 100 {
 			return fmt.Errorf("%q is no share of a disk: write 85%%", text)
 		}
-		*m = Mark{Permille: int(f * 10)}
+		*m = Mark{Permille: int(math.Round(f * 10))}
 		return nil
 	}
 	var b Bytes
@@ -58,6 +57,17 @@ func (m *Mark) UnmarshalText(text []byte) error {
 	}
 	*m = Mark{Bytes: int64(b)}
 	return nil
+}
+
+// String formats m as UnmarshalText reads it.
+func (m Mark) String() string {
+	switch {
+	case m.Permille > 0:
+		return formatNumber(float64(m.Permille)/10) + "%"
+	case m.Bytes > 0:
+		return Bytes(m.Bytes).String()
+	}
+	return "off"
 }
 
 func (m Mark) isZero() bool { return m == Mark{} }

@@ -32,14 +32,14 @@ type Transfer struct {
 	CongestionControl string `yaml:"congestion_control"`
 }
 
-// MaxRate is in bytes per second; zero is no limit.
+// MaxRate has rates such as 200KiB/s or 2Mbit/s. A size counts per second, and zero is no limit.
 type MaxRate struct {
-	Up   Bytes `yaml:"up"`   // all images that are sent
-	Down Bytes `yaml:"down"` // all images that are taken in
-	Peer Bytes `yaml:"peer"` // images that are sent to any one member
+	Up   Bytes `yaml:"up" unit:"rate"`   // all images that are sent
+	Down Bytes `yaml:"down" unit:"rate"` // all images that are taken in
+	Peer Bytes `yaml:"peer" unit:"rate"` // images that are sent to any one member
 	// Control is for all but images and documents: gossip, votes, orders, reports. What keeps
 	// the swarm together never waits for it; reports and acknowledgements do.
-	Control Bytes `yaml:"control"`
+	Control Bytes `yaml:"control" unit:"rate"`
 }
 
 // checkTransfer says what of Transfer makes no sense with the components.

@@ -74,8 +74,8 @@ var dirLine = regexp.MustCompile(`(?m)^dir:.*`)
 func agentsDir(file string, env []string) statedir.Dir {
 	c, err := loadGood(file, env)
 	if err != nil {
-		text, unread := os.ReadFile(file)
-		if c, err = config.Parse(dirLine.Find(human.Text(text))); unread != nil || err != nil || !filepath.IsAbs(c.Dir) {
+		text, unread := config.ReadFile(file)
+		if c, err = config.Parse(dirLine.Find(human.YAML(text))); unread != nil || err != nil || !filepath.IsAbs(c.Dir) {
 			return "" // Keep says what is wrong
 		}
 	}

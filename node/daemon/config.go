@@ -42,7 +42,7 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 		Network: node.OSNetwork{Unmarked: c.Network.Unmarked, Hidden: c.Network.Hidden}, Advertise: c.Advertise, Profile: c.Profile, ReserveBytes: int64(c.Reserve), Log: log,
 		UploadBytesPerSec: int64(c.Transfer.MaxRate.Up), DownloadBytesPerSec: int64(c.Transfer.MaxRate.Down),
 		PeerBytesPerSec: int64(c.Transfer.MaxRate.Peer), ControlBytesPerSec: int64(c.Transfer.MaxRate.Control), Interfaces: c.Transfer.Interfaces,
-		CongestionControl: c.Transfer.CongestionControl,
+		CongestionControl: c.Transfer.CongestionControl, FormerName: c.FormerName(),
 	}
 	out.StoreHigh, out.StoreLow = node.Watermark(c.Store.High), node.Watermark(c.Store.Low)
 	out.Measure = measure(c, log)

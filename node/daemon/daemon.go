@@ -53,6 +53,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 		own := *c
 		own.Join, c = "", &own
 	}
+	warnings := append(warnOfMistakes(c, log), opts.warnings...)
 	cfg, err := Config(c, log)
 	programs := len(cfg.Components)
 	if _, unjoined := node.SwarmOf(c.Dir); !errors.Is(unjoined, node.ErrNotJoined) || cfg.Invite != nil {
@@ -70,7 +71,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 		}
 		cfg.Invite = opts.Invite
 	}
-	cfg.OperatorKey, cfg.FailPoint, cfg.Warnings, cfg.AtOnce = opts.OperatorKey, opts.FailPoint, opts.warnings, true
+	cfg.OperatorKey, cfg.FailPoint, cfg.Warnings, cfg.AtOnce = opts.OperatorKey, opts.FailPoint, warnings, true
 	if _, err := node.SwarmOf(c.Dir); err == nil && programs > 0 {
 		cfg.AnyPort = underSystemd(opts.Env)
 	}

@@ -84,7 +84,7 @@ func once(file string, env []string, stderr io.Writer, prepare func(*config.Conf
 				return err
 			}
 			log, opts.Env = l, env
-			if _, _, err := config.Check(file, env); err != nil { // what is installed runs all the same
+			if _, _, err := config.CheckRunnable(file, env); err != nil { // what is installed runs all the same
 				log.Warn("no release can be kept here", "err", reason(err))
 			}
 			if all := oversights(c); all != nil {
@@ -119,6 +119,23 @@ func once(file string, env []string, stderr io.Writer, prepare func(*config.Conf
 	}
 }
 
+// warnOfMistakes logs the mistakes that config.Load tolerated, and returns them for the status.
+func warnOfMistakes(c *config.Config, log *slog.Logger) []node.Warning {
+	for _, text := range c.Ambiguous() {
+		log.Warn("a value in the configuration is ambiguous", "err", text)
+	}
+	if c.Tolerated() == nil {
+		return nil
+	}
+	const text = "the node runs despite a mistake in its configuration"
+	cause := reason(c.Tolerated())
+	log.Warn(text, "err", cause)
+	return []node.Warning{{
+		Code: "bad_config", Text: text + ": " + cause,
+		Next: "correct the file until starlingd --config FILE --check passes, then restart the node",
+	}}
+}
+
 func isThere(file string) bool {
 	_, err := os.Stat(file)
 	return err == nil
@@ -130,14 +147,14 @@ func isThere(file string) bool {
 func LastGood(file string) string { return file + ".last" }
 
 func keepGood(file string) error {
-	text, err := os.ReadFile(file)
+	text, err := config.ReadFile(file)
 	if err != nil {
 		return err
 	}
 	if _, err := config.Parse(text); err != nil {
 		return err // somebody is editing it
 	}
-	if old, err := os.ReadFile(LastGood(file)); err == nil && bytes.Equal(old, text) {
+	if old, err := config.ReadFile(LastGood(file)); err == nil && bytes.Equal(old, text) {
 		return nil
 	}
 	info, err := os.Stat(file)

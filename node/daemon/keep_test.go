@@ -108,6 +108,8 @@ func TestAMistakeInTheFileLeavesTheLastOneInForce(t *testing.T) {
 	require.Equal(t, good, kept)
 	require.NoError(t, os.WriteFile(file, append(good, "profile: mush\n"...), 0o600))
 	boot("→ correct " + file)
+	require.NoError(t, os.WriteFile(file, append(good, "---\nprofile: mush\n"...), 0o600))
+	boot("the node runs despite a mistake in its configuration")
 	require.NoError(t, os.Remove(file))
 	boot("no such file") // somebody has taken it away
 }
@@ -124,8 +126,8 @@ func TestWhichFaultsAreMendedElsewhere(t *testing.T) {
 }
 
 func TestAdviceIsOneLine(t *testing.T) {
-	_, err := config.Parse([]byte("dir: x\noops: 1\n"))
-	require.Equal(t, `config: [2:1] unknown field "oops" → correct the configuration`, advice(err, nil))
+	_, err := config.Parse([]byte("dir: x\nnaem: 1\n"))
+	require.Equal(t, `config: 2:1: unknown field "naem"; did you mean name? → correct the configuration`, advice(err, nil))
 }
 
 // While no node can be opened, what is installed runs, and is started again when it ends, however

@@ -1,4 +1,4 @@
-package strict
+package yamlfile
 
 import "reflect"
 

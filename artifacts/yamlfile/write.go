@@ -1,7 +1,11 @@
-package strict
+package yamlfile
 
 import (
+	"encoding/base64"
+	"reflect"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -12,8 +16,8 @@ const width = 100
 // bareFlow and bareBlock are texts that need no quotes: in a flow, and on a line of
 // their own.
 var (
-	bareFlow  = regexp.MustCompile(`^[A-Za-z0-9_./][A-Za-z0-9_./%+=()@ -]*$`)
-	bareBlock = regexp.MustCompile(`^[A-Za-z0-9_./][A-Za-z0-9_./%+=()@,;'!? -]*$`)
+	bareFlow  = regexp.MustCompile(`^(--?[A-Za-z]|[A-Za-z0-9_./])[A-Za-z0-9_./%+=()@ -]*$`)
+	bareBlock = regexp.MustCompile(`^(--?[A-Za-z]|[A-Za-z0-9_./])[A-Za-z0-9_./%+=()@,;'!? -]*$`)
 )
 
 // A writer lays out nodes.
@@ -26,7 +30,7 @@ func (w *writer) block(n *node, indent int) {
 		if i > 0 {
 			w.pad(indent)
 		}
-		key := scalar(&node{kind: quoted, text: e.key}, bareFlow)
+		key := scalar(e.key, bareFlow)
 		w.b.WriteString(key + ":")
 		w.value(e.value, indent, indent+utf8.RuneCountInString(key)+2)
 	}
@@ -72,7 +76,7 @@ func oneLine(n *node, bare *regexp.Regexp) string {
 		return "[" + strings.Join(parts, ", ") + "]"
 	case mapping:
 		for _, e := range n.entries {
-			parts = append(parts, scalar(&node{kind: quoted, text: e.key}, bareFlow)+": "+oneLine(e.value, bareFlow))
+			parts = append(parts, scalar(e.key, bareFlow)+": "+oneLine(e.value, bareFlow))
 		}
 		return "{" + strings.Join(parts, ", ") + "}"
 	}
@@ -88,15 +92,32 @@ func scalar(n *node, bare *regexp.Regexp) string {
 	if bare.MatchString(n.text) && !strings.HasSuffix(n.text, " ") && !typed(n.text) && (n.kind == word || !ambiguous(n.text)) {
 		return n.text
 	}
-	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(n.text) + `"`
+	if !utf8.ValidString(n.text) { // such as a file name in Latin-1
+		return "!!binary " + base64.StdEncoding.EncodeToString([]byte(n.text))
+	}
+	// Go's escapes are a subset of YAML's. The reader takes a literal U+FFFD for invalid UTF-8.
+	return strings.ReplaceAll(strconv.Quote(n.text), "\ufffd", `\ufffd`)
 }
 
-// ambiguous reports whether other readers of YAML may see a number, or yes and no,
-// in text.
+// Quote returns s as a YAML key or value, with quotes if any reader would need them.
+func Quote(s string) string { return scalar(&node{kind: quoted, text: s}, bareFlow) }
+
+// QuoteList returns items as a YAML list on one line.
+func QuoteList(items []string) string {
+	return oneLine(Format{}.encode(reflect.ValueOf(items), field{}), bareFlow)
+}
+
+// typed reports whether YAML reads s as null or as a boolean.
+func typed(s string) bool {
+	return slices.Contains([]string{"null", "true", "false"}, strings.ToLower(s))
+}
+
+// ambiguous reports whether other YAML readers may read s as a number, a date or a boolean.
 func ambiguous(s string) bool {
 	switch strings.ToLower(s) {
 	case "yes", "no", "on", "off":
 		return true
 	}
-	return s[0] == '.' || (s[0] >= '0' && s[0] <= '9' && strings.Trim(s, "0123456789._+-xXoabcdefABCDEF") == "")
+	return s[0] == '.' && !strings.HasPrefix(s, "./") ||
+		s[0] >= '0' && s[0] <= '9' && strings.Trim(s, "0123456789._+-xXoabcdefABCDEF") == ""
 }

@@ -1,18 +1,22 @@
-package strict
+package yamlfile
 
 import (
 	"encoding"
+	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // Encode writes the struct at v in canonical form, so that Decode gives an equal
 // one back: keys in the order of the fields, none that has its default, a value on
 // one line if it fits into 100 columns, top-level lists one item a line.
-func Encode(v any) []byte {
-	n := encode(reflect.ValueOf(v).Elem(), false)
+func (f Format) Encode(v any) []byte {
+	n := f.encode(reflect.ValueOf(v).Elem(), field{})
 	if n == nil || len(n.entries) == 0 {
 		return []byte("{}\n")
 	}
@@ -22,11 +26,13 @@ func Encode(v any) []byte {
 }
 
 // encode is the node of v; a struct without a key of its own is an empty mapping.
-func encode(v reflect.Value, one bool) *node {
+func (f Format) encode(v reflect.Value, fd field) *node {
 	t := v.Type()
 	switch {
 	case t.Kind() == reflect.Pointer:
-		return encode(v.Elem(), false)
+		return f.encode(v.Elem(), field{})
+	case fd.rate:
+		return &node{kind: word, text: human.FormatBytesExact(v.Int()) + "/s"}
 	case t == durationType:
 		return &node{kind: plain, text: FormatDuration(v.Interface().(time.Duration))}
 	case isText(t):
@@ -38,59 +44,47 @@ func encode(v reflect.Value, one bool) *node {
 		}
 		return n
 	case t.Kind() == reflect.Struct:
-		return encodeStruct(v)
+		return f.encodeStruct(v, fd.toggle)
 	case t.Kind() == reflect.Slice:
-		if one && v.Len() == 1 && t.Elem().Kind() != reflect.Slice {
-			return encode(v.Index(0), false)
+		if fd.one && v.Len() == 1 && t.Elem().Kind() != reflect.Slice {
+			return f.encode(v.Index(0), field{})
 		}
 		n := &node{kind: list}
 		for i := range v.Len() {
-			n.items = append(n.items, encode(v.Index(i), false))
+			n.items = append(n.items, f.encode(v.Index(i), field{}))
 		}
 		return n
 	case t.Kind() == reflect.Map:
 		n := &node{kind: mapping}
 		keys := v.MapKeys()
-		slices.SortFunc(keys, func(a, b reflect.Value) int { return compare(a.String(), b.String()) })
+		slices.SortFunc(keys, func(a, b reflect.Value) int { return strings.Compare(a.String(), b.String()) })
 		for _, k := range keys {
-			n.entries = append(n.entries, entry{key: k.String(), value: encode(v.MapIndex(k), false)})
+			n.entries = append(n.entries, newEntry(k.String(), f.encode(v.MapIndex(k), field{})))
 		}
 		return n
 	}
 	return encodeScalar(v)
 }
 
-func compare(a, b string) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
-}
-
-func encodeStruct(v reflect.Value) *node {
+func (f Format) encodeStruct(v reflect.Value, toggle string) *node {
 	n := &node{kind: mapping}
-	for _, f := range fieldsOf(v.Type()) {
-		fv := v.FieldByIndex(f.index)
-		if isDefault(f, fv) {
-			continue
+	for _, fd := range fieldsOf(v.Type()) {
+		if fv := v.FieldByIndex(fd.index); fd.key == toggle || !f.isDefault(fd, fv) {
+			n.entries = append(n.entries, newEntry(fd.key, f.encode(fv, fd)))
 		}
-		n.entries = append(n.entries, entry{key: f.key, value: encode(fv, f.one)})
 	}
 	return n
 }
 
 // isDefault reports whether v is what an absent key means.
-func isDefault(f field, v reflect.Value) bool {
-	if f.def == nil && (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) {
-		return v.Len() == 0
+func (f Format) isDefault(fd field, v reflect.Value) bool {
+	if fd.def == nil && (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) {
+		return v.IsNil() || v.Len() == 0 && !f.Settings
 	}
-	if f.def == nil && !isMapping(v.Type()) {
+	if fd.def == nil && !isMapping(v.Type()) {
 		return v.IsZero()
 	}
-	return reflect.DeepEqual(f.absent().Interface(), v.Interface())
+	return reflect.DeepEqual(fd.absent().Interface(), v.Interface())
 }
 
 func encodeScalar(v reflect.Value) *node {
@@ -107,18 +101,31 @@ func encodeScalar(v reflect.Value) *node {
 	case reflect.Float64:
 		n.text = formatNumber(v.Float())
 	default:
-		panic("strict: no notation for " + v.Type().String())
+		panic("yamlfile: no notation for " + v.Type().String())
 	}
 	return n
+}
+
+// FormatDuration is human.FormatDuration, but writes whole days as in 14d.
+func FormatDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	if d != 0 && d%day == 0 && d.Abs() < 100_000*day {
+		return strconv.FormatInt(int64(d/day), 10) + "d"
+	}
+	return human.FormatDuration(d)
 }
 
 func formatNumber(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
 
 // textOf is v in its own notation.
 func textOf(v reflect.Value) string {
-	text, err := addressable(v).Addr().Interface().(encoding.TextMarshaler).MarshalText()
+	m, ok := addressable(v).Addr().Interface().(encoding.TextMarshaler)
+	if !ok {
+		return v.Interface().(fmt.Stringer).String()
+	}
+	text, err := m.MarshalText()
 	if err != nil {
-		panic("strict: " + v.Type().String() + ": " + err.Error())
+		panic("yamlfile: " + v.Type().String() + ": " + err.Error())
 	}
 	return string(text)
 }

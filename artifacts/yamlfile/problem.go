@@ -1,10 +1,13 @@
-package strict
+package yamlfile
 
 import (
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // maxProblems bounds how many complaints one document gets: the first few are
@@ -24,31 +27,32 @@ type Problem struct {
 
 // Error is the place, the message, the line, and a caret under the column:
 //
-//	demo.yaml:3:1: no key "sede" here; did you mean "seed"?
+//	demo.yaml:3:1: unknown field "sede"; did you mean seed?
 //	    3 | sede: 4
 //	      | ^
 func (p *Problem) Error() string {
 	if p.Line == 0 {
 		return fmt.Sprintf("%s: %s: %s", p.File, p.Path, p.Message)
 	}
-	var indent strings.Builder
-	for i, r := range []rune(p.Source) {
-		if i >= p.Column-1 {
-			break
-		}
-		if r != '\t' {
-			r = ' '
-		}
-		indent.WriteRune(r)
+	place := strings.TrimPrefix(fmt.Sprintf("%s:%d:%d: ", p.File, p.Line, p.Column), ":")
+	head := human.Printable(fmt.Sprintf("%s%.1000s", place, p.Message))
+	if p.Source == "" {
+		return head
 	}
-	return fmt.Sprintf("%s:%d:%d: %s\n%5d | %s\n      | %s^", p.File, p.Line, p.Column, p.Message, p.Line, p.Source, indent.String())
+	line := []rune(strings.ReplaceAll(p.Source, "\t", " "))
+	at := min(max(p.Column-1, 0), len(line))
+	before := human.Printable(string(line[max(at-width, 0):at]))
+	rest := human.Printable(string(line[at:min(at+width, len(line))]))
+	indent := strings.Repeat(" ", utf8.RuneCountInString(before))
+	return fmt.Sprintf("%s\n%5d | %s%s\n      | %s^", head, p.Line, before, rest, indent)
 }
 
 // A Document remembers where the values of a decoded struct stood.
 type Document struct {
-	File  string
-	lines []string
-	root  *node
+	File    string
+	lines   []string
+	root    *node
+	changed []string
 }
 
 func (doc *Document) problem(line, col int, format string, args ...any) *Problem {
@@ -57,7 +61,7 @@ func (doc *Document) problem(line, col int, format string, args ...any) *Problem
 	if line <= len(doc.lines) {
 		p.Source = strings.TrimRight(doc.lines[line-1], "\r")
 	}
-	p.Column = min(max(col, 1), len([]rune(p.Source))+1)
+	p.Column = min(max(col, 1), utf8.RuneCountInString(p.Source)+1)
 	return p
 }
 
@@ -71,6 +75,34 @@ func (doc *Document) At(path, message string) *Problem {
 	p := doc.problem(at.line, at.col, "%s", message)
 	p.Path = path
 	return p
+}
+
+// AtKeys returns an error at the last of the nested keys or list indexes that the document has,
+// or nil if it lacks the first. Unlike the path of At, keys may contain dots.
+func (doc *Document) AtKeys(keys []string, message string) *Problem {
+	var at *node
+	n := doc.root
+	for _, key := range keys {
+		if i := n.index(key); i >= 0 {
+			at, n = n.entries[i].key, n.entries[i].value
+		} else if i, err := strconv.Atoi(key); err == nil && i >= 0 && i < len(n.items) {
+			at, n = n.items[i], n.items[i]
+		} else {
+			break
+		}
+	}
+	if at == nil {
+		return nil
+	}
+	return doc.problem(at.line, at.col, "%s", message)
+}
+
+// Text returns the scalar at path as it was typed, or "".
+func (doc *Document) Text(path string) string {
+	if n, whole := locate(doc.root, path); whole {
+		return n.text
+	}
+	return ""
 }
 
 // Has reports whether the document has a value at path.

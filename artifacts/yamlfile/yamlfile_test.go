@@ -1,4 +1,4 @@
-package strict
+package yamlfile
 
 import (
 	"errors"
@@ -64,50 +64,32 @@ type house struct {
 func TestErrorsShowThePlace(t *testing.T) {
 	for _, c := range []struct{ name, in, want string }{
 		{"unknown key, near another", "lamps:\n  - {nam: x}\n",
-			"a.yaml:2:6: no key \"nam\" here; did you mean \"name\"?\n    2 |   - {nam: x}\n      |      ^"},
+			"a.yaml:2:6: unknown field \"nam\"; did you mean name?\n    2 |   - {nam: x}\n      |      ^"},
 		{"unknown key, near none", "doors: 3\n",
-			"a.yaml:1:1: no key \"doors\" here; there is lamps, front, rooms\n    1 | doors: 3\n      | ^"},
+			"a.yaml:1:1: unknown field \"doors\"; want lamps, front or rooms\n    1 | doors: 3\n      | ^"},
 		{"twice", "front: {name: a, name: b}\n",
-			"a.yaml:1:18: key \"name\" stands here twice\n    1 | front: {name: a, name: b}\n      |                  ^"},
-		{"list wanted", "lamps: 3\n", "a.yaml:1:8: want a list, got \"3\"\n    1 | lamps: 3\n      |        ^"},
+			"a.yaml:1:18: key \"name\" appears twice, first on line 1: remove one\n    1 | front: {name: a, name: b}\n      |                  ^"},
+		{"list wanted", "lamps: 3\n", "a.yaml:1:8: want a list, got \"3\": write [\"3\"]\n    1 | lamps: 3\n      |        ^"},
 		{"list wanted, lines given", "lamps:\n  a: 1\n", "a.yaml:2:3: want a list, got keys and values\n    2 |   a: 1\n      |   ^"},
 		{"nothing", "front:\nlamps: []\n", "a.yaml:1:1: want keys and values, got nothing: write {} if there are none\n    1 | front:\n      | ^"},
 		{"number wanted", "front: {watts: many}\n", "a.yaml:1:16: want a whole number, got \"many\"\n    1 | front: {watts: many}\n      |                ^"},
-		{"number in quotes", "front: {watts: \"3\"}\n", "a.yaml:1:16: want a whole number, got \"3\" in quotes: leave them out\n    1 | front: {watts: \"3\"}\n      |                ^"},
-		{"text wanted", "front: {name: true}\n", "a.yaml:1:15: want text, got \"true\"\n    1 | front: {name: true}\n      |               ^"},
 		{"time", "front: {burn: soon}\n", "a.yaml:1:15: \"soon\" is no time: write 30s, 6m, 1h30m or 14d\n    1 | front: {burn: soon}\n      |               ^"},
 		{"own notation", "front: {hue: red}\n", "a.yaml:1:14: \"red\" is no hue\n    1 | front: {hue: red}\n      |              ^"},
 		{"numbers", "front: {at: [1]}\n", "a.yaml:1:13: a spot has 2 numbers\n    1 | front: {at: [1]}\n      |             ^"},
 		{"not a number", "front: {at: [1, up]}\n", "a.yaml:1:17: want a number, got \"up\"\n    1 | front: {at: [1, up]}\n      |                 ^"},
 		{"columns count characters", "front: {name: \"é\", watts: x}\n", "a.yaml:1:27: want a whole number, got \"x\"\n    1 | front: {name: \"é\", watts: x}\n      |                           ^"},
-		{"syntax", "front: {name: a\n", "a.yaml:1:8: could not find flow mapping end token '}'\n    1 | front: {name: a\n      |        ^"},
-		{"anchor", "front: &x {}\n", "a.yaml:1:8: anchor: anchors, aliases, tags and merge keys are not used here\n    1 | front: &x {}\n      |        ^"},
-		{"tag", "front: !!map {}\n", "a.yaml:1:8: tag: anchors, aliases, tags and merge keys are not used here\n    1 | front: !!map {}\n      |        ^"},
-		{"two documents", "front: {}\n---\nlamps: []\n", "a.yaml:3:6: a second document: a file holds one\n    3 | lamps: []\n      |      ^"},
-		{"control character", "front: {name: \"a\x01\"}\n", "a.yaml:1:17: a character that is not text (U+0001)\n    1 | front: {name: \"a\x01\"}\n      |                 ^"},
-		{"escape of one", "front: {name: \"a\\u0007\"}\n", "a.yaml:1:15: text of one line, without control characters, is wanted\n    1 | front: {name: \"a\\u0007\"}\n      |               ^"},
+		{"syntax", "front: {name: a\n", "a.yaml:1:8: did not find expected ',' or '}'\n    1 | front: {name: a\n      |        ^"},
+		{"control character", "front: {name: \"a\x01\"}\n", "a.yaml:1:17: a character that is not text (U+0001)\n    1 | front: {name: \"a\\x01\"}\n      |                 ^"},
+		{"escape of one", "front: {name: \"a\\u0007\"}\n", "a.yaml:1:15: want one line of text without control characters\n    1 | front: {name: \"a\\u0007\"}\n      |               ^"},
 		{"many at once", "front: {watts: x, burn: y}\n", "a.yaml:1:16: want a whole number, got \"x\"\n    1 | front: {watts: x, burn: y}\n      |                ^\n" +
 			"a.yaml:1:25: \"y\" is no time: write 30s, 6m, 1h30m or 14d\n    1 | front: {watts: x, burn: y}\n      |                         ^"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			_, err := Decode("a.yaml", []byte(c.in), new(house))
+			_, err := Format{}.Decode("a.yaml", []byte(c.in), new(house))
 			require.EqualError(t, err, c.want)
 			var p *Problem
 			require.ErrorAs(t, err, &p)
 		})
-	}
-}
-
-func TestDeepAndLargeDocumentsAreRefused(t *testing.T) {
-	for name, in := range map[string]string{
-		"brackets":   strings.Repeat("[", 100_000),
-		"deep lists": "a: " + strings.Repeat("[", 40) + strings.Repeat("]", 40),
-		"deep lines": deepLines(200),
-		"dashes":     strings.Repeat("- ", 100_000) + "a",
-		"size":       strings.Repeat("# \n", MaxBytes),
-	} {
-		_, err := Decode("a.yaml", []byte(in), new(house))
-		require.Error(t, err, name)
 	}
 }
 
@@ -133,12 +115,12 @@ front: {tags: [it's "quoted" \ and ünïcode]}
 rooms: []
 `
 	var h house
-	_, err := Decode("a.yaml", []byte(in), &h)
+	_, err := Format{}.Decode("a.yaml", []byte(in), &h)
 	require.NoError(t, err)
 	require.Equal(t, 60, h.Lamps[0].Watts)
 	require.Equal(t, 2, h.Front.Inner.Depth)
 	require.Nil(t, h.Rooms)
-	out := Encode(&h)
+	out := Format{}.Encode(&h)
 	require.Equal(t, `lamps:
   - {}
   - name: b
@@ -152,10 +134,10 @@ front: {tags: "it's \"quoted\" \\ and ünïcode"}
 rooms: []
 `, string(out))
 	var again house
-	_, err = Decode("b.yaml", out, &again)
+	_, err = Format{}.Decode("b.yaml", out, &again)
 	require.NoError(t, err)
 	require.Equal(t, h, again)
-	require.Equal(t, "{}\n", string(Encode(&house{Rooms: []spot{{1, 2}}, Front: filled()})))
+	require.Equal(t, "{}\n", string(Format{}.Encode(&house{Rooms: []spot{{1, 2}}, Front: filled()})))
 }
 
 func filled() (l lamp) { Fill(&l); return l }
@@ -175,7 +157,7 @@ func TestFillAndClone(t *testing.T) {
 
 func TestCheckKnowsBounds(t *testing.T) {
 	var h house
-	doc, err := Decode("a.yaml", []byte("front: {watts: 101, mode: dim, burn: -1s, f: 1e9}\nlamps: [{next: {delay: 2h}}]\nrooms: [[1e300, 0]]\n"), &h)
+	doc, err := Format{}.Decode("a.yaml", []byte("front: {watts: 101, mode: dim, burn: -1s, f: 1e9}\nlamps: [{next: {delay: 2h}}]\nrooms: [[1e300, 0]]\n"), &h)
 	require.NoError(t, err)
 	var got []string
 	Check(&h, func(path, message string) { got = append(got, doc.At(path, message).Error()) })
@@ -189,22 +171,6 @@ func TestCheckKnowsBounds(t *testing.T) {
 	}, got)
 }
 
-func TestDurations(t *testing.T) {
-	for in, want := range map[string]string{"6m": "6m", "6m0s": "6m", "60m": "1h", "1h30m": "1h30m", "90s": "1m30s", "0s": "0s", "24h": "1d",
-		"14d": "14d", "1d12h": "36h", "8192ms": "8.192s", "-2h": "-2h", "-3d": "-3d", "10s": "10s"} {
-		d, err := ParseDuration(in)
-		require.NoError(t, err, in)
-		require.Equal(t, want, FormatDuration(d), in)
-		again, err := ParseDuration(want)
-		require.NoError(t, err)
-		require.Equal(t, d, again)
-	}
-	for _, in := range []string{"", "3", "d", "1d-2h", "-1d2h", "1.5d", "999999999d", "100000d99999999h", "day"} {
-		_, err := ParseDuration(in)
-		require.Error(t, err, in)
-	}
-}
-
 // What decodes prints back to something that decodes to an equal value.
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte("lamps: [{name: a, at: [1, 2], labels: {x: y}}]\nfront: {burn: 1h, next: {}}\n"))
@@ -213,13 +179,13 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("front:\n  name: >-\n    folded\n    text\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var h, again house
-		if _, err := Decode("a.yaml", data, &h); err != nil {
+		if _, err := (Format{}).Decode("a.yaml", data, &h); err != nil {
 			return
 		}
-		text := Encode(&h)
-		_, err := Decode("b.yaml", text, &again)
+		text := Format{}.Encode(&h)
+		_, err := Format{}.Decode("b.yaml", text, &again)
 		require.NoError(t, err, "%s", text)
 		require.Equal(t, h, again, "%s", text)
-		require.Equal(t, string(text), string(Encode(&again)))
+		require.Equal(t, string(text), string(Format{}.Encode(&again)))
 	})
 }

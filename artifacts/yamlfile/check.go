@@ -1,4 +1,4 @@
-package strict
+package yamlfile
 
 import (
 	"fmt"
@@ -93,8 +93,8 @@ func bound(v reflect.Value, text string) {
 		return
 	}
 	d := decoder{doc: &Document{File: "bound"}}
-	if d.decode(&node{kind: plain, text: text}, v, false); len(d.errs) > 0 {
-		panic("strict: bound " + text + " of " + v.Type().String() + ": " + d.errs[0].Error())
+	if d.decode(&node{kind: plain, text: text}, v, field{}); len(d.errs) > 0 {
+		panic("yamlfile: bound " + text + " of " + v.Type().String() + ": " + d.errs[0].Error())
 	}
 }
 
@@ -108,7 +108,7 @@ func less(a, b reflect.Value) bool {
 
 func indexOf(i int) string { return "[" + strconv.Itoa(i) + "]" }
 
-func show(v reflect.Value) string { return encode(v, false).text }
+func show(v reflect.Value) string { return Format{}.encode(v, field{}).text }
 
 func join(path, key string) string {
 	if path == "" {

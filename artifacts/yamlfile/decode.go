@@ -1,0 +1,243 @@
+package yamlfile
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+)
+
+// Decode reads data into the struct at v, replacing its contents. It reports all errors that it
+// can find, each as a *Problem. The Document locates the caller's own errors.
+func (f Format) Decode(file string, data []byte, v any) (*Document, error) {
+	doc, err := parse(file, data, f.Mode)
+	if err != nil {
+		return nil, err
+	}
+	d := decoder{Format: f, doc: doc}
+	d.decode(doc.root, reflect.ValueOf(v).Elem(), field{})
+	return doc, Join(d.errs)
+}
+
+type decoder struct {
+	Format
+	doc      *Document
+	errs     []*Problem
+	verbatim bool // inside a field with the tag legacy:"verbatim"
+}
+
+func (d *decoder) bad(n *node, format string, args ...any) {
+	if len(d.errs) > maxProblems { // Join only counts the rest
+		d.errs = append(d.errs, d.errs[maxProblems])
+		return
+	}
+	d.errs = append(d.errs, d.doc.problem(n.line, n.col, format, args...))
+}
+
+// want reports a value of the wrong kind.
+func (d *decoder) want(n *node, what string) {
+	hint := ""
+	switch {
+	case what == kindNames[mapping] && n.kind == null:
+		hint = ": write {} if there are none"
+	case what == kindNames[mapping] && n.kind == list:
+		hint = ": write NAME: value, without a dash"
+	case what == kindNames[mapping]:
+		hint = human.Hint(n.text)
+	case what == kindNames[list] && n.isScalar():
+		words := strings.Fields(strings.ReplaceAll(n.text, ", ", " "))
+		hint = ": write " + QuoteList(words[:min(len(words), 20)])
+	case what == "text":
+		hint = ": put the text in quotes"
+	}
+	d.bad(n, "want %s, got %s%s", what, n.describe(), hint)
+}
+
+// decode reads n into v. f is the field of v, or zero for an element of a list or a map.
+func (d *decoder) decode(n *node, v reflect.Value, f field) {
+	t := v.Type()
+	if d.Mode == Legacy && f.tag.Get("legacy") == "verbatim" {
+		d.verbatim = true
+		defer func() { d.verbatim = false }()
+	}
+	if d.Mode != Strict {
+		n = d.relax(n, t, f)
+	}
+	if f.toggle != "" {
+		if n.isScalar() && setText(reflect.ValueOf(new(bool)).Elem(), field{}, n.text) != nil {
+			d.want(n, fmt.Sprintf("true, false or keys, as in %s: {%s}", f.key, f.tag.Get("example")))
+			return
+		}
+		n = expandToggle(n, f.toggle)
+	}
+	switch {
+	case n.kind == null && n.text != "" && f.key == "" && t.Kind() == reflect.String:
+		v.SetString(n.text) // [ls, ~]
+	case n.kind == null && d.Settings:
+		v.SetZero()
+	case t.Kind() == reflect.Pointer:
+		v.Set(reflect.New(t.Elem()))
+		d.decode(n, v.Elem(), field{})
+	case isText(t):
+		d.scalar(n, v, f)
+	case isNumbers(t):
+		d.numbers(n, v.Addr().Interface().(Numbers))
+	case t.Kind() == reflect.Struct:
+		d.structure(n, v)
+	case t.Kind() == reflect.Slice:
+		d.list(n, v, f.one)
+	case t.Kind() == reflect.Map:
+		d.mapping(n, v)
+	default:
+		d.scalar(n, v, f)
+	}
+}
+
+// expandToggle rewrites the short forms of a section that has a toggle tag.
+func expandToggle(n *node, key string) *node {
+	on := &node{kind: plain, text: "true", line: n.line, col: n.col}
+	if n.isScalar() {
+		on = n
+	}
+	entries := slices.Clone(n.entries)
+	switch i := n.spelled(key); {
+	case n.kind == list:
+		return n
+	case i < 0:
+		entries = append(entries, newEntry(key, on))
+	case entries[i].value.kind == null:
+		entries[i].value = on
+	}
+	return &node{kind: mapping, line: n.line, col: n.col, entries: entries}
+}
+
+func (d *decoder) structure(n *node, v reflect.Value) {
+	if n.kind != mapping {
+		d.want(n, kindNames[mapping])
+		return
+	}
+	fields := fieldsOf(v.Type())
+	known := make([]string, len(fields))
+	for i, f := range fields {
+		known[i] = f.key
+		deepCopy(v.FieldByIndex(f.index), f.absent())
+	}
+	lines := map[string]int{}
+	for _, e := range n.entries {
+		i := slices.Index(known, e.key.text)
+		if i < 0 {
+			i = slices.IndexFunc(fields, func(f field) bool {
+				return human.Key(e.key.text, []string{f.key, f.tag.Get("also")}) != ""
+			})
+		}
+		if i < 0 {
+			if d.Mode == Strict || e.key.kind != null || e.key.text == "" {
+				d.unknown(e.key, known)
+			}
+			continue
+		}
+		f := fields[i]
+		if lines[f.key] > 0 {
+			d.bad(e.key, "key %q appears twice, first on line %d: remove one", f.key, lines[f.key])
+			continue
+		}
+		e.key.text, lines[f.key] = f.key, e.key.line // paths use the standard spelling
+		d.decode(e.value, v.FieldByIndex(f.index), f)
+		oneOf(v.FieldByIndex(f.index), strings.Fields(f.tag.Get("oneof")))
+	}
+}
+
+// oneOf normalizes the spelling of one of the given words.
+func oneOf(v reflect.Value, words []string) {
+	if len(words) > 0 && v.Kind() == reflect.String && slices.Contains(words, human.Word(v.String())) {
+		v.SetString(human.Word(v.String()))
+	}
+}
+
+func (d *decoder) unknown(key *node, known []string) {
+	hint := "want " + orList(known)
+	if len(known) == 0 {
+		hint = "this section takes none"
+	} else if len(d.errs) < maxProblems {
+		if near := human.Nearest(fmt.Sprintf("%.60s", key.text), known); near != "" {
+			hint = "did you mean " + near + "?"
+		}
+	}
+	d.bad(key, "unknown field %.60q; %s", key.text, hint)
+}
+
+// list reads a list. With one, a single item needs no brackets.
+func (d *decoder) list(n *node, v reflect.Value, one bool) {
+	items := n.items
+	if n.kind != list {
+		if !one || n.kind == null {
+			d.want(n, kindNames[list])
+			return
+		}
+		items = []*node{n}
+	}
+	if v.SetZero(); len(items) > 0 || d.Settings {
+		v.Set(reflect.MakeSlice(v.Type(), len(items), len(items)))
+	}
+	for i, item := range items {
+		if item.kind == null && item.text == "" && (d.Mode == Strict || n.flow) {
+			d.bad(item, "the list item is empty: remove it, or put its text in quotes")
+			continue
+		}
+		d.decode(item, v.Index(i), field{})
+	}
+}
+
+// mapping reads a map with string keys.
+func (d *decoder) mapping(n *node, v reflect.Value) {
+	if n.kind != mapping {
+		d.want(n, kindNames[mapping])
+		return
+	}
+	if v.SetZero(); len(n.entries) > 0 || d.Settings {
+		v.Set(reflect.MakeMap(v.Type()))
+	}
+	for _, e := range n.entries {
+		key, value := e.key.text, reflect.New(v.Type().Elem()).Elem()
+		if d.Mode == Legacy && e.key.kind != null {
+			key = legacyText(e.key)
+		}
+		d.decode(e.value, value, field{})
+		v.SetMapIndex(reflect.ValueOf(key).Convert(v.Type().Key()), value)
+	}
+}
+
+func (d *decoder) numbers(n *node, v Numbers) {
+	if n.kind != list {
+		d.want(n, "a list of numbers")
+		return
+	}
+	var values []float64
+	before := len(d.errs)
+	if d.list(n, reflect.ValueOf(&values).Elem(), false); len(d.errs) > before {
+		return
+	}
+	if err := v.SetNumbers(values); err != nil {
+		d.bad(n, "%v", err)
+	}
+}
+
+func (d *decoder) scalar(n *node, v reflect.Value, f field) {
+	if !n.isScalar() {
+		d.want(n, form(v.Type()))
+		return
+	}
+	text := n.text
+	if n.block && (!d.Settings || v.Kind() != reflect.String) {
+		text = strings.TrimRight(text, "\n")
+	}
+	if !d.Settings && (strings.ContainsFunc(text, unicode.IsControl) || !utf8.ValidString(text)) {
+		d.bad(n, "want one line of text without control characters")
+	} else if err := setText(v, f, text); err != nil {
+		d.bad(n, "%v", err)
+	}
+}

@@ -1,0 +1,127 @@
+package yamlfile
+
+import (
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// A Mode selects how much a reader tolerates. Only a node's configuration needs a mode other
+// than Strict, because an update of the daemon must not invalidate the file on a robot.
+type Mode int
+
+const (
+	// Strict refuses everything that would be dropped or changed.
+	Strict Mode = iota
+	// Lenient also accepts what earlier releases accepted: further documents, which it ignores,
+	// tags, hexadecimal numbers, fractions for whole numbers, and some invalid syntax.
+	Lenient
+	// Legacy is Lenient, and changes text as earlier releases did: 010 becomes 8, True becomes
+	// true, unusual spaces in quotes become ordinary ones, and tabs in unquoted text vanish.
+	Legacy
+)
+
+// repairLeniently repairs invalid syntax that earlier releases accepted.
+func (p *parser) repairLeniently(e *yaml.LoadError) bool {
+	line, col := e.Mark.Line, e.Mark.Column
+	has := func(s string) bool { return strings.Contains(e.ContextMsg+" "+e.Message, s) }
+	whole, rest := p.rest(line, 1), p.rest(line, col)
+	if len(whole) > 0 && whole[0] == '%' && strings.HasPrefix(string(p.rest(line+1, 1)), "---") {
+		p.replace(line, 1, 0, "# ")
+		return true
+	}
+	if has("simple key") && p.indent(e.ContextMark.Line, ":") || has("mapping values") && p.indent(line, "{,") {
+		return true
+	}
+	if len(rest) == 0 {
+		return false
+	}
+	before := strings.TrimSpace(string(whole[:col-1]))
+	switch r := rest[0]; {
+	case r == '#' && has("comment without"):
+		p.replace(line, col, 0, " ")
+	case before == "" && whole[0] == ' ' && has("indentation space") && e.ContextMsg == "" && slices.Contains(whole[:col], '\t'):
+		p.replace(line, slices.Index(whole, '\t')+1, 1, "")
+	case r == ',' && strings.HasSuffix(before, "{"),
+		(r == ' ' || r == '\t') && has("scanning an alias"):
+		p.replace(line, col, 1, "")
+	case r == '?' && has("mapping keys"),
+		r == ',' && has("block node"),
+		r == '}' && (has("node content") || has("flow sequence")),
+		r == ':' && (has("flow mapping") || has("flow node")),
+		r == ']' && has("flow mapping"):
+		rest[0] = p.mask(r)
+	default:
+		return false
+	}
+	return true
+}
+
+// indent moves a line to the right of the line above, if that ends in one of the given characters.
+func (p *parser) indent(line int, endings string) bool {
+	above, own := string(p.rest(line-1, 1)), string(p.rest(line, 1))
+	missing := len(above) - len(strings.TrimLeft(above, " -")) + 1 - (len(own) - len(strings.TrimLeft(own, " ")))
+	above, _, _ = strings.Cut(above, " #")
+	if above = strings.TrimSpace(above); own == "" || missing <= 0 || strings.TrimRight(above, endings) == above {
+		return false
+	}
+	p.replace(line, 1, 0, strings.Repeat(" ", missing))
+	return true
+}
+
+var legacyFraction = regexp.MustCompile(`^[-+]?\d*\.\d*([eE][-+]?\d+)?$`)
+
+// legacyText returns the text that earlier releases made of a scalar.
+func legacyText(n *node) string {
+	switch {
+	case n.kind == null:
+		return ""
+	case n.kind != plain || strings.HasPrefix(n.text, "_"):
+		return n.text
+	case slices.Contains([]string{"True", "TRUE", "False", "FALSE"}, n.text):
+		return strings.ToLower(n.text)
+	}
+	digits := strings.ReplaceAll(n.text, "_", "")
+	if i, err := strconv.ParseInt(digits, 0, 64); err == nil && !strings.ContainsAny(digits, "XO") {
+		return strconv.FormatInt(i, 10)
+	}
+	if f, err := strconv.ParseFloat(digits, 64); err == nil && legacyFraction.MatchString(digits) {
+		return fmt.Sprint(f)
+	}
+	return n.text
+}
+
+// relax returns a node that the strict rules accept for type t, if earlier releases accepted n.
+func (d *decoder) relax(n *node, t reflect.Type, f field) *node {
+	relaxed, isString := *n, t.Kind() == reflect.String
+	if isString && len(n.entries) == 1 && n.entries[0].value.kind == null && n.col == n.entries[0].key.col && n.flow {
+		return &node{kind: plain, line: n.line, col: n.col, text: n.entries[0].key.text + ":"} // [scp, log, base:]
+	}
+	isDecimal := strings.Trim(n.text, "0123456789") == ""
+	if d.Mode == Legacy && (!d.verbatim || n.kind == null) || !isString && !isDecimal {
+		relaxed.text = legacyText(n)
+	}
+	textChanged := isString && relaxed.text != n.text && (n.kind != null || f.key == "")
+	octal := !isString && isDecimal && strings.TrimLeft(relaxed.text, "0") != strings.TrimLeft(n.text, "0")
+	if (textChanged || octal) && len(d.doc.changed) < maxProblems {
+		d.doc.changed = append(d.doc.changed, fmt.Sprintf(
+			"%s:%d: earlier versions read %s as %q: put the intended value in quotes", d.doc.File, n.line, n.text, relaxed.text))
+	}
+	if isText(t) {
+		relaxed.text = strings.ReplaceAll(relaxed.text, "_", "")
+	}
+	if t == reflect.TypeFor[int]() || t == reflect.TypeFor[int64]() {
+		if f, err := strconv.ParseFloat(relaxed.text, 64); err == nil && !isDecimal {
+			relaxed.text = strconv.FormatInt(int64(f), 10)
+		}
+	}
+	return &relaxed
+}
+
+// Changed describes the unquoted values that mode Legacy did not read as typed.
+func (doc *Document) Changed() []string { return doc.changed }

@@ -1,0 +1,219 @@
+package yamlfile
+
+import (
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v4"
+)
+
+type kind uint8
+
+const (
+	null    kind = iota // nothing, null or ~
+	plain               // a scalar without quotes
+	quoted              // a scalar in quotes, or a block scalar
+	list                // items
+	mapping             // entries
+	word                // only for writing: a typed value, which may look like a number
+)
+
+var kindNames = [...]string{"nothing", "a word", "text in quotes", "a list", "keys and values"}
+
+// A node is a value of a document, with aliases and merge keys expanded.
+type node struct {
+	kind      kind
+	line, col int  // from 1, columns in characters; 0 if the node is not from a file
+	flow      bool // written in brackets or braces
+	block     bool // a block scalar
+	text      string
+	items     []*node
+	entries   []entry
+}
+
+// An entry is a key of a mapping with its value.
+type entry struct {
+	key   *node
+	value *node
+}
+
+func newEntry(key string, value *node) entry {
+	return entry{&node{kind: quoted, text: key, line: value.line, col: value.col}, value}
+}
+
+func (n *node) isScalar() bool { return n.kind == plain || n.kind == quoted }
+
+// index returns the position of key in n.entries, or -1.
+func (n *node) index(key string) int {
+	return slices.IndexFunc(n.entries, func(e entry) bool { return e.key.text == key })
+}
+
+// get returns the value of key, or nil.
+func (n *node) get(key string) *node {
+	if i := n.index(key); i >= 0 {
+		return n.entries[i].value
+	}
+	return nil
+}
+
+// describe names n in an error.
+func (n *node) describe() string {
+	if n.isScalar() {
+		return fmt.Sprintf("%.60q", n.text)
+	}
+	return kindNames[n.kind]
+}
+
+var (
+	tooDeep  = fmt.Sprintf("the nesting exceeds the limit of %d levels", maxDepth)
+	coreTags = []string{"!!str", "!!int", "!!float", "!!bool", "!!null", "!!seq", "!!map", "!!binary"}
+)
+
+// A builder converts the library's nodes. It copies the target of each alias, within the limits.
+type builder struct {
+	*parser
+	legacy        bool
+	values, bytes int
+}
+
+func (b *builder) bad(y *yaml.Node, format string, args ...any) error {
+	return b.doc.problem(y.Line, y.Column, format, args...)
+}
+
+func (b *builder) build(y *yaml.Node, depth int) (*node, error) {
+	if err := b.admit(y, depth); err != nil {
+		return nil, err
+	}
+	n := &node{line: y.Line, col: y.Column, flow: y.Style&yaml.FlowStyle != 0}
+	switch y.Kind {
+	case yaml.AliasNode:
+		return b.build(y.Alias, depth)
+	case yaml.MappingNode:
+		return n, b.mapping(n, y, depth)
+	case yaml.SequenceNode:
+		n.kind = list
+		for _, child := range y.Content {
+			item, err := b.build(child, depth+1)
+			if err != nil {
+				return nil, err
+			}
+			n.items = append(n.items, item)
+		}
+		return n, nil
+	}
+	return n, b.scalar(n, y)
+}
+
+// admit checks the limits, and refuses text that YAML would drop as a tag or an anchor.
+func (b *builder) admit(y *yaml.Node, depth int) error {
+	b.values, b.bytes = b.values+1, b.bytes+len(y.Value)
+	limit := maxValues
+	if b.lenient {
+		limit = maxLenientValues
+	}
+	source := b.rest(y.Line, y.Column)
+	tagged := y.Style&yaml.TaggedStyle != 0 || y.Kind == yaml.ScalarNode && len(source) > 0 && source[0] == '!'
+	switch {
+	case depth > maxDepth:
+		return b.bad(y, "%s", tooDeep)
+	case b.values > limit:
+		return b.bad(y, "the file exceeds the limit of %d keys and values, with aliases expanded", limit)
+	case b.bytes > maxContentBytes:
+		return b.bad(y, "the file exceeds the limit of %d MiB, with aliases expanded", maxContentBytes>>20)
+	case b.lenient:
+	case tagged && (y.Style&yaml.TaggedStyle == 0 || !slices.Contains(coreTags, y.Tag)):
+		return b.bad(y, `"!" starts a YAML tag: if this is text, put it in quotes`)
+	case y.Anchor != "" && isEmpty(y):
+		return b.bad(y, `"&" starts a YAML anchor: if this is text, put it in quotes`)
+	}
+	return nil
+}
+
+func (b *builder) scalar(n *node, y *yaml.Node) error {
+	n.text, n.block = b.unmask(y.Value), y.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0
+	tagged := y.Style&yaml.TaggedStyle != 0
+	if invalid, ok := b.masks[utf8.RuneError]; ok && strings.ContainsRune(y.Value, invalid) {
+		col := y.Column + max(slices.Index(b.rest(y.Line, y.Column), invalid), 0)
+		return b.doc.problem(y.Line, col, "a character that is not UTF-8: save the file as UTF-8")
+	}
+	switch {
+	case y.Tag == "!!binary":
+		data, err := base64.StdEncoding.DecodeString(n.text)
+		if err != nil {
+			return b.bad(y, "want base64 after !!binary")
+		}
+		n.kind, n.text = quoted, string(data)
+	case y.Tag == "!!null", isEmpty(y):
+		n.kind = null
+	case y.Style&^yaml.TaggedStyle != 0, tagged && y.Tag == "!!str" && !b.lenient:
+		n.kind = quoted
+	default:
+		n.kind = plain
+		if b.legacy {
+			n.text = strings.ReplaceAll(n.text, "\t", "")
+		}
+	}
+	return nil
+}
+
+// mapping builds the entries of n. As YAML specifies, the mapping's own keys override merged
+// ones, and an earlier merged mapping overrides a later one.
+func (b *builder) mapping(n *node, y *yaml.Node, depth int) error {
+	n.kind = mapping
+	lines := map[string]int{}
+	var merged []*node
+	for pair := range slices.Chunk(y.Content, 2) {
+		key, err := b.build(pair[0], depth+1)
+		if err != nil {
+			return err
+		}
+		value, err := b.build(pair[1], depth+1)
+		if err != nil {
+			return err
+		}
+		if value.kind == null && value.text == "" {
+			value.line, value.col = key.line, key.col
+		}
+		isMerge := key.kind == plain && key.text == "<<"
+		switch {
+		case key.kind == list || key.kind == mapping:
+			return b.bad(pair[0], "want a key, got %s: if this is text, put it in quotes", key.describe())
+		case lines[key.text] > 0:
+			return b.bad(pair[0], "key %.60q appears twice, first on line %d: remove one", key.text, lines[key.text])
+		case n.flow && !b.lenient && b.lacksColon(pair[0], pair[1]):
+			return b.bad(pair[0], "%s", loneKey(key.text, len(lines) == 0))
+		case isMerge && value.kind == list:
+			merged = value.items
+		case isMerge:
+			merged = []*node{value}
+		default:
+			n.entries = append(n.entries, entry{key, value})
+		}
+		lines[key.text] = key.line
+	}
+	for _, m := range merged {
+		if m.kind != mapping {
+			return b.doc.problem(m.line, m.col, "want keys and values to merge, got %s", m.describe())
+		}
+		for _, e := range m.entries {
+			if lines[e.key.text] == 0 {
+				n.entries, lines[e.key.text] = append(n.entries, e), e.key.line
+			}
+		}
+	}
+	return nil
+}
+
+// loneKey explains a key in braces that has no colon.
+func loneKey(key string, first bool) string {
+	switch {
+	case first || strings.Contains(key, ":"):
+		return fmt.Sprintf(`want "key: value", got %.60q`, key)
+	case strings.TrimLeft(key, "0123456789") != key:
+		return "a comma ends the value before it: put the value in quotes, or for a fraction write a point, ." + key
+	}
+	return `a comma ends the value before it: put the value in quotes, or write "key: value"`
+}

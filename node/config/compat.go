@@ -1,0 +1,106 @@
+package config
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
+)
+
+// Tolerated returns the mistakes that Load accepted and Check refuses, or nil.
+func (c *Config) Tolerated() error { return c.tolerated }
+
+// Ambiguous describes the values that earlier releases read differently, such as 0644.
+func (c *Config) Ambiguous() []string { return c.ambiguous }
+
+// FormerName returns the name that earlier releases read from the file if it differs from Name,
+// such as 8 for "name: 010". A member that joined under that name keeps it.
+func (c *Config) FormerName() string { return c.formerName }
+
+// loadCompatibly is load in the strictest mode that accepts the file.
+func (s *source) loadCompatibly() (*Config, *yamlfile.Document, error) {
+	c, doc, strictErr := s.load(yamlfile.Strict)
+	legacy, legacyDoc, legacyErr := s.load(yamlfile.Legacy)
+	if strictErr != nil {
+		switch lenient, lenientDoc, err := s.load(yamlfile.Lenient); {
+		case err == nil:
+			c, doc = lenient, lenientDoc
+		case legacyErr == nil:
+			c, doc = legacy, legacyDoc
+		default:
+			return c, doc, strictErr
+		}
+	}
+	all := append(s.missingUnits(doc), unusedVariables(s.env)...)
+	if legacyErr == nil {
+		all = append(all, c.keepIdentity(legacy)...)
+		all = append(all, c.keepAddresses(legacy)...)
+		c.ambiguous = legacyDoc.Changed()
+	}
+	c.tolerated = errors.Join(strictErr, s.explain(doc, all))
+	return c, doc, nil
+}
+
+// keepIdentity keeps the names and paths that an earlier release made of the file, if they are
+// in use. Otherwise "dir: 010" would lose the state in the directory 8.
+func (c *Config) keepIdentity(legacy *Config) (kept faults) {
+	if legacy.Name != c.Name {
+		c.formerName = legacy.Name
+	}
+	keep := func(key string, path *string, former string) {
+		if *path != former && !exists(*path) && exists(former) {
+			kept.bad(key, "an earlier version read this path as %q, which stays in use: write that path", former)
+			*path = former
+		}
+	}
+	if keep("dir", &c.Dir, legacy.Dir); len(kept) > 0 {
+		c.API = legacy.API
+		for name, comp := range c.Components {
+			if former, ok := legacy.Components[name]; ok {
+				comp.Dir = former.Dir
+				c.Components[name] = comp
+			}
+		}
+	}
+	keep("join", &c.Join, legacy.Join)
+	for _, name := range slices.Sorted(maps.Keys(legacy.Components)) {
+		if comp, ok := c.Components[name]; ok {
+			former := legacy.Components[name]
+			keep("components/"+name+"/dir", &comp.Dir, former.Dir)
+			keep("components/"+name+"/script", &comp.Script, former.Script)
+			keep("components/"+name+"/hooks", &comp.Hooks, former.Hooks)
+			c.Components[name] = comp
+		} else if exists(filepath.Join(c.Dir, "state", name)) {
+			kept.bad("components", "an earlier version read a component's name as %q, which stays in use: write that name", name)
+			c.Components = legacy.Components
+		}
+	}
+	return kept
+}
+
+// keepAddresses removes invisible characters that would keep the node from starting. Earlier
+// releases removed them from quoted text too.
+func (c *Config) keepAddresses(legacy *Config) (kept faults) {
+	keep := func(key string, value *string, former string) {
+		if *value != former && string(human.Text([]byte(*value))) == former {
+			kept.bad(key, "%q contains an invisible character: write %q", *value, former)
+			*value = former
+		}
+	}
+	keep("swarm", &c.Swarm, legacy.Swarm)
+	keep("advertise", &c.Advertise, legacy.Advertise)
+	keep("api_group", &c.APIGroup, legacy.APIGroup)
+	keep("listen/gossip", &c.Listen.Gossip, legacy.Listen.Gossip)
+	keep("listen/bulk", &c.Listen.Bulk, legacy.Listen.Bulk)
+	keep("listen/control", &c.Listen.Control, legacy.Listen.Control)
+	return kept
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

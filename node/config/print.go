@@ -1,0 +1,118 @@
+package config
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
+)
+
+// Print returns a loaded configuration as YAML, with secrets replaced by REDACTED.
+func (c *Config) Print() ([]byte, error) {
+	// yamlfile.Clone would lose the difference between "devices: []" and no list.
+	shown, err := Parse(format.Encode(c))
+	if err != nil {
+		return nil, err
+	}
+	if shown.Store.High.isZero() {
+		shown.Store.High = off
+	}
+	shown.Alerts.Webhook = urlPath.ReplaceAllString(shown.Alerts.Webhook, "$1/"+redacted)
+	for name := range shown.Alerts.WebhookHeaders {
+		shown.Alerts.WebhookHeaders[name] = redacted
+	}
+	for i, word := range shown.Alerts.Command {
+		shown.Alerts.Command[i] = urlPath.ReplaceAllString(word, "$1/"+redacted)
+	}
+	redact(shown)
+	for name, comp := range shown.Components {
+		redact(&comp)
+		redactValues(comp.Service)
+		shown.Components[name] = comp
+	}
+	return format.Encode(shown), nil
+}
+
+// PrintRelease returns the settings of a release as ParseRelease reads them, with secrets
+// replaced by REDACTED.
+func PrintRelease(s manifest.Settings) ([]byte, error) {
+	var shown releaseFile
+	copied := source{data: format.Encode(releaseFileOf(s))}
+	if _, err := copied.decode(yamlfile.Strict, &shown); err != nil {
+		return nil, err
+	}
+	redact(&shown)
+	return format.Encode(&shown), nil
+}
+
+func releaseFileOf(s manifest.Settings) *releaseFile {
+	l := s.Limits
+	f := &releaseFile{
+		Env: s.Env, User: s.User, Groups: s.Groups, Devices: s.Devices, Beside: s.Beside,
+		Limits: Limits{Memory: Bytes(l.MemoryBytes), CPU: Cores(l.CPUPercent), Tasks: l.Tasks, Log: Bytes(l.LogBytes)},
+	}
+	for _, p := range s.Probes {
+		f.Probes = append(f.Probes, Probe(p))
+	}
+	if s.Measure == nil {
+		return f
+	}
+	f.Measure.Every = s.Measure.Every
+	for _, x := range s.Measure.Sources {
+		f.Measure.Sources = append(f.Measure.Sources, Source{
+			Name: x.Name, Exec: x.Exec, HTTP: x.HTTP, File: x.File, Pick: x.Pick,
+			Every: x.Every, Timeout: x.Timeout, MaxAge: x.MaxAge,
+		})
+	}
+	for _, x := range s.Measure.Thresholds {
+		t := Threshold{Name: x.Name, Metric: x.Metric, Above: boundOf(x.Above), Below: boundOf(x.Below), For: x.For}
+		if x.Fails {
+			t.Then = "fail"
+		}
+		f.Measure.Thresholds = append(f.Measure.Thresholds, t)
+	}
+	return f
+}
+
+func formatNumber(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
+
+const (
+	redacted = "REDACTED"
+	// secretWord matches in the names of variables, flags and headers that usually hold a secret.
+	secretWord = `(?:token|secret|passw|passphrase|credential|authorization|webhook|(?:key|pass|pwd|psk|auth|dsn)(?:\b|_))`
+)
+
+var (
+	secretName       = regexp.MustCompile(`(?i)` + secretWord)
+	secretAssignment = regexp.MustCompile(`(?i)(` + secretWord + `[\w-]*(?:=|: )|--[\w-]*` + secretWord + `[\w-]* ).+`)
+	urlUser          = regexp.MustCompile(`://[^/\s]+@`)
+	urlPath          = regexp.MustCompile(`(://[^/?\s]+)[/?]\S+`)
+)
+
+// redact hides the values in the struct at v that look like secrets.
+func redact(v any) {
+	yamlfile.Each(v, func(_ string, env *Variables) { redactValues(*env) })
+	yamlfile.Each(v, func(_ string, text *string) { *text = redactText(*text) })
+	yamlfile.Each(v, func(_ string, command *[]string) {
+		for i := len(*command) - 1; i > 0; i-- {
+			flag := (*command)[i-1]
+			if strings.HasPrefix(flag, "-") && !strings.Contains(flag, "=") && secretName.MatchString(flag) {
+				(*command)[i] = redacted
+			}
+		}
+	})
+}
+
+func redactValues(values map[string]string) {
+	for name, value := range values {
+		if values[name] = redactText(value); secretName.MatchString(name) {
+			values[name] = redacted
+		}
+	}
+}
+
+func redactText(s string) string {
+	return secretAssignment.ReplaceAllString(urlUser.ReplaceAllString(s, "://"+redacted+"@"), "${1}"+redacted)
+}
