@@ -33,14 +33,17 @@ func HasLocks(m *manifest.Manifest) bool {
 }
 
 // Locks reads an image's LocksFile, verified; nil if it has none.
-func Locks(img Held) ([]byte, error) {
+func Locks(img Held) ([]byte, error) { return ReadFile(img, LocksFile, MaxLocksBytes) }
+
+// ReadFile reads a file of at most limit bytes from an image, verified; nil if it has none.
+func ReadFile(img Held, name string, limit uint64) ([]byte, error) {
 	m := img.Manifest()
-	if !HasLocks(m) {
+	entry, there := entryAt(m.Entries, name)
+	if !there || m.Entries[entry].Kind != manifest.File {
 		return nil, nil
 	}
-	entry, _ := entryAt(m.Entries, LocksFile)
-	if n := m.Entries[entry].Bytes; n > MaxLocksBytes {
-		return nil, fmt.Errorf("%s has %d bytes, the limit is %d", LocksFile, n, MaxLocksBytes)
+	if n := m.Entries[entry].Bytes; n > limit {
+		return nil, fmt.Errorf("%s has %d bytes, the limit is %d", name, n, limit)
 	}
 	out, layout := make([]byte, m.Entries[entry].Bytes), manifest.NewLayout(m)
 	for n, left := 0, int64(len(out)); n < len(m.Chunks) && left > 0; n++ {
@@ -49,7 +52,7 @@ func Locks(img Held) ([]byte, error) {
 			if x.Entry == entry {
 				data, err := img.ReadChunk(n, nil)
 				if err != nil {
-					return nil, fmt.Errorf("read %s: %w", LocksFile, err)
+					return nil, fmt.Errorf("read %s: %w", name, err)
 				}
 				left -= int64(copy(out[x.Offset:], data[at:at+x.Bytes]))
 			}

@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/phrase"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
 )
 
 // A backup is what the file of key backup holds under its passphrase.
@@ -116,7 +117,7 @@ func (c *cli) backup(ctx context.Context, file, secret string) error {
 	if err != nil {
 		return err
 	}
-	config, err := os.ReadFile(h.path(operatorFile))
+	config, err := config.ReadFile(h.path(operatorFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return problem(api.Refused, "on the operator's laptop: "+c.typed, "%s is no operator's directory", h)
 	}

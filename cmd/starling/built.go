@@ -85,21 +85,27 @@ func (c *cli) buildOf(ctx context.Context, v *view, rel *manifest.Release) *buil
 		b.setProvenance(p, builder)
 	}
 	b.setLocks(rel, func(d manifest.Digest) ([]byte, error) {
-		if m, err := (&comparedRelease{agent: v}).manifest(ctx, d); err != nil || !bundle.HasLocks(m) {
-			return nil, err
-		}
-		h, err := c.home()
-		if err != nil {
-			return nil, err
-		}
-		img, err := v.openImage(ctx, h, d)
-		if err != nil {
-			return nil, err
-		}
-		defer img.Close()
-		return bundle.Locks(img)
+		return v.imageFile(ctx, c.home, d, bundle.LocksFile, bundle.MaxLocksBytes)
 	})
 	return b
+}
+
+// imageFile reads a file from an image of the swarm; nil if the image has no such file.
+func (v *view) imageFile(ctx context.Context, findHome func() (home, error), d manifest.Digest, name string, limit uint64) ([]byte, error) {
+	m, err := (&comparedRelease{agent: v}).manifest(ctx, d)
+	if err != nil || !slices.ContainsFunc(m.Entries, func(e manifest.Entry) bool { return e.Path == name }) {
+		return nil, err
+	}
+	h, err := findHome()
+	if err != nil {
+		return nil, err
+	}
+	img, err := v.openImage(ctx, h, d)
+	if err != nil {
+		return nil, err
+	}
+	defer img.Close()
+	return bundle.ReadFile(img, name, limit)
 }
 
 // build is what one of two releases says of its build.

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -20,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
 )
 
@@ -204,7 +204,7 @@ components:
 
 // startRobot writes a robot's configuration and starts it.
 func (d *demo) startRobot(ctx context.Context, name, model string, news chan struct{}) error {
-	text := fmt.Sprintf(robotConfig, strconv.Quote(filepath.Join(d.dir, name, "state")), name, strconv.Quote(filepath.Join(d.dir, "invite-"+model)))
+	text := fmt.Sprintf(robotConfig, config.Word(filepath.Join(d.dir, name, "state")), config.Word(name), config.Word(filepath.Join(d.dir, "invite-"+model)))
 	return d.startRobotWith(ctx, name, model, text, news)
 }
 

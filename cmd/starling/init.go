@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/base32"
 	"fmt"
@@ -9,8 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-
-	"crypto/ed25519"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
 )
 
 // idRandom is how many random characters a swarm's id ends with, so that two swarms
@@ -182,7 +182,8 @@ func (h home) found(name, operator string, passphrase []byte, links string) (*in
 
 // writeOperator writes the configuration of an operator's node.
 func (h home) writeOperator(swarm, name, links string) error {
-	text := fmt.Sprintf("# The operator's node of this swarm: starling agent\nswarm: %s\nname: %s\ndir: node\nbase: true\n%s", swarm, name, links)
+	text := fmt.Sprintf("# The operator's node of this swarm: starling agent\nswarm: %s\nname: %s\ndir: node\nbase: true\n%s",
+		config.Word(swarm), config.Word(name), links)
 	return writeFile(h.path(operatorFile), []byte(text), 0o600)
 }
 

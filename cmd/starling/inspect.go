@@ -57,6 +57,8 @@ type variantView struct {
 	Image  manifest.Digest   `json:"image"`
 	Driver string            `json:"driver"`
 	Run    []string          `json:"run"`
+	// Settings is YAML; only "release show --settings" sets it.
+	Settings string `json:"settings,omitempty"`
 }
 
 func viewBuilt(file string, r *manifest.Release, warnings []string) *releaseView {
@@ -72,7 +74,7 @@ func viewBuilt(file string, r *manifest.Release, warnings []string) *releaseView
 		v.Needs = append(v.Needs, needView{n.Component, n.Counter})
 	}
 	for _, w := range r.Variants {
-		v.Variants = append(v.Variants, variantView{w.Name, w.Match, w.Bytes, w.Manifest, w.Driver, append([]string{}, w.Run...)})
+		v.Variants = append(v.Variants, variantView{w.Name, w.Match, w.Bytes, w.Manifest, w.Driver, append([]string{}, w.Run...), ""})
 	}
 	return v
 }
@@ -116,6 +118,7 @@ func (c *cli) sayRelease(r *manifest.Release, t *trust.Set) {
 
 func (c *cli) releaseShow() *cobra.Command {
 	var component string
+	var settings bool
 	cmd := &cobra.Command{
 		Use:   "show RELEASE|FILE.star",
 		Short: "Show one release, signed or in a file",
@@ -125,7 +128,7 @@ func (c *cli) releaseShow() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if strings.HasSuffix(args[0], ".star") {
-				return c.showFile(args[0])
+				return c.showFile(args[0], settings)
 			}
 			v, err := c.look(cmd.Context())
 			if err != nil {
@@ -155,6 +158,11 @@ func (c *cli) releaseShow() *cobra.Command {
 					out.Stands = standsWords(&all.Releases[i])
 				}
 			}
+			if settings {
+				return showSettings(c, out, func(d manifest.Digest, name string) ([]byte, error) {
+					return v.imageFile(cmd.Context(), c.home, d, name, manifest.MaxSettingsBytes)
+				})
+			}
 			return c.answer(out, func() {
 				c.sayRelease(rel, v.trust)
 				c.sayBuild(changeOf(nil, out.Build), 0)
@@ -163,10 +171,11 @@ func (c *cli) releaseShow() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "which part of the robots' software")
+	cmd.Flags().BoolVar(&settings, "settings", false, "print each variant's settings as they were understood, without secrets")
 	return cmd
 }
 
-func (c *cli) showFile(path string) error {
+func (c *cli) showFile(path string, settings bool) error {
 	b, err := bundle.Open(path)
 	if err != nil {
 		return err
@@ -180,6 +189,15 @@ func (c *cli) showFile(path string) error {
 		if t, err := trust.DecodeBundle(md); err == nil {
 			out.Root = manifest.Sum(t.Roots[0]).String()
 		}
+	}
+	if settings {
+		return showSettings(c, out, func(d manifest.Digest, name string) ([]byte, error) {
+			img, err := b.Image(d)
+			if err != nil {
+				return nil, err
+			}
+			return bundle.ReadFile(img, name, manifest.MaxSettingsBytes)
+		})
 	}
 	return c.answer(out, func() {
 		c.sayRelease(rel, nil)

@@ -198,7 +198,7 @@ const localComponent = `components:
 func (o *joinOptions) yaml(links string) string {
 	text := links
 	if o.name != "" {
-		text = "name: " + o.name + "\n" + text
+		text = "name: " + config.Word(o.name) + "\n" + text
 	}
 	if o.base {
 		return text + "base: true\n"
@@ -229,7 +229,7 @@ func (h home) writeRobot(swarm, invite string, o joinOptions) error {
 		}
 		named = config.Word(abs)
 	}
-	old, err := os.ReadFile(h.path(robotFile))
+	old, err := config.ReadFile(h.path(robotFile))
 	if err == nil && named != "" {
 		text, err := config.Set(old, named, "join")
 		if err != nil || bytes.Equal(text, old) {
@@ -248,7 +248,7 @@ func (h home) writeRobot(swarm, invite string, o joinOptions) error {
 	if !missing(h.path("membership")) { // starlingd has joined with "dir: " and this one
 		dir = "."
 	}
-	text := "swarm: " + swarm + "\ndir: " + dir + "\n"
+	text := "swarm: " + config.Word(swarm) + "\ndir: " + dir + "\n"
 	if named != "" {
 		text += "join: " + named + "\n"
 	}

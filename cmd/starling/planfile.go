@@ -3,8 +3,8 @@ package main
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -12,9 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/config"
 )
 
 // A plan may be kept as a file beside the code that it ships: its keys are the plan's flags. What is
@@ -28,22 +29,23 @@ func isPlanFile(path string) bool {
 
 // fromFile sets the flags that a file names and nobody has typed.
 func (k *planFlags) fromFile(path string) error {
-	if path == "" {
+	if path == "" || k.lines != nil { // no file, or already read
 		return nil
 	}
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, "a plan file", yamlfile.MaxBytes)
 	if err != nil {
 		return fmt.Errorf("read the plan: %w", err)
 	}
-	all, err := config.Settings(data)
+	all, err := yamlfile.Pairs(path, data)
 	if err != nil {
-		return problem(api.Usage, "correct the file", "%s: %v", path, strings.TrimPrefix(err.Error(), config.ErrConfig.Error()+": "))
+		return problem(api.Usage, "correct the file", "%v", err)
 	}
 	may := planFlagNames()
 	f := k.cmd.Flags()
 	k.lines = map[string]string{}
+	seen := map[string]int{}
 	for _, s := range all {
-		line := fmt.Sprintf("%s:%d", path, config.Line(data, s.Key))
+		line := fmt.Sprintf("%s:%d", path, s.Line)
 		flag := f.Lookup(strings.ReplaceAll(human.Word(s.Key), "_", "-"))
 		if flag == nil || !may[flag.Name] {
 			hint := ""
@@ -52,7 +54,10 @@ func (k *planFlags) fromFile(path string) error {
 			}
 			return problem(api.Usage, "starling rollout plan --write FILE.yaml writes one with all keys", "%s: there is no %q in a plan%s", line, s.Key, hint)
 		}
-		if flag.Changed {
+		if first := seen[flag.Name]; first > 0 {
+			return problem(api.Usage, "remove one of them", "%s: %s appears twice, first on line %d", line, flag.Name, first)
+		}
+		if seen[flag.Name] = s.Line; flag.Changed {
 			continue
 		}
 		values := s.Values
@@ -99,19 +104,28 @@ func (k *planFlags) planText() string {
 		_, usage := pflag.UnquoteUsage(f)
 		usage, _, _ = strings.Cut(usage, "; also --")
 		fmt.Fprintf(&out, "\n# %s\n", usage)
-		value := f.Value.String()
-		if a, ok := f.Value.(pflag.SliceValue); ok {
-			value = "[" + strings.Join(a.GetSlice(), ", ") + "]"
-		} else if value == "" {
-			value = `""`
-		}
 		mark := "#"
-		if f.Changed || value != f.DefValue && value != `""` {
+		if f.Changed {
 			mark = ""
 		}
-		fmt.Fprintf(&out, "%s%s: %s\n", mark, f.Name, value)
+		fmt.Fprintf(&out, "%s%s: %s\n", mark, f.Name, planValue(f))
 	})
 	return out.String()
+}
+
+var wholeNumber = regexp.MustCompile(`^(0|[1-9][0-9]*)$`)
+
+// planValue formats a flag's value as YAML.
+func planValue(f *pflag.Flag) string {
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		return yamlfile.QuoteList(list.GetSlice())
+	}
+	value := f.Value.String()
+	words := strings.ReplaceAll(value, ",", " ") // a comma needs no quotes outside brackets
+	if f.Value.Type() == "bool" || wholeNumber.MatchString(value) || yamlfile.Quote(words) == words {
+		return value
+	}
+	return yamlfile.Quote(value)
 }
 
 // writePlanFile writes the flags down as they are, for --plan.

@@ -202,11 +202,13 @@ func TestAPlanMayBeAFile(t *testing.T) {
 	require.EqualValues(t, 5*3600, plan(over).CanaryGate.SoakSeconds)
 
 	for text, says := range map[string]string{
-		"canray: 5%":       `there is no "canray" in a plan`,
-		"version: 1.2":     `there is no "version" in a plan`,
-		"max-failures: no": "want a number",
-		"canary: 5%\n- x":  "field.yaml: ",
-		"soak: 2 ages":     "--watch \"2 ages\"",
+		"canray: 5%":             `there is no "canray" in a plan`,
+		"version: 1.2":           `there is no "version" in a plan`,
+		"max-failures: no":       "want a number",
+		"canary: 5%\n- x":        "field.yaml:2:",
+		"watch: 1h\nsoak: 2h":    "field.yaml:2: watch appears twice",
+		"sim: no\n---\nbatch: 1": "a second document",
+		"soak: 2 ages":           "--watch \"2 ages\"",
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		k := flags()

@@ -85,8 +85,8 @@ func TestPlanFilesAsPeopleSaveThem(t *testing.T) {
 		"# ours\nwatch: 5":           `field.yaml:2: --watch "5" has no unit`,
 		"canary: 5%\nsim: so":        `field.yaml:2: sim "so": want true or false`,
 		"# ours\n\ncanry: 5%":        `field.yaml:3: there is no "canry" in a plan; did you mean canary?`,
-		"batch: 2\ncanary:":          `field.yaml: line 2: canary: want a value`,
-		"batch: 2\ncanary-min:x":     "[2:1]",
+		"batch: 2\ncanary:":          `field.yaml:2:1: canary: want a value`,
+		"batch: 2\ncanary-min:x":     "field.yaml:2:1:",
 		"```\nmax-failures: no\n```": `field.yaml:2: invalid argument "no"`,
 	} {
 		_, err := plan("field.yaml", text)

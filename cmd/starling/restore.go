@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
 )
 
 // restored is what restore did.
@@ -144,9 +145,29 @@ func (h home) inherit(heir *node.Heir, config string, o *restoreOptions, out *re
 
 // config is operator.yaml on another machine: what was set stays, but for who it is, and for
 // addresses, which were the lost one's.
-func (o *restoreOptions) config(old, swarm, name string) (string, error) {
+func (o restoreOptions) config(old, swarm, name string) (string, error) {
+	text, err := o.editConfig(old, swarm, name)
+	parsed, invalid := config.Parse([]byte(old))
+	if err != nil || old == "" || invalid != nil { // the agent reports an invalid file
+		return text, err
+	}
+	// Editing by lines keeps the comments, but misses keys in an unusual layout. It always works
+	// on the canonical form, so that is the reference.
+	parsed.Profile = human.Word(parsed.Profile)
+	canonical, err := o.editConfig(string(configFormat.Encode(parsed)), swarm, name)
+	if err != nil {
+		return "", err
+	}
+	want, err := config.Parse([]byte(canonical))
+	if err == nil && readsAs(text, want) {
+		return text, nil
+	}
+	return canonical, err
+}
+
+func (o restoreOptions) editConfig(old, swarm, name string) (string, error) {
 	if old == "" {
-		old = fmt.Sprintf("# The operator's node of this swarm: starling agent\nswarm: %s\ndir: node\nbase: true\n", swarm)
+		old = fmt.Sprintf("# The operator's node of this swarm: starling agent\nswarm: %s\ndir: node\nbase: true\n", config.Word(swarm))
 	}
 	if m := profileLine.FindStringSubmatch(old); o.links.profile == "" && m != nil {
 		o.links.profile = m[1]
@@ -164,7 +185,7 @@ func (o *restoreOptions) config(old, swarm, name string) (string, error) {
 	for _, key := range drop {
 		old = regexp.MustCompile(`(?m)^`+key+`:.*\n(?:[ \t]+.*\n)*`).ReplaceAllString(old, "")
 	}
-	return strings.TrimRight(old, "\n") + "\nname: " + name + "\n" + links, nil
+	return strings.TrimRight(old, "\n") + "\nname: " + config.Word(name) + "\n" + links, nil
 }
 
 var (
@@ -269,7 +290,7 @@ func (v *view) bringIn(ctx context.Context, h home, operator, key ed25519.Privat
 	if err != nil {
 		return olderAgent(err, "/v1/handover")
 	}
-	config, err := os.ReadFile(h.path(operatorFile))
+	config, err := config.ReadFile(h.path(operatorFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

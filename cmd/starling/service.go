@@ -107,7 +107,7 @@ func (c *cli) saySetUp(out *joined, unit string) {
 // serviceConfig writes the service's configuration, unless there is one, and loads it.
 func (c *cli) serviceConfig(i *join.Invite, o joinOptions) (*config.Config, error) {
 	path := c.machine.path(serviceFile)
-	old, err := os.ReadFile(path)
+	old, err := config.ReadFile(path)
 	text, write := old, rewrite
 	if errors.Is(err, fs.ErrNotExist) {
 		write = func(path string, data []byte) error { return writeFile(path, data, 0o644) }
@@ -148,7 +148,7 @@ func allowGroup(text []byte, group string) ([]byte, error) {
 // hand, or a new one.
 func (c *cli) firstConfig(i *join.Invite, o joinOptions) ([]byte, error) {
 	for _, h := range c.earlierHomes(i.Swarm) {
-		data, err := os.ReadFile(h.path(robotFile))
+		data, err := config.ReadFile(h.path(robotFile))
 		if err != nil {
 			continue
 		}

@@ -3,11 +3,11 @@ package main
 import (
 	"bytes"
 	"context"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
 	"github.com/starling-swarm/starling/node/config"
 )
 
@@ -20,23 +20,40 @@ const heldNote = "# Something drives this robot already. Nothing is installed be
 
 // holdNode puts held into a configuration, or changes the one that says otherwise.
 func holdNode(file string) error {
-	text, err := os.ReadFile(file)
+	text, err := config.ReadFile(file)
 	if err != nil || bytes.Contains(text, []byte(heldNote)) {
 		return err
 	}
-	with := append([]byte(heldNote), text...)
-	if _, err := config.Parse(with); err != nil { // it has a base of its own
-		if with, err = config.Set(text, "true", "base"); err != nil {
-			return err
+	want, err := config.Parse(text)
+	if err != nil {
+		return err
+	}
+	want.Base = true
+	// The note cannot come first in a file that starts with "---", and nowhere if base is set.
+	for _, with := range []string{heldNote + string(text), string(text) + "\n" + heldNote} {
+		if readsAs(with, want) {
+			return rewrite(file, []byte(with))
 		}
 	}
+	with, err := config.Set(text, "true", "base")
+	if err != nil {
+		return err
+	}
 	return rewrite(file, with)
+}
+
+var configFormat = yamlfile.Format{Settings: true}
+
+// readsAs reports whether text is a configuration with the settings of want.
+func readsAs(text string, want *config.Config) bool {
+	got, err := config.Parse([]byte(text))
+	return err == nil && bytes.Equal(configFormat.Encode(got), configFormat.Encode(want))
 }
 
 // releaseNode lets the node install releases: those of the component run in the unit. Without a
 // unit it runs them itself.
 func releaseNode(file, component, unit string) error {
-	text, err := os.ReadFile(file)
+	text, err := config.ReadFile(file)
 	if err != nil {
 		return err
 	}
@@ -58,7 +75,7 @@ func releaseNode(file, component, unit string) error {
 
 // change sets one key of a configuration file.
 func change(file, value string, key ...string) error {
-	text, err := os.ReadFile(file)
+	text, err := config.ReadFile(file)
 	if err != nil {
 		return err
 	}
@@ -73,7 +90,7 @@ func change(file, value string, key ...string) error {
 // returns those services.
 func (m machine) onlyOne(ctx context.Context, cfg *config.Config, unit string) (waits []string, err error) {
 	file := m.path(serviceFile)
-	text, err := os.ReadFile(file)
+	text, err := config.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}

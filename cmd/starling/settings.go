@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/yamlfile"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
@@ -34,7 +36,7 @@ func giveSettings(v *bundle.VariantSpec, file string) error {
 	if file == "" {
 		return nil
 	}
-	data, err := os.ReadFile(file)
+	data, err := bounded.ReadFile(file, "a settings file", yamlfile.MaxBytes)
 	if err != nil {
 		return problem(api.Usage, "check the path", "read the release's settings: %v", err)
 	}
@@ -52,6 +54,47 @@ func giveSettings(v *bundle.VariantSpec, file string) error {
 		return problem(api.Usage, "correct the file", "%s: %v", file, err)
 	}
 	return nil
+}
+
+// An imageReader reads a file from an image. It returns nil if the image has no such file.
+type imageReader func(image manifest.Digest, name string) ([]byte, error)
+
+// showSettings prints the settings of each variant as a YAML document.
+func showSettings(c *cli, release *releaseView, read imageReader) error {
+	for i, v := range release.Variants {
+		text, err := settingsText(v.Image, read)
+		if err != nil {
+			return fmt.Errorf("read the settings of variant %s: %w", v.Name, err)
+		}
+		release.Variants[i].Settings = string(text)
+	}
+	return c.answer(release, func() {
+		for _, v := range release.Variants {
+			c.say("--- # variant %s", v.Name)
+			for line := range strings.Lines(v.Settings) {
+				c.say("%s", strings.TrimSuffix(line, "\n"))
+			}
+		}
+	})
+}
+
+func settingsText(image manifest.Digest, read imageReader) ([]byte, error) {
+	var s manifest.Settings
+	data, err := read(image, manifest.SettingsFile)
+	if err == nil && data != nil {
+		s, err = manifest.ParseSettings(data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if data, err = read(image, manifest.MeasureFile); err == nil && data != nil {
+		s.Measure = new(manifest.Measure)
+		*s.Measure, err = manifest.ParseMeasure(data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return config.PrintRelease(s)
 }
 
 // suit refuses settings that a driver would not heed.

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/badlink"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
 )
 
 // tryOptions are the flags of try.
@@ -208,8 +209,9 @@ func (t *trial) config(name string, member int) string {
 		listen = fmt.Sprintf("{gossip: %q, bulk: %q, control: %q}", at+":7946", at+":7947", at+":7948")
 		profile = fmt.Sprintf("profile: mesh\nadvertise: %s\n", badlink.There(member))
 	}
-	return fmt.Sprintf("dir: %q\nname: %s\njoin: %q\n%slisten: %s\ncomponents:\n  app: {min_healthy: %s, healthy_deadline: %s}\n",
-		filepath.Join(t.dir, name, "state"), name, filepath.Join(t.dir, "invite"), profile, listen, t.o.watch, t.o.watch+time.Minute)
+	return fmt.Sprintf("dir: %s\nname: %s\njoin: %s\n%slisten: %s\ncomponents:\n  app: {min_healthy: %s, healthy_deadline: %s}\n",
+		config.Word(filepath.Join(t.dir, name, "state")), config.Word(name), config.Word(filepath.Join(t.dir, "invite")),
+		profile, listen, t.o.watch, t.o.watch+time.Minute)
 }
 
 func (t *trial) ship(ctx context.Context, path, version string) error {
