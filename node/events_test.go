@@ -94,7 +94,7 @@ func TestEventsAreText(t *testing.T) {
 	e, err := openEvents(filepath.Join(t.TempDir(), "history"))
 	require.NoError(t, err)
 	require.NoError(t, e.add(Event{Text: "a\x1b[2Jb\nc\td\u009b31m\xff", Reason: "\x07é"}))
-	require.Equal(t, "a[2Jb c d31m?", e.since(0)[0].Text)
-	require.Equal(t, "é", e.since(0)[0].Reason)
+	require.Equal(t, `a\x1b[2Jb c d\u009b31m\xff`, e.since(0)[0].Text)
+	require.Equal(t, `\x07é`, e.since(0)[0].Reason)
 	require.NoError(t, e.close())
 }

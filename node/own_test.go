@@ -155,6 +155,6 @@ func TestCoursesOfOthersAreNotBelieved(t *testing.T) {
 	c, err := parse(3, largest)
 	require.NoError(t, err)
 	got := viewCourse(&verified.View{Roster: &member.Roster{Members: []member.Member{{ID: "r00"}}}}, "r00", 3, c)
-	require.Regexp(t, `^r00 \[2J é+$`, got.Metrics[0].Finding)
+	require.Regexp(t, `^r00 \\x1b\[2J é+$`, got.Metrics[0].Finding)
 	require.LessOrEqual(t, len(got.Metrics[0].Finding), maxFindingBytes)
 }

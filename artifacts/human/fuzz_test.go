@@ -40,7 +40,7 @@ func FuzzPercentage(f *testing.F) { fuzzParser(f, Percentage, withUnit[float64](
 
 func FuzzLabels(f *testing.F) {
 	parse := func(s string) (map[string]string, error) { return Labels(s) }
-	fuzzParser(f, parse, FormatLabels, "a=b,c=d e", `a="b,c" d=`)
+	fuzzParser(f, parse, FormatLabels, "a=b,c=d e", `a="b,c" d=`, "b\fc= a=")
 }
 
 var fuzzNow = time.Date(2026, 6, 5, 12, 0, 0, 0, time.UTC)

@@ -11,6 +11,9 @@ import (
 
 const labelSeparators = ",; \t\r\n"
 
+// labelKey is lenient, so that the roster can report its own rule for names.
+var labelKey = regexp.MustCompile(`^[\pL\pN._/-]+$`)
+
 // nextLabel matches the separator and key that end an unquoted value.
 var nextLabel = regexp.MustCompile(`[,;\s]+[^,;\s=]+\s*=`)
 
@@ -22,7 +25,7 @@ func Labels(lists ...string) (map[string]string, error) {
 	for _, list := range lists {
 		for rest, more := list, true; more; more = rest != "" {
 			key, after, ok := strings.Cut(rest, "=")
-			if key = Trim(key); !ok || key == "" || strings.ContainsAny(key, labelSeparators) {
+			if key = Trim(key); !ok || !labelKey.MatchString(key) {
 				return nil, &Error{list, "is not a list of labels", "KEY=VALUE, such as site=north,role=hil"}
 			}
 			value, after, clear := cutLabelValue(after)
@@ -31,7 +34,7 @@ func Labels(lists ...string) (map[string]string, error) {
 					fmt.Sprintf("KEY=VALUE for each label, or '%s=%q' for a single value", key, value)}
 			}
 			if old, ok := labels[key]; ok && old != value {
-				return nil, &Error{list, "gives label " + Printable(key) + " a second value",
+				return nil, &Error{list, "gives label " + key + " a second value",
 					fmt.Sprintf("either %q or %q", old, value)}
 			}
 			labels[key], rest = value, strings.TrimLeft(after, labelSeparators)

@@ -50,13 +50,15 @@ func TestNoFlagIsOctalOrDropsAValueSilently(t *testing.T) {
 
 func TestRepeatedPlanFlags(t *testing.T) {
 	for repeated, once := range map[string]string{
-		"--metrics a --watch b --metrics c":     "--metrics a,c,b",
-		"--waves 10% --waves 100%":              "--waves 10%,100%",
-		"--waves 100% --waves 75%,100%":         "--waves 75%,100%",
-		"--canary 10% --canary r1 --canary r2":  "--canary r1,r2",
-		"--max-rate up=1MB --max-rate down=1MB": "--max-rate 1MB",
-		"--floor a=b:1 --floor c=d:2":           "--floor a=b:1,c=d:2",
-		"--hold-after wave --hold-after wave":   "--hold-after wave",
+		"--metrics a --watch b --metrics c":       "--metrics a,c,b",
+		"--watch a=+2.5% --watch b1 --watch 5m":   "--watch a=+2,5%,b1,5m",
+		"--max-rate up=1.5MB --max-rate down=1MB": "--max-rate up=1,5MB,down=1MB",
+		"--waves 10% --waves 100%":                "--waves 10%,100%",
+		"--waves 100% --waves 75%,100%":           "--waves 75%,100%",
+		"--canary 10% --canary r1 --canary r2":    "--canary r1,r2",
+		"--max-rate up=1MB --max-rate down=1MB":   "--max-rate 1MB",
+		"--floor a=b:1 --floor c=d:2":             "--floor a=b:1,c=d:2",
+		"--hold-after wave --hold-after wave":     "--hold-after wave",
 	} {
 		got, err := parsePlan(t, strings.Fields(repeated)...)
 		require.NoError(t, err, repeated)
@@ -75,6 +77,8 @@ func TestRepeatedPlanFlags(t *testing.T) {
 }
 
 func TestSelectorNeedsAllItsLabels(t *testing.T) {
+	_, err := parsePlan(t, "--only", "site=north,south")
+	require.ErrorContains(t, err, "one label or several")
 	c, err := parseCanaries("site=north,role=hil")
 	require.NoError(t, err)
 	require.True(t, c.matches(map[string]string{"site": "north", "role": "hil", "model": "mk1"}))

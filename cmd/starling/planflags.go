@@ -101,6 +101,10 @@ func (k *planFlags) plan(now time.Time) (*rollout.Plan, error) {
 		}
 	}
 	p.Component = k.component
+	_, badOnly := parseCanaries(k.only)
+	r.unclear("--only", badOnly, "")
+	_, badTogether := parseCanaries(k.together)
+	r.unclear("--together", badTogether, "")
 	if first, err := parseCanaries(k.canary); err != nil {
 		r.unclear("--canary", err, "")
 	} else if first.anybody() {

@@ -29,7 +29,7 @@ func (w *watchFlag) Type() string   { return "string" }
 
 func (w *watchFlag) Set(text string) error {
 	var rest []string
-	for part := range strings.SplitSeq(text, ",") {
+	for _, part := range splitList(text) {
 		if name, _, _ := strings.Cut(part, "="); rollout.CheckMetricName(strings.TrimSpace(name)) == nil {
 			w.metrics = append(w.metrics, part)
 		} else if t := strings.TrimSpace(part); len(t) > 2 && unicode.IsLetter(rune(t[0])) && strings.ContainsAny(t, "-./") {
@@ -63,7 +63,7 @@ func (k *planFlags) sortWatch() {
 
 // metrics reads what a plan watches.
 func (r *reader) metrics(text string) (out []rollout.Watch) {
-	for part := range strings.SplitSeq(text, ",") {
+	for _, part := range splitList(text) {
 		if strings.TrimSpace(part) == "" {
 			continue
 		}

@@ -24,7 +24,7 @@ func (r *reader) transfer(maxRate, onlyWhen string) (t rollout.Transfer) {
 		t.DownBytesPerSec = t.UpBytesPerSec
 	} else if maxRate != "" {
 		ways := map[string]*int64{"up": &t.UpBytesPerSec, "down": &t.DownBytesPerSec, "peer": &t.PeerBytesPerSec}
-		for _, part := range strings.Split(maxRate, ",") {
+		for _, part := range splitList(maxRate) {
 			way, rate, _ := strings.Cut(part, "=")
 			to := ways[human.Word(way)]
 			if to == nil || *to != 0 {

@@ -108,6 +108,11 @@ func (r *reader) batch(p *rollout.Plan, text string) {
 	p.BatchPermille, p.BatchMax = 0, uint16(n)
 }
 
+// listItem matches one item of a comma-separated list, including a decimal comma: up=1,5MiB.
+var listItem = regexp.MustCompile(`(=\s*[+-]?\d+,\d{1,2} ?[%\pL]|[^,])*`)
+
+func splitList(text string) []string { return listItem.FindAllString(text, -1) }
+
 // floorEnd matches the count that ends one floor of a comma-separated list.
 var floorEnd = regexp.MustCompile(`(:\s*\d+)\s*,`)
 

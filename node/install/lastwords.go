@@ -129,5 +129,9 @@ func brief(line string) string {
 	return line
 }
 
-// plain returns a printable line of at most MaxSaid bytes, for reports.
-func plain(line string) string { return strings.TrimSpace(text.Plain(line, MaxSaid)) }
+var colours = regexp.MustCompile(`\x1b\[[0-9;:]*m`)
+
+// plain returns a printable line without colours, of at most MaxSaid bytes, for reports.
+func plain(line string) string {
+	return strings.TrimSpace(text.Plain(colours.ReplaceAllString(line, ""), MaxSaid))
+}

@@ -18,7 +18,7 @@ func TestLastWords(t *testing.T) {
 		{"one line", old + "panic: no camera\n", "panic: no camera"},
 		{"no end of line", old + "one\ntwo", "two"},
 		{"empty lines after it", old + "two\n\n  \n", "two"},
-		{"colours and rubbish", old + "\x1b[31mE\x1b[0m \xff\x00b\tc\n", "[31mE[0m ?b c"},
+		{"colours and rubbish", old + "\x1b[31mE\x1b[0m \xff\x00b\tc\n", `E \xff\x00b c`},
 		{"trimmed meanwhile", "x\ny\n", "y"},
 		{"long before it", old + strings.Repeat("word ", 5000) + "\nlast\n", "last"},
 		{"a missing library", old + "/s/a/bin/nav: error while loading shared libraries: libopencv_core.so.406: cannot open shared object file: No such file or directory\n", "libopencv_core.so.406 is not here (a shared library)"},
