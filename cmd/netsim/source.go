@@ -92,9 +92,13 @@ func (s source) traces(dir string) error {
 		if s.files == nil {
 			return usagef("%s names the trace %s, and no directory to find it in", s.Name, name)
 		}
-		data, err := fs.ReadFile(s.files, name)
+		f, err := s.files.Open(name)
 		if err != nil {
 			return err
+		}
+		data, err := bounded.Read(f, name, "a mobility trace", scenario.MaxTraceBytes)
+		if err = errors.Join(err, f.Close()); err != nil {
+			return usage{err}
 		}
 		to := filepath.Join(dir, filepath.FromSlash(name))
 		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {

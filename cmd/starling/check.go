@@ -108,7 +108,7 @@ func (c *cli) check(ctx context.Context, args []string, o *buildOptions) error {
 			}
 		}
 	}
-	if err := ctx.Err(); err != nil {
+	if err := context.Cause(ctx); err != nil {
 		return err
 	}
 	if err := c.answer(out, func() {

@@ -103,7 +103,7 @@ func (e *examined) texts() []string {
 
 // shippable refuses directories that cannot become a release, or not one that robots start: the swarm
 // may have to be waited for before the build says so. Archives take as long as the build.
-func shippable(s *bundle.Spec) error {
+func shippable(ctx context.Context, s *bundle.Spec) error {
 	dirs := *s
 	dirs.Variants = nil
 	for _, v := range s.Variants {
@@ -114,7 +114,7 @@ func shippable(s *bundle.Spec) error {
 			dirs.Variants = append(dirs.Variants, v)
 		}
 	}
-	found, err := examine(context.Background(), &dirs, false)
+	found, err := examine(ctx, &dirs, false)
 	if err == nil && len(found.faults) > 0 {
 		err = &bundle.FaultsError{Faults: found.faults}
 	}

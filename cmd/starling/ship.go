@@ -70,7 +70,7 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 		if spec, err = o.form(args); err != nil {
 			return err
 		}
-		if err := shippable(spec); err != nil {
+		if err := shippable(ctx, spec); err != nil {
 			return err
 		}
 	}

@@ -89,7 +89,7 @@ func (o *tryOptions) play(ctx context.Context, path string, out, errOut io.Write
 	} else if !info.IsDir() {
 		return problem(api.Usage, "unpack it, and name the directory", "%s is no directory, and the update is made of a changed copy", path)
 	}
-	if err := o.startable(path); err != nil {
+	if err := o.startable(ctx, path); err != nil {
 		return err
 	}
 	ctx, cancel, release := untilInterrupted(ctx)
@@ -126,13 +126,13 @@ func (o *tryOptions) play(ctx context.Context, path string, out, errOut io.Write
 }
 
 // startable refuses a directory that cannot be a release, or has no program to try.
-func (o *tryOptions) startable(path string) error {
+func (o *tryOptions) startable(ctx context.Context, path string) error {
 	run, err := runWords(o.run)
 	if err != nil {
 		return err
 	}
 	of := bundle.VariantSpec{Name: "all", Path: path, Driver: bundle.DefaultDriver, Run: run}
-	if err := shippable(&bundle.Spec{Variants: []bundle.VariantSpec{of}, FollowLinks: o.follow}); err != nil {
+	if err := shippable(ctx, &bundle.Spec{Variants: []bundle.VariantSpec{of}, FollowLinks: o.follow}); err != nil {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(path, "run")); len(run) == 0 && err != nil {

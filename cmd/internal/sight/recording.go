@@ -86,6 +86,9 @@ func Read(file io.Reader, take func(*Change) error) error {
 	lines.Buffer(nil, maxLineBytes)
 	var head recordingHead
 	if !lines.Scan() && lines.Err() != nil {
+		if errors.Is(lines.Err(), bufio.ErrTooLong) {
+			return fmt.Errorf("%w: its first line exceeds %d MiB", ErrNoRecording, maxLineBytes>>20)
+		}
 		return fmt.Errorf("%w: %v", ErrNoRecording, lines.Err())
 	}
 	if json.Unmarshal(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff")), &head) != nil || head.Schema != RecordingSchema {
