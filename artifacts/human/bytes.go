@@ -28,7 +28,7 @@ const MaxBytes = 1 << 62
 // fraction is rounded to the nearest byte. Ambiguous units such as 64M or 64mb are errors.
 // All errors are of type *Error.
 func Bytes(s string) (int64, error) {
-	invalid := &Error{s, "is no size", "64MiB, 500kB or a number of bytes"}
+	invalid := &Error{s, "is not a size", "64MiB, 500kB or a number of bytes"}
 	a, err := parseAmount(s, invalid)
 	switch {
 	case err != nil:
@@ -65,7 +65,7 @@ func BitRate(s string) (int64, error) {
 	return a.count(1, invalid)
 }
 
-func notARate(s string) *Error { return &Error{s, "is no rate", "2Mbit/s, 250kbit/s or 200KiB/s"} }
+func notARate(s string) *Error { return &Error{s, "is not a rate", "2Mbit/s, 250kbit/s or 200KiB/s"} }
 
 // MissingUnit questions a size or rate whose unit was probably forgotten. It returns an *Error if s
 // is a bare number above 0 and below least bytes, and nil for any other text, including "200B".

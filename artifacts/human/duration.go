@@ -28,7 +28,7 @@ var stopwatch = regexp.MustCompile(`^(\d+):([0-5]\d):([0-5]\d(?:\.\d+)?)$`)
 // Duration parses Go's notation, and also 14d, "2 hours", "1 h 30 min", 1,5h and 1:30:00. Any
 // number other than 0 needs a unit. All errors are of type *Error.
 func Duration(s string) (time.Duration, error) {
-	none := &Error{s, "is no time", "30s, 6m, 1h30m or 14d"}
+	none := &Error{s, "is not a duration", "30s, 6m, 1h30m or 14d"}
 	text, negative := strings.CutPrefix(Trim(s), "-")
 	rest := stopwatch.ReplaceAllString(text, "${1}h${2}m${3}s")
 	var sum time.Duration

@@ -10,13 +10,13 @@ import (
 // An Error says why a text is not what it should be, and what to write instead.
 type Error struct {
 	Text  string // as it was typed
-	Why   string // follows the text: "is no time"
+	Why   string // follows the text: "is not a duration"
 	Write string // follows "write": "30s or 6m"
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("%q %s: write %s", e.Text, e.Why, e.Write) }
 
-const commaWhy = "has a comma that may part thousands"
+const commaWhy = "has a comma that may separate thousands"
 
 // Percent reads "5%", "2.5 %" or "2,5%" and returns the number before the sign, with a point. The
 // error is of type *Error; which numbers may be is the caller's to say.

@@ -22,27 +22,27 @@ func TestDuration(t *testing.T) {
 		require.Equal(t, want, got, text)
 	}
 	for text, want := range map[string]string{
-		"soon":            `"soon" is no time: write 30s, 6m, 1h30m or 14d`,
+		"soon":            `"soon" is not a duration: write 30s, 6m, 1h30m or 14d`,
 		"5":               `"5" has no unit (5 what?): write 5s for seconds, 5m for minutes or 5h for hours`,
 		"1h30":            `"1h30" has no unit (30 what?): write 30s for seconds, 30m for minutes or 30h for hours`,
 		"1:30":            `"1:30" may be minutes or hours: write 1m30s or 1h30m`,
 		"5M":              `"5M" may be minutes or months: write 5m for minutes`,
-		"1,500 ms":        `"1,500 ms" has a comma that may part thousands: write it without one`,
-		"1 month":         `is no time`,
-		"":                `is no time`,
-		"s":               `is no time`,
-		"-":               `is no time`,
-		"1-2h":            `is no time`,
-		"1d-2h":           `is no time`,
-		"-1d2h":           `is no time`,
-		"0x":              `is no time`,
-		"3s 4s":           `is no time`,
-		"5 min 1 h":       `is no time`,
+		"1,500 ms":        `"1,500 ms" has a comma that may separate thousands: write it without one`,
+		"1 month":         `is not a duration`,
+		"":                `is not a duration`,
+		"s":               `is not a duration`,
+		"-":               `is not a duration`,
+		"1-2h":            `is not a duration`,
+		"1d-2h":           `is not a duration`,
+		"-1d2h":           `is not a duration`,
+		"0x":              `is not a duration`,
+		"3s 4s":           `is not a duration`,
+		"5 min 1 h":       `is not a duration`,
 		"5s5":             `5 what?`,
-		"NaNs":            `is no time`,
-		"999999999d":      `is no time`,
-		"99999999h":       `is no time`,
-		"100000d9999999h": `is no time`,
+		"NaNs":            `is not a duration`,
+		"999999999d":      `is not a duration`,
+		"99999999h":       `is not a duration`,
+		"100000d9999999h": `is not a duration`,
 	} {
 		_, err := Duration(text)
 		require.ErrorContains(t, err, want, text)
@@ -61,7 +61,7 @@ func TestBytes(t *testing.T) {
 		require.Equal(t, want, got, text)
 	}
 	for text, want := range map[string]string{
-		"much":                `"much" is no size: write 64MiB, 500kB or a number of bytes`,
+		"much":                `"much" is not a size: write 64MiB, 500kB or a number of bytes`,
 		"64M":                 `"64M" does not say which M: write 64MB (thousands) or 64MiB (times 1024)`,
 		"64k":                 `"64k" does not say which k: write 64KB (thousands) or 64KiB (times 1024)`,
 		"64mb":                `"64mb" may count bits: write bytes, such as 2MB`,
@@ -69,16 +69,16 @@ func TestBytes(t *testing.T) {
 		"2Mbps":               `may count bits`,
 		"200KiB/s":            `"200KiB/s" is a speed: write 200KiB, the size alone`,
 		"1.500 MB":            `write 1500MB or 1.5MB`,
-		"1.5":                 `is no size`,
-		"0x10":                `is no size`,
-		"0.0001kB":            `is no size`,
-		"1,000 B":             `has a comma that may part thousands`,
-		"":                    `is no size`,
-		"-1":                  `is no size`,
-		"MiB":                 `is no size`,
-		"5 MB 3":              `is no size`,
-		"99999999999GiB":      `is no size`,
-		"4611686018427387905": `is no size`,
+		"1.5":                 `is not a size`,
+		"0x10":                `is not a size`,
+		"0.0001kB":            `is not a size`,
+		"1,000 B":             `has a comma that may separate thousands`,
+		"":                    `is not a size`,
+		"-1":                  `is not a size`,
+		"MiB":                 `is not a size`,
+		"5 MB 3":              `is not a size`,
+		"99999999999GiB":      `is not a size`,
+		"4611686018427387905": `is not a size`,
 	} {
 		_, err := Bytes(text)
 		require.ErrorContains(t, err, want, text)
@@ -133,7 +133,7 @@ func TestPercent(t *testing.T) {
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 	}
-	for text, want := range map[string]string{"5": `"5" has no %: write a share such as 5%`, "0,125%": "has a comma that may part thousands: write it with a point", "": "has no %"} {
+	for text, want := range map[string]string{"5": `"5" has no %: write a share such as 5%`, "0,125%": "has a comma that may separate thousands: write it with a point", "": "has no %"} {
 		_, err := Percent(text)
 		require.ErrorContains(t, err, want, text)
 	}

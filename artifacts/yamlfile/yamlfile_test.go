@@ -73,7 +73,7 @@ func TestErrorsShowThePlace(t *testing.T) {
 		{"list wanted, lines given", "lamps:\n  a: 1\n", "a.yaml:2:3: want a list, got keys and values\n    2 |   a: 1\n      |   ^"},
 		{"nothing", "front:\nlamps: []\n", "a.yaml:1:1: want keys and values, got nothing: write {} if there are none\n    1 | front:\n      | ^"},
 		{"number wanted", "front: {watts: many}\n", "a.yaml:1:16: want a whole number, got \"many\"\n    1 | front: {watts: many}\n      |                ^"},
-		{"time", "front: {burn: soon}\n", "a.yaml:1:15: \"soon\" is no time: write 30s, 6m, 1h30m or 14d\n    1 | front: {burn: soon}\n      |               ^"},
+		{"time", "front: {burn: soon}\n", "a.yaml:1:15: \"soon\" is not a duration: write 30s, 6m, 1h30m or 14d\n    1 | front: {burn: soon}\n      |               ^"},
 		{"own notation", "front: {hue: red}\n", "a.yaml:1:14: \"red\" is no hue\n    1 | front: {hue: red}\n      |              ^"},
 		{"numbers", "front: {at: [1]}\n", "a.yaml:1:13: a spot has 2 numbers\n    1 | front: {at: [1]}\n      |             ^"},
 		{"not a number", "front: {at: [1, up]}\n", "a.yaml:1:17: want a number, got \"up\"\n    1 | front: {at: [1, up]}\n      |                 ^"},
@@ -82,7 +82,7 @@ func TestErrorsShowThePlace(t *testing.T) {
 		{"control character", "front: {name: \"a\x01\"}\n", "a.yaml:1:17: a character that is not text (U+0001)\n    1 | front: {name: \"a\\x01\"}\n      |                 ^"},
 		{"escape of one", "front: {name: \"a\\u0007\"}\n", "a.yaml:1:15: want one line of text without control characters\n    1 | front: {name: \"a\\u0007\"}\n      |               ^"},
 		{"many at once", "front: {watts: x, burn: y}\n", "a.yaml:1:16: want a whole number, got \"x\"\n    1 | front: {watts: x, burn: y}\n      |                ^\n" +
-			"a.yaml:1:25: \"y\" is no time: write 30s, 6m, 1h30m or 14d\n    1 | front: {watts: x, burn: y}\n      |                         ^"},
+			"a.yaml:1:25: \"y\" is not a duration: write 30s, 6m, 1h30m or 14d\n    1 | front: {watts: x, burn: y}\n      |                         ^"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := Format{}.Decode("a.yaml", []byte(c.in), new(house))

@@ -26,6 +26,7 @@ import (
 	"runtime/debug"
 	"syscall"
 
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/daemon"
@@ -47,9 +48,9 @@ func run(args, env []string, stdout, stderr io.Writer) int {
 		return api.Usage.Info().Exit
 	}
 	p := api.ProblemOf(err)
-	fmt.Fprintf(stderr, "starlingd: %s\n", p.Reason)
+	fmt.Fprintf(stderr, "starlingd: %s\n", plain.Lines(p.Reason))
 	if p.Next != "" {
-		fmt.Fprintf(stderr, "next: %s\n", p.Next)
+		fmt.Fprintf(stderr, "next: %s\n", plain.Lines(p.Next))
 	}
 	return p.Code.Info().Exit
 }
@@ -60,7 +61,14 @@ var errFlags = errors.New("starlingd: bad flags")
 func start(args, env []string, stdout, stderr io.Writer) error {
 	flags := flag.NewFlagSet("starlingd", flag.ContinueOnError)
 	flags.SetOutput(stderr)
-	file := flags.String("config", "", "the configuration `FILE`")
+	var file string
+	flags.Func("config", "the configuration `FILE`", func(path string) error {
+		if file != "" && file != path { // not an error, so that existing units keep starting
+			fmt.Fprintf(stderr, "starlingd: warning: --config is given more than once: %q replaces %q\n", path, file)
+		}
+		file = path
+		return nil
+	})
 	check := flags.Bool("check", false, "check the configuration and end")
 	show := flags.Bool("print", false, "like --check, and print the settings as they were understood, without secrets")
 	apart := flags.Bool("freeze-service", false, "run no node, but what hears \"starling freeze\" beside it; that freezes updates, and is no safety function")
@@ -83,14 +91,14 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 		return err
 	}
 	if *check || *show {
-		return unnamed(*file, checkConfig(*file, env, *startedBy != "", *show, stdout, stderr))
+		return unnamed(file, checkConfig(file, env, *startedBy != "", *show, stdout, stderr))
 	}
 	if *apart {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 		defer stop()
-		return unnamed(*file, daemon.ServeFreeze(ctx, *file, env, stderr))
+		return unnamed(file, daemon.ServeFreeze(ctx, file, env, stderr))
 	}
-	return unnamed(*file, runDaemon(*file, *startedBy, env, stderr))
+	return unnamed(file, runDaemon(file, *startedBy, env, stderr))
 }
 
 // unnamed tells who named no configuration file to name one, rather than to correct it.
@@ -130,7 +138,7 @@ func report(c *config.Config, notes []string, stdout io.Writer) error {
 		return err
 	}
 	for _, line := range append(append(notes, more...), "the configuration is good") {
-		if _, err := fmt.Fprintln(stdout, line); err != nil {
+		if _, err := fmt.Fprintln(stdout, plain.Lines(line)); err != nil {
 			return err
 		}
 	}

@@ -97,3 +97,10 @@ func TestItHoldsItsDirectoryAndEndsOnATerm(t *testing.T) {
 	}
 	require.NoError(t, first.Wait(), "%s", strings.Join(said, "\n"))
 }
+
+func TestRepeatedConfigIsReported(t *testing.T) {
+	var out strings.Builder
+	require.NotZero(t, run([]string{"--check", "--config", "a.yaml", "--config", "b\x1b.yaml"}, nil, &out, &out))
+	require.Contains(t, out.String(), `"b\x1b.yaml" replaces "a.yaml"`)
+	require.NotContains(t, out.String(), "\x1b")
+}

@@ -60,7 +60,7 @@ func (c *Condition) UnmarshalText(text []byte) error {
 	if late {
 		d, err := strict.ParseDuration(strings.TrimSpace(delay))
 		if err != nil || d < 0 {
-			return fmt.Errorf("after +, %q is no time: write 5s", strings.TrimSpace(delay))
+			return fmt.Errorf("after +, %q is not a duration: write 5s", strings.TrimSpace(delay))
 		}
 		c.Delay = d
 	}

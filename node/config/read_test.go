@@ -65,7 +65,7 @@ func TestWhatIsNotClearIsNamed(t *testing.T) {
 		"components: {app: {grace: 5}}":               {":2:27:", `"5" has no unit (5 what?): write 5s for seconds`, "\n    2 | components: {app: {grace: 5}}\n      | " + strings.Repeat(" ", 26) + "^"},
 		"components: {app: {min_healthy: 5M}}":        {":2:33:", "may be minutes or months: write 5m"},
 		"reserve: 64M":                                {":2:10:", "write 64MB (thousands) or 64MiB"},
-		"reserve: 1,500 kB":                           {":2:10:", "a comma that may part thousands: write it without one"},
+		"reserve: 1,500 kB":                           {":2:10:", "a comma that may separate thousands: write it without one"},
 		"transfer: {max_rate: {up: 2mb}}":             {":2:27:", "may count bits: write bytes"},
 		"reserve: 200KiB/s":                           {":2:10:", "is a speed: write 200KiB"},
 		"store: {high: 62,5%}":                        {":2:18:", "a comma ends the value before it", "a point, .5%", "store: {high: 62,5%}\n"},

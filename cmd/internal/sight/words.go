@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -97,8 +98,7 @@ func ruleWords(s *node.CourseStage, inUse bool) string {
 
 // spanWords is a time without the zeros at its end: 1h, 1m30s.
 func spanWords(seconds uint64) string {
-	text := (time.Duration(seconds) * time.Second).String()
-	return strings.Replace(strings.Replace(text, "m0s", "m", 1), "h0m", "h", 1)
+	return human.FormatDuration(time.Duration(seconds) * time.Second)
 }
 
 func version(r *node.ReleaseName) string {
