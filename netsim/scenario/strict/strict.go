@@ -3,6 +3,7 @@
 package strict
 
 import (
+	"errors"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -15,20 +16,48 @@ const (
 	MaxLines = yamlfile.MaxLines
 )
 
-type (
-	// Numbers is a value written as a list of numbers, such as a point.
-	Numbers = yamlfile.Numbers
-	// Checker is a value that validates itself.
-	Checker = yamlfile.Checker
-	// A Problem is one error in a document.
-	Problem = yamlfile.Problem
-	// A Document holds the positions of decoded values.
-	Document = yamlfile.Document
-)
+// Numbers is a value written as a list of numbers, such as a point.
+type Numbers interface{ yamlfile.Numbers }
 
-// Decode reads data into the struct at v.
+// Checker is a value that validates itself.
+type Checker interface{ yamlfile.Checker }
+
+// A Problem is one error in a document.
+type Problem yamlfile.Problem
+
+// Error returns the position, the message and the source line.
+func (p *Problem) Error() string { return (*yamlfile.Problem)(p).Error() }
+
+// A Document holds the positions of decoded values.
+type Document yamlfile.Document
+
+// At calls [yamlfile.Document.At].
+func (doc *Document) At(path, message string) *Problem {
+	return (*Problem)((*yamlfile.Document)(doc).At(path, message))
+}
+
+// Has calls [yamlfile.Document.Has].
+func (doc *Document) Has(path string) bool { return (*yamlfile.Document)(doc).Has(path) }
+
+// Decode reads data into the struct at v. Each error in the document is a *Problem.
 func Decode(file string, data []byte, v any) (*Document, error) {
-	return yamlfile.Format{}.Decode(file, data, v)
+	doc, err := yamlfile.Format{}.Decode(file, data, v)
+	return (*Document)(doc), convert(err)
+}
+
+// convert gives the problems in err the type that callers of this package match.
+func convert(err error) error {
+	switch e := err.(type) {
+	case *yamlfile.Problem:
+		return (*Problem)(e)
+	case interface{ Unwrap() []error }:
+		var all []error
+		for _, inner := range e.Unwrap() {
+			all = append(all, convert(inner))
+		}
+		return errors.Join(all...)
+	}
+	return err
 }
 
 // Encode writes the struct at v in canonical form.
@@ -47,7 +76,13 @@ func Clone[T any](v *T) *T { return yamlfile.Clone(v) }
 func Each[T any](v any, do func(path string, value *T)) { yamlfile.Each(v, do) }
 
 // Join calls [yamlfile.Join].
-func Join(list []*Problem) error { return yamlfile.Join(list) }
+func Join(list []*Problem) error {
+	var all []*yamlfile.Problem
+	for _, p := range list {
+		all = append(all, (*yamlfile.Problem)(p))
+	}
+	return convert(yamlfile.Join(all))
+}
 
 // ParseDuration calls [human.Duration].
 func ParseDuration(s string) (time.Duration, error) { return human.Duration(s) }
