@@ -113,7 +113,7 @@ func TestTheTreeSteersARealSwarm(t *testing.T) {
 	s.run("ship 1.1 --version 1.1 --canary r02 --watch 1h --min-healthy 1s --detach --yes")
 	term, _, exit = s.at(80, 24, "watch")
 	term.Shows(`^#1 app 1\.0 → 1\.1  ◐ running`)
-	term.Shows(`◐ canary +1/1  watch \d+:\d\d(.|\n)*✔ r02  runs 1\.1(.|\n)*○ final watch`)
+	term.Shows(`◐ canary +1/1  watch \d+h\d+m\d+s left(.|\n)*✔ r02  runs 1\.1(.|\n)*○ final watch`)
 
 	term.Type("p")
 	term.Shows(`^Passphrase for starling rollout pause 1`)
