@@ -33,6 +33,8 @@ type findingView struct {
 	Names  []string `json:"names"` // in the image, of those that it is true of
 	More   int      `json:"more"`  // names beyond these
 	Advice string   `json:"advice"`
+	// Need marks a note about something that each robot must provide.
+	Need bool `json:"need,omitempty"`
 }
 
 // shownNames bounds the names that people read of one finding. Programs get more.
@@ -88,12 +90,15 @@ func (c *cli) check(ctx context.Context, args []string, o *buildOptions) error {
 			out.add(findingView{Weight: "refused", Image: v.Path, What: f.What, Names: f.Names, More: f.More, Advice: f.Advice})
 		}
 		project := o.staged.in(v.Path)
-		for _, w := range slices.Concat(project.Warnings, e.odd, project.Needs, e.system) {
+		for _, w := range slices.Concat(project.Warnings, e.odd, project.Notes, e.system) {
 			f := findingView{Weight: "note", Image: cmp.Or(project.source, v.Path), What: w.What, Names: []string{w.Name}, Advice: w.Advice}
 			if w.Fails {
 				f.Weight = "fails"
 			}
 			out.add(f)
+		}
+		for _, w := range project.Needs {
+			out.add(findingView{Weight: "note", Image: project.source, What: w.What, Names: []string{w.Name}, Advice: w.Advice, Need: true})
 		}
 		for _, image := range e.newer {
 			out.add(findingView{Weight: "note", Image: v.Path, What: "has names with a backslash, and robots whose starling is older put the release off", Names: []string{image}, Advice: "update starling on the robots first"})
@@ -112,9 +117,7 @@ func (c *cli) check(ctx context.Context, args []string, o *buildOptions) error {
 		return err
 	}
 	if err := c.answer(out, func() {
-		for _, f := range out.Findings {
-			c.sayFinding(&f)
-		}
+		c.sayFindings(out.Findings)
 		if out.Good {
 			c.say("good to build: %d names, %s", names, bytesWords(bytes))
 			if len(args) == 1 {
@@ -161,6 +164,27 @@ func refusal(path string, err error) findingView {
 func (v *checkedView) add(f findingView) {
 	v.Findings = append(v.Findings, f)
 	v.Good = v.Good && f.Weight == "note"
+}
+
+// sayFindings prints the findings, and then the requirements for robots as a list of their own.
+func (c *cli) sayFindings(all []findingView) {
+	for _, f := range all {
+		if !f.Need {
+			c.sayFinding(&f)
+		}
+	}
+	var image string
+	for _, f := range all {
+		if !f.Need {
+			continue
+		}
+		if f.Image != image {
+			image = f.Image
+			c.say("To run %s, each robot must provide:", image)
+		}
+		c.say("  %s: %s", f.Names[0], f.What)
+		c.say("    → %s", f.Advice)
+	}
 }
 
 // sayFinding prints what, which names and what to do.

@@ -35,6 +35,7 @@ type Source struct {
 type Result struct {
 	Platform string           // the platform of the images
 	Warnings []bundle.Warning // differences from running the project on this machine
+	Notes    []bundle.Warning // decisions that were made for all robots
 	Needs    []bundle.Warning // what each robot must provide
 }
 

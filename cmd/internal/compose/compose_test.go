@@ -37,9 +37,9 @@ func TestOtherVariablesAreLeftToRobots(t *testing.T) {
 	l.equal("x-starling", `{format: 1, fixed: {TAG: "1"}}`)
 	require.Contains(t, l.read(".env"), "DOMAIN=7")
 	for _, want := range []string{
-		"MOTORS: is a required variable", "MEMORY, PORT, SECRET, WHOLE: no value",
-		"~/calibration: on a robot, the home folder", "${HOME}/logs: on a robot", "/bags, /etc/robot.env: must exist",
-		"${MOTORS}, /dev/lidar: must be plugged in", `TAG: is set in this shell, which is ignored: the release uses "1"`, "name: robot_db",
+		"MOTORS: is a required variable", "MEMORY, PORT, SECRET, WHOLE: a value",
+		"~/calibration: on a robot, the home folder", "${HOME}/logs: on a robot", "/bags, /etc/robot.env: this file",
+		"${MOTORS}, /dev/lidar: this device", `TAG: is set in this shell, which is ignored: the release uses "1"`, "name: robot_db",
 	} {
 		require.Contains(t, findings, want)
 	}

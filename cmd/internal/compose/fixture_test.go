@@ -97,7 +97,7 @@ func (l *laptop) stage() (findings string) {
 	l.Helper()
 	r, err := l.try()
 	require.NoError(l, err)
-	for _, w := range slices.Concat(r.Warnings, r.Needs) {
+	for _, w := range slices.Concat(r.Warnings, r.Notes, r.Needs) {
 		findings += w.String() + "\n"
 	}
 	require.NotContains(l, l.read("compose.yaml"), l.root)

@@ -111,7 +111,7 @@ func saveImages(ctx context.Context, uses []imageUse, platform, dir string, r *r
 		}
 	}
 	if r.Platform = s.platform; platform == "" {
-		r.need(s.platform, "is the platform of the images",
+		r.need(s.platform, "this platform, for which the images were built",
 			"for other robots, add a variant: --variant NAME=PATH,platform=OS/ARCH")
 	}
 	list, err := json.Marshal(s.images)

@@ -75,7 +75,7 @@ func TestWrongImagesAreRefused(t *testing.T) {
 	l.has("cam:1", testImage{arch: "arm"})
 	l.refuses("other images are for linux/arm")
 	l.has("nav:1", testImage{arch: "arm64"})
-	require.Contains(t, l.stage(), "linux/arm64: is the platform")
+	require.Contains(t, l.stage(), "linux/arm64: this platform")
 
 	l.has("nav:1", testImage{savedAs: "localhost/acme/nav:1"})
 	l.refuses("has only localhost/acme/nav:1")

@@ -15,13 +15,17 @@ type report struct{ Result }
 
 func (r *report) warn(name, what, advice string) { addFinding(&r.Warnings, name, what, advice) }
 
-// need records a requirement. Requirements of one kind share a finding.
-func (r *report) need(name, what, advice string) {
-	i := slices.IndexFunc(r.Needs, func(w bundle.Warning) bool { return w.What == what })
+func (r *report) note(name, what, advice string) { groupFinding(&r.Notes, name, what, advice) }
+
+func (r *report) need(name, what, advice string) { groupFinding(&r.Needs, name, what, advice) }
+
+// groupFinding adds name to the finding with the same text, if there is one.
+func groupFinding(list *[]bundle.Warning, name, what, advice string) {
+	i := slices.IndexFunc(*list, func(w bundle.Warning) bool { return w.What == what && w.Advice == advice })
 	if name = display(name); i < 0 {
-		addFinding(&r.Needs, name, what, advice)
-	} else if !slices.Contains(strings.Split(r.Needs[i].Name, ", "), name) {
-		r.Needs[i].Name += ", " + name
+		addFinding(list, name, what, advice)
+	} else if w := &(*list)[i]; !slices.Contains(strings.Split(w.Name, ", "), name) {
+		w.Name += ", " + name
 	}
 }
 
@@ -39,7 +43,7 @@ func (r *report) needPath(path string) {
 		r.warn(path, "on a robot, the home folder is the component's data folder, which starts empty",
 			"for a user's files, give the absolute path, or set HOME under env in robot.yaml")
 	default:
-		r.need(path, "must exist on each robot", "compose mounts an empty folder in place of a missing one")
+		r.need(path, "this file or folder", "if the source of a mount is missing, compose creates an empty folder")
 	}
 }
 
@@ -67,8 +71,9 @@ func (p *project) reportVariables() {
 		if unset[name] {
 			p.report.warn(name, "is a required variable without a value: a robot that lacks it defers the release",
 				advice)
+			p.report.need(name, "a value for this variable", advice)
 		} else {
-			p.report.need(name, "no value unless a robot sets one", advice)
+			p.report.need(name, "a value for this variable, which is otherwise empty", advice)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.vars.fixed)) {
@@ -77,7 +82,7 @@ func (p *project) reportVariables() {
 			p.report.warn(name, fmt.Sprintf("is set in this shell, which is ignored: the release uses %q", value),
 				"to change it, set it in .env or under env in starling-release.yaml")
 		}
-		p.report.need(name+"="+value, "selects images, files or services for all robots",
+		p.report.note(name+"="+value, "selects images, files or services for all robots",
 			"a robot's env cannot change that selection")
 	}
 	if shell := os.Getenv("COMPOSE_FILE"); shell != "" && shell != p.vars.values["COMPOSE_FILE"] {
@@ -114,16 +119,16 @@ func (p *project) reportResources() {
 	for _, s := range p.services() {
 		for _, item := range as[[]any](s["devices"]) {
 			device, _ := cutColon(p.vars.preview(as[string](item)))
-			p.report.need(device, "must be plugged in on each robot", "a service does not start without its devices")
+			p.report.need(device, "this device", "a service does not start without its devices")
 		}
 		if runtime := p.vars.preview(as[string](s["runtime"])); runtime != "" {
-			p.report.need(runtime, "each robot's engine must have this runtime", "install it before you ship")
+			p.report.need(runtime, "this container runtime", "install it before you ship")
 		}
 		if s["gpus"] != nil || as[object](as[object](as[object](s["deploy"])["resources"])["reservations"])["devices"] != nil {
-			p.report.need("GPU", "each robot's engine must be set up for it", "install the vendor's container toolkit")
+			p.report.need("GPU", "an engine that can pass it to containers", "install the vendor's container toolkit")
 		}
 		if s["ipc"] != nil {
-			p.report.need("ipc", "needs Docker's compose tool: a robot with only podman-compose defers the release",
+			p.report.need("ipc", "Docker's compose tool, because podman-compose ignores this key",
 				"install docker-compose, which also works with podman.socket")
 		}
 	}
@@ -134,9 +139,9 @@ func (p *project) reportResources() {
 				name = key
 			}
 			if resource["external"] == true {
-				p.report.need(p.vars.preview(name), "must be among the "+kind+" of each robot's engine", "compose does not create external "+kind)
+				p.report.need(p.vars.preview(name), "this name among the engine's "+kind, "compose does not create external "+kind)
 			} else if kind == "volumes" && !named {
-				p.report.need(key, "volumes belong to the component and start empty",
+				p.report.note(key, "this volume belongs to the component and starts empty",
 					"to reuse one from an earlier docker compose up, give its name, such as name: "+p.name+"_"+key)
 			}
 		}
