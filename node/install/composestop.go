@@ -75,6 +75,24 @@ func (c *composeRelease) stopScript(grace time.Duration) string {
 	return script.String()
 }
 
+// podmanScopes is the drop-in directory for the scopes in which podman runs containers.
+const podmanScopes = "/run/systemd/system/libpod-.scope.d"
+
+// shutdownProperties returns the properties that let unit run its stopScript at shutdown, before
+// systemd stops the engine or its containers. The names of podman's scopes are not known in
+// advance, so a drop-in orders all of them while the unit runs.
+func (c *composeRelease) shutdownProperties(unit string) []string {
+	if !c.tool.Podman {
+		return []string{"After=docker.service"}
+	}
+	dropIn := podmanScopes + "/" + unit + ".conf"
+	return []string{
+		"After=podman.service",
+		fmt.Sprintf(`ExecStartPre=-/bin/sh -c 'mkdir -p %s && { echo "[Unit]"; echo Before=%s; } >%s'`, podmanScopes, unit, dropIn),
+		"ExecStopPost=-/bin/rm -f " + dropIn,
+	}
+}
+
 // stopServices stops containers in reverse dependency order. Failures are only logged, because the
 // containers are removed by force afterwards.
 func (c *composeRelease) stopServices(ctx context.Context, e *engine, ids []string, grace time.Duration) {

@@ -47,8 +47,8 @@ func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error)
 		return nil, refuse("tell systemd what to run: "+err.Error(), ErrUnable)
 	}
 	grace := d.cfg.Grace
-	if l.compose != nil { // at shutdown, the services stop before their engine
-		grace, marks = l.compose.stopTimeout(grace), append(marks, "After=docker.service podman.service")
+	if l.compose != nil {
+		grace, marks = l.compose.stopTimeout(grace), append(marks, l.compose.shutdownProperties(name)...)
 	}
 	properties := append(marks,
 		"Description=Starling runs "+d.component, "WorkingDirectory="+l.dir, "EnvironmentFile="+files.Environment,
