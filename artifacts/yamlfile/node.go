@@ -76,7 +76,17 @@ var (
 type builder struct {
 	*parser
 	legacy        bool
+	aliased       map[*yaml.Node]bool // the targets of aliases
 	values, bytes int
+}
+
+func newBuilder(p *parser, mode Mode, root *yaml.Node) *builder {
+	b := &builder{parser: p, legacy: mode == Legacy, aliased: map[*yaml.Node]bool{}}
+	for todo := []*yaml.Node{root}; len(todo) > 0; {
+		y := todo[len(todo)-1]
+		b.aliased[y.Alias], todo = true, append(todo[:len(todo)-1], y.Content...)
+	}
+	return b
 }
 
 func (b *builder) bad(y *yaml.Node, format string, args ...any) error {
@@ -126,7 +136,7 @@ func (b *builder) admit(y *yaml.Node, depth int) error {
 	case b.lenient:
 	case tagged && (y.Style&yaml.TaggedStyle == 0 || !slices.Contains(coreTags, y.Tag)):
 		return b.bad(y, `"!" starts a YAML tag: if this is text, put it in quotes`)
-	case y.Anchor != "" && isEmpty(y):
+	case y.Anchor != "" && (isEmpty(y) || y.Kind == yaml.ScalarNode && y.Style == 0 && !b.aliased[y]):
 		return b.bad(y, `"&" starts a YAML anchor: if this is text, put it in quotes`)
 	}
 	return nil
@@ -213,7 +223,7 @@ func loneKey(key string, first bool) string {
 	case first || strings.Contains(key, ":"):
 		return fmt.Sprintf(`want "key: value", got %.60q`, key)
 	case strings.TrimLeft(key, "0123456789") != key:
-		return "a comma ends the value before it: put the value in quotes, or for a fraction write a point, ." + key
+		return "a comma ends the value before it: put the value in quotes, or write a fraction with a point, as in 1." + key
 	}
 	return `a comma ends the value before it: put the value in quotes, or write "key: value"`
 }

@@ -66,7 +66,7 @@ func parse(file string, data []byte, mode Mode) (*Document, error) {
 	}
 	doc.root = &node{kind: mapping, line: 1, col: 1}
 	if root != nil {
-		doc.root, err = (&builder{parser: p, legacy: mode == Legacy}).build(root, 0)
+		doc.root, err = newBuilder(p, mode, root).build(root, 0)
 	}
 	return doc, err
 }

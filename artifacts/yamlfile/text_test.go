@@ -78,6 +78,7 @@ func TestNothingIsDroppedSilently(t *testing.T) {
 		"name: ! a":              "put it in quotes",
 		"name: !secret a":        "put it in quotes",
 		"name: &a":               "put it in quotes",
+		"run: [a, &b c]":         "put it in quotes",
 		"run: [ls, *.txt]":       "put it in quotes",
 		"run:\n- #1":             "the list item is empty",
 		"run:\n- echo a: b":      "want text, got keys and values",

@@ -49,8 +49,8 @@ func TestPrometheusRules(t *testing.T) {
 // A real Prometheus scrapes the demo's swarm, and the rules fire as they are shipped.
 func TestPrometheusScrapesTheDemo(t *testing.T) {
 	needsPrometheus(t, "prometheus")
-	if os.Getenv("STARLING_PROMETHEUS") == "" {
-		t.Skip("takes two minutes: STARLING_PROMETHEUS=1")
+	if os.Getenv("STARLING_LONG") == "" {
+		t.Skip("takes two minutes: STARLING_LONG=1")
 	}
 	const robots = 6
 	out, err := exec.CommandContext(t.Context(), "starling", "demo", "--robots", fmt.Sprint(robots), "--prometheus").CombinedOutput()

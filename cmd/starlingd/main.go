@@ -22,6 +22,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"syscall"
@@ -116,6 +117,9 @@ func checkConfig(file string, env []string, selfUpdate, show bool, stdout, stder
 	check := config.Check
 	if selfUpdate {
 		check = config.CheckRunnable
+	}
+	if abs, err := filepath.Abs(file); err == nil && show && file != "" {
+		file = abs // so that the printed paths are valid wherever the output is saved
 	}
 	c, notes, err := check(file, env)
 	if show && c != nil {

@@ -104,3 +104,14 @@ func TestRepeatedConfigIsReported(t *testing.T) {
 	require.Contains(t, out.String(), `"b\x1b.yaml" replaces "a.yaml"`)
 	require.NotContains(t, out.String(), "\x1b")
 }
+
+func TestPrintedPathsDoNotDependOnTheWorkingDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.Mkdir("sub", 0o700))
+	require.NoError(t, os.WriteFile("sub/robot.yaml", []byte("dir: state\nlog: {level: loud}\n"), 0o600))
+	var out, problems strings.Builder
+	require.NotZero(t, run([]string{"--check", "--print", "--config", "sub/robot.yaml"}, []string{"STARLING_STORE=1"}, &out, &problems))
+	require.Regexp(t, `(?m)^dir: /.*/sub/state$`, out.String())
+	require.Regexp(t, `robot.yaml:2:.*log.level "loud"`, problems.String())
+	require.Contains(t, problems.String(), "STARLING_STORE has no effect")
+}

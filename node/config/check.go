@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"slices"
@@ -74,6 +75,17 @@ func (c *Config) faults() (all faults) {
 		for _, f := range comp.faults() {
 			all.bad("components/"+name+"/"+f.at, "components.%s: %s", name, f.text)
 		}
+	}
+	return all
+}
+
+// faults are not among Config's, because a program that embeds a node may use its own logger.
+func (l Log) faults() (all faults) {
+	if new(slog.Level).UnmarshalText([]byte(l.Level)) != nil {
+		all.bad("log/level", "log.level %q: want debug, info, warn or error", l.Level)
+	}
+	if l.Format != "text" && l.Format != "json" {
+		all.bad("log/format", "log.format %q: want text or json", l.Format)
 	}
 	return all
 }

@@ -35,7 +35,7 @@ func (s *source) loadCompatibly() (*Config, *yamlfile.Document, error) {
 			return c, doc, strictErr
 		}
 	}
-	all := append(s.missingUnits(doc), unusedVariables(s.env)...)
+	all := slices.Concat(s.missingUnits(doc), unusedVariables(s.env), c.Log.faults())
 	if legacyErr == nil {
 		all = append(all, c.keepIdentity(legacy)...)
 		all = append(all, c.keepAddresses(legacy)...)

@@ -57,7 +57,7 @@ func unusedVariables(env []string) (all faults) {
 		}
 	})
 	for _, name := range slices.Sorted(maps.Keys(variables(env))) {
-		inSection := slices.ContainsFunc(sections, func(s string) bool { return strings.HasPrefix(name, s) })
+		inSection := slices.ContainsFunc(sections, func(s string) bool { return strings.HasPrefix(name+"_", s) })
 		if !inSection || slices.Contains(known, name) {
 			continue
 		}

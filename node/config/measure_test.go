@@ -68,7 +68,7 @@ func TestMeasureThatCannotBe(t *testing.T) {
 		`thresholds: [{metric: m, above: hot}]`:                        "want a number",
 		`thresholds: [{metric: m, above: .nan}]`:                       "want a number",
 		`thresholds: [{metric: m, above: "1,500"}]`:                    "may separate thousands",
-		`thresholds: [{metric: m, above: 0,5}]`:                        "write a point",
+		`thresholds: [{metric: m, above: 0,5}]`:                        "with a point",
 		`thresholds: [{metric: m, above: 1, below: 2}]`:                "swap them",
 		`thresholds: [{metric: m-1, above: 1}]`:                        "letters, digits and _",
 		`thresholds: [{metric: m, above: 1, then: x}]`:                 "want alert or fail",

@@ -81,13 +81,13 @@ func formatNumber(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64)
 const (
 	redacted = "REDACTED"
 	// secretWord matches in the names of variables, flags and headers that usually hold a secret.
-	secretWord = `(?:token|secret|passw|passphrase|credential|authorization|webhook|(?:key|pass|pwd|psk|auth|dsn)(?:\b|_))`
+	secretWord = `(?:token|secret|passw|passphrase|credential|authorization|webhook|(?:key|pass|pwd|psk|auth|dsn)(?:\b|[_\d]))`
 )
 
 var (
 	secretName       = regexp.MustCompile(`(?i)` + secretWord)
 	secretAssignment = regexp.MustCompile(`(?i)(` + secretWord + `[\w-]*(?:=|: )|--[\w-]*` + secretWord + `[\w-]* ).+`)
-	urlUser          = regexp.MustCompile(`://[^/\s]+@`)
+	urlUser          = regexp.MustCompile(`://([^/\s]+|[^/\s:]+:[^\s@]*)@`)
 	urlPath          = regexp.MustCompile(`(://[^/?\s]+)[/?]\S+`)
 )
 

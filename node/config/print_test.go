@@ -95,7 +95,7 @@ alerts:
 components:
   app:
     run: [nav, --token, hunter2, --api-key=hunter2, --gain, 1.10]
-    env: {DB_PASSWORD: hunter2, BROKER: "mqtt://me:hunter2@base", KEYFRAMES: 010}
+    env: {DB_PASSWORD: hunter2, BROKER: "mqtt://me:hunter2@base", KEYFRAMES: 010, DB: "pg://me:a/hunter2@base/x", KEY2: hunter2}
     service: {Environment: TOKEN=hunter2}
     probes:
       - {name: a, http: "http://localhost/ok?token=hunter2"}

@@ -68,7 +68,7 @@ func TestWhatIsNotClearIsNamed(t *testing.T) {
 		"reserve: 1,500 kB":                           {":2:10:", "a comma that may separate thousands: write it without one"},
 		"transfer: {max_rate: {up: 2mb}}":             {":2:27:", "may count bits: write bytes"},
 		"reserve: 200KiB/s":                           {":2:10:", "is a speed: write 200KiB"},
-		"store: {high: 62,5%}":                        {":2:18:", "a comma ends the value before it", "a point, .5%", "store: {high: 62,5%}\n"},
+		"store: {high: 62,5%}":                        {":2:18:", "a comma ends the value before it", "a point, as in 1.5%", "store: {high: 62,5%}\n"},
 		"listen:\n  gosip: \":1\"":                    {":3:3:", `unknown field "gosip"; did you mean gossip?`},
 		"base: true\nBase: false":                     {":3:1:", `key "base" appears twice`},
 		"base: maybe":                                 {":2:7:", `want true or false, got "maybe"`},
