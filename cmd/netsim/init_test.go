@@ -11,7 +11,7 @@ import (
 )
 
 func TestAScenarioOfALivingSwarm(t *testing.T) {
-	picker := map[string]string{"model": "Picker 2", "site": "north"}
+	picker := map[string]string{"model": "Picker 2", "site": "hall 1"}
 	l := livingSwarm{
 		status: &node.Status{Swarm: "orchard", Transfer: node.Transfer{Profile: "mesh", Measured: []node.LinkRate{{Member: "a", Up: 250_000}, {Member: "c", Up: 125_000}}}},
 		members: []node.NodeView{
@@ -30,7 +30,7 @@ func TestAScenarioOfALivingSwarm(t *testing.T) {
 	require.Contains(t, string(text), "# Group picker_2.1 is a b.\n")
 	require.Len(t, s.Machines(), 5)
 	g := s.Fleet[0]
-	require.Equal(t, []any{"wifi-mesh", "north", scenario.Rate(2e6), scenario.Rate(1e6)}, []any{g.Radio, g.Labels["site"], g.Up, s.Fleet[1].Up})
+	require.Equal(t, []any{"wifi-mesh", "hall 1", scenario.Rate(2e6), scenario.Rate(1e6)}, []any{g.Radio, g.Labels["site"], g.Up, s.Fleet[1].Up})
 	require.EqualValues(t, 2<<20, s.Releases[1].Bytes(g.Model))
 	require.Equal(t, "picker_2.1-2", s.Faults[0].Pick.String())
 	require.Equal(t, "base-1", s.World.Voters.Prefer.String())

@@ -37,7 +37,14 @@ func open(name string) (source, error) {
 		return source{}, usage{err}
 	}
 	s, err := scenario.Parse(name, data)
-	return source{Scenario: s, name: name, files: os.DirFS(filepath.Dir(name))}, err
+	if err != nil {
+		return source{}, err
+	}
+	files := os.DirFS(filepath.Dir(name))
+	if _, err := s.Traces(files); errors.Is(err, scenario.ErrScenario) { // a missing trace is reported if it is needed
+		return source{}, err
+	}
+	return source{Scenario: s, name: name, files: files}, nil
 }
 
 // maxUnasked bounds the machines of scenarios that are run though nobody named them:

@@ -95,8 +95,8 @@ func (s *traceSet) parse(text []byte) (_ Trace, line int, _ error) {
 			return nil, line, fmt.Errorf("the line exceeds %d KiB: check that this is a CSV file",
 				maxTraceLineBytes>>10)
 		}
-		if cell := spreadsheetError.Find(l); cell != nil { // it would pass for a comment
-			return nil, line, fmt.Errorf("column 1 is %s: correct the formula", cell)
+		if cell := spreadsheetError.FindSubmatch(l); cell != nil { // it would pass for a comment
+			return nil, line, fmt.Errorf("column 1 is %s: correct the formula, or widen the column", cell[1])
 		}
 	}
 	layout, body, skipped, err := findTraceLayout(text)

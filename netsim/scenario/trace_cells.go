@@ -24,8 +24,11 @@ const (
 )
 
 var (
-	maybeThousands   = regexp.MustCompile(`^[-+]?[1-9]\d{0,2},\d{3}$`)
-	spreadsheetError = regexp.MustCompile(`^#(N/A|NAME\?|(DIV/0|VALUE|REF|NUM|NULL)!)`)
+	maybeThousands = regexp.MustCompile(`^[-+]?[1-9]\d{0,2},\d{3}$`)
+	// spreadsheetError matches a first cell that is a formula error, in any language, or too narrow.
+	spreadsheetError = regexp.MustCompile(`^(#(?:#{2,}|N/?[ABDV]|[¡¿]?[\p{Lu}\d/_.]+[!?]))[,;\t|]+[^,;|\s]`)
+	timeOfDay        = regexp.MustCompile(`^\d\d?:`)
+	minutesOnly      = regexp.MustCompile(`^\d\d?:\d\d([.,]\d+)?$`)
 	errSeparators    = errors.New("the decimal mark is ambiguous: " +
 		"save the file with decimal points and without thousands separators")
 
@@ -59,7 +62,14 @@ func (c *traceCells) waypoint(row []string, line int) (id string, k Knot, err er
 			return "", k, fmt.Errorf("column %d is empty: fill it in, or remove the row", column.number)
 		}
 	}
-	if k.At, err = c.time(l.t.in(row)); err != nil {
+	at := l.t.in(row)
+	if l.date.number > 0 && timeOfDay.MatchString(at) && !minutesOnly.MatchString(at) {
+		if l.date.in(row) == "" {
+			return "", k, fmt.Errorf("column %d is empty: give the date in each row", l.date.number)
+		}
+		at = l.date.in(row) + " " + at
+	}
+	if k.At, err = c.time(at); err != nil {
 		return "", k, fmt.Errorf("column %d: %w", l.t.number, err)
 	}
 	if c.stamped && c.elapsed {
@@ -138,7 +148,7 @@ func (c *traceCells) time(text string) (time.Duration, error) {
 }
 
 func parseTimestamp(text string) (time.Duration, error) {
-	if len(text) <= len("00:00") {
+	if minutesOnly.MatchString(text) {
 		return 0, fmt.Errorf("%q may be hours or minutes: write hh:mm:ss", text)
 	}
 	t, err := time.Parse(time.RFC3339, text) // the common form, and much faster

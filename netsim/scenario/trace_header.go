@@ -18,7 +18,8 @@ type traceLayout struct {
 	delimiter      rune
 	header         []string // nil if the file has none
 	t, id, x, y, z traceColumn
-	geographic     bool // x and y are longitude and latitude
+	date           traceColumn // completes a t that is a time of day
+	geographic     bool        // x and y are longitude and latitude
 }
 
 type traceColumn struct {
@@ -131,6 +132,7 @@ func parseTraceHeader(row []string, delimiter rune) (*traceLayout, error) {
 	}
 	l := &traceLayout{delimiter: delimiter, header: row}
 	l.t = find("t time timestamp stamp datetime epoch seconds", timeScales)
+	l.date = find("date day", nil)
 	l.id = find("id robot robotid robotname name node nodeid vehicle vehicleid", nil)
 	l.x = find("x posx positionx east easting", lengthScales)
 	l.y = find("y posy positiony north northing", lengthScales)

@@ -31,6 +31,8 @@ var traceForms = map[string]string{
 	"Unix seconds":      "1780489920,a,1,2\n1780489921.5,a,10.5,-4\n",
 	"Unix nanoseconds":  "%time,id,x,y\n1780489920000000000,a,1,2\n1780489921500000000,a,10.5,-4\n",
 	"dates":             "t,id,x,y\n2026-06-03T14:32:00+02:00,a,1,2\n2026-06-03 12:32:01.5,a,10.5,-4\n",
+	"date column":       "Date,Time,id,x,y\n2026-06-03,23:59:59,a,1,2\n2026-06-04,00:00:00.5,a,10.5,-4\n",
+	"banner":            "########\n#####,,,\n" + plainTrace,
 	"time of day":       "t,id,x,y\n14:32:00,a,1,2\n14:32:01.5,a,10.5,-4\n",
 }
 
@@ -60,6 +62,10 @@ func TestTraceErrors(t *testing.T) {
 		"0,a,1,2\n1780489920,a,1,2\n":         "2: the times mix",
 		"46196.5,a,1,2\n46196.6,a,1,2\n":      "1: the times look like a spreadsheet's day numbers",
 		"0,a,1,2\n#REF!,a,1,2\n":              "2: column 1 is #REF!",
+		"0;a;1;2\n#WERT!;a;1;2\n":             "2: column 1 is #WERT!",
+		"0,a,1,2\n#N/A,a,1,2\n":               "2: column 1 is #N/A",
+		"0,a,1,2\n########,a,1,2\n":           "2: column 1 is ########",
+		"01:30.5,a,1,2\n":                     `1: column 1: "01:30.5" may be hours or minutes`,
 		"01:30,a,1,2\n":                       `1: column 1: "01:30" may be hours or minutes`,
 		"t,id,lat,lon\n0,a,48,11\n1,a,0,0\n":  "3: the position is more than 500 km",
 		"t,id,lat,lon\n0,a,4807.03,1131.00\n": "2: latitude 4807.03",

@@ -2,7 +2,10 @@ package scenario
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"sort"
+	"strings"
 	"time"
 )
 
@@ -71,7 +74,8 @@ func (s *Scenario) Track(m Machine, trace Trace) (Track, error) {
 	case mob.Trace != "":
 		waypoints := trace[m.Name]
 		if len(waypoints) == 0 {
-			return Track{}, fmt.Errorf("%w: %s has no line for %s", ErrScenario, mob.Trace, m.Name)
+			return Track{}, fmt.Errorf("%w: %s has no line for %s; its ids are %.100s",
+				ErrScenario, mob.Trace, m.Name, strings.Join(slices.Sorted(maps.Keys(trace)), ", "))
 		}
 		return Track{waypoints: waypoints}, nil
 	}

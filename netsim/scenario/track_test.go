@@ -90,5 +90,5 @@ func TestTrace(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Point{6, 2, 3}, tr.At(1250*time.Millisecond))
 	_, err = s.Track(machines[3], trace)
-	require.EqualError(t, err, "scenario: walk.csv has no line for r-3")
+	require.ErrorContains(t, err, "scenario: walk.csv has no line for r-3; its ids are r-1")
 }

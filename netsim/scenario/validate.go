@@ -183,8 +183,8 @@ func (c *checker) labels(path string, labels map[string]string, remove bool) {
 			c.fail(path+"."+key, "label %q has a meaning of its own", key)
 		case !manifest.ValidName(key):
 			c.fail(path+"."+key, "label %q: want 1 to 32 of a-z 0-9 . - _", key)
-		case !valuePattern.MatchString(value) && (value != "" || !remove):
-			c.fail(path+"."+key, "label %s=%q: want 1 to 64 of letters, digits and . _ / + : @ -", key, value)
+		case len(value) > 64 || value == "" && !remove:
+			c.fail(path+"."+key, "label %s=%q: want a value of 1 to 64 bytes", key, value)
 		}
 	}
 }
