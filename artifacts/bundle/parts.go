@@ -35,6 +35,9 @@ type partedFile struct {
 
 // openFile opens a file, or its parts where there are only those: by its name, or by that of the first.
 func openFile(path string) (file, error) {
+	if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 { // opening it may block
+		return nil, fmt.Errorf("%w: %s is a pipe: save the release to a file first", ErrNotBundle, path)
+	}
 	f, err := os.Open(path)
 	if err == nil {
 		if whole, number, ok := cutPart(path); ok && strings.Trim(number, "0") == "1" {

@@ -208,12 +208,17 @@ func (v *Variant) check() error {
 	if v.Manifest.IsZero() || v.ManifestBytes == 0 || v.ManifestBytes > MaxBytes {
 		return fmt.Errorf("no manifest, or one of %d bytes", v.ManifestBytes)
 	}
-	if len(v.Match) > 8 || len(v.Run) > 32 || len(v.Requires) > 8 {
-		return errors.New("more than 8 labels, 8 requirements or 32 words to run")
+	switch {
+	case len(v.Match) > 8:
+		return fmt.Errorf("%d labels, the limit is 8", len(v.Match))
+	case len(v.Run) > 32:
+		return fmt.Errorf("the command has %d words, the limit is 32: put it into a script", len(v.Run))
+	case len(v.Requires) > 8:
+		return fmt.Errorf("%d requirements, the limit is 8", len(v.Requires))
 	}
 	for k, val := range v.Match {
 		if !ValidName(k) || val == "" || len(val) > 64 {
-			return fmt.Errorf("label %s=%q", k, val)
+			return fmt.Errorf("label %s=%q: want a key of 1 to 32 of a-z 0-9 . - _ and a value of 1 to 64 bytes", k, val)
 		}
 	}
 	for _, w := range v.Requires {

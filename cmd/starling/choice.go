@@ -22,6 +22,7 @@ type wishes struct {
 	first          canaries      // of --canary, if that is no share
 	only, together string
 	replace, inUse bool
+	emptyOnly      bool // --only was given without a value, as by an unset shell variable
 }
 
 func (w *wishes) flags(cmd *cobra.Command) {
@@ -50,7 +51,7 @@ func (w *wishes) agree(c *rollout.Choice, r *member.Roster) error {
 
 // robotsCalled are the robots that a flag names.
 func robotsCalled(flag, text string, r *member.Roster) (out member.Set, err error) {
-	who, err := parseCanaries(text)
+	who, err := parseSelector(text)
 	if err != nil {
 		return nil, usageError(flag + " " + err.Error())
 	}

@@ -132,10 +132,18 @@ func isShare(text string) bool {
 	return err == nil || strings.ContainsAny(text, "%％") && !strings.Contains(text, "=")
 }
 
-// parseCanaries parses "r03,r11" or "site=yard,model=mk1". A share yields the zero value.
-func parseCanaries(text string) (c canaries, err error) {
+// parseCanaries is parseSelector for a flag that also takes a share, which yields the zero value.
+func parseCanaries(text string) (canaries, error) {
 	if isShare(text) {
-		return c, nil
+		return canaries{}, nil
+	}
+	return parseSelector(text)
+}
+
+// parseSelector parses "r03,r11" or "site=yard,model=mk1". A number is a robot's name.
+func parseSelector(text string) (c canaries, err error) {
+	if isShare(text) && strings.ContainsAny(text, "%％") {
+		return c, fmt.Errorf("%q: want a label such as site=north, or robots by name: r03,r11", text)
 	}
 	if strings.Contains(text, "=") {
 		c.labels, err = human.Labels(text)

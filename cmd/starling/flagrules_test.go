@@ -2,8 +2,11 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -73,6 +76,24 @@ func TestRepeatedPlanFlags(t *testing.T) {
 	} {
 		_, err := parsePlan(t, strings.Fields(repeated)...)
 		require.ErrorContains(t, err, "only once", repeated)
+	}
+}
+
+func TestListsInAPlanFileKeepTheirItems(t *testing.T) {
+	for text, refusal := range map[string]string{
+		"only: []": "selects no robots", "watch: [1, 5h]": "separate items", "batch: [2, 5%]": "separate items",
+		"canary: [2, 5%]": "separate items", "metrics: [a=+2, 5%]": "separate items", "only: 5%": "robots by name",
+		"only: [010]": "", "canary: [1, 2]": "", "waves: [10%, 100%]": "", "metrics: []": "",
+	} {
+		path := filepath.Join(t.TempDir(), "plan.yaml")
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+		k := planFlags{file: path}
+		k.flags(&cobra.Command{})
+		if _, err := k.plan(time.Now()); refusal == "" {
+			require.NoError(t, err, text)
+		} else {
+			require.ErrorContains(t, err, refusal, text)
+		}
 	}
 }
 

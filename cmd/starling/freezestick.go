@@ -82,7 +82,7 @@ func readStick(path string) (*freezeStick, error) {
 	var s freezeStick
 	data, err := bounded.ReadFile(path, "a freeze file", maxStickBytes)
 	if err != nil {
-		return nil, problem(api.Usage, "check the path", "%v", err)
+		return nil, problem(api.Usage, "check that the path names a freeze file", "%v", err)
 	}
 	if err := json.Unmarshal(human.Text(data), &s); err != nil || s.Schema != stickSchema {
 		return nil, problem(api.Usage, newStick, "%s is not what starling freeze --prepare writes, or is damaged", path)

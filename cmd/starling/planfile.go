@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -62,6 +63,9 @@ func (k *planFlags) fromFile(path string) error {
 		}
 		values := s.Values
 		if flag.Value.Type() != "stringArray" {
+			if err := checkList(flag.Name, values); err != nil {
+				return problem(api.Usage, "correct the file", "%s: %s: %v", line, s.Key, err)
+			}
 			values = []string{strings.Join(values, ",")}
 		}
 		k.lines[flag.Name] = line
@@ -79,6 +83,25 @@ func (k *planFlags) fromFile(path string) error {
 	}
 	return nil
 }
+
+// checkList refuses a list that changes its meaning when it is joined with commas: an empty "only"
+// would select all robots, and [2, 5%] would become 2.5%.
+func checkList(flag string, items []string) error {
+	if flag == "only" && len(items) == 0 {
+		return errors.New("the list selects no robots: name some, or remove the line to include all")
+	}
+	if isNames := flag == "only" || flag == "together" || flag == "canary" && !isShare(strings.Join(items, ",")); isNames {
+		return nil
+	}
+	for i := 1; i < len(items); i++ {
+		if decimalComma.MatchString(items[i-1] + "," + items[i]) {
+			return fmt.Errorf("%q and %q are separate items: give each a unit, or write a fraction with a point", items[i-1], items[i])
+		}
+	}
+	return nil
+}
+
+var decimalComma = regexp.MustCompile(`(^|=)[-+]?\d+,\d`)
 
 // planFlagNames are the flags that belong into a plan.
 func planFlagNames() map[string]bool {

@@ -100,10 +100,10 @@ func (k *planFlags) plan(now time.Time) (*rollout.Plan, error) {
 			k.installDeadline = "24h"
 		}
 	}
-	p.Component = k.component
-	_, badOnly := parseCanaries(k.only)
+	p.Component, k.emptyOnly = k.component, k.only == "" && k.cmd.Flags().Changed("only")
+	_, badOnly := parseSelector(k.only)
 	r.unclear("--only", badOnly, "")
-	_, badTogether := parseCanaries(k.together)
+	_, badTogether := parseSelector(k.together)
 	r.unclear("--together", badTogether, "")
 	if first, err := parseCanaries(k.canary); err != nil {
 		r.unclear("--canary", err, "")

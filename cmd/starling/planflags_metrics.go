@@ -69,7 +69,7 @@ func (r *reader) metrics(text string) (out []rollout.Watch) {
 		}
 		w, err := rollout.ParseWatch(strings.TrimSpace(part))
 		if err != nil && r.err == nil {
-			r.err = usageError(fmt.Sprintf("%s: %v", cmp.Or(r.lines["metrics"], r.lines["watch"], "--watch"), err))
+			r.err = usageError(fmt.Sprintf("%s: %v", cmp.Or(r.lines["metrics"], r.lines["watch"], "--metrics or --watch"), err))
 		}
 		out = append(out, w)
 	}

@@ -146,6 +146,9 @@ func atOnce(p *rollout.Preview) string {
 // warnings are what an operator should know before signing, with names.
 func (p *draftPlan) warnings(v *view) []string {
 	out := []string{}
+	if p.wish.emptyOnly {
+		out = append(out, "--only is empty, so all robots take part")
+	}
 	if r := p.takesBack(v); r != nil {
 		out = append(out, fmt.Sprintf("rollout %d is taken back first, and %s %s blocked: to replace it as it is takes feature level %d, and the swarm is at %d",
 			r.ID, r.Component, &r.Release, rollout.ChoiceLevel, v.status.Order.Level))

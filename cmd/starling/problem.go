@@ -58,7 +58,7 @@ var causes = []struct {
 	{manifest.ErrInvalid, api.Usage, "correct what it names and build again"},
 	{bundle.ErrPlatforms, api.Usage, "build one --variant per platform: --variant arm=PATH,platform=linux/arm64"},
 	{join.ErrInvite, api.Usage, "ask the operator for a new invite: starling invite"},
-	{canonical.ErrTooLarge, api.Usage, "look for the right file"},
+	{canonical.ErrTooLarge, api.Usage, "check that it is the right input, and within the limits in the manual"},
 	{bounded.ErrTooLarge, api.Usage, ""},
 	{fs.ErrNotExist, api.Usage, "check the path"},
 	{syscall.ENOSPC, api.Failed, "make room on the disk, or write to another"},

@@ -38,7 +38,7 @@ func giveSettings(v *bundle.VariantSpec, file string) error {
 	}
 	data, err := bounded.ReadFile(file, "a settings file", yamlfile.MaxBytes)
 	if err != nil {
-		return problem(api.Usage, "check the path", "read the release's settings: %v", err)
+		return problem(api.Usage, "name a YAML file with --settings", "read the release's settings: %v", err)
 	}
 	s, err := config.ParseRelease(file, data)
 	if err != nil {

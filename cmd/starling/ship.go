@@ -202,7 +202,7 @@ func mayShip(ctx context.Context, v *view, o *buildOptions, replace bool) (befor
 		return before, err
 	}
 	if tried {
-		return before, problem(api.Refused, "ship it under a new --version; to let this very one out again: starling rollout start "+o.version+" --allow-blocked --reason TEXT",
+		return before, problem(api.Refused, "build it with a new --version; to let this very one out again: starling rollout start "+o.version+" --allow-blocked --reason TEXT",
 			"%s %s was taken back before, and is blocked", o.component, o.version)
 	}
 	if l.Ref.Counter <= active.Counter || (o.counter != 0 && o.counter != l.Ref.Counter) {
@@ -212,7 +212,7 @@ func mayShip(ctx context.Context, v *view, o *buildOptions, replace bool) (befor
 }
 
 func signedAlready(o *buildOptions, r manifest.Ref) error {
-	return problem(api.Refused, "ship it under a new --version, or roll out that one: starling rollout start "+o.version,
+	return problem(api.Refused, "build it with a new --version, or roll out that one: starling rollout start "+o.version,
 		"%s %s is signed already (%s)", o.component, o.version, r.Digest.Short())
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/api"
 )
+
+var compressedRelease = regexp.MustCompile(`(?i)\.star\.(gz|bz2|xz|zst|zip)$`)
 
 // useBuilt makes o refer to the release in args, if that is a single .star file. It verifies the
 // whole file, so that a damaged copy is never signed.
@@ -32,6 +35,9 @@ func (o *buildOptions) useBuilt(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		// Other formats use the suffix too, such as Starlark.
 		isPayload := errors.Is(err, bundle.ErrNotBundle) && (o.run != "" || cmd.Flags().Changed("driver"))
+		if !isPayload && compressedRelease.MatchString(path) {
+			return problem(api.Usage, "decompress it, and ship the .star file", "%s is named like a compressed release", path)
+		}
 		if isPayload || !strings.EqualFold(filepath.Ext(path), ".star") {
 			return nil
 		}
