@@ -198,3 +198,21 @@ func TestVolumesAndDevicesOfAContainer(t *testing.T) {
 	require.Contains(t, h.calls("docker run")[0],
 		"size=1m --volume "+h.d.project()+"_"+containerVolume("/state")+":/state --device=/dev/null:/dev/null ")
 }
+
+func TestRestartsFollowThePolicyAndKeepTheOutput(t *testing.T) {
+	h := newFakeHost(t, "docker")
+	h.update(h.release(update.A, `flash: {IMAGE, restart: "no"}, nav: {IMAGE, restart: "on-failure:2"}`))
+	const container = `{"Name":"/%s","Config":{"Labels":{"` + serviceLabel + `":"%[1]s"}},"State":{"Status":"exited","ExitCode":1}}`
+	h.prints("docker.ps", "1 2")
+	h.prints("docker.inspect", "["+fmt.Sprintf(container, "flash")+","+fmt.Sprintf(container, "nav")+"]")
+	h.prints("docker.logs", "lost the lidar\n")
+	services := h.d.Watches()[0].Prober
+	for range 4 {
+		require.ErrorContains(t, services.Probe(bounded(t)), "exit status 1")
+	}
+	require.Equal(t, []string{"docker start nav", "docker start nav"}, h.calls("docker start"))
+	log, err := os.ReadFile(h.d.cfg.Log)
+	require.NoError(t, err)
+	require.Contains(t, string(log), "nav | lost the lidar\n")
+	require.NotContains(t, string(log), "flash |")
+}

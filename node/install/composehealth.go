@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,8 +30,9 @@ func (d *DirSlot) composeWatches(s update.Slot) []Watch {
 	}
 	e, err := d.composeEngine(context.Background()) // bounded by engineTimeout
 	w := &composeWatch{engine: e, project: d.project(), stopping: d.Stopping, restarts: map[string]int{}, due: time.Now().Add(composeWithin)}
+	w.log, w.restarter = d.log, &restarter{engine: e, appendTo: d.appendToLog, restarted: map[string]*restartedContainer{}}
 	if c := d.composeReleaseIn(s); c.resolved() {
-		w.services, w.always = c.project.Started(), c.project.AlwaysRestarted()
+		w.services, w.always, w.restarter.limits = c.project.Started(), c.project.AlwaysRestarted(), c.project.RestartLimits()
 	} else {
 		err = errors.Join(err, readDocument(filepath.Join(d.SlotDir(s), manifest.ComposeServices), &w.services))
 	}
@@ -42,14 +44,16 @@ func (d *DirSlot) composeWatches(s update.Slot) []Watch {
 
 // A composeWatch asks how the services are: each is there, and runs and is healthy or has ended well.
 type composeWatch struct {
-	engine   *engine
-	project  string
-	services []string
-	always   []string                   // the services that restart after exit status 0 too
-	stopping func(context.Context) bool // reports a systemctl stop in progress
-	due      time.Time                  // from when on a service without a container has failed
-	restarts map[string]int             // by container, when it was last asked
-	ends     int                        // how often a look has found that something had ended
+	engine    *engine
+	restarter *restarter
+	log       *slog.Logger
+	project   string
+	services  []string
+	always    []string                   // the services that restart after exit status 0 too
+	stopping  func(context.Context) bool // reports a systemctl stop in progress
+	due       time.Time                  // from when on a service without a container has failed
+	restarts  map[string]int             // by container, when it was last asked
+	ends      int                        // how often a look has found that something had ended
 }
 
 // A serviceContainer is what an engine says of one.
@@ -109,10 +113,13 @@ func (w *composeWatch) Probe(ctx context.Context) error {
 	}
 	err = w.judge(all, time.Now())
 	for i := range all {
+		if err := w.restarter.copyOutput(ctx, &all[i]); err != nil {
+			w.log.Warn("the output of a restarted service is missing from the log", "service", all[i].service(), "err", err)
+		}
 		if !w.failed(&all[i]) {
 			continue
 		}
-		if _, again := w.engine.ask(ctx, "start", strings.TrimPrefix(all[i].Name, "/")); again != nil {
+		if again := w.restarter.restart(ctx, &all[i]); again != nil {
 			err = fmt.Errorf("%w; %s is not started again: %v", err, all[i].service(), again)
 		}
 	}

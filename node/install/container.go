@@ -3,7 +3,6 @@ package install
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -179,12 +178,7 @@ func (d *DirSlot) keepOutput(ctx context.Context, e *engine, name string) error 
 	if err != nil {
 		return err
 	}
-	log, _, err := d.openLog()
-	if err != nil {
-		return err
-	}
-	_, err = log.WriteString(said)
-	return errors.Join(err, log.Close())
+	return d.appendToLog(said)
 }
 
 // containerExit says how the payload's container has ended.

@@ -66,6 +66,16 @@ func (d *DirSlot) openLog() (out *os.File, at int64, err error) {
 	return out, at, nil
 }
 
+// appendToLog adds output that the payload has not written to its log itself.
+func (d *DirSlot) appendToLog(text string) error {
+	log, _, err := d.openLog()
+	if err != nil {
+		return err
+	}
+	_, err = log.WriteString(text)
+	return errors.Join(err, log.Close())
+}
+
 // trimLog bounds a log that another process appends to: at max bytes what is there
 // goes to path.1 and the file begins anew. Lines written in between are lost. On a full disk,
 // which the log may have filled, only the last lines are kept.

@@ -23,7 +23,7 @@ func write(t *testing.T, text string) string {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"compose.yaml": "x-starling: {format: 1, fixed: {SITE: hall, DOMAIN: '0'}}\n" + text,
-		".env":         "DOMAIN=0\nTOPIC=/d${DOMAIN}\nPRICE='$5'", "nav.env": "KEY=\"a b\" # secret\nDOMAIN=9",
+		".env":         "DOMAIN=0\nTOPIC=/d${DOMAIN}\nPRICE='$5'", "port.env": "PORT=${SERIAL:?}", "nav.env": "KEY=\"a b\" # secret\nDOMAIN=9",
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
@@ -69,6 +69,10 @@ func TestVariablesMeanTheSameToEveryTool(t *testing.T) {
 	require.EqualError(t, err, `nav.tty: want true or false, not "/d0"`)
 	_, err = load(t, `services: {nav: {env_file: [/no/such]}}`).Render(Options{})
 	require.EqualError(t, err, "env_file /no/such is missing")
+	for _, tool := range []Tool{docker, debianPodman} {
+		_, err = load(t, `services: {nav: {env_file: [port.env]}}`).Render(Options{Tool: tool})
+		require.ErrorContains(t, err, "needs SERIAL")
+	}
 }
 
 func TestRestartsAndLogs(t *testing.T) {
@@ -82,6 +86,35 @@ b: {environment: {}, logging: {driver: journald}, deploy: {}}
 c: {environment: {}, logging: {driver: json-file, options: {max-size: 1m}}, scale: 0}`)
 	require.Equal(t, []string{"a", "b"}, p.AlwaysRestarted())
 	require.Equal(t, []string{"a", "b"}, p.Started())
+}
+
+func TestRestartLimits(t *testing.T) {
+	p := load(t, `services:
+  a: {restart: "no"}
+  b: {restart: "on-failure:2"}
+  c: {restart: "no", deploy: {restart_policy: {max_attempts: 3}}}
+  d: {deploy: {restart_policy: {condition: none}}}
+  e: {restart: on-failure}
+  f: {}`)
+	require.Equal(t, map[string]int{"a": 0, "b": 2, "c": 3, "d": 0}, p.RestartLimits())
+}
+
+func TestTheLastEntryForATargetApplies(t *testing.T) {
+	p := load(t, `services: {a: {ports: ["7:7", "${DOMAIN}:7", "8:7"], volumes: ["/1:/t7", "/2:/u", "/3:/t${DOMAIN}"],
+  devices: ["/dev/a:/dev/m7", "/dev/b:r", "/dev/c:r", "/dev/d:/dev/m${DOMAIN}"]}}`)
+	renders(t, p, Options{}, "services.a.ports", `["7:7", "8:7"]`)
+	renders(t, p, Options{}, "services.a.volumes", `["/3:/t7", "/2:/u"]`)
+	renders(t, p, Options{}, "services.a.devices", `["/dev/d:/dev/m7", "/dev/b:/dev/b:r", "/dev/c:/dev/c:r"]`)
+}
+
+func TestFormsThatPodmanComposeMisreads(t *testing.T) {
+	p := load(t, `volumes: {maps: {external: true}}
+services: {a: {healthcheck: {test: [CMD, sh, -c, exit 1]}, volumes: [{type: tmpfs, target: /t, tmpfs: {mode: 01777}}]}}`)
+	old := Options{Tool: debianPodman}
+	renders(t, p, old, "services.a.healthcheck.test", `[CMD-SHELL, "sh -c 'exit 1'"]`)
+	renders(t, p, old, "services.a.volumes", `[{type: tmpfs, target: /t, tmpfs: {mode: "1777"}}]`)
+	renders(t, p, old, "volumes.maps.name", "maps")
+	renders(t, p, Options{Tool: newPodman}, "services.a.healthcheck.test", `[CMD, sh, -c, exit 1]`)
 }
 
 func TestDevicesKeepTheirNames(t *testing.T) {
@@ -101,12 +134,13 @@ func TestAnonymousVolumesGetNames(t *testing.T) {
 	p := load(t, `volumes: {own: }
 services:
   a: {image: db, volumes_from: ["b:ro"]}
-  b: {image: db, volumes: ["own:/own/", /anonymous, {type: volume, target: /long}], tmpfs: "/run:size=1m"}
+  b: {image: db, volumes: ["own:/own/", /anonymous/, {type: volume, target: /long}], tmpfs: "/run:size=1m"}
   c: {image: db, scale: 2}`)
 	o := Options{Volumes: map[string][]string{"db": {"/own", "/run", "/state"}}}
 	anonymous, long, state := VolumeName("b", "/anonymous"), VolumeName("b", "/long"), VolumeName("b", "/state")
 	renders(t, p, o, "services.b.volumes",
-		`["own:/own/", "`+anonymous+`:/anonymous", {type: volume, target: /long, source: `+long+`}, "`+state+`:/state"]`)
+		`["own:/own/", "`+anonymous+`:/anonymous/", {type: volume, target: /long, source: `+long+`}, "`+state+`:/state"]`)
+	renders(t, p, o, "services.c.volumes", "null")
 	require.ElementsMatch(t, []string{"own", anonymous, long, state}, p.Volumes(o.Volumes))
 	require.Equal(t, "b_8a5edab282632443219e051e4ade2d1d5bbc671c781051bf1437897cbdfea0f1", VolumeName("b", "/"),
 		"robots have data under these names")

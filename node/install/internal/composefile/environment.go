@@ -32,11 +32,15 @@ func (p *Project) resolveEnvironment(service string, t Tool, files map[string][]
 	if delete(s, "env_file"); err != nil || len(present) == 0 {
 		return err
 	}
-	if !t.PodmanCompose && !t.Version.Before(Version{2, 0, 0}) || hasFormat(present) {
+	if hasFormat(present) {
 		s["env_file"] = present
 		return nil
 	}
 	values, err := p.readEnvFiles(present)
+	if !t.PodmanCompose && !t.Version.Before(Version{2, 0, 0}) && !errors.Is(err, errUnset) {
+		s["env_file"] = present
+		return nil
+	}
 	// Old podman-compose passes the files to podman, which keeps quotes and comments in the values.
 	// It also logs its command lines, so the values must stay in a file.
 	viaFile, file := t.PodmanCompose && t.Version.Before(Version{1, 2, 0}), service+"-values.env"

@@ -84,14 +84,24 @@ func Load(path string, env []string) (*Project, error) {
 	}
 	p.Resolved = at(p.model, "x-starling", "format") == 1
 	p.model, err = interpolation.Interpolate(p.model, interpolation.Options{LookupValue: p.lookup, TypeCastMapping: casts()})
-	if unset, ok := errors.AsType[*template.MissingRequiredError](err); ok {
-		return nil, fmt.Errorf("the compose file needs %s: set it under env in robot.yaml", unset.Variable)
+	if unset := unsetVariable(err); unset != nil {
+		return nil, unset
 	}
 	if err != nil {
 		short := strings.NewReplacer("error while interpolating services.", "", "failed to cast to expected type: ", "")
 		return nil, errors.New(short.Replace(err.Error()))
 	}
 	return p, nil
+}
+
+var errUnset = errors.New("set it under env in robot.yaml")
+
+// unsetVariable returns an error that wraps errUnset if err is about a required variable, or nil.
+func unsetVariable(err error) error {
+	if unset, ok := errors.AsType[*template.MissingRequiredError](err); ok {
+		return fmt.Errorf("the compose file needs %s: %w", unset.Variable, errUnset)
+	}
+	return nil
 }
 
 func (p *Project) lookup(name string) (string, bool) {
@@ -106,7 +116,7 @@ func readEnvFile(path string, lookup dotenv.LookupFn) (map[string]string, error)
 	}
 	values, err := dotenv.ParseWithLookup(bytes.NewReader(data), lookup)
 	if err != nil { // its text would quote the file, which may hold secrets, in a health report
-		return nil, fmt.Errorf("%s is not a valid env file", path)
+		return nil, cmp.Or(unsetVariable(err), fmt.Errorf("%s is not a valid env file", path))
 	}
 	return values, nil
 }
@@ -168,6 +178,26 @@ func (p *Project) AlwaysRestarted() []string {
 		}
 		return s["restart"] != "always" && s["restart"] != "unless-stopped"
 	})
+}
+
+// RestartLimits returns how often a service may be restarted, for the services that set a limit.
+func (p *Project) RestartLimits() map[string]int {
+	limits := map[string]int{}
+	for _, name := range p.names() {
+		s := p.service(name)
+		policy := at(s, "deploy", "restart_policy")
+		attempts := at(policy, "max_attempts")
+		if policy == nil {
+			attempts = strings.TrimPrefix(as[string](s["restart"]), "on-failure:")
+		}
+		if n, err := strconv.Atoi(fmt.Sprint(attempts)); err == nil && n > 0 {
+			limits[name] = n
+		}
+		if attempts == "no" || at(policy, "condition") == "none" {
+			limits[name] = 0
+		}
+	}
+	return limits
 }
 
 // Overruled returns the variables whose value on this robot differs from the value that selected

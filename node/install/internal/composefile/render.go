@@ -26,6 +26,7 @@ type Options struct {
 func (p *Project) Render(o Options) (map[string][]byte, error) {
 	out := &Project{dir: p.dir, env: p.env, model: as[object](mapStrings(p.model, strings.Clone))}
 	delete(out.model, "x-starling")
+	out.removeDuplicates()
 	out.nameVolumes(o.Volumes)
 	files := map[string][]byte{}
 	for _, name := range out.names() {
@@ -40,8 +41,11 @@ func (p *Project) Render(o Options) (map[string][]byte, error) {
 			return nil, err
 		}
 		if o.Tool.PodmanCompose {
-			adaptToPodmanCompose(s)
+			adaptToPodmanCompose(s, o.Tool.Version)
 		}
+	}
+	if o.Tool.PodmanCompose {
+		out.nameExternals()
 	}
 	if !o.Tool.PodmanCompose && o.Tool.Version.Before(Version{1, 28, 0}) {
 		out.adaptToVersionedFormat()
@@ -79,6 +83,38 @@ func child(o object, key string) object {
 		o[key] = object{}
 	}
 	return as[object](o[key])
+}
+
+// removeDuplicates keeps the last mount or device of each target, and each port once, as Docker's
+// loader does. Entries with variables could not be compared at build time.
+func (p *Project) removeDuplicates() {
+	for _, name := range p.names() {
+		s := p.service(name)
+		for key, identity := range map[string]func(any) string{
+			"volumes": target, "devices": deviceTarget, "ports": func(v any) string { return fmt.Sprint(v) },
+		} {
+			var unique []any
+			for _, item := range as[[]any](s[key]) {
+				if i := slices.IndexFunc(unique, func(v any) bool { return identity(v) == identity(item) }); i >= 0 {
+					unique[i] = item
+				} else {
+					unique = append(unique, item)
+				}
+			}
+			if unique != nil {
+				s[key] = unique
+			}
+		}
+	}
+}
+
+// deviceTarget returns the name of a device in the container.
+func deviceTarget(device any) string {
+	parts := strings.Split(as[string](device), ":")
+	if len(parts) > 1 && strings.HasPrefix(parts[1], "/") {
+		return parts[1]
+	}
+	return parts[0]
 }
 
 // boundLog limits the log files that engines keep, which by default grow without bound.
@@ -121,46 +157,4 @@ func isAlias(device, name string) bool {
 	}
 	_, notLink := os.Readlink(device)
 	return name != device || notLink == nil
-}
-
-// adaptToPodmanCompose rewrites forms that some versions of podman-compose misread.
-func adaptToPodmanCompose(s object) {
-	for key, separator := range map[string]string{"sysctls": "=", "extra_hosts": ":"} {
-		pairs, ok := s[key].(object)
-		if !ok {
-			continue
-		}
-		list := []any{}
-		for _, name := range sortedKeys(pairs) {
-			values, several := pairs[name].([]any)
-			if !several {
-				values = []any{pairs[name]}
-			}
-			for _, value := range values {
-				list = append(list, fmt.Sprint(name, separator, value))
-			}
-		}
-		s[key] = list
-	}
-	if s["scale"] != nil {
-		child(s, "deploy")["replicas"] = s["scale"]
-	}
-	groups := as[[]any](s["group_add"])
-	for i := range groups {
-		groups[i] = fmt.Sprint(groups[i])
-	}
-}
-
-// adaptToVersionedFormat serves docker-compose before 1.28, which Ubuntu 20.04 has. It pulls only
-// missing images, and the node loads all images before each start.
-func (p *Project) adaptToVersionedFormat() {
-	p.model["version"] = "2.4"
-	if p.Uses("secrets") {
-		p.model["version"] = "3.7"
-	} else {
-		delete(p.model, "secrets")
-	}
-	for _, name := range p.names() {
-		delete(p.service(name), "pull_policy")
-	}
 }

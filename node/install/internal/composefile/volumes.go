@@ -21,6 +21,7 @@ var GeneratedVolume = regexp.MustCompile(`_[0-9a-f]{64}$`)
 // Volumes returns the names of the project's volumes, including those that Render adds.
 func (p *Project) Volumes(ofImage map[string][]string) []string {
 	out := &Project{model: as[object](mapStrings(p.model, strings.Clone))}
+	out.removeDuplicates()
 	out.nameVolumes(ofImage)
 	return sortedKeys(out.model["volumes"])
 }
@@ -36,21 +37,22 @@ func (p *Project) nameVolumes(ofImage map[string][]string) {
 			for _, other := range beforeColons(s["volumes_from"]) {
 				mounted[name] = append(mounted[name], mounted[other]...)
 			}
+			if replicas(s) > 1 {
+				continue
+			}
 			for _, target := range ofImage[as[string](s["image"])] {
 				if target = path.Join("/", target); !slices.Contains(mounted[name], target) {
 					s["volumes"], mounted[name] = append(as[[]any](s["volumes"]), target), append(mounted[name], target)
 				}
 			}
-			if replicas(s) <= 1 {
-				p.nameAnonymous(name)
-			}
+			p.nameAnonymous(name)
 		}
 	}
 }
 
 func (p *Project) nameAnonymous(service string) {
 	declare := func(target string) string {
-		name := VolumeName(service, target)
+		name := VolumeName(service, path.Clean(target))
 		child(child(p.model, "volumes"), name)
 		return name
 	}
@@ -67,14 +69,19 @@ func (p *Project) nameAnonymous(service string) {
 // targets returns the clean paths at which a service mounts something.
 func targets(s object) []string {
 	all := beforeColons(s["tmpfs"])
-	for _, mount := range as[[]any](s["volumes"]) {
-		parts := strings.Split(as[string](mount), ":")
-		all = append(all, parts[min(1, len(parts)-1)]+as[string](at(mount, "target")))
-	}
 	for i := range all {
 		all[i] = path.Clean(all[i])
 	}
+	for _, mount := range as[[]any](s["volumes"]) {
+		all = append(all, target(mount))
+	}
 	return all
+}
+
+// target returns the clean path of a mount in the container.
+func target(mount any) string {
+	parts := strings.Split(as[string](mount), ":")
+	return path.Clean(parts[min(1, len(parts)-1)] + as[string](at(mount, "target")))
 }
 
 // covered reports whether a path of a service is at or below one of its mounts.

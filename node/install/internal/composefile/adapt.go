@@ -1,0 +1,76 @@
+package composefile
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+)
+
+// adaptToPodmanCompose rewrites forms that some versions of podman-compose misread.
+func adaptToPodmanCompose(s object, version Version) {
+	for key, separator := range map[string]string{"sysctls": "=", "extra_hosts": ":"} {
+		pairs, ok := s[key].(object)
+		if !ok {
+			continue
+		}
+		list := []any{}
+		for _, name := range sortedKeys(pairs) {
+			values, several := pairs[name].([]any)
+			if !several {
+				values = []any{pairs[name]}
+			}
+			for _, value := range values {
+				list = append(list, fmt.Sprint(name, separator, value))
+			}
+		}
+		s[key] = list
+	}
+	if s["scale"] != nil {
+		child(s, "deploy")["replicas"] = s["scale"]
+	}
+	groups := as[[]any](s["group_add"])
+	for i := range groups {
+		groups[i] = fmt.Sprint(groups[i])
+	}
+	for _, mount := range as[[]any](s["volumes"]) {
+		if mode, ok := at(mount, "tmpfs", "mode").(int); ok { // podman reads the digits as octal
+			as[object](at(mount, "tmpfs"))["mode"] = strconv.FormatInt(int64(mode), 8)
+		}
+	}
+	// Before 1.5, it passes the words to a shell with broken quotes, and a failing check may pass.
+	if test := as[[]any](at(s, "healthcheck", "test")); len(test) > 1 && test[0] == "CMD" && version.Before(Version{1, 5}) {
+		var words []string
+		for _, word := range test[1:] {
+			words = append(words, human.ShellQuote(fmt.Sprint(word)))
+		}
+		as[object](s["healthcheck"])["test"] = []any{"CMD-SHELL", strings.Join(words, " ")}
+	}
+}
+
+// nameExternals names external volumes and networks. Old podman-compose would put the project's
+// name in front, and create an empty volume.
+func (p *Project) nameExternals() {
+	for _, kind := range []string{"volumes", "networks"} {
+		for key, resource := range as[object](p.model[kind]) {
+			if at(resource, "external") == true && at(resource, "name") == nil {
+				as[object](resource)["name"] = key
+			}
+		}
+	}
+}
+
+// adaptToVersionedFormat serves docker-compose before 1.28, which Ubuntu 20.04 has. It pulls only
+// missing images, and the node loads all images before each start.
+func (p *Project) adaptToVersionedFormat() {
+	p.model["version"] = "2.4"
+	if p.Uses("secrets") {
+		p.model["version"] = "3.7"
+	} else {
+		delete(p.model, "secrets")
+	}
+	for _, name := range p.names() {
+		delete(p.service(name), "pull_policy")
+	}
+}
