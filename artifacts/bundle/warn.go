@@ -88,7 +88,7 @@ func (w *warnings) name(shown, p string) bool {
 	case base == ".git":
 		w.warn(shown, "the history of the source would go to every robot", "build from an export, or leave it out")
 	case base == ".env" || strings.HasPrefix(base, ".env."):
-		w.warn(shown, "looks like settings with secrets, readable by whoever holds a robot", "use the robot's own configuration")
+		w.warn(shown, "looks like settings with secrets, readable by whoever holds a robot", "if it has any, move them to env in robot.yaml")
 	case isLeftover(base):
 		w.left = append(w.left, shown)
 	default:

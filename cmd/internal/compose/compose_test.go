@@ -38,7 +38,7 @@ func TestOtherVariablesAreLeftToRobots(t *testing.T) {
 	require.Contains(t, l.read(".env"), "DOMAIN=7")
 	for _, want := range []string{
 		"MOTORS: is a required variable", "MEMORY, PORT, SECRET, WHOLE: a value",
-		"~/calibration: on a robot, the home folder", "${HOME}/logs: on a robot", "/bags, /etc/robot.env: this file",
+		"~/calibration: on a robot under systemd, the home folder", "${HOME}/logs: on a robot", "/bags, /etc/robot.env: this file",
 		"${MOTORS}, /dev/lidar: this device", `TAG: is set in this shell, which is ignored: the release uses "1"`, "name: robot_db",
 	} {
 		require.Contains(t, findings, want)
@@ -127,6 +127,45 @@ services:
 	l.equal("services.nav.cap_add", `[SYS_NICE, NET_RAW]`)
 }
 
+func TestEnvFilesMayUseARobotsVariables(t *testing.T) {
+	l := newLaptop(t, files{
+		".env":    "TAG=1\nTAG=${TAG}${MORE:-}\nNS=/fleet/${ROBOT:?}\nCAL=./cal/$ROBOT\nLITERAL='$A'\nESCAPED=\"\\$B $$C\"",
+		"nav.env": "PORT=${SERIAL:?}", "cal/r7": "", "sub/.env": "TOPIC=/${SITE:-none}",
+		"sub/compose.yaml": `services: {cam: {image: "nav:1", command: $TOPIC}}`,
+		"compose.yaml": `include: [sub/compose.yaml]
+services: {nav: {image: "nav:$TAG", env_file: nav.env, command: $NS $LITERAL $ESCAPED}}`,
+	})
+	findings := l.stage()
+	require.Contains(t, findings, "\nROBOT, SERIAL: a value for this variable;")
+	require.Contains(t, findings, "sub/.env: is resolved at build time, so it ignores a robot's SITE")
+	require.NotContains(t, findings, "otherwise empty")
+	l.write(files{"compose.yaml": `services: {nav: {image: "nav:1", volumes: ["${CAL}:/cal"]}}`})
+	l.refuses("needs a value for ROBOT")
+}
+
+func TestEntriesThatDifferOnRobotsAreKept(t *testing.T) {
+	const lists = `devices: ["${LIDAR:-/dev/null}", "${BASE:-/dev/null}"], ports: ["${A:-80}:80", "${B:-80}:80"],
+  volumes: ["/1:${A:-/t}", "/2:${B:-/t}"], pull_policy: never`
+	l := newLaptop(t, files{"compose.yaml": `services: {nav: {image: "nav:1", ulimits: {rtprio: "${RT:-99}"}, ` + lists + "}}"})
+	l.stage()
+	l.equal("services.nav", fmt.Sprintf(`{image: %q, ulimits: {rtprio: {soft: "${RT:-99}", hard: "${RT:-99}"}}, %s}`,
+		l.value("services.nav.image"), lists))
+}
+
+func TestLinksOutOfTheProjectAreListed(t *testing.T) {
+	l := newLaptop(t, files{
+		"ws/own": "", "../keys/a": "1", "../keys/b": "22", "../shared/maps/hall": "4444",
+		"compose.yaml": `services: {nav: {image: "nav:1", volumes: ["./ws:/ws:ro", "./far/maps:/m:ro", "../shared:/s:ro"]}}`,
+	})
+	for link, target := range map[string]string{"ws/keys": "../../keys", "ws/inside": "own", "far": "../shared"} {
+		require.NoError(t, os.Symlink(target, filepath.Join(l.root, "robot", link)))
+	}
+	findings := l.stage()
+	require.Regexp(t, `ws/keys: is a link to \S*/keys, outside the project's folder: .*\(3 B\)`, findings)
+	require.Regexp(t, `far/maps: is a link to \S*/shared/maps, .*\(4 B\)`, findings)
+	require.Equal(t, 2, strings.Count(findings, "is a link"))
+}
+
 func TestProfiles(t *testing.T) {
 	l := newLaptop(t, files{"compose.yaml": `services:
   nav: {image: "nav:1", depends_on: {viewer: {condition: service_started, required: false}}}
@@ -144,7 +183,9 @@ func TestProfiles(t *testing.T) {
 }
 
 func TestRefusedProjects(t *testing.T) {
-	l := newLaptop(t, files{"huge": ""})
+	l := newLaptop(t, files{
+		"huge": "", "bad.env": "A B=1", "open.env": "A=${B", "doubling.env": "A=x\n" + strings.Repeat("A=$A$A\n", 40),
+	})
 	require.NoError(t, os.Truncate(filepath.Join(l.root, "robot/huge"), maxReleaseBytes+1))
 	nav := func(keys string) string { return `services: {nav: {image: "nav:1", ` + keys + "}}\n" }
 	many, bomb := "services:\n", "x-0: &a0 [x]\n"
@@ -169,6 +210,13 @@ func TestRefusedProjects(t *testing.T) {
 		{nav("volumes: [{type: volume, source: '${STARLING_DATA}/m', target: /m}]"), "use type bind"},
 		{nav("volumes: [{type: bind, source: ./none, target: /m}]"), "none does not exist"},
 		{nav("env_file: none.env"), "none.env does not exist"},
+		{nav("env_file: ."), "is a directory"},
+		{nav("env_file: huge"), "too large"},
+		{nav("env_file: bad.env"), "bad.env: line 1: key cannot contain a space"},
+		{nav("env_file: open.env"), "the value of A has an invalid variable"},
+		{nav("env_file: doubling.env"), "exceeds the limit of 4 MiB"},
+		{nav("restart: allways"), `restart "allways": want no, always`},
+		{nav("volume: []"), "services.nav.volume is not a known key"},
 		{nav("profiles: [desk]"), "set COMPOSE_PROFILES"},
 		{nav("stop_grace_period: 2h"), "the limit is 1h"},
 		{nav("extends: {service: a, file: [x]}"), "wrong kind"},

@@ -24,6 +24,10 @@ type copier struct {
 	dirInfo fs.FileInfo
 	entries map[string]entry // by path in the release
 	bytes   int64
+
+	project, realProject string        // the project's folder, as given and without links
+	expected             []string      // the folders that the current mount may use without a warning
+	links                []outsideLink // of the current mount
 }
 
 type entry struct {
@@ -31,13 +35,52 @@ type entry struct {
 	mode   fs.FileMode
 }
 
-func newCopier(dir string) (*copier, error) {
-	info, err := os.Stat(dir)
-	return &copier{dir: dir, dirInfo: info, entries: map[string]entry{}}, err
+// An outsideLink is a symbolic link that leaves both the project and the mounted tree.
+type outsideLink struct {
+	name, target string
+	size         int64
 }
 
-// plan lists the tree at source under name, and returns its size.
-func (c *copier) plan(ctx context.Context, source, name string, parents []fs.FileInfo) (size int64, err error) {
+func newCopier(dir, project string) (*copier, error) {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return nil, err
+	}
+	real, err := filepath.EvalSymlinks(project)
+	return &copier{dir: dir, dirInfo: info, project: project, realProject: real, entries: map[string]entry{}}, err
+}
+
+// add lists the tree at source under name. It returns its size, and the links that bring in files
+// that the project does not name.
+func (c *copier) add(ctx context.Context, source, name string) (int64, []outsideLink, error) {
+	rel, err := filepath.Rel(c.project, source)
+	if err != nil {
+		return 0, nil, err
+	}
+	c.links, c.expected = nil, []string{c.realProject, filepath.Join(c.realProject, rel)}
+	size, err := c.plan(ctx, source, name, nil)
+	return size, c.links, err
+}
+
+// plan is list, and records source if it leads to an unexpected place.
+func (c *copier) plan(ctx context.Context, source, name string, parents []fs.FileInfo) (int64, error) {
+	real, unresolved := filepath.EvalSymlinks(source)
+	if unresolved != nil || slices.ContainsFunc(c.expected, func(dir string) bool { return isWithin(real, dir) }) {
+		return c.list(ctx, source, name, parents)
+	}
+	c.expected = append(c.expected, real)
+	size, err := c.list(ctx, source, name, parents)
+	c.expected, c.links = c.expected[:len(c.expected)-1], append(c.links, outsideLink{name, real, size})
+	return size, err
+}
+
+func isWithin(path, dir string) bool {
+	rel, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(rel)
+}
+
+// list records the entries of the tree at source, and returns its size.
+func (c *copier) list(ctx context.Context, source, name string, parents []fs.FileInfo) (size int64, err error) {
 	info, err := os.Stat(source)
 	if err != nil || slices.ContainsFunc(parents, func(p fs.FileInfo) bool { return os.SameFile(p, info) }) {
 		info, err = os.Lstat(source) // a dangling or circular link stays a link
@@ -72,7 +115,7 @@ func (c *copier) plan(ctx context.Context, source, name string, parents []fs.Fil
 	return size, err
 }
 
-// copy copies what plan has listed.
+// copy copies what add has listed.
 func (c *copier) copy(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(c.entries)) {
 		if err := errors.Join(ctx.Err(), c.entries[name].copyTo(filepath.Join(c.dir, name))); err != nil {

@@ -31,6 +31,8 @@ func findEngine(ctx context.Context, images []string, r *report) (engine, error)
 		}
 	}
 	switch {
+	case ctx.Err() != nil:
+		return "", ctx.Err()
 	case len(found)+len(errs) == 0:
 		return "", fmt.Errorf("%w: neither podman nor docker is installed", ErrNoImages)
 	case len(found) == 0:

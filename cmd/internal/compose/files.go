@@ -97,8 +97,13 @@ func (set *fileSet) envFile(f object) any {
 	path := as[string](f["path"])
 	optional, local := f["required"] == false, !strings.HasPrefix(path, onRobot)
 	f["path"] = set.add(localFile{path: path, optional: optional})
-	if _, err := os.Stat(path); optional && local && errors.Is(err, fs.ErrNotExist) {
+	_, unusable := os.Stat(path)
+	if optional && local && errors.Is(unusable, fs.ErrNotExist) {
 		return nil
+	}
+	if local && unusable == nil && f["format"] == nil { // copyTo reports a missing file
+		values, err := readEnvFile(path, maxDocumentBytes, set.vars.values)
+		set.vars.envFiles, set.err = append(set.vars.envFiles, values), errors.Join(set.err, err)
 	}
 	if f["format"] == nil && (local || !optional) {
 		return f["path"]
@@ -155,7 +160,7 @@ const keepData = "to keep data, mount a named volume or a folder in ${STARLING_D
 
 // copyTo copies the files into the release's directory.
 func (set *fileSet) copyTo(ctx context.Context, dir string) error {
-	c, err := newCopier(dir)
+	c, err := newCopier(dir, set.root)
 	if err != nil {
 		return err
 	}
@@ -172,8 +177,9 @@ func (set *fileSet) copyTo(ctx context.Context, dir string) error {
 			err = fmt.Errorf("%s does not exist: create it, or give the absolute path of a file on the robot", f.path)
 		default:
 			var size int64
-			size, err = c.plan(ctx, source, name, nil)
-			set.describe(f, size)
+			var links []outsideLink
+			size, links, err = c.add(ctx, source, name)
+			set.describe(f, size, links)
 		}
 		set.err = errors.Join(set.err, err)
 	}
@@ -186,7 +192,19 @@ func (set *fileSet) copyTo(ctx context.Context, dir string) error {
 	return c.copy(ctx)
 }
 
-func (set *fileSet) describe(f localFile, size int64) {
+func (set *fileSet) describe(f localFile, size int64, links []outsideLink) {
+	if len(links) > 0 {
+		var linked int64
+		for _, link := range links {
+			linked += link.size
+		}
+		what := "is a link to " + links[0].target + ", outside the project's folder"
+		if len(links) > 1 {
+			what += fmt.Sprintf(", like %d more in %s", len(links)-1, f.path)
+		}
+		set.report.warn(links[0].name, what+": the linked files go into the release ("+human.FormatBytes(linked)+")",
+			"to use the robot's own files, remove the link and mount their absolute path")
+	}
 	if !filepath.IsLocal(f.path) {
 		set.report.warn(f.path, "is outside the project's folder and goes into the release ("+human.FormatBytes(size)+")",
 			"to use the robot's own copy, give its absolute path")

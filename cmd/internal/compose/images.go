@@ -46,7 +46,7 @@ func (p *project) images() (uses []imageUse, err error) {
 			use.mounted, use.setTag, o[key] = mounted, func(tag string) { o[key] = tag }, use.name
 			uses = append(uses, use)
 		}
-		if s["image"] == nil && s["build"] != nil {
+		if p.vars.fix(as[string](s["image"])) == "" && s["build"] != nil {
 			s["image"] = p.name + "-" + name // as docker compose build names it
 		}
 		add(s, "image", false)

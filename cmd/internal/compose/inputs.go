@@ -29,6 +29,7 @@ type inputs struct {
 	report *report
 	dirs   []string // of the files so far, starting with the project's
 	count  int
+	known  map[string]string // the values of variables
 }
 
 // topLevel returns the files that "docker compose up" merges if path has a default name, and
@@ -109,6 +110,9 @@ func (in *inputs) check(path string) error {
 }
 
 func (in *inputs) checkFile(path string) error {
+	if name := filepath.Base(path); strings.HasPrefix(name, ".env") || strings.HasSuffix(name, ".env") {
+		return in.checkEnvFile(path)
+	}
 	data, err := bounded.ReadFile(path, "a compose file", maxFileBytes)
 	for d := yaml.NewDecoder(bytes.NewReader(data)); err == nil; {
 		var doc yaml.Node
@@ -116,6 +120,16 @@ func (in *inputs) checkFile(path string) error {
 			break // the end, or a syntax error that the loader reports
 		}
 		err = in.checkNode(filepath.Base(path), &doc, 0)
+	}
+	return err
+}
+
+// checkEnvFile checks the variables of an included project, which compose-go resolves completely.
+func (in *inputs) checkEnvFile(path string) error {
+	values, err := readEnvFile(path, maxFileBytes, in.known)
+	if names := openNames(values); len(names) > 0 {
+		in.report.warn(strings.TrimPrefix(path, in.dirs[0]+"/"), "is resolved at build time, so it ignores a robot's "+
+			strings.Join(names, ", "), "move these lines to the top-level .env")
 	}
 	return err
 }

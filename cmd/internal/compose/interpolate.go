@@ -18,7 +18,7 @@ const (
 	// joins it to this machine's directory nor expands ~.
 	onRobot = "/\x01"
 	// written is the key under which a mount, port or device keeps its short syntax. The loader
-	// merges them by their long syntax, which can only be derived from a preview.
+	// merges them by their long syntax.
 	written = "x-written"
 	// afterSource is like written for a mount of a local file, and omits the source.
 	afterSource = "x-after-source"
@@ -72,6 +72,7 @@ func (in *interpolator) casts() map[tree.Path]interpolation.Cast {
 	add(in.port, service, "ports.[]")
 	add(in.device, service, "devices.[]")
 	add(in.environment, service, "environment.[]")
+	add(ulimit, service, "ulimits.*")
 	return all
 }
 
@@ -86,6 +87,18 @@ func (in *interpolator) boolean(text string) (any, error) {
 		return false, nil
 	}
 	return nil, cmp.Or(err, fmt.Errorf("want true or false, not %q", text))
+}
+
+// ulimit uses the long syntax, in which the loader accepts text.
+func ulimit(text string) (any, error) { return object{"soft": text, "hard": text}, nil }
+
+// mergeKey returns the value by which the loader removes duplicates. Variables that are equal here
+// may differ on a robot, so they are compared as written, and robots remove duplicates again.
+func mergeKey(text, preview string) string {
+	if strings.Contains(text, mark) {
+		return text
+	}
+	return preview
 }
 
 // input resolves the path of a file that the loader is about to read.
@@ -147,8 +160,9 @@ func (in *interpolator) mount(text string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := object{"type": m.Type, "target": m.Target, "read_only": m.ReadOnly}
 	source, rest := cutColon(text)
+	target, _ := cutColon(rest)
+	out := object{"type": m.Type, "target": mergeKey(cmp.Or(target, source), m.Target), "read_only": m.ReadOnly}
 	if !strings.HasPrefix(m.Source, ".") {
 		out["source"], out[written] = onRobot+source, text
 		return out, nil
@@ -174,10 +188,9 @@ func cutColon(text string) (before, after string) {
 }
 
 func (in *interpolator) port(text string) (any, error) {
-	preview := in.vars.preview(text)
-	ports, err := types.ParsePortConfig(preview)
-	if err != nil || len(ports) != 1 { // validate reports it, unless a robot's variable is the cause
-		return object{"target": preview, written: text}, nil
+	ports, err := types.ParsePortConfig(text)
+	if err != nil || len(ports) != 1 { // a variable, a range, or an error that validate reports
+		return object{"target": text, written: text}, nil
 	}
 	p := ports[0]
 	return object{"target": int(p.Target), "published": p.Published, "protocol": p.Protocol,
@@ -185,7 +198,7 @@ func (in *interpolator) port(text string) (any, error) {
 }
 
 func (in *interpolator) device(text string) (any, error) {
-	source, rest := cutColon(in.vars.preview(text))
+	source, rest := cutColon(text)
 	target, _ := cutColon(rest)
 	return object{"source": source, "target": cmp.Or(target, source, text), written: text}, nil
 }

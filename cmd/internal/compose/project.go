@@ -62,7 +62,7 @@ func load(ctx context.Context, src Source, r *report) (*project, error) {
 	if p.vars, err = readVariables(p.dir, src.Env); err != nil {
 		return nil, err
 	}
-	in := &inputs{report: r, dirs: []string{p.dir}}
+	in := &inputs{report: r, dirs: []string{p.dir}, known: p.vars.values}
 	files := in.topLevel(path, p.vars)
 	for _, file := range files {
 		if err := in.check(file); err != nil {
@@ -108,6 +108,7 @@ func guard(call func() error) (err error) {
 }
 
 var loaderNoise = strings.NewReplacer(mark, "$", onRobot, "", "error while interpolating ", "",
+	" false schema", " is not a known key", "construct errors: line 1: ", "",
 	"failed to cast to expected type: ", "", "decoding failed due to the following error(s):\n\n", "")
 
 // selectServices removes the services of inactive profiles, and what only they use.

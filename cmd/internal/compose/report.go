@@ -40,7 +40,7 @@ func (r *report) needPath(path string) {
 	switch {
 	case path == "" || strings.HasPrefix(path, mark+"{STARLING_"):
 	case strings.HasPrefix(path, "~") || strings.HasPrefix(path, mark+"{HOME}"):
-		r.warn(path, "on a robot, the home folder is the component's data folder, which starts empty",
+		r.warn(path, "on a robot under systemd, the home folder is the component's data folder, which starts empty",
 			"for a user's files, give the absolute path, or set HOME under env in robot.yaml")
 	default:
 		r.need(path, "this file or folder", "if the source of a mount is missing, compose creates an empty folder")
@@ -64,6 +64,11 @@ func (p *project) reportVariables() {
 		return text
 	}
 	mapStrings(p.model, scan)
+	for _, values := range p.vars.envFiles {
+		for _, value := range values {
+			scan(value)
+		}
+	}
 	for _, name := range p.inherited() {
 		scan(reference{name: name}.String())
 	}
@@ -127,9 +132,11 @@ func (p *project) reportResources() {
 		if s["gpus"] != nil || as[object](as[object](as[object](s["deploy"])["resources"])["reservations"])["devices"] != nil {
 			p.report.need("GPU", "an engine that can pass it to containers", "install the vendor's container toolkit")
 		}
-		if s["ipc"] != nil {
-			p.report.need("ipc", "Docker's compose tool, because podman-compose ignores this key",
-				"install docker-compose, which also works with podman.socket")
+		p.reportTool(s)
+	}
+	for _, volume := range objects(p.model["volumes"]) {
+		if device := p.vars.preview(as[string](as[object](volume["driver_opts"])["device"])); strings.HasPrefix(device, "/") {
+			p.report.need(device, "this file or folder", "a volume is bound to it")
 		}
 	}
 	for _, kind := range []string{"networks", "volumes", "configs", "secrets"} {
@@ -144,6 +151,29 @@ func (p *project) reportResources() {
 				p.report.note(key, "this volume belongs to the component and starts empty",
 					"to reuse one from an earlier docker compose up, give its name, such as name: "+p.name+"_"+key)
 			}
+		}
+	}
+}
+
+// reportTool lists the common keys that podman-compose ignores. Robots have the complete tables.
+func (p *project) reportTool(s object) {
+	const (
+		dockersTool = "Docker's compose tool, because podman-compose ignores this key"
+		advice      = "install docker-compose, which also works with podman.socket"
+	)
+	for _, key := range []string{"gpus", "ipc"} {
+		if s[key] != nil {
+			p.report.need(key, dockersTool, advice)
+		}
+	}
+	for _, dependency := range objects(s["depends_on"]) {
+		if dependency["condition"] == "service_completed_successfully" {
+			p.report.need("service_completed_successfully", dockersTool, advice)
+		}
+	}
+	for _, key := range []string{"group_add", "network_mode", "pid"} {
+		if s[key] != nil {
+			p.report.need(key, "Docker's compose tool, or a newer podman-compose than Debian 12 has", advice)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package compose
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 
 // maxGrace bounds stop_grace_period, which is how long a bad release can delay its rollback.
 const maxGrace = time.Hour
+
+var restartPolicy = regexp.MustCompile(`^(|no|always|unless-stopped|on-failure(:\d+)?)$`)
 
 // validate loads the project as a robot without variables of its own would, with all of Docker's
 // checks. Values that only a robot knows cannot be checked.
@@ -33,6 +36,11 @@ func (p *project) validate(ctx context.Context) (checked *types.Project, err err
 	})
 	if err != nil {
 		return nil, err
+	}
+	for _, name := range checked.ServiceNames() {
+		if restart := checked.Services[name].Restart; !restartPolicy.MatchString(restart) { // no engine sees it
+			return nil, fmt.Errorf("service %s: restart %q: want no, always, on-failure or unless-stopped", name, restart)
+		}
 	}
 	if grace := longestGrace(checked); grace > maxGrace {
 		return nil, fmt.Errorf("stop_grace_period %s is too long: the limit is 1h", grace)

@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -13,10 +12,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/template"
-
-	"github.com/starling-swarm/starling/artifacts/bounded"
 )
 
 // mark replaces the $ of compose's variable syntax in all strings of a loaded project. A $ in such
@@ -96,6 +92,8 @@ var starlingVariable = regexp.MustCompile(`\$(\{?STARLING_[A-Z]+\b)`)
 type variables struct {
 	values map[string]string // marked; a robot variable's value is a reference to itself
 	fixed  map[string]string // the variables that were resolved for all robots, with their values
+	// envFiles holds the marked values of the env files that robots evaluate.
+	envFiles []map[string]string
 }
 
 func readVariables(dir string, releaseEnv map[string]string) (*variables, error) {
@@ -108,22 +106,18 @@ func readVariables(dir string, releaseEnv map[string]string) (*variables, error)
 	for name, value := range releaseEnv {
 		values[name] = rewrite(starlingVariable.ReplaceAllString(value, mark+"$1"), reference.String)
 	}
-	data, err := bounded.ReadFile(filepath.Join(dir, ".env"), "a .env file", maxFileBytes)
+	written, err := readEnvFile(filepath.Join(dir, ".env"), maxFileBytes, values)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EISDIR) { // a venv
 		return nil, err
 	}
-	if bytes.Contains(data, []byte(mark)) {
-		return nil, errors.New(".env is not UTF-8 text: save it as UTF-8")
-	}
-	all, err := dotenv.ParseWithLookup(bytes.NewReader(data), func(name string) (string, bool) {
-		value, ok := values[name]
-		return value, ok
-	})
-	if err != nil {
-		return nil, fmt.Errorf(".env: %w", err)
+	v := &variables{values: values, fixed: map[string]string{}, envFiles: []map[string]string{written}}
+	all := map[string]string{}
+	for name, value := range written {
+		all[name] = v.preview(value)
 	}
 	maps.Copy(all, values)
-	return &variables{values: all, fixed: map[string]string{}}, nil
+	v.values = all
+	return v, nil
 }
 
 // preview substitutes known values and defaults. References to other variables remain.
