@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -32,6 +33,7 @@ type buildOptions struct {
 	staged                                                   stagedProjects       // see stageComposed
 	agents                                                   []bundle.VariantSpec // of a release of Starling itself: see stageAgents
 	built                                                    *manifest.Release    // the release in out, if ship was given a .star file
+	robots                                                   []member.Member      // that the images must run on; only ship knows them
 	counter, floor                                           uint64
 	plain, follow                                            bool
 	carry                                                    func(*bundle.Spec) (done func(), err error) // adds what the build leaves out; nil is nothing
@@ -126,6 +128,12 @@ func (c *cli) build(ctx context.Context, args []string, o *buildOptions) (*manif
 	}
 	if len(found.faults) > 0 {
 		return nil, nil, &bundle.FaultsError{Faults: found.faults}
+	}
+	for _, v := range spec.Variants {
+		project := o.staged.in(v.Path)
+		if err := checkProcessor(&v, cmp.Or(project.source, v.Path), cmp.Or(project.Platform, found.platforms[v.Name]), o.robots); err != nil {
+			return nil, nil, err
+		}
 	}
 	warnings, err := o.gather(ctx, spec)
 	if err != nil {

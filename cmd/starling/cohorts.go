@@ -143,7 +143,7 @@ func parseCanaries(text string) (canaries, error) {
 // parseSelector parses "r03,r11" or "site=yard,model=mk1". A number is a robot's name.
 func parseSelector(text string) (c canaries, err error) {
 	if isShare(text) && strings.ContainsAny(text, "%％") {
-		return c, fmt.Errorf("%q: want a label such as site=north, or robots by name: r03,r11", text)
+		return c, &human.Error{Text: text, Why: "is a share", Write: "a label such as site=north, or robots by name: r03,r11"}
 	}
 	if strings.Contains(text, "=") {
 		c.labels, err = human.Labels(text)

@@ -53,25 +53,6 @@ func (all stagedProjects) warnings(variants []bundle.VariantSpec) (lines []strin
 	return lines
 }
 
-// checkProcessors refuses a variant whose images do not run on a robot that would get it.
-func (all stagedProjects) checkProcessors(variants []bundle.VariantSpec, robots []member.Member) error {
-	for _, v := range variants {
-		p := all.in(v.Path)
-		for _, robot := range robots {
-			has := robot.Labels[member.PlatformLabel]
-			// The label describes the node's build, which may be 32-bit on a 64-bit system.
-			if p.Platform == "" || has == "" || !within(v.Robots(), robot.Labels) ||
-				compose.Runs(has, p.Platform) || compose.Runs(p.Platform, has) {
-				continue
-			}
-			return problem(api.Failed, "pull or build the images with --platform "+has+
-				"; for a mixed fleet, use one --variant NAME=PATH,platform=OS/ARCH for each platform",
-				"the images of %s are for %s, but %s is %s", p.source, p.Platform, robot.ID, has)
-		}
-	}
-	return nil
-}
-
 // stageComposed replaces each compose file among the variants by a directory with the resolved
 // project and its images, until done is called.
 func (o *buildOptions) stageComposed(ctx context.Context, args []string) (done func(), err error) {

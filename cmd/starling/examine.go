@@ -24,12 +24,14 @@ type examined struct {
 	newer  []string         // images that older robots cannot read
 	names  int              // that the images hold
 	bytes  int64            // of their files
+
+	platforms map[string]string // of container images, by variant
 }
 
 // examine looks at all images of a spec. A run that is not told is looked for in them, and added
 // to the spec. What robots must have of their own is looked up if all is to be known.
 func examine(ctx context.Context, s *bundle.Spec, all bool) (*examined, error) {
-	out := &examined{}
+	out := &examined{platforms: map[string]string{}}
 	seen := map[string]*bundle.Found{}
 	trees := s.Examined
 	if trees == nil {
@@ -73,6 +75,7 @@ func examine(ctx context.Context, s *bundle.Spec, all bool) (*examined, error) {
 		}
 		out.odd = append(out.odd, unheeded...)
 		if contained {
+			out.platforms[v.Name] = found.Platform
 			if here := runtime.GOOS + "/" + runtime.GOARCH; found.Platform != "" && found.Platform != here && v.Match[member.PlatformLabel] == "" {
 				out.system = append(out.system, bundle.Warning{Name: v.Path, What: "is for " + found.Platform + ", and other robots cannot start it",
 					Advice: "if there are others, give each kind its own: --variant NAME=PATH,platform=" + found.Platform})

@@ -89,9 +89,7 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 	if err := cmp.Or(k.readBy(v.status), metricsReadBy(k.metrics != "", v.status)); err != nil {
 		return err
 	}
-	if err := o.staged.checkProcessors(spec.Variants, v.roster.Robots()); err != nil {
-		return err
-	}
+	o.robots = v.roster.Robots()
 	before, now, err := c.awaitTurn(ctx, v, o, k.replace)
 	if err != nil {
 		return err
