@@ -63,6 +63,7 @@ services:
       - ../shared:/shared:ro
       - ${PWD}/a$$b:/dollar
       - ${BOTH:-./new:/new}
+      - ${DATA:-./data}:/data
       - {type: bind, source: "${CONF:-conf}", target: /conf, read_only: true}
 `})
 	l.Env, l.Also = map[string]string{"SITE": "hall"}, []string{"./probe", "no/such"}
@@ -71,7 +72,8 @@ services:
 	}
 	findings := l.stage()
 	l.equal("services.nav.volumes", `["SLOT/my maps/hall.yaml:/${SITE}.yaml:ro,z", "SLOT/starling-outside/1/shared:/shared:ro",
-"SLOT/a$$b:/dollar", "SLOT/new:/new", {type: bind, source: "SLOT/conf", target: /conf, read_only: true}]`)
+"SLOT/a$$b:/dollar", "SLOT/new:/new", "${DATA:-./data}:/data",
+{type: bind, source: "SLOT/conf", target: /conf, read_only: true}]`)
 	l.equal("services.nav.env_file", `["SLOT/hall.env"]`)
 	l.equal("services.nav.security_opt", `["seccomp=SLOT/sec.json", "apparmor:unconfined"]`)
 	l.equal("secrets", `{key: {file: "SLOT/key"}}`)
@@ -79,10 +81,11 @@ services:
 		require.NotEmpty(t, l.read(name))
 	}
 	require.DirExists(t, filepath.Join(l.release, "new"))
+	require.NotContains(t, findings, "DATA=")
 	require.NoFileExists(t, filepath.Join(l.release, "token"))
 	require.NoFileExists(t, filepath.Join(l.release, "my maps/yard.yaml"))
 	require.Regexp(t, `\.\./shared: is outside .*\(2(\.0)? KiB\)`, findings)
-	for _, want := range []string{"new: does not exist", "a$b: is mounted writable", "secret key: goes into the release", "SITE=hall"} {
+	for _, want := range []string{"new: does not exist", "a$b: is mounted writable", "secret key: goes into the release", "MAPS=./my maps, SITE=hall: selects"} {
 		require.Contains(t, findings, want)
 	}
 }

@@ -76,6 +76,11 @@ func (set *fileSet) mount(m object) any {
 			path: source, writable: m["read_only"] != true,
 			create: m[afterSource] != nil || m["bind"] != nil && create != false,
 		})
+		if text := as[string](m[writtenSource]); set.selectsNothing(text, source) {
+			m["source"] = text
+		} else {
+			set.vars.fix(text) // records the variables
+		}
 	} else if source != "" {
 		m["source"] = strings.TrimPrefix(source, onRobot)
 		if m["type"] == "volume" && m[written] == nil && strings.Contains(set.vars.preview(as[string](m["source"])), "/") {
@@ -90,6 +95,15 @@ func (set *fileSet) mount(m object) any {
 		return fmt.Sprintf("%s:%s", m["source"], m[afterSource])
 	}
 	return m
+}
+
+// selectsNothing reports whether the variables in a mount's source can be left to robots, because
+// path is a folder of the project that does not exist, as is common for ${DATA:-./data}.
+func (set *fileSet) selectsNothing(source, path string) bool {
+	preview := set.vars.preview(source)
+	_, err := os.Lstat(path)
+	return preview != source && errors.Is(err, fs.ErrNotExist) && filepath.IsLocal(preview) &&
+		path == filepath.Join(set.root, preview) // otherwise it is relative to an included file
 }
 
 // envFile returns nil for an optional local file that does not exist.

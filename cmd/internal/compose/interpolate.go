@@ -20,8 +20,8 @@ const (
 	// written is the key under which a mount, port or device keeps its short syntax. The loader
 	// merges them by their long syntax.
 	written = "x-written"
-	// afterSource is like written for a mount of a local file, and omits the source.
-	afterSource = "x-after-source"
+	// writtenSource and afterSource are the two parts of written for a mount of a local file.
+	writtenSource, afterSource = "x-source", "x-after-source"
 	// maxReferences bounds the variables in one value; compose-go's time for them is quadratic.
 	maxReferences = 1000
 )
@@ -170,7 +170,7 @@ func (in *interpolator) mount(text string) (any, error) {
 	if strings.Contains(in.vars.preview(source), ":") { // one variable holds source and target
 		source, rest = cutColon(in.vars.fix(text))
 	}
-	out["source"], out[afterSource] = fromProject(in.vars.fix(source), in.dir), rest
+	out["source"], out[writtenSource], out[afterSource] = fromProject(in.vars.preview(source), in.dir), source, rest
 	return out, nil
 }
 

@@ -88,6 +88,11 @@ c: {environment: {}, logging: {driver: json-file, options: {max-size: 1m}}, scal
 	require.Equal(t, []string{"a", "b"}, p.Started())
 }
 
+func TestRelativeMountsAreInTheRelease(t *testing.T) {
+	p := load(t, `services: {a: {volumes: ["${DATA:-./data}:/d:ro", {type: bind, source: "${L:-./logs}", target: /l}]}}`)
+	renders(t, p, Options{}, "services.a.volumes", `["`+p.dir+`/data:/d:ro", {type: bind, source: `+p.dir+`/logs, target: /l}]`)
+}
+
 func TestRestartLimits(t *testing.T) {
 	p := load(t, `services:
   a: {restart: "no"}

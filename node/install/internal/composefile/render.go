@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,6 +38,7 @@ func (p *Project) Render(o Options) (map[string][]byte, error) {
 		delete(as[object](s["deploy"]), "restart_policy")
 		boundLog(s, o.LogBytes)
 		nameDevices(s)
+		p.anchorMounts(s)
 		if err := out.resolveEnvironment(name, o.Tool, files); err != nil {
 			return nil, err
 		}
@@ -115,6 +117,19 @@ func deviceTarget(device any) string {
 		return parts[1]
 	}
 	return parts[0]
+}
+
+// anchorMounts makes the relative sources that variables have produced absolute. podman-compose
+// would look for them beside the rendered file instead of in the release.
+func (p *Project) anchorMounts(s object) {
+	mounts := as[[]any](s["volumes"])
+	for i, mount := range mounts {
+		if source, rest, ok := strings.Cut(as[string](mount), ":"); ok && strings.HasPrefix(source, ".") {
+			mounts[i] = filepath.Join(p.dir, source) + ":" + rest
+		} else if source := as[string](at(mount, "source")); at(mount, "type") == "bind" && strings.HasPrefix(source, ".") {
+			as[object](mount)["source"] = filepath.Join(p.dir, source)
+		}
+	}
 }
 
 // boundLog limits the log files that engines keep, which by default grow without bound.
