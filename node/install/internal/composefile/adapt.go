@@ -9,7 +9,7 @@ import (
 )
 
 // adaptToPodmanCompose rewrites forms that some versions of podman-compose misread.
-func adaptToPodmanCompose(s object, version Version) {
+func adaptToPodmanCompose(s object) {
 	for key, separator := range map[string]string{"sysctls": "=", "extra_hosts": ":"} {
 		pairs, ok := s[key].(object)
 		if !ok {
@@ -39,12 +39,24 @@ func adaptToPodmanCompose(s object, version Version) {
 			as[object](at(mount, "tmpfs"))["mode"] = strconv.FormatInt(int64(mode), 8)
 		}
 	}
-	// Before 1.5, it passes the words to a shell with broken quotes, and a failing check may pass.
-	if test := as[[]any](at(s, "healthcheck", "test")); len(test) > 1 && test[0] == "CMD" && version.Before(Version{1, 5}) {
-		var words []string
-		for _, word := range test[1:] {
-			words = append(words, human.ShellQuote(fmt.Sprint(word)))
-		}
+}
+
+// quoteHealthcheck turns a CMD health check into a shell command where its words would be split
+// again, which can make a failing check pass. podman-compose before 1.5 passes them to a shell with
+// broken quotes, and podman's Docker API joins them with spaces. Other checks stay as they are,
+// because the image may have no shell.
+func quoteHealthcheck(s object, t Tool) {
+	test := as[[]any](at(s, "healthcheck", "test"))
+	if len(test) < 2 || test[0] != "CMD" {
+		return
+	}
+	var words []string
+	hasSpaces := false
+	for _, word := range test[1:] {
+		text := fmt.Sprint(word)
+		words, hasSpaces = append(words, human.ShellQuote(text)), hasSpaces || len(strings.Fields(text)) != 1
+	}
+	if t.PodmanCompose && t.Version.Before(Version{1, 5}) || t.Podman && !t.PodmanCompose && hasSpaces {
 		as[object](s["healthcheck"])["test"] = []any{"CMD-SHELL", strings.Join(words, " ")}
 	}
 }

@@ -112,14 +112,19 @@ func TestTheLastEntryForATargetApplies(t *testing.T) {
 	renders(t, p, Options{}, "services.a.devices", `["/dev/d:/dev/m7", "/dev/b:/dev/b:r", "/dev/c:/dev/c:r"]`)
 }
 
-func TestFormsThatPodmanComposeMisreads(t *testing.T) {
+func TestFormsThatPodmanMisreads(t *testing.T) {
 	p := load(t, `volumes: {maps: {external: true}}
 services: {a: {healthcheck: {test: [CMD, sh, -c, exit 1]}, volumes: [{type: tmpfs, target: /t, tmpfs: {mode: 01777}}]}}`)
 	old := Options{Tool: debianPodman}
 	renders(t, p, old, "services.a.healthcheck.test", `[CMD-SHELL, "sh -c 'exit 1'"]`)
 	renders(t, p, old, "services.a.volumes", `[{type: tmpfs, target: /t, tmpfs: {mode: "1777"}}]`)
 	renders(t, p, old, "volumes.maps.name", "maps")
-	renders(t, p, Options{Tool: newPodman}, "services.a.healthcheck.test", `[CMD, sh, -c, exit 1]`)
+	renders(t, p, Options{Tool: viaSocket}, "services.a.healthcheck.test", `[CMD-SHELL, "sh -c 'exit 1'"]`)
+	for _, tool := range []Tool{newPodman, docker} {
+		renders(t, p, Options{Tool: tool}, "services.a.healthcheck.test", `[CMD, sh, -c, exit 1]`)
+	}
+	p = load(t, `services: {a: {healthcheck: {test: [CMD, /check, --all]}}}`)
+	renders(t, p, Options{Tool: viaSocket}, "services.a.healthcheck.test", `[CMD, /check, --all]`)
 }
 
 func TestDevicesKeepTheirNames(t *testing.T) {

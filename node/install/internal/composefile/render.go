@@ -38,12 +38,13 @@ func (p *Project) Render(o Options) (map[string][]byte, error) {
 		delete(as[object](s["deploy"]), "restart_policy")
 		boundLog(s, o.LogBytes)
 		nameDevices(s)
+		quoteHealthcheck(s, o.Tool)
 		p.anchorMounts(s)
 		if err := out.resolveEnvironment(name, o.Tool, files); err != nil {
 			return nil, err
 		}
 		if o.Tool.PodmanCompose {
-			adaptToPodmanCompose(s, o.Tool.Version)
+			adaptToPodmanCompose(s)
 		}
 	}
 	if o.Tool.PodmanCompose {
