@@ -3,6 +3,7 @@
 package machines
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -17,9 +18,9 @@ import (
 // The tree that all machines share: a small Debian with podman, and a user who may use sudo. dpkg need not
 // sync what a power cut may take.
 const (
-	release  = "bookworm"
-	packages = "systemd,systemd-sysv,dbus,procps,iproute2,iputils-ping,sudo"
-	makeTree = `
+	defaultRelease = "bookworm"
+	packages       = "systemd,systemd-sysv,dbus,procps,iproute2,iputils-ping,sudo"
+	makeTree       = `
 mkdir -p "$3/etc/dpkg/dpkg.cfg.d"
 echo force-unsafe-io >"$3/etc/dpkg/dpkg.cfg.d/unsafe-io"
 debootstrap --variant=minbase --include="$1" "$2" "$3" $4
@@ -35,6 +36,9 @@ rm -f "$3"/etc/machine-id "$3"/var/cache/apt/archives/*.deb
 // moreEnv names further packages, for a tree of its own.
 const moreEnv = "STARLING_MACHINES_WITH"
 
+// releaseEnv names another Debian release, for a tree of its own.
+const releaseEnv = "STARLING_MACHINES_DEBIAN"
+
 // debian returns the tree in the cache, made if it is not there.
 func debian(cache string) (string, error) {
 	lock, err := os.OpenFile(filepath.Join(cache, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
@@ -45,6 +49,7 @@ func debian(cache string) (string, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("wait for another run: %w", err)
 	}
+	release := cmp.Or(os.Getenv(releaseEnv), defaultRelease)
 	recipe := sha256.Sum256([]byte(release + packages + makeTree + os.Getenv(moreEnv)))
 	tree := filepath.Join(cache, fmt.Sprintf("%s-%x", release, recipe[:4]))
 	if _, err := os.Stat(tree); err == nil || !errors.Is(err, fs.ErrNotExist) {
@@ -71,7 +76,7 @@ func mirror() string {
 		return "" // not every system with debootstrap has apt
 	}
 	for line := range strings.Lines(string(out)) {
-		if f := strings.Fields(line); len(f) == 2 && f[0] == release {
+		if f := strings.Fields(line); len(f) == 2 && f[0] == defaultRelease {
 			return f[1]
 		}
 	}
