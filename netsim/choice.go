@@ -4,17 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"math/rand/v2"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
+	planning "github.com/starling-swarm/starling/node/operator"
 )
 
 // askRobots asks all for their facts and whether they have room, as starling does before it plans, and returns
@@ -47,60 +46,42 @@ func (o *operator) askRobots(ctx context.Context, r *release) (full []member.ID,
 	return full, err
 }
 
-// choose puts into a plan what a step of the story decides of its robots, as starling does: who is
-// off now, full or pinned comes last, and what replaces a release goes first to robots that have it.
-func (o *operator) choose(n *node.Node, p *rollout.Plan, s *scenario.Ship, full []member.ID) error {
-	v, all := n.View(), n.Nodes().Nodes
-	if v.Order.Level < rollout.ChoiceLevel {
-		if s.First != nil || s.Together != nil || s.Only != nil || s.Replace {
-			return fmt.Errorf("to choose robots needs feature level %d, and the swarm is at %d", rollout.ChoiceLevel, v.Order.Level)
+// assign runs the planner of the starling command for a step of the story. full are the robots
+// without disk space.
+func (o *operator) assign(n *node.Node, p *rollout.Plan, r *release, s *scenario.Ship, full []member.ID) error {
+	v := n.View()
+	if v.Order.Level < rollout.ChoiceLevel && (s.First != nil || s.Replace) {
+		// The command emulates these by steps of its own: a search that is bounded by real time, and a rollback.
+		return fmt.Errorf("to choose robots needs feature level %d, and the swarm is at %d", rollout.ChoiceLevel, v.Order.Level)
+	}
+	selector := func(pick *scenario.Pick) planning.Selector {
+		return planning.Selector{Names: v.Roster.Names(o.w.membersOf(v, pick))}
+	}
+	planner := planning.Planner{
+		Swarm: planning.Swarm{Status: n.Status(), Roster: v.Roster}, Nodes: n.Nodes().Nodes, Release: r.Release,
+		Selection: planning.Selection{Canaries: selector(s.First), Only: selector(s.Only), Together: selector(s.Together), Replace: s.Replace},
+		PlanOf:    o.planOf, Random: rand.NewChaCha8(o.w.random("plan", r.spec.Ref())),
+	}
+	for _, id := range full {
+		if m := v.Roster.ByID(id); m != nil {
+			planner.Unready = planner.Unready.With(int(m.Index))
 		}
-		return nil
 	}
-	c := rollout.Choice{First: o.w.membersOf(v, s.First), Together: o.w.membersOf(v, s.Together), Only: o.w.membersOf(v, s.Only)}
-	if s.Replace {
-		if err := o.replace(n, p, &c); err != nil {
-			return err
-		}
+	if err := planner.Choose(p); err != nil {
+		return err
 	}
-	for i := range all {
-		if m := &all[i]; m.State != "alive" && m.State != "suspect" || m.Labels[member.PinLabel(p.Component)] != "" || slices.Contains(full, m.ID) {
-			c.Last = c.Last.With(int(m.Index))
-		}
+	x, err := rollout.NewExtract(p, r.Release, v.Roster, v.RosterRef, v.Order.Trust.Digest)
+	if err == nil {
+		_, err = planner.Divide(p, x)
 	}
-	c.Last = c.Last.Minus(c.First).Minus(c.Together).Trim()
-	if !c.IsZero() {
-		c.Generation = v.Order.Generation
-		p.Choose(c)
-	}
-	return nil
+	return err
 }
 
-// replace has a plan end the open rollout of its component.
-func (o *operator) replace(n *node.Node, p *rollout.Plan, c *rollout.Choice) error {
-	open := n.Status().Open()
-	i := slices.IndexFunc(open, func(r *node.RolloutView) bool { return r.Component == p.Component })
-	if i < 0 {
-		return fmt.Errorf("no rollout of %s is open, so there is none to replace", p.Component)
+func (o *operator) planOf(r *node.RolloutView) (*rollout.Plan, error) {
+	if p := o.w.checks.planNamed(r.Plan); p != nil {
+		return p, nil
 	}
-	r := open[i]
-	c.Replaces = r.ID
-	if was := o.w.checks.planNamed(r.Plan); r.Stage == order.Soak.String() && r.Status == order.Running.String() && was != nil && len(was.Choice.Only) == 0 {
-		p.From = manifest.Ref{Version: r.Release.Version, Counter: r.Release.Counter, Digest: r.Release.Digest}
-	}
-	if len(c.First) > 0 || p.CanaryPermille == 0 && p.CanaryMin == 0 {
-		return nil
-	}
-	want := max(int(p.CanaryMin), len(r.Opened)*int(p.CanaryPermille)/1000, 1)
-	for _, m := range n.Nodes().Nodes {
-		has := slices.ContainsFunc(m.Reports, func(x node.ReportView) bool {
-			return x.Component == r.Component && x.Running != nil && x.Running.Digest == r.Release.Digest
-		})
-		if has && c.First.Count() < want && m.State == "alive" && !m.Voter && (len(c.Only) == 0 || c.Only.Has(int(m.Index))) {
-			c.First = c.First.With(int(m.Index))
-		}
-	}
-	return nil
+	return nil, fmt.Errorf("no operator of the scenario signed the plan of rollout %d", r.ID)
 }
 
 // skip has all rollouts that are open go on without some robots.
@@ -125,7 +106,7 @@ func (o *operator) skip(ctx context.Context, who *scenario.Pick, a *attempt) err
 // membersOf are the places in the roster of the robots that p means now.
 func (w *World) membersOf(v *node.View, p *scenario.Pick) (set member.Set) {
 	for _, name := range w.pick(p, w.random("members").number()) {
-		if m := v.Roster.ByID(member.ID(name)); m != nil && m.Role == member.Robot {
+		if m := v.Roster.ByID(member.ID(name)); m != nil && m.Role == member.Robot && !m.Revoked {
 			set = set.With(int(m.Index))
 		}
 	}

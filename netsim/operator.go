@@ -297,7 +297,7 @@ func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Shi
 	}
 	if o.w.isRehearsed(r) {
 		p.Choose(rehearsedChoice(p.Choice, v.Roster, v.Order.Generation))
-	} else if err := o.choose(n, p, s, full); err != nil {
+	} else if err := o.assign(n, p, r, s, full); err != nil {
 		return err
 	}
 	if err := p.Check(); err != nil {

@@ -53,6 +53,7 @@ var plantedRuns = []plantedRun{
 	{"out-of-step", "hall-together", 0},
 	{"blame-the-reboot", "reboot-on-trial", 0},
 	{"draw-the-absent", "testdata/planted/most-are-off.yaml", 0},
+	{"plan-the-absent", "testdata/planted/most-are-off.yaml", 0},
 	{"far-behind", "testdata/planted/far-behind.yaml", 0},
 }
 

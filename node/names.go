@@ -57,3 +57,11 @@ func (r *ReleaseName) String() string {
 }
 
 func itoa(n int) string { return strconv.Itoa(n) }
+
+// Ref returns the release as plans and orders refer to it. For nil it returns the zero value.
+func (r *ReleaseName) Ref() manifest.Ref {
+	if r == nil {
+		return manifest.Ref{}
+	}
+	return manifest.Ref{Version: r.Version, Counter: r.Counter, Digest: r.Digest}
+}

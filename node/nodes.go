@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -173,4 +174,11 @@ func (r *ReportView) runs() manifest.Digest {
 		return manifest.Digest{}
 	}
 	return r.Running.Digest
+}
+
+// Runs reports whether the member has reported that it runs a release of a component.
+func (w *NodeView) Runs(component string, release manifest.Digest) bool {
+	return slices.ContainsFunc(w.Reports, func(r ReportView) bool {
+		return r.Component == component && r.Running != nil && r.Running.Digest == release
+	})
 }

@@ -50,7 +50,8 @@ func Bugs() []Bug {
 		{"wait-for-all", "a batch waits for robots that are off", "nobody-waits-for-the-absent"},
 		{"out-of-step", "robots that switch together wait for nobody", "in-step"},
 		{"blame-the-reboot", "a program that ends is blamed at once, though its machine is going down", "blamed-for-its-own"},
-		{"draw-the-absent", "robots that are off are drawn as canaries like others", "canaries-are-present"},
+		{"draw-the-absent", "robots that are off are drawn as canaries like others", "same-cohort"},
+		{"plan-the-absent", "the planner does not put offline robots last", "canaries-are-present"},
 		{"far-behind", "whoever missed more than eight orders is handed none", "newest-order-at-last"},
 	}
 }

@@ -161,7 +161,7 @@ func (v *view) auditCollector() audited.Collector {
 		}
 		return p, nil
 	}
-	seats := v.electorate()
+	seats := v.swarm().Voters()
 	for _, m := range v.roster.Members {
 		if !m.Revoked && (m.ID == v.status.Self.ID || c.Further && (m.Role != member.Robot || seats.Has(m.Index))) {
 			c.First = append(c.First, m)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -245,7 +246,7 @@ func (b *benchRun) name() string {
 	return strings.TrimPrefix(b.release.Component+"/"+b.release.Version, manifest.DefaultComponent+"/")
 }
 
-func (b *benchRun) who() string { return strings.Join(short(b.robots, 8), " ") }
+func (b *benchRun) who() string { return strings.Join(human.Shorten(b.robots, 8), " ") }
 
 // allOpened reports whether each robot of the bench has had its turn in the rollout, or has it now.
 func (b *benchRun) allOpened() bool {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
@@ -167,7 +168,7 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 			continue
 		}
 		instead := "; or take it off the bench: starling node label " + id + " role="
-		switch runs := ref(reportOf(all, id, b.component).Running); {
+		switch runs := reportOf(all, id, b.component).Running.Ref(); {
 		case n.State != "alive":
 			return problem(api.Refused, "switch it on"+instead, "%s of the bench is %s", id, sight.StateWords(n))
 		case n.Labels[member.PinLabel(b.component)] != "":
@@ -184,7 +185,7 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 		return problem(api.Refused, "put one there, and type this again: starling node label ROBOT role=hil", "no robot is on the bench")
 	case len(b.robots) == 0:
 		return problem(api.Refused, "put a robot on the bench that it is for: starling node label ROBOT role=hil",
-			"%s has no variant for the robots of the bench (%s), or the plan leaves them out (--only)", b.release.Version, strings.Join(short(labelled, 8), " "))
+			"%s has no variant for the robots of the bench (%s), or the plan leaves them out (--only)", b.release.Version, strings.Join(human.Shorten(labelled, 8), " "))
 	}
 	for _, v := range b.release.Variants {
 		if !slices.ContainsFunc(all, func(n node.NodeView) bool {
@@ -215,7 +216,7 @@ func (b *benchRun) othersStay(all []node.NodeView, history []node.RolloutView, r
 		}
 		next := "try it by hand, and when its rollout waits: starling report sign " + b.name() + " --stage bench --by BENCH"
 		i := slices.IndexFunc(n.Reports, func(r node.ReportView) bool { return r.Component == b.component })
-		if i >= 0 && moves[ref(n.Reports[i].Running).Digest] {
+		if i >= 0 && moves[n.Reports[i].Running.Ref().Digest] {
 			return problem(api.Refused, next, "%s is not on the bench and runs %s, which the way back would take from it too", id, n.Reports[i].Running)
 		}
 		if len(n.Reports) == 0 && unsure != "" {
@@ -241,7 +242,7 @@ func (b *benchRun) spent(ctx context.Context) (why string, err error) {
 		}
 		for _, id := range b.robots {
 			rep := reportOf(all, id, b.component)
-			if !slices.Contains(b.r.Opened, id) || ref(rep.Running) != b.release.Ref() && rep.Phase != "trial" && !failedWith(rep, b.release.Ref()) {
+			if !slices.Contains(b.r.Opened, id) || rep.Running.Ref() != b.release.Ref() && rep.Phase != "trial" && !failedWith(rep, b.release.Ref()) {
 				why = id + " has missed its turn"
 			}
 		}

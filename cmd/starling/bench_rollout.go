@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // The reasons that a bench run gives. Later runs read them, those of other builds too: they stay as they are.
@@ -121,7 +122,7 @@ func (b *benchRun) unblock(ctx context.Context) error {
 	if err := b.v.load(ctx); err != nil {
 		return err
 	}
-	if r := b.v.openOf(b.component); r != nil && r.ID > b.r.ID && r.Release.Digest == b.release.Digest() {
+	if r := b.v.swarm().OpenRollout(b.component); r != nil && r.ID > b.r.ID && r.Release.Digest == b.release.Digest() {
 		b.r = r
 		return nil
 	}
@@ -156,16 +157,16 @@ func (b *benchRun) nextPlan(ctx context.Context, second bool) (*draftPlan, error
 		return nil, err
 	}
 	if !b.keepCanaries(p) && second {
-		b.c.note("warning: the canaries are drawn anew; a swarm keeps them from feature level %d on: %s", rollout.ChoiceLevel, toChoiceLevel)
+		b.c.note("warning: the canaries are drawn anew; a swarm keeps them from feature level %d on: %s", rollout.ChoiceLevel, operator.UpgradeHint)
 	}
-	_, err = rollout.NewPreview(&plan, p.extract, v.electorate())
+	_, err = rollout.NewPreview(&plan, p.extract, v.swarm().Voters())
 	return p, err
 }
 
 // keepCanaries has the same robots go first as by the plan before. Where a plan cannot name them, it looks
 // for a lot that draws them, and may find none.
 func (b *benchRun) keepCanaries(p *draftPlan) bool {
-	e := b.v.electorate()
+	e := b.v.swarm().Voters()
 	first := rollout.Canaries(b.plan, p.extract, e)
 	if o := b.v.status.Order; o.Level >= rollout.ChoiceLevel {
 		c := p.plan.Choice
@@ -173,7 +174,7 @@ func (b *benchRun) keepCanaries(p *draftPlan) bool {
 		p.plan.Choose(c)
 		return true
 	}
-	for until := time.Now().Add(drawTime); !slices.Equal(first, rollout.Canaries(p.plan, p.extract, e)); rand.Read(p.plan.Seed[:]) {
+	for until := time.Now().Add(redrawTime); !slices.Equal(first, rollout.Canaries(p.plan, p.extract, e)); rand.Read(p.plan.Seed[:]) {
 		if time.Now().After(until) {
 			return false
 		}
@@ -203,3 +204,6 @@ func afterBench(ctx context.Context, cl *api.Client, r *node.RolloutView) uint64
 	}
 	return 0
 }
+
+// redrawTime bounds the search for a seed that draws the same canaries again.
+const redrawTime = 5 * time.Second

@@ -133,10 +133,10 @@ func (b *benchRun) allRun(all []node.NodeView, release manifest.Ref) bool {
 
 // keeps reports whether a robot runs a release after its trial, and is well. It may have come back to it from another.
 func keeps(rep node.ReportView, release manifest.Ref) bool {
-	if ref(rep.Running).Digest != release.Digest {
+	if rep.Running.Ref().Digest != release.Digest {
 		return false
 	}
-	if ref(rep.Release).Digest != release.Digest {
+	if rep.Release.Ref().Digest != release.Digest {
 		return rep.Phase == "reverted"
 	}
 	return rep.Phase == "committed" && rep.Result != "failed" && rep.Result != "deferred"
@@ -144,7 +144,7 @@ func keeps(rep node.ReportView, release manifest.Ref) bool {
 
 // failedWith reports whether a robot has given a release up, or is not well with it.
 func failedWith(rep node.ReportView, release manifest.Ref) bool {
-	return ref(rep.Release).Digest == release.Digest && rep.Result == "failed" && rep.Phase != "reverting"
+	return rep.Release.Ref().Digest == release.Digest && rep.Result == "failed" && rep.Phase != "reverting"
 }
 
 func reportWords(rep node.ReportView) string {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/locks"
 	"github.com/starling-swarm/starling/node/join"
@@ -241,7 +242,7 @@ func (c *cli) sayPins(x *buildChange, most int) {
 			rows = append(rows, []string{"  " + p.What(), p.Kind, p.Name, strings.Join(versions, " → ")})
 		}
 	}
-	text := "dependencies in " + strings.Join(short(files, 8), ", ")
+	text := "dependencies in " + strings.Join(human.Shorten(files, 8), ", ")
 	switch b := x.Before; {
 	case b == nil || b.Unread != "":
 	case len(b.Locks) == 0:

@@ -98,7 +98,7 @@ func (d *demand) metBy(component string, b *buildView) error {
 		if d.locks && f.Fault != "" {
 			lack("mend the lock file, and build it again", "%s could not be read: %s", f.Path, f.Fault)
 		} else if d.locks && len(f.Unpinned) > 0 {
-			lack("pin every version, as pip list --format=freeze does, and build it again", "%s does not pin %s", f.Path, strings.Join(short(f.Unpinned, 8), ", "))
+			lack("pin every version, as pip list --format=freeze does, and build it again", "%s does not pin %s", f.Path, strings.Join(human.Shorten(f.Unpinned, 8), ", "))
 		}
 	}
 	if len(lacks) == 0 {

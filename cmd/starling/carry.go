@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -80,7 +81,7 @@ type kind struct {
 	robots  []string
 }
 
-func (k *kind) who() string { return strings.Join(short(k.robots, 4), ", ") }
+func (k *kind) who() string { return strings.Join(human.Shorten(k.robots, 4), ", ") }
 
 func (k *kind) why(err error) string {
 	if err != nil {

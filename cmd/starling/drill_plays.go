@@ -121,7 +121,7 @@ func (r *drillRun) loseOperator(context.Context) error {
 	}
 	r.saw(s.Quorum.OK, "%s", s.Quorum.Text)
 	for _, seed := range s.Seeds {
-		rel, open := seed.Release, r.v.openOf(seed.Release.Component)
+		rel, open := seed.Release, r.v.swarm().OpenRollout(seed.Release.Component)
 		if rel.Digest == r.v.active(rel.Component).Digest || open != nil && open.Release.Digest == rel.Digest {
 			r.saw(seed.SafeToLeave, "robots hold %s %s (%s)", rel.Component, &rel, seed.Variant)
 		}

@@ -60,7 +60,7 @@ func (r *drillRun) revert(ctx context.Context) error {
 	}
 	began, now, rep := time.Now(), started, node.ReportView{}
 	back := func() bool {
-		return rep.Phase == "reverted" && ref(rep.Release).Digest == started.Release.Digest && ref(rep.Running).Digest == before.Digest
+		return rep.Phase == "reverted" && rep.Release.Ref().Digest == started.Release.Digest && rep.Running.Ref().Digest == before.Digest
 	}
 	_, err = r.until(ctx, began.Add(r.limit), func(s *node.Status, all []node.NodeView) bool {
 		now, rep = cmp.Or(latest(s, started.ID), now), reportOf(all, r.arg, r.component)

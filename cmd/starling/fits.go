@@ -3,14 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -29,7 +26,7 @@ func fits(v *view, p *draftPlan) error {
 		flag := fmt.Sprintf("--floor %s=%s:%d", f.Label, f.Value, f.MinAvailable)
 		switch {
 		case p.extract.Floors[i].Count() == 0:
-			bad = append(bad, fmt.Sprintf("%s: no robot has this label; there are %s", flag, labelsInUse(v.roster)))
+			bad = append(bad, fmt.Sprintf("%s: no robot has this label; there are %s", flag, v.swarm().LabelsInUse()))
 		case f.MinAvailable == 0:
 			bad = append(bad, flag+": keeps nobody in service")
 		}
@@ -38,25 +35,6 @@ func fits(v *view, p *draftPlan) error {
 		return nil
 	}
 	return problem(api.Usage, "change the plan's flags", "the plan does not fit this swarm: %s", strings.Join(bad, "; "))
-}
-
-// maxLabels bounds the labels that one complaint lists.
-const maxLabels = 12
-
-// labelsInUse are the labels of the robots: "model=mk1 site=north".
-func labelsInUse(r *member.Roster) string {
-	in := map[string]bool{}
-	for _, m := range r.Robots() {
-		for k, val := range m.Labels {
-			if !strings.HasPrefix(k, member.PinLabel("")) {
-				in[human.FormatLabels(map[string]string{k: val})] = true
-			}
-		}
-	}
-	if len(in) == 0 {
-		return "none"
-	}
-	return strings.Join(short(slices.Sorted(maps.Keys(in)), maxLabels), " ")
 }
 
 // mayFollow refuses a release that the swarm would refuse too, before anything is

@@ -97,11 +97,14 @@ func TestListsInAPlanFileKeepTheirItems(t *testing.T) {
 	}
 }
 
-func TestSelectorNeedsAllItsLabels(t *testing.T) {
+func TestCanaryFlagTakesSharesNamesAndLabels(t *testing.T) {
+	for text, want := range map[string]string{"5%": "", "5": "", "": "", "2.5 %": "", "r2, r1": "r1,r2", "site=north,role=hil": "role=hil,site=north"} {
+		var flags selectionFlags
+		r := &reader{}
+		flags.parse(r, text)
+		require.NoError(t, r.err, text)
+		require.Equal(t, want, flags.Canaries.String())
+	}
 	_, err := parsePlan(t, "--only", "site=north,south")
 	require.ErrorContains(t, err, "one label or several")
-	c, err := parseCanaries("site=north,role=hil")
-	require.NoError(t, err)
-	require.True(t, c.matches(map[string]string{"site": "north", "role": "hil", "model": "mk1"}))
-	require.False(t, c.matches(map[string]string{"site": "north"}))
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // A machineFiles is what the system of this machine has.
@@ -134,5 +135,8 @@ func fromSystem(found *bundle.Found, command, platform string, all bool) (fails,
 	if packages := machine.packages(names); len(packages) > 0 {
 		advice = "robots need them too: sudo apt install " + strings.Join(packages, " ")
 	}
-	return fails, append(needs, bundle.Warning{Name: by, What: "needs libraries of the robot's system: " + strings.Join(short(names, maxLabels), " "), Advice: advice})
+	return fails, append(needs, bundle.Warning{Name: by, What: "needs libraries of the robot's system: " + strings.Join(human.Shorten(names, shownLibraries), " "), Advice: advice})
 }
+
+// shownLibraries bounds the names in one warning.
+const shownLibraries = 12

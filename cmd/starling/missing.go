@@ -31,7 +31,7 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 	shown, followed := true, false // by the newest status; by another one of the component
 	err := await(ctx, cl, func(n *node.NodeView) bool {
 		id := string(n.ID)
-		arrived[id] = hasRelease(n, r.Component, r.Release.Digest) == (r.Status == "done")
+		arrived[id] = n.Runs(r.Component, r.Release.Digest) == (r.Status == "done")
 		if !followed && r.Status != "done" && triesAnother(n, r) {
 			return true
 		}
@@ -136,13 +136,6 @@ func cannotLeave(n *node.NodeView, component string, d manifest.Digest) bool {
 
 // forSome reports whether a rollout was for some robots only.
 func forSome(r *node.RolloutView) bool { return r.Counts != nil && r.Counts.Apart > 0 }
-
-// hasRelease reports whether a robot runs a release.
-func hasRelease(n *node.NodeView, component string, d manifest.Digest) bool {
-	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
-		return rep.Component == component && rep.Running != nil && rep.Running.Digest == d
-	})
-}
 
 // sayNext names the next step after a rollout that was watched to its end.
 func (c *cli) sayNext(r *node.RolloutView) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -138,7 +139,7 @@ func shortages(v *view, rel *manifest.Release, all *node.Nodes) (out []shortage,
 		if slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == "data" }) {
 			s.line = ": " + n.Component + ": {driver: data}"
 		}
-		r := v.openOf(n.Component)
+		r := v.swarm().OpenRollout(n.Component)
 		on := v.active(n.Component).Counter >= n.Counter || r != nil && r.Release.Counter >= n.Counter // the swarm runs it, or will
 		for i := range all.Nodes {
 			w := &all.Nodes[i]
@@ -185,7 +186,7 @@ func among(lacks []shortage, robots []string) (out []shortage) {
 
 // warnings name the robots that will not switch, and what to do before.
 func (s *shortage) warnings(v *view, rel *manifest.Release) (out []string) {
-	what, who := needWords(v.trust, s.need), func(list []string) string { return strings.Join(short(list, 8), " ") }
+	what, who := needWords(v.trust, s.need), func(list []string) string { return strings.Join(human.Shorten(list, 8), " ") }
 	if s.need.Component == rel.Component {
 		return []string{fmt.Sprintf("no component %s on %s: their batches wait for them in vain; leave them out (--only, or variants), or %s", rel.Component, who(s.without), s.first(v))}
 	}
@@ -219,12 +220,12 @@ func (s *shortage) first(v *view) string {
 // pass without them, and nobody would watch them when they follow.
 func needsHere(v *view, p *draftPlan) error {
 	for _, s := range p.lacks {
-		r := v.openOf(s.need.Component)
+		r := v.swarm().OpenRollout(s.need.Component)
 		if r == nil || len(s.behind) == 0 || v.active(s.need.Component).Counter >= s.need.Counter {
 			continue
 		}
 		return problem(api.Refused, fmt.Sprintf("starling rollout wait %d, and then this again; or begin with robots that have it: --only", r.ID),
-			"%s %s needs %s, which rollout %d still brings to %s", p.release.Component, p.release.Version, needWords(v.trust, s.need), r.ID, strings.Join(short(s.behind, 8), " "))
+			"%s %s needs %s, which rollout %d still brings to %s", p.release.Component, p.release.Version, needWords(v.trust, s.need), r.ID, strings.Join(human.Shorten(s.behind, 8), " "))
 	}
 	return nil
 }
@@ -246,7 +247,7 @@ func needsFit(v *view, p *draftPlan) error {
 	}
 	var why []string
 	for _, s := range p.lacks {
-		who := strings.Join(short(slices.Sorted(slices.Values(slices.Concat(s.old, s.behind, s.without))), 8), " ")
+		who := strings.Join(human.Shorten(slices.Sorted(slices.Values(slices.Concat(s.old, s.behind, s.without))), 8), " ")
 		if s.need.Component == p.release.Component {
 			why = append(why, fmt.Sprintf("there is no component %s on %s", s.need.Component, who))
 			continue

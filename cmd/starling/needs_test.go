@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // What --needs names is signed as a component and its counter.
@@ -55,7 +56,7 @@ func TestNeedsAreLookedUp(t *testing.T) {
 // The plan names who will wait for another component, and what to do first. Robots that can
 // switch go before them.
 func TestAPlanNamesWhoLacksANeed(t *testing.T) {
-	v, p, all := newField(t, canaries{}, nil)
+	v, p, all := newField(t, operator.Selector{}, nil)
 	p.release.Needs = []manifest.Need{{Component: "models", Counter: 21}}
 	runs := func(i int, component string, counter uint64) {
 		all.Nodes[i].Reports = append(all.Nodes[i].Reports, node.ReportView{Component: component, Running: &node.ReleaseName{Counter: counter}})
@@ -73,7 +74,7 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 	}
 	said := func() []string {
 		p.lacks, p.lack, p.stuck = shortages(v, p.release, all)
-		require.NoError(t, p.divide(v, all))
+		divide(t, v, p, all)
 		require.NoError(t, needsFit(v, p))
 		for _, i := range []int{4, 5, 6} {
 			require.False(t, p.preview.Canaries.Has(i), "a canary that waits would keep everybody waiting")
@@ -108,7 +109,7 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 
 // A robot without the component can never take its release, and a name that no robot knows is a slip.
 func TestAPlanNamesWhoLacksTheComponent(t *testing.T) {
-	v, p, all := newField(t, canaries{}, nil)
+	v, p, all := newField(t, operator.Selector{}, nil)
 	for i := range all.Nodes {
 		all.Nodes[i].Role = "robot"
 		has := "app"
@@ -118,7 +119,7 @@ func TestAPlanNamesWhoLacksTheComponent(t *testing.T) {
 		all.Nodes[i].Reports = []node.ReportView{{Component: has}} // nothing is installed yet
 	}
 	p.lacks, p.lack, p.stuck = shortages(v, p.release, all)
-	require.NoError(t, p.divide(v, all))
+	divide(t, v, p, all)
 	require.NoError(t, needsFit(v, p))
 	require.False(t, p.preview.Canaries.Has(5) || p.preview.Canaries.Has(6), "a canary that cannot switch would keep everybody waiting")
 	require.Contains(t, p.warnings(v), "no component app on r06 r07: their batches wait for them in vain; leave them out (--only, or variants), or add it to components in their robot.yaml")

@@ -108,16 +108,6 @@ func (c *cli) setPin(ctx context.Context, cl *api.Client, id member.ID, componen
 	return c.answer(out, func() { c.say("%s", text) })
 }
 
-// pinnedRobots are the robots that are pinned.
-func pinnedRobots(r *member.Roster, component string) (out member.Set) {
-	for _, m := range r.Robots() {
-		if m.Labels[member.PinLabel(component)] != "" {
-			out = out.With(int(m.Index))
-		}
-	}
-	return out
-}
-
 // loose are those of the pinned robots that may go on all the same.
 func loose(pinned member.Set, all *node.Nodes) (out member.Set) {
 	for i := range all.Nodes {

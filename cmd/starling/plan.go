@@ -26,14 +26,14 @@ type draftPlan struct {
 	doc      []byte // the encoded release
 	extract  rollout.Extract
 	preview  *rollout.Preview
-	wish     wishes     // what a person decides of the robots
-	away     []string   // robots of it that this machine does not hear now
-	loose    member.Set // pinned robots whose starling may be too old for pins
-	lacks    []shortage // what the release needs and robots lack
-	lack     member.Set // these robots, those without room, and pinned ones: they come last
-	stuck    member.Set // those of them that cannot switch while the rollout is open
-	room     node.Room  // as robots say; zero before they are asked
-	star     string     // the .star file with the images, while the agent does not have them
+	wish     selectionFlags // what a person decides of the robots
+	away     []string       // robots of it that this machine does not hear now
+	loose    member.Set     // pinned robots whose starling may be too old for pins
+	lacks    []shortage     // what the release needs and robots lack
+	lack     member.Set     // these robots and those without room: they come last
+	stuck    member.Set     // those of them that cannot switch while the rollout is open
+	room     node.Room      // as robots say; zero before they are asked
+	star     string         // the .star file with the images, while the agent does not have them
 	cost     cost
 	facts    *node.Facts // as robots say; nil before they are asked
 	measured *measuredBy // if the plan watches metrics
@@ -135,7 +135,7 @@ func (c *cli) draft(ctx context.Context, v *view, name string, k *planFlags) (*d
 	if plan.From.Digest == plan.Release.Digest {
 		return nil, problem(api.Refused, "starling status", "%s %s is active already", comp, version)
 	}
-	p, err := completeDraft(ctx, v, &draftPlan{plan: plan, wish: k.wishes})
+	p, err := completeDraft(ctx, v, &draftPlan{plan: plan, wish: k.selectionFlags})
 	if err == nil {
 		p.built, err = c.verifyBuild(ctx, v, p.release, "", plan.From, &k.demand)
 	}
@@ -151,7 +151,7 @@ func draftUnsigned(ctx context.Context, v *view, now time.Time, rel *manifest.Re
 		return nil, err
 	}
 	plan.Swarm, plan.Component, plan.Release, plan.From = v.status.Swarm, rel.Component, rel.Ref(), v.active(rel.Component)
-	return checkDraft(ctx, v, &draftPlan{plan: plan, release: rel, star: star, wish: k.wishes})
+	return checkDraft(ctx, v, &draftPlan{plan: plan, release: rel, star: star, wish: k.selectionFlags})
 }
 
 // maxSignedBytes bounds a file that holds a signed plan or test result.
@@ -205,16 +205,14 @@ func checkDraft(ctx context.Context, v *view, p *draftPlan) (*draftPlan, error) 
 		p.lacks, p.lack, p.stuck = shortages(v, p.release, p.withAgents(all))
 	}
 	p.fullGoLate(v)
-	for _, i := range pinnedRobots(v.roster, p.plan.Component).All() {
-		p.lack = p.lack.With(i)
-	}
-	switch fresh := p.preview == nil && p.sealed == nil; {
-	case fresh:
-		err = p.choose(ctx, v, all)
-	case p.plan.Choice.Replaces != 0 && p.sealed == nil: // that one may have moved on
-		if r := v.openOf(p.plan.Component); r != nil {
-			p.plan.From, err = v.from(ctx, r)
+	planner, isNew := p.planner(ctx, v, all), p.preview == nil && p.sealed == nil
+	switch {
+	case isNew:
+		if err = metricsReadBy(len(p.plan.Metrics) > 0, v.status); err == nil {
+			err = planner.Choose(p.plan)
 		}
+	case p.plan.Choice.Replaces != 0 && p.sealed == nil:
+		err = planner.Rebase(p.plan)
 	}
 	if err != nil {
 		return nil, err
@@ -231,10 +229,10 @@ func checkDraft(ctx context.Context, v *view, p *draftPlan) (*draftPlan, error) 
 	if err = needsRead(ctx, v.client, v.status, len(p.release.Needs)); err != nil {
 		return nil, err
 	}
-	if p.preview == nil && p.sealed == nil {
-		err = p.divide(v, all)
+	if isNew {
+		p.preview, err = planner.Divide(p.plan, p.extract)
 	} else {
-		p.preview, err = rollout.NewPreview(p.plan, p.extract, v.electorate())
+		p.preview, err = rollout.NewPreview(p.plan, p.extract, v.swarm().Voters())
 	}
 	if err != nil {
 		return nil, err
@@ -245,7 +243,7 @@ func checkDraft(ctx context.Context, v *view, p *draftPlan) (*draftPlan, error) 
 		return nil, err
 	}
 	p.away = away(all, p.preview)
-	p.loose = loose(pinnedRobots(v.roster, p.plan.Component), all)
+	p.loose = loose(v.swarm().Pinned(p.plan.Component), all)
 	p.cost, err = p.costOf(ctx, v, all)
 	return p, err
 }

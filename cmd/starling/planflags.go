@@ -31,7 +31,7 @@ type planFlags struct {
 	lines                                                 map[string]string // where file says a flag: field.yaml:3
 	metrics                                               string
 	watched                                               watchFlag
-	wishes
+	selectionFlags
 
 	demand demand
 }
@@ -47,7 +47,7 @@ func (k *planFlags) flags(cmd *cobra.Command) {
 	f.StringVar(&k.canary, "canary", "5%", "who goes first: a share of the robots, robots by name (r03,r11), or only robots with a label (site=yard); 0% with --canary-min 0 is no canary")
 	f.Uint16Var(&k.canaryMin, "canary-min", 1, "canaries at least")
 	f.Uint16Var(&k.canaryFailures, "canary-max-failures", 0, "canaries that may fail")
-	k.wishes.flags(cmd)
+	k.selectionFlags.flags(cmd)
 	k.requires = requiresFlag(cmd)
 	k.watch, k.watched.time = "2h", &k.watch
 	f.Var(&k.watched, "watch", "how long each canary is watched, and must stay healthy; names among it are --metrics: 30m,path_error_m")
@@ -101,17 +101,12 @@ func (k *planFlags) plan(now time.Time) (*rollout.Plan, error) {
 		}
 	}
 	p.Component, k.emptyOnly = k.component, k.only == "" && k.cmd.Flags().Changed("only")
-	_, badOnly := parseSelector(k.only)
-	r.unclear("--only", badOnly, "")
-	_, badTogether := parseSelector(k.together)
-	r.unclear("--together", badTogether, "")
-	if first, err := parseCanaries(k.canary); err != nil {
-		r.unclear("--canary", err, "")
-	} else if first.anybody() {
+	switch k.parse(r, k.canary); {
+	case k.Canaries.IsZero():
 		p.CanaryPermille, p.CanaryMin = r.permille("--canary", k.canary), k.canaryMin
-	} else if k.first = first; len(first.names) > 0 {
-		p.CanaryPermille, p.CanaryMin = 0, uint16(len(first.names))
-	} else {
+	case len(k.Canaries.Names) > 0:
+		p.CanaryPermille, p.CanaryMin = 0, uint16(len(k.Canaries.Names))
+	default:
 		p.CanaryMin = k.canaryMin
 	}
 	p.CanaryGate.SoakSeconds, p.CanaryGate.MaxFailures = r.seconds("--watch", k.watch), k.canaryFailures

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // watchFlag is --watch, which takes how long canaries are watched, and what of them: 30m, path_error_m.
@@ -81,7 +82,7 @@ func metricsReadBy(watches bool, s *node.Status) error {
 	if !watches || s.Order == nil || s.Order.Level >= rollout.MetricsLevel {
 		return nil
 	}
-	return problem(api.Refused, toChoiceLevel, "to watch metrics needs feature level %d, and the swarm is at %d", rollout.MetricsLevel, s.Order.Level)
+	return problem(api.Refused, operator.UpgradeHint, "to watch metrics needs feature level %d, and the swarm is at %d", rollout.MetricsLevel, s.Order.Level)
 }
 
 // metricsWords say what a plan watches.

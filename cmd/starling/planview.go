@@ -2,9 +2,11 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -99,7 +101,7 @@ func (c *cli) sayPlan(v *view, p *draftPlan) {
 	}
 	for _, s := range p.preview.Stages {
 		name := stageWords(&node.RolloutView{Stage: s.Stage.String(), Wave: s.Wave})
-		names := strings.Join(short(v.roster.Names(s.Robots), 8), " ")
+		names := strings.Join(human.Shorten(v.roster.Names(s.Robots), 8), " ")
 		if s.Stage == order.Soak {
 			names = "all"
 		}
@@ -111,7 +113,7 @@ func (c *cli) sayPlan(v *view, p *draftPlan) {
 	}
 	c.table(rows)
 	if t := p.plan.Choice.Together; t.Count() > 0 {
-		c.say("at one moment, when all are ready: %s", strings.Join(short(v.roster.Names(t), 8), " "))
+		c.say("at one moment, when all are ready: %s", strings.Join(human.Shorten(v.roster.Names(t), 8), " "))
 	}
 	c.say("done after %s%s; the plan ends %s", earliest(p.preview.Earliest, p.plan.Choice.InUse, time.Now()), butSending(p.preview.Earliest, &p.cost), time.Unix(p.plan.Expires, 0).Format("2006-01-02 15:04"))
 	if !p.plan.Transfer.IsZero() {
@@ -163,17 +165,17 @@ func (p *draftPlan) warnings(v *view) []string {
 		out = append(out, w)
 	}
 	if len(p.away) > 0 {
-		out = append(out, fmt.Sprintf("not within reach now: %s; %s", strings.Join(short(p.away, 8), " "), p.patience(v.roster)))
+		out = append(out, fmt.Sprintf("not within reach now: %s; %s", strings.Join(human.Shorten(p.away, 8), " "), p.patience(v.roster)))
 	}
 	if unlike := p.unlikeCanaries(v.roster); len(unlike) > 0 {
-		out = append(out, fmt.Sprintf("no canary is like %s, by model and role: name one of them (--canary)", strings.Join(short(unlike, 8), " ")))
+		out = append(out, fmt.Sprintf("no canary is like %s, by model and role: name one of them (--canary)", strings.Join(human.Shorten(unlike, 8), " ")))
 	}
 	out = append(out, p.factWarnings(v)...)
-	if pins := v.roster.Names(pinnedRobots(v.roster, p.plan.Component).Minus(p.loose)); len(pins) > 0 {
-		out = append(out, fmt.Sprintf("pinned, and passed by: %s (starling pin ROBOT --clear lets one go on)", strings.Join(short(pins, 8), " ")))
+	if pins := v.roster.Names(v.swarm().Pinned(p.plan.Component).Minus(p.loose)); len(pins) > 0 {
+		out = append(out, fmt.Sprintf("pinned, and passed by: %s (starling pin ROBOT --clear lets one go on)", strings.Join(human.Shorten(pins, 8), " ")))
 	}
 	if pins := v.roster.Names(p.loose); len(pins) > 0 {
-		out = append(out, fmt.Sprintf("pinned, and may switch all the same: %s; starling is older there and may not know pins: update it first", strings.Join(short(pins, 8), " ")))
+		out = append(out, fmt.Sprintf("pinned, and may switch all the same: %s; starling is older there and may not know pins: update it first", strings.Join(human.Shorten(pins, 8), " ")))
 	}
 	out = append(out, p.metricWarnings()...)
 	if w := transferWarning(p.plan); w != "" {
@@ -220,14 +222,6 @@ func away(all *node.Nodes, p *rollout.Preview) []string {
 	return out
 }
 
-// short is the first n names, and how many more.
-func short(names []string, n int) []string {
-	if len(names) <= n {
-		return names
-	}
-	return append(names[:n:n], fmt.Sprintf("and %d more", len(names)-n))
-}
-
 // patience says how long a batch waits for those that are away, at the longest.
 func (p *draftPlan) patience(roster *member.Roster) string {
 	var waits uint32
@@ -240,4 +234,32 @@ func (p *draftPlan) patience(roster *member.Roster) string {
 		return fmt.Sprintf("a batch waits %s for one that stays away, and then goes on without", span(time.Duration(waits)*time.Second))
 	}
 	return fmt.Sprintf("a batch waits up to %s for a robot (--install-deadline)", span(time.Duration(waits)*time.Second))
+}
+
+// unlikeCanaries are the robots of a plan that no canary is like: what the canaries show says little
+// of them. Robots are alike that have the same model and role.
+func (p *draftPlan) unlikeCanaries(r *member.Roster) []string {
+	if p.preview.Canaries.Count() == 0 {
+		return nil
+	}
+	kind := func(i int) string {
+		m := r.At(member.Index(i))
+		return m.Labels["model"] + "\x00" + m.Labels["role"]
+	}
+	seen := map[string]bool{}
+	for _, i := range p.preview.Canaries.All() {
+		seen[kind(i)] = true
+	}
+	var out []string
+	for _, s := range p.preview.Stages {
+		if s.Stage == order.Wave {
+			for _, i := range s.Robots.All() {
+				if !seen[kind(i)] {
+					out = append(out, string(r.At(member.Index(i)).ID))
+				}
+			}
+		}
+	}
+	slices.Sort(out)
+	return out
 }

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -66,7 +67,7 @@ func unlikeByFacts(facts *node.Facts, canaries, others []string) (out []string) 
 	}
 	heard := ""
 	if len(silent) > 0 {
-		heard = fmt.Sprintf(" that has answered (%s did not)", strings.Join(short(silent, 4), " "))
+		heard = fmt.Sprintf(" that has answered (%s did not)", strings.Join(human.Shorten(silent, 4), " "))
 	}
 	var rest []string
 	for i, way := range ways {
@@ -75,13 +76,13 @@ func unlikeByFacts(facts *node.Facts, canaries, others []string) (out []string) 
 			verb, which = "resembles", "it"
 		}
 		if i < maxUnlike {
-			out = append(out, fmt.Sprintf("%s %s no canary%s: %s; name %s as a canary (--canary)", strings.Join(short(robots[way], 8), " "), verb, heard, way, which))
+			out = append(out, fmt.Sprintf("%s %s no canary%s: %s; name %s as a canary (--canary)", strings.Join(human.Shorten(robots[way], 8), " "), verb, heard, way, which))
 		} else {
 			rest = append(rest, robots[way]...)
 		}
 	}
 	if len(rest) > 0 {
-		out = append(out, fmt.Sprintf("no canary resembles %s either, in other ways: starling metrics %s shows its facts", strings.Join(short(rest, 8), " "), rest[0]))
+		out = append(out, fmt.Sprintf("no canary resembles %s either, in other ways: starling metrics %s shows its facts", strings.Join(human.Shorten(rest, 8), " "), rest[0]))
 	}
 	return out
 }

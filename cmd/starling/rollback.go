@@ -178,7 +178,7 @@ func (v *view) newest(ctx context.Context, r *node.RolloutView) error {
 func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newest manifest.Ref) {
 	for i := range all.Nodes {
 		for _, rep := range all.Nodes[i].Reports {
-			if r := ref(rep.Running); rep.Component == component && r.Counter > max(active.Counter, newest.Counter) {
+			if r := rep.Running.Ref(); rep.Component == component && r.Counter > max(active.Counter, newest.Counter) {
 				newest = r
 			}
 		}
@@ -191,7 +191,7 @@ func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newest
 func forgotten(all *node.Nodes, component string, release manifest.Ref) error {
 	var names []string
 	for i := range all.Nodes {
-		if n := &all.Nodes[i]; !n.Revoked && hasRelease(n, component, release.Digest) {
+		if n := &all.Nodes[i]; !n.Revoked && n.Runs(component, release.Digest) {
 			names = append(names, string(n.ID))
 		}
 	}
@@ -226,7 +226,7 @@ func (c *cli) watchBack(ctx context.Context, v *view, in rollout.Intent) error {
 		return outcome{api.Missing}
 	}
 	if r.Counts == nil { // another one is shown: only robots tell whether they are back
-		return c.awaitLeft(ctx, v.client, r.Component, ref(&r.Release))
+		return c.awaitLeft(ctx, v.client, r.Component, r.Release.Ref())
 	}
 	return nil
 }
@@ -234,7 +234,7 @@ func (c *cli) watchBack(ctx context.Context, v *view, in rollout.Intent) error {
 // awaitLeft returns when no robot runs a release any more, but those that cannot leave it by
 // themselves: they are named.
 func (c *cli) awaitLeft(ctx context.Context, cl *api.Client, component string, was manifest.Ref) error {
-	on := func(n *node.NodeView) bool { return !n.Revoked && hasRelease(n, component, was.Digest) }
+	on := func(n *node.NodeView) bool { return !n.Revoked && n.Runs(component, was.Digest) }
 	if err := await(ctx, cl, func(n *node.NodeView) bool { return on(n) && !cannotLeave(n, component, was.Digest) }, func(*node.Status) error { return nil }); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
@@ -64,7 +65,7 @@ func (p *draftPlan) roomWarning(v *view) string {
 		next += ", or set a smaller reserve: in the configuration"
 	}
 	return fmt.Sprintf("no room for %s on %s (%s %s): %s; until then %s",
-		p.release.Version, strings.Join(short(full, 8), " "), lacks, bytesWords(lack), next, then)
+		p.release.Version, strings.Join(human.Shorten(full, 8), " "), lacks, bytesWords(lack), next, then)
 }
 
 // takes reports whether a robot takes part in the plan.

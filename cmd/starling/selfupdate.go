@@ -148,7 +148,7 @@ func (p *draftPlan) mistakenAgent(ctx context.Context, v *view, all *node.Nodes)
 	}
 	theirs := len(p.room.Robots) == 0 || slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
 		return slices.ContainsFunc(n.Reports, func(r node.ReportView) bool {
-			return r.Component == manifest.AgentComponent && ref(r.Running).Digest != robot.Packaged.Digest
+			return r.Component == manifest.AgentComponent && r.Running.Ref().Digest != robot.Packaged.Digest
 		})
 	})
 	if active := v.active(manifest.AgentComponent); !active.IsZero() {

@@ -86,11 +86,11 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 		return err
 	}
 	defer v.close()
-	if err := cmp.Or(k.readBy(v.status), metricsReadBy(k.metrics != "", v.status)); err != nil {
+	if err := cmp.Or(k.CheckLevel(v.status), metricsReadBy(k.metrics != "", v.status)); err != nil {
 		return err
 	}
 	o.robots = v.roster.Robots()
-	before, now, err := c.awaitTurn(ctx, v, o, k.replace)
+	before, now, err := c.awaitTurn(ctx, v, o, k.Replace)
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func mayShip(ctx context.Context, v *view, o *buildOptions, replace bool) (befor
 	if o.built != nil && o.built.Ref() != l.Ref {
 		return before, signedAlready(o, l.Ref)
 	}
-	if err := v.goesOut(o.component, l.Ref.Digest); err != nil {
+	if err := v.swarm().CheckNotRollingOut(o.component, l.Ref.Digest); err != nil {
 		return before, err
 	}
 	active := v.active(o.component)

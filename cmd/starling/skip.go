@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func (c *cli) rolloutSkip() *cobra.Command {
@@ -39,7 +40,7 @@ them. They get the release after its end. If a canary is skipped, another robot 
 			if r.Final {
 				return problem(api.Refused, overNext(r), "nothing to skip: %s", r.Text)
 			}
-			set, err := robotsCalled("skip", strings.Join(args, ","), v.roster)
+			set, err := v.robotsToSkip(args)
 			if err != nil {
 				return err
 			}
@@ -63,7 +64,7 @@ them. They get the release after its end. If a canary is skipped, another robot 
 // skip takes robots out of a rollout that is under way.
 func (c *cli) skip(ctx context.Context, v *view, r *node.RolloutView, set member.Set, reason string) error {
 	if level := v.status.Order.Level; level < rollout.ChoiceLevel {
-		return problem(api.Refused, fmt.Sprintf("starling rollout resume %d goes on without those that had their time; to be able to skip: %s", r.ID, toChoiceLevel),
+		return problem(api.Refused, fmt.Sprintf("starling rollout resume %d goes on without those that had their time; to be able to skip: %s", r.ID, operator.UpgradeHint),
 			"to skip robots needs feature level %d, and the swarm is at %d", rollout.ChoiceLevel, level)
 	}
 	return c.sendCommand(ctx, v, rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: new(set.Trim()), Reason: reason})
@@ -86,4 +87,16 @@ func (c *cli) leaveOut(ctx context.Context, id member.ID) error {
 		}
 	}
 	return nil
+}
+
+// robotsToSkip resolves the arguments of skip, which are names or labels.
+func (v *view) robotsToSkip(args []string) (member.Set, error) {
+	sel, err := operator.ParseSelector(strings.Join(args, ","))
+	if err != nil {
+		return nil, usageError("skip " + err.Error())
+	}
+	if sel.IsZero() {
+		return nil, usageError("skip: want a label such as site=north, or robots by name: r03,r11")
+	}
+	return v.swarm().Select("skip", sel)
 }

@@ -52,7 +52,7 @@ carries it through by itself, also when this laptop is gone.`,
 				return err
 			}
 			c.noteFrozen(v)
-			p.wish.replace = k.replace
+			p.wish.Replace = k.Replace
 			r, err := c.startAsked(cmd.Context(), v, p)
 			if err != nil {
 				return err

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // A view is what an operator must know of the swarm to sign anything, verified
@@ -115,34 +116,11 @@ func (v *view) started() error {
 	return nil
 }
 
-// active is what the swarm runs of a component; zero is nothing.
-func (v *view) active(component string) manifest.Ref {
-	for _, s := range v.status.Components {
-		if s.Name == component {
-			return ref(s.Active)
-		}
-	}
-	return manifest.Ref{}
-}
+// swarm returns the part of the view that planning needs.
+func (v *view) swarm() operator.Swarm { return operator.Swarm{Status: v.status, Roster: v.roster} }
 
-// ref is the name as plans and orders write it.
-func ref(r *node.ReleaseName) manifest.Ref {
-	if r == nil {
-		return manifest.Ref{}
-	}
-	return manifest.Ref{Version: r.Version, Counter: r.Counter, Digest: r.Digest}
-}
-
-// electorate is who decides, as cohorts need it.
-func (v *view) electorate() order.Electorate {
-	e := order.Electorate{Version: 1}
-	for _, s := range v.status.Quorum.Voters {
-		if m := v.roster.At(s.Index); m != nil {
-			e.Voters = append(e.Voters, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
-		}
-	}
-	return e
-}
+// active returns the active release of a component, or the zero value.
+func (v *view) active(component string) manifest.Ref { return v.swarm().Active(component) }
 
 // splitRelease reads "1.5.0" or "app/1.5.0".
 func splitRelease(name, component string) (string, string) {

@@ -1,0 +1,133 @@
+package operator
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+const (
+	// maxSeeds is how many seeds with acceptable canaries are compared.
+	maxSeeds = 100
+	// maxSearch bounds the search for a seed that draws the user's canaries. Finding three named
+	// robots among 60 takes about a second.
+	maxSearch = 5 * time.Second
+)
+
+// Divide removes the plan's empty waves and returns its stages. If the plan cannot express the
+// selection, as with canaries chosen by label, Divide searches for a seed that satisfies it.
+func (p *Planner) Divide(plan *rollout.Plan, x rollout.Extract) (*rollout.Preview, error) {
+	voters := p.Swarm.Voters()
+	preview, err := rollout.NewPreview(plan, x, voters)
+	if err != nil {
+		return nil, err
+	}
+	plan.Waves = nonEmptyWaves(plan.Waves, preview)
+	if err := p.checkCanaries(voters); err != nil {
+		return nil, err
+	}
+	if len(plan.Choice.First) > 0 || p.namesRobots() && p.Selection.Canaries.IsZero() {
+		return rollout.NewPreview(plan, x, voters)
+	}
+	return p.searchSeed(plan, x, voters)
+}
+
+// searchSeed gives the plan a seed that draws the user's canaries, and that puts unavailable robots
+// into the latest stages.
+func (p *Planner) searchSeed(plan *rollout.Plan, x rollout.Extract, voters order.Electorate) (best *rollout.Preview, err error) {
+	canaries, unavailable, candidate := p.Selection.Canaries, p.unavailable(plan.Component), *plan
+	var bestCounts []int
+	for seeds, deadline := 0, time.Now().Add(maxSearch); seeds < maxSeeds && time.Now().Before(deadline); {
+		if _, err := io.ReadFull(cmp.Or(p.Random, rand.Reader), candidate.Seed[:]); err != nil {
+			return nil, fmt.Errorf("choose the seed of the cohorts: %w", err)
+		}
+		if !canaries.IsZero() && !canaries.accepts(p.Swarm.Roster, rollout.Canaries(&candidate, x, voters)) {
+			continue
+		}
+		preview, err := rollout.NewPreview(&candidate, x, voters)
+		if err != nil {
+			return nil, err
+		}
+		if counts := countPerStage(preview, unavailable); best == nil || slices.Compare(counts, bestCounts) < 0 {
+			best, bestCounts, plan.Seed = preview, counts, candidate.Seed
+		}
+		if seeds++; onlyInLastStage(bestCounts) {
+			break
+		}
+	}
+	if best == nil {
+		return nil, problem(api.Refused, "name fewer, or a share of all: --canary 5%",
+			"--canary %s: canaries are drawn by lot, and no draw had just these", canaries)
+	}
+	return best, nil
+}
+
+// countPerStage returns how many robots of a set the canary stage and each wave have.
+func countPerStage(p *rollout.Preview, set member.Set) (counts []int) {
+	for _, s := range p.Stages {
+		if s.Stage == order.Canary || s.Stage == order.Wave {
+			counts = append(counts, s.Robots.Count()-s.Robots.Minus(set).Count())
+		}
+	}
+	return counts
+}
+
+func onlyInLastStage(counts []int) bool {
+	return len(counts) > 0 && !slices.ContainsFunc(counts[:len(counts)-1], func(n int) bool { return n > 0 })
+}
+
+// nonEmptyWaves returns the shares of the waves that have robots, so that waves are numbered
+// without gaps.
+func nonEmptyWaves(waves []uint16, p *rollout.Preview) (kept []uint16) {
+	for _, s := range p.Stages {
+		if s.Stage == order.Wave {
+			kept = append(kept, waves[s.Wave-1])
+		}
+	}
+	if len(kept) == 0 {
+		return waves[len(waves)-1:]
+	}
+	kept[len(kept)-1] = 1000
+	return kept
+}
+
+// accepts reports whether drawn canaries are exactly the named robots, or all have the labels.
+func (s Selector) accepts(r *member.Roster, drawn member.Set) bool {
+	if len(s.Labels) == 0 {
+		return slices.Equal(slices.Sorted(slices.Values(r.Names(drawn))), slices.Sorted(slices.Values(s.Names)))
+	}
+	return drawn.Count() > 0 && !slices.ContainsFunc(drawn.All(), func(i int) bool { return !s.matches(r.At(member.Index(i)).Labels) })
+}
+
+// checkCanaries returns an error if the plan can never start with the user's canaries.
+func (p *Planner) checkCanaries(voters order.Electorate) error {
+	canaries := p.Selection.Canaries
+	selected, err := p.Swarm.Select("--canary", canaries)
+	if err != nil || len(canaries.Names) == 0 {
+		return err
+	}
+	votingCanaries, hasOthers := 0, false
+	for _, m := range p.Swarm.Roster.Robots() {
+		switch isCanary, hasVariant := selected.Has(int(m.Index)), p.Release.For(m.Labels) != nil; {
+		case isCanary && !hasVariant:
+			return problem(api.Usage, "name another", "--canary %s: the release has no variant for %s", canaries, m.ID)
+		case isCanary && voters.Has(m.Index):
+			votingCanaries++
+		case !isCanary && hasVariant && !voters.Has(m.Index):
+			hasOthers = true
+		}
+	}
+	if !p.namesRobots() && (votingCanaries > 1 || votingCanaries == 1 && hasOthers) { // no seed draws them
+		return problem(api.Usage, "name robots that do not: starling node ls shows who decides",
+			"--canary %s: robots that decide for the swarm go after the others, and one by one", canaries)
+	}
+	return nil
+}

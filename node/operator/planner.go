@@ -1,0 +1,132 @@
+package operator
+
+import (
+	"io"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// A Selection is what the user has decided about the robots of a rollout. With the zero value, all
+// robots take part and the canaries are drawn at random.
+type Selection struct {
+	Canaries Selector // these robots go first, or only robots with these labels
+	Only     Selector // no other robots take part
+	Together Selector // these robots switch at one moment, after all others
+	Replace  bool     // the plan ends the open rollout of its component
+	InUse    bool     // soak time counts only while a robot is working
+}
+
+// UpgradeHint tells users how to raise the swarm's feature level.
+const UpgradeHint = "starling swarm upgrade; it names the machines that need a newer starling first"
+
+// CheckLevel returns an error if some members may be too old to read a plan with this selection.
+func (s Selection) CheckLevel(status *node.Status) error {
+	if status.Order == nil || status.Order.Level >= rollout.ChoiceLevel || s.Only.IsZero() && s.Together.IsZero() && !s.InUse {
+		return nil
+	}
+	return problem(api.Refused, UpgradeHint, "--only, --together and --watch-in-use need feature level %d, and the swarm is at %d",
+		rollout.ChoiceLevel, status.Order.Level)
+}
+
+// A Planner assigns robots to the stages of a plan for a swarm that has been bootstrapped. Call
+// Choose, compute the plan's [rollout.Extract], and then call Divide.
+type Planner struct {
+	Swarm     Swarm
+	Nodes     []node.NodeView // the state and reports of each member
+	Release   *manifest.Release
+	Selection Selection
+	// Unready are robots that cannot switch now for reasons that the snapshot does not show, such as
+	// a lack of disk space. Like offline and pinned robots, they go last.
+	Unready member.Set
+	// PlanOf returns the plan of an open rollout. It is needed only to replace one.
+	PlanOf func(*node.RolloutView) (*rollout.Plan, error)
+	// Random is the source of cohort seeds. If it is nil, crypto/rand is used.
+	Random io.Reader
+}
+
+// Choose records the selection in the plan, together with the robots that should go last. Below
+// feature level [rollout.ChoiceLevel], plans cannot name robots: Choose then only validates the
+// selection, and Divide searches for a suitable seed instead.
+func (p *Planner) Choose(plan *rollout.Plan) error {
+	c, err := p.selected(plan.Component)
+	if err != nil || !p.namesRobots() {
+		return err
+	}
+	if p.Selection.Replace {
+		if err := p.replace(plan, &c); err != nil {
+			return err
+		}
+	}
+	for _, name := range p.Selection.Canaries.Names {
+		if m := p.Swarm.Roster.ByID(member.ID(name)); m != nil { // Divide reports a name that is no robot's
+			c.First = c.First.With(int(m.Index))
+		}
+	}
+	if err := p.checkConflicts(&c); err != nil {
+		return err
+	}
+	c.Last = p.unavailable(plan.Component).Minus(c.First).Trim()
+	if !c.IsZero() {
+		c.Generation = p.Swarm.Status.Order.Generation
+		plan.Choose(c)
+	}
+	return nil
+}
+
+// namesRobots reports whether the swarm's feature level lets a plan name robots.
+func (p *Planner) namesRobots() bool { return p.Swarm.Status.Order.Level >= rollout.ChoiceLevel }
+
+// selected resolves the selectors that do not concern canaries.
+func (p *Planner) selected(component string) (c rollout.Choice, err error) {
+	s := p.Selection
+	if c.Only, err = p.Swarm.Select("--only", s.Only); err != nil {
+		return c, err
+	}
+	if c.Together, err = p.Swarm.Select("--together", s.Together); err != nil {
+		return c, err
+	}
+	c.Together = c.Together.Minus(p.Swarm.Pinned(component)).Trim() // the others would wait for them
+	c.InUse = s.InUse
+	if err := s.CheckLevel(p.Swarm.Status); err != nil || !s.Replace {
+		return c, err
+	}
+	return c, p.Swarm.CheckNotRollingOut(component, p.Release.Digest())
+}
+
+// checkConflicts refuses canaries and simultaneous robots that do not take part, or that overlap.
+func (p *Planner) checkConflicts(c *rollout.Choice) error {
+	for _, named := range []struct {
+		flag   string
+		robots member.Set
+	}{{"--canary", c.First}, {"--together", c.Together}} {
+		if excluded := named.robots.Minus(c.Only); len(c.Only) > 0 && excluded.Count() > 0 {
+			return problem(api.Usage, "leave them out of "+named.flag+", or take them into --only",
+				"%s names %s, and by --only %s they do not take part", named.flag, listRobots(p.Swarm.Roster, excluded), p.Selection.Only)
+		}
+	}
+	if both := c.First.Minus(c.First.Minus(c.Together)); both.Count() > 0 {
+		return problem(api.Usage, "name other canaries", "%s cannot go first (--canary) and together with the last (--together %s)",
+			listRobots(p.Swarm.Roster, both), p.Selection.Together)
+	}
+	return nil
+}
+
+// unavailable returns the members that cannot switch now. As canaries they would delay the rollout.
+func (p *Planner) unavailable(component string) (set member.Set) {
+	for i := range p.Nodes {
+		n := &p.Nodes[i]
+		offline := n.State != "alive" && n.State != "suspect" && !planted.Is("plan-the-absent")
+		if offline || n.Labels[member.PinLabel(component)] != "" {
+			set = set.With(int(n.Index))
+		}
+	}
+	for _, i := range p.Unready.All() {
+		set = set.With(i)
+	}
+	return set
+}

@@ -1,0 +1,77 @@
+package operator
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// CheckNotRollingOut returns an error if the component's open rollout is for this release.
+func (s Swarm) CheckNotRollingOut(component string, release manifest.Digest) error {
+	if r := s.OpenRollout(component); r != nil && r.Release.Digest == release {
+		return problem(api.Refused, fmt.Sprintf("starling rollout watch %d", r.ID), "rollout %d brings %s %s already", r.ID, component, &r.Release)
+	}
+	return nil
+}
+
+// Rebase sets the release that a replacing plan starts from. Choose does so too; call Rebase if the
+// open rollout may have advanced since.
+//
+// Normally the plan starts from the active release. Once the open rollout has updated all robots and
+// is in its final soak, the plan starts from that rollout's release.
+func (p *Planner) Rebase(plan *rollout.Plan) error {
+	open := p.Swarm.OpenRollout(plan.Component)
+	if open == nil {
+		return nil
+	}
+	plan.From = p.Swarm.Active(plan.Component)
+	if open.Stage != order.Soak.String() || open.Status != order.Running.String() {
+		return nil
+	}
+	replaced, err := p.PlanOf(open)
+	if err != nil {
+		return fmt.Errorf("replace it: %w", err)
+	}
+	if len(replaced.Choice.Only) == 0 { // a partial rollout never changes the active release
+		plan.From = open.Release.Ref()
+	}
+	return nil
+}
+
+// replace makes the plan end the open rollout of its component. Unless the user has chosen the
+// canaries, they are robots that run the replaced release.
+func (p *Planner) replace(plan *rollout.Plan, c *rollout.Choice) error {
+	open := p.Swarm.OpenRollout(plan.Component)
+	if open == nil {
+		return problem(api.Refused, "the same without --replace", "no rollout of %s is open, so there is none to replace", plan.Component)
+	}
+	if err := p.Rebase(plan); err != nil {
+		return err
+	}
+	c.Replaces = open.ID
+	if !p.Selection.Canaries.IsZero() || plan.CanaryPermille == 0 && plan.CanaryMin == 0 {
+		return nil
+	}
+	takesPart := func(n *node.NodeView) bool {
+		return n.Role == member.Robot.String() && !n.Revoked && p.Release.For(n.Labels) != nil && (len(c.Only) == 0 || c.Only.Has(int(n.Index)))
+	}
+	canaries := max(int(plan.CanaryMin), len(open.Opened)*int(plan.CanaryPermille)/1000, 1)
+	onlyVoters := !slices.ContainsFunc(p.Nodes, func(n node.NodeView) bool { return takesPart(&n) && !n.Voter })
+	if onlyVoters { // voters switch one at a time
+		canaries = 1
+	}
+	for i := range p.Nodes {
+		n := &p.Nodes[i]
+		eligible := takesPart(n) && n.State == "alive" && n.Voter == onlyVoters && !c.Together.Has(int(n.Index))
+		if eligible && c.First.Count() < canaries && n.Runs(open.Component, open.Release.Digest) {
+			c.First = c.First.With(int(n.Index))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+package operator
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// A Selector selects robots either by name or by labels. The zero value is unset.
+type Selector struct {
+	Names  []string
+	Labels map[string]string // a robot must have all of them
+}
+
+// ParseSelector parses "r03,r11" or "site=yard,model=mk1". Empty text yields the zero value.
+func ParseSelector(text string) (s Selector, err error) {
+	const want = "a label such as site=north, or robots by name: r03,r11"
+	switch {
+	case strings.Contains(text, "="):
+		s.Labels, err = human.Labels(text)
+		return s, err
+	case strings.ContainsAny(text, "%％"):
+		return s, &human.Error{Text: text, Why: "is a share", Write: want}
+	}
+	for name := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
+		if name = human.Word(name); name != "" {
+			s.Names = append(s.Names, name)
+		}
+	}
+	if text != "" && s.IsZero() {
+		return s, &human.Error{Text: text, Why: "names no robot", Write: want}
+	}
+	slices.Sort(s.Names)
+	s.Names = slices.Compact(s.Names)
+	return s, nil
+}
+
+// IsZero reports whether s is unset.
+func (s Selector) IsZero() bool { return len(s.Labels) == 0 && len(s.Names) == 0 }
+
+// String returns the text that ParseSelector reads.
+func (s Selector) String() string {
+	if len(s.Labels) > 0 {
+		return human.FormatLabels(s.Labels)
+	}
+	return strings.Join(s.Names, ",")
+}
+
+// matches reports whether s selects by labels, and a robot with these labels has all of them.
+func (s Selector) matches(labels map[string]string) bool {
+	for key, value := range s.Labels {
+		if labels[key] != value {
+			return false
+		}
+	}
+	return len(s.Labels) > 0
+}
+
+// Select returns the robots that a selector selects, or none if it is unset. An unknown name and
+// labels that no robot has are errors, which start with purpose, such as "--only".
+func (s Swarm) Select(purpose string, sel Selector) (selected member.Set, err error) {
+	for _, name := range sel.Names {
+		m := s.robot(name)
+		if m == nil {
+			return nil, problem(api.Usage, "starling node ls", "%s %s: no robot is called %s", purpose, sel, name)
+		}
+		selected = selected.With(int(m.Index))
+	}
+	for _, m := range s.Roster.Robots() {
+		if sel.matches(m.Labels) {
+			selected = selected.With(int(m.Index))
+		}
+	}
+	if selected.Count() == 0 && !sel.IsZero() {
+		return nil, problem(api.Usage, "the labels in use: "+s.LabelsInUse(), "%s %s: no robot has this label", purpose, sel)
+	}
+	return selected, nil
+}

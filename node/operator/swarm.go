@@ -1,0 +1,87 @@
+package operator
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// A Swarm is a snapshot of a swarm as the operator's node sees it.
+type Swarm struct {
+	Status *node.Status
+	Roster *member.Roster
+}
+
+// Active returns the active release of a component, or the zero value if it has none.
+func (s Swarm) Active(component string) manifest.Ref {
+	for _, c := range s.Status.Components {
+		if c.Name == component {
+			return c.Active.Ref()
+		}
+	}
+	return manifest.Ref{}
+}
+
+// OpenRollout returns the rollout of a component that has not ended, or nil.
+func (s Swarm) OpenRollout(component string) *node.RolloutView {
+	for _, r := range s.Status.Open() {
+		if r.Component == component {
+			return r
+		}
+	}
+	return nil
+}
+
+// Voters returns the voters in the form that package rollout needs to form cohorts.
+func (s Swarm) Voters() order.Electorate {
+	e := order.Electorate{Version: 1}
+	for _, voter := range s.Status.Quorum.Voters {
+		if m := s.Roster.At(voter.Index); m != nil {
+			e.Voters = append(e.Voters, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
+		}
+	}
+	return e
+}
+
+// Pinned returns the robots that are pinned to their version of a component.
+func (s Swarm) Pinned(component string) (pinned member.Set) {
+	for _, m := range s.Roster.Robots() {
+		if m.Labels[member.PinLabel(component)] != "" {
+			pinned = pinned.With(int(m.Index))
+		}
+	}
+	return pinned
+}
+
+// maxListedLabels bounds the labels in one message.
+const maxListedLabels = 12
+
+// LabelsInUse lists the robots' labels for a message, such as "model=mk1 site=north".
+func (s Swarm) LabelsInUse() string {
+	used := map[string]bool{}
+	for _, m := range s.Roster.Robots() {
+		for key, value := range m.Labels {
+			if !strings.HasPrefix(key, member.PinLabel("")) {
+				used[human.FormatLabels(map[string]string{key: value})] = true
+			}
+		}
+	}
+	if len(used) == 0 {
+		return "none"
+	}
+	return strings.Join(human.Shorten(slices.Sorted(maps.Keys(used)), maxListedLabels), " ")
+}
+
+// robot returns the robot with a name, or nil if there is none or it is revoked.
+func (s Swarm) robot(name string) *member.Member {
+	if m := s.Roster.ByID(member.ID(name)); m != nil && m.Role == member.Robot && !m.Revoked {
+		return m
+	}
+	return nil
+}
