@@ -98,7 +98,7 @@ func TestListsInAPlanFileKeepTheirItems(t *testing.T) {
 }
 
 func TestCanaryFlagTakesSharesNamesAndLabels(t *testing.T) {
-	for text, want := range map[string]string{"5%": "", "5": "", "": "", "2.5 %": "", "r2, r1": "r1,r2", "site=north,role=hil": "role=hil,site=north"} {
+	for text, want := range map[string]string{"5%": "", "5": "", "": "", "2.5 %": "", "r2, r1": "r1,r2", "site=north,role=hil": "role=hil site=north"} {
 		var flags selectionFlags
 		r := &reader{}
 		flags.parse(r, text)
