@@ -53,11 +53,21 @@ func (v *view) publish(ctx context.Context, operator ed25519.PrivateKey, b *trus
 		}
 		// Members go by a roster before the swarm has decided on it, and the node that would see to that may be lost.
 		now := &view{client: v.client}
-		if now.load(ctx) != nil || now.rosterRef != v.rosterRef || now.decidedRoster() == w.ExpectRoster {
+		if now.load(ctx) != nil || now.rosterRef != v.rosterRef || now.expectInstead(w.ExpectRoster) == w.ExpectRoster {
 			return err
 		}
-		w.ExpectRoster = now.decidedRoster()
+		w.ExpectRoster = now.expectInstead(w.ExpectRoster)
 	}
+}
+
+// expectInstead returns the roster to expect after the voters have refused another. If they refuse
+// the roster that the agent believes to be decided, they may have accepted the agent's newer one
+// without the agent knowing yet.
+func (v *view) expectInstead(refused manifest.Digest) manifest.Digest {
+	if decided := v.decidedRoster(); decided != refused {
+		return decided
+	}
+	return v.rosterRef.Digest
 }
 
 // decidedRoster is the roster that the swarm has decided on: the view's, or one that it was made from.

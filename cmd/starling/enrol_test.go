@@ -27,6 +27,7 @@ type lateAgent struct {
 	status         node.Status
 	metadata       []byte
 	decided, shown []byte
+	pending        []byte // the voters decide on it just after their next refusal
 	looks, lets    int
 }
 
@@ -39,7 +40,7 @@ func (a *lateAgent) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	case "/v1/trust":
 		out = a.metadata
 	case "/v1/roster":
-		if a.looks++; a.looks%4 == 0 {
+		if a.looks++; a.looks%4 == 0 && a.status.Order.RosterBefore == nil {
 			a.shown = a.decided
 		}
 		out = a.shown
@@ -67,6 +68,9 @@ func (a *lateAgent) publish(body io.Reader) (says any, status int) {
 	require.NoError(a.t, err)
 	if word.ExpectRoster != current.Digest() {
 		p := api.Problem{Schema: api.ProblemSchema, Code: api.Refused, Reason: fmt.Sprintf("refused by the swarm: %v: somebody else published first", rollout.ErrStale)}
+		if a.pending != nil {
+			a.decided, a.pending = a.pending, nil
+		}
 		return p, http.StatusConflict
 	}
 	a.decided = p.Roster
@@ -97,6 +101,29 @@ func TestTwoAreLetInAtOnce(t *testing.T) {
 		require.EqualValues(t, name, m.ID)
 	}
 	require.Equal(t, 2, agent.lets)
+}
+
+// The agent publishes its own roster between two tries of the command, and learns the result late.
+func TestPublishWhileTheAgentsRosterIsBeingDecided(t *testing.T) {
+	operator := newTestKey(1)
+	keys, public := []ed25519.PrivateKey{operator}, []envelope.Key{envelope.KeyOf(operator)}
+	b, err := trust.Init(public, 1, public, trust.Signers{Owner: keys, Operator: keys}, time.Now())
+	require.NoError(t, err)
+	roster := func(epoch uint64) *envelope.Envelope {
+		r := &member.Roster{Format: member.RosterFormat, Swarm: "orchard", Epoch: epoch, Members: []member.Member{
+			{ID: "operator", Key: envelope.KeyOf(newTestKey(2)), Role: member.Operator, JoinedAt: 1},
+		}}
+		return envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope("orchard"), r).Sign(operator)
+	}
+	agent := &lateAgent{t: t, metadata: b.Encode(), decided: roster(1).Encode(), shown: roster(2).Encode(), pending: roster(2).Encode()}
+	agent.status = node.Status{
+		Swarm: "orchard", Joined: true, TrustRoot: manifest.Sum(b.Roots[0]), Order: &node.OrderView{RosterBefore: new(roster(1).Digest())},
+	}
+	v := &view{client: api.Dial(agentServing(t, agent.ServeHTTP))}
+	defer v.close()
+	require.NoError(t, v.load(t.Context()))
+	require.NoError(t, v.publish(t.Context(), operator, nil, roster(3), 3))
+	require.Equal(t, roster(3).Encode(), agent.decided)
 }
 
 func newTestKey(seed byte) ed25519.PrivateKey {
