@@ -185,7 +185,7 @@ func TestMinorityCertifiesNothing(t *testing.T) {
 			s.hub.cut(voter(i).Key, false)
 		}
 		s.certified(s.propose(checkpoint()))
-		require.Equal(t, s.seats[0].r.State().Digest(), s.seats[3].r.State().Digest())
+		s.sameState(0, 3)
 	})
 }
 

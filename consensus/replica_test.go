@@ -22,7 +22,7 @@ func TestFourVotersCertifyTheSameOrders(t *testing.T) {
 			r := s.seats[i].r
 			require.Equal(t, want.Order.Digest(), r.Certified().Order.Digest())
 			require.True(t, r.Certified().Certificate.By(&s.genesis.Order.Electorate))
-			require.Equal(t, s.seats[0].r.State().Digest(), r.State().Digest())
+			s.sameState(0, i)
 			leader, ok := r.Leader()
 			require.True(t, ok)
 			require.Equal(t, s.leader(), int(leader.Member))

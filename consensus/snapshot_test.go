@@ -43,9 +43,7 @@ func TestSnapshotsAreTakenAtCertifiedIndexes(t *testing.T) {
 		}
 		s.found()
 		s.certified(s.propose(checkpoint()))
-		for i := range 4 {
-			require.Equal(t, s.seats[0].r.State().Digest(), s.seats[i].r.State().Digest())
-		}
+		s.sameState(0, 1, 2, 3)
 	})
 }
 

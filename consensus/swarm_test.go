@@ -381,6 +381,24 @@ func (s *swarm) certified(index uint64) {
 	})
 }
 
+// sameState requires that voters have equal states once they have applied the same entries. A
+// follower may receive the certificate of an entry before it applies the entry.
+func (s *swarm) sameState(seats ...int) {
+	s.t.Helper()
+	states := make([]*rollout.State, len(seats))
+	s.until("the voters have applied the same entries", func() bool {
+		for i, seat := range seats {
+			if states[i] = s.seats[seat].r.State(); states[i].Index != states[0].Index {
+				return false
+			}
+		}
+		return true
+	})
+	for _, state := range states {
+		require.Equal(s.t, states[0].Digest(), state.Digest())
+	}
+}
+
 // bubble runs f in virtual time.
 func bubble(t *testing.T, f func(t *testing.T)) { t.Helper(); synctest.Test(t, f) }
 
