@@ -4,77 +4,44 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
+	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
 const modulePath = "github.com/starling-swarm/starling/"
 
-// The layers, from the top: a package may import those of lower layers, and of its
-// own where within says so.
-const (
-	leaf = iota
-	machine
-	adapter
-	room // of the node: what it is composed of beside the adapters
-	composition
-	simulator
-	command
-)
+// layerNames lists the layers from the lowest to the highest.
+var layerNames = []string{"base", "logic", "adapter", "service", "composition", "simulator", "command"}
 
-var layers = map[string]int{
-	"cmd/internal/tree": composition, "cmd/internal/tree/terminaltest": leaf, "artifacts/bounded": leaf,
-	"artifacts/canonical": leaf, "artifacts/canonical/vector": leaf, "artifacts/durable": leaf, "artifacts/durable/durabletest": leaf, "artifacts/planted": leaf, "artifacts/executable": leaf, "artifacts/ordered": leaf, "artifacts/internal/noise": leaf, "artifacts/internal/processors": leaf, "artifacts/sums": leaf, "artifacts/human": leaf, "artifacts/manifest": leaf, "artifacts/envelope": leaf,
-	"artifacts/wire": leaf, "artifacts/internal/tcp": leaf, "artifacts/internal/stripe": machine, "artifacts/internal/delay": machine, "node/internal/measure": room, "node/internal/pick": machine, "gossip/member": leaf, "consensus/order": leaf, "consensus/internal/stats": leaf, "consensus/order/ordertest": leaf,
-	"artifacts/yamlfile": leaf, "artifacts/onlooker": leaf, "netsim/disk": leaf, "netsim/exact": leaf, "netsim/fabric": leaf, "netsim/scenario": leaf, "netsim/scenario/strict": leaf,
-	"artifacts/schedule": machine, "artifacts/pace": machine, "artifacts/delta": machine, "consensus/rollout": machine, "node/update": machine,
-	"artifacts": adapter, "artifacts/bundle": adapter, "artifacts/trust": adapter, "artifacts/store": adapter, "artifacts/store/storetest": adapter,
-	"artifacts/p2p": adapter, "gossip": adapter, "consensus": adapter, "consensus/hostile": adapter, "node/install": adapter, "node/install/recordfile": adapter,
-	"node/install/installtest": adapter, "node/join": adapter, "node/halt": adapter, "node/config": adapter, "node/internal/netif": adapter, "node/internal/nearby": adapter, "node/internal/netnstest": adapter, "cmd/internal/machines": leaf, "cmd/internal/badlink": leaf, "cmd/internal/archives": room, "cmd/internal/compose": room, "cmd/internal/contract": room,
-	"node/internal/statedir": room, "node/internal/series": room, "node/internal/electorate": room, "node/internal/images": room, "node/internal/reports": room, "node/internal/verified": room, "node/internal/component": room, "node/internal/freeze": room, "node/internal/agent": room, "cmd/internal/deb": room, "node/internal/text": leaf, "node/internal/procgroup": leaf, "node/internal/systemd": adapter,
-	"cmd/internal/linkemu": leaf, "cmd/internal/linkemu/linkemud": command,
-	"cmd/internal/locks": room, "cmd/internal/phrase": room, "cmd/internal/plain": leaf, "cmd/internal/flagrules": leaf, "cmd/internal/unlocked": adapter,
-	"node/evidence": adapter, "node/internal/logs": room, "node/internal/spool": room, "cmd/internal/preserved": composition,
-	"node": composition, "node/api": composition, "node/daemon": composition, "node/operator": composition,
-	"node/install/internal/composefile": adapter,
-	"cmd/internal/eta":                  machine,
-	"node/internal/own":                 machine,
-	"node/audit":                        adapter, "node/internal/recorder": room, "cmd/internal/audited": composition,
-	"node/internal/alert": machine, "node/internal/alerting": composition, "node/internal/exposition": composition,
-	"cmd/internal/sight": composition, "cmd/internal/ui": composition,
-	"netsim":       simulator,
-	"cmd/starling": command, "cmd/starlingd": command, "cmd/netsim": command,
+// An importRule is one line of testdata/layers.txt.
+type importRule struct {
+	layer    int      // index in layerNames
+	siblings []string // packages of the same layer that may be imported
 }
 
-// within says which packages of one layer may still import each other.
-var within = map[string][]string{
-	"artifacts/store/storetest": {"artifacts/store"},
-	"node/install":              {"node/internal/systemd", "node/install/internal/composefile"},
-	"node/install/installtest":  {"node/install"},
-	"node/internal/verified":    {"node/internal/statedir"},
-	"node/internal/images":      {"node/internal/statedir", "node/internal/verified"},
-	"node/internal/component":   {"node/internal/statedir", "node/internal/verified", "node/internal/images", "node/internal/agent"},
-	"node/internal/measure":     {"node/internal/series"},
-	"node/internal/freeze":      {"node/internal/statedir"},
-	"node/internal/agent":       {"node/internal/statedir"},
-	"node/evidence":             {"node/join"},
-	"node/audit":                {"node/evidence"},
-	"node/internal/recorder":    {"node/internal/verified"},
-	"cmd/internal/preserved":    {"node"},
-	"cmd/internal/sight":        {"node", "node/api"},
-	"cmd/internal/ui":           {"node", "node/api", "cmd/internal/sight"},
-	"node/api":                  {"node"},
-	"node/operator":             {"node", "node/api"},
-	"cmd/internal/tree":         {"node", "node/api", "cmd/internal/sight"},
-	"node/daemon":               {"node", "node/api", "node/internal/alerting", "node/internal/exposition"},
-	"node/internal/alerting":    {"node", "node/api"},
-	"node/internal/exposition":  {"node", "node/api"},
+func readImportRules(t *testing.T) map[string]importRule {
+	text, err := os.ReadFile("testdata/layers.txt")
+	require.NoError(t, err)
+	rules := map[string]importRule{}
+	for line := range strings.Lines(string(text)) {
+		if f := strings.Fields(line); len(f) > 0 && f[0] != "#" {
+			require.Greater(t, len(f), 1, line)
+			require.Contains(t, layerNames, f[1], line)
+			require.NotContains(t, rules, f[0], "listed twice")
+			rules[f[0]] = importRule{slices.Index(layerNames, f[1]), f[2:]}
+		}
+	}
+	return rules
 }
 
-// owners are the only packages that may name a library, with a space between them.
+// owners maps a library to the only packages that may import it, separated by spaces.
 var owners = map[string]string{
 	"github.com/libp2p/":              "artifacts/p2p",
 	"github.com/hashicorp/memberlist": "gossip",
@@ -119,40 +86,43 @@ func packages(t *testing.T, args ...string) []goPackage {
 	}
 }
 
-// TestImportsPointOneWay keeps DESIGN's arrows: cmd → netsim → node → rooms →
-// adapters → machines → leaves, and adapters that do not know each other.
-func TestImportsPointOneWay(t *testing.T) {
-	list := packages(t, modulePath+"...")
-	require.NotEmpty(t, list)
-	for _, p := range list {
+func TestImportsFollowLayers(t *testing.T) {
+	rules := readImportRules(t)
+	unused := maps.Clone(rules)
+	for _, p := range packages(t, modulePath+"...") {
 		name := strings.TrimPrefix(p.ImportPath, modulePath)
-		layer, known := layers[name]
-		require.True(t, known, "package %s stands in no layer: add it to the table, at the lowest layer that it can have", name)
+		rule, known := rules[name]
+		require.True(t, known, "add package %s to testdata/layers.txt, at the lowest possible layer", name)
+		delete(unused, name)
 		for _, i := range p.Imports {
 			checkOwner(t, name, i)
 			to, ours := strings.CutPrefix(i, modulePath)
 			if !ours {
 				continue
 			}
-			ok := layers[to] < layer || (layer <= machine && layers[to] == layer)
-			for _, w := range within[name] {
-				ok = ok || w == to
-			}
-			require.True(t, ok, "%s imports %s: arrows point from commands to leaves, and adapters do not know each other; declare an interface instead", name, to)
+			layer := rules[to].layer
+			pure := rule.layer <= slices.Index(layerNames, "logic")
+			assert.True(t, layer < rule.layer || layer == rule.layer && (pure || slices.Contains(rule.siblings, to)),
+				"%s (%s) must not import %s (%s): declare an interface instead", name, layerNames[rule.layer], to, layerNames[layer])
 		}
 	}
+	require.Empty(t, unused, "testdata/layers.txt lists packages that do not exist")
 }
 
 func checkOwner(t *testing.T, name, imported string) {
 	require.NotEqual(t, "github.com/libp2p/go-libp2p", imported, "the root package links QUIC, WebRTC and fx")
 	for lib, owner := range owners {
 		if strings.HasPrefix(imported, lib) {
-			require.Contains(t, strings.Fields(owner), name, "only %s may import %s", owner, imported)
+			owns := func(pattern string) bool {
+				tree, isTree := strings.CutSuffix(pattern, "/...")
+				return name == tree || isTree && strings.HasPrefix(name, tree+"/")
+			}
+			assert.True(t, slices.ContainsFunc(strings.Fields(owner), owns), "%s imports %s, which only %s may import", name, imported, owner)
 		}
 	}
 }
 
-// TestDaemonIsLean keeps out of the robot's daemon what a robot does not need.
+// TestDaemonIsLean checks that starlingd links neither operator tools nor unused transports.
 func TestDaemonIsLean(t *testing.T) {
 	for _, p := range packages(t, "-deps", modulePath+"cmd/starlingd") {
 		for _, no := range []string{"quic-go", "pion/", "webtransport", "go.uber.org/fx", "spf13/cobra", "charm", "bubbletea", "archive/zip", "ulikunitz/", "mikelolasagasti/", "pierrec/", "sorairolake/", "starling-swarm/starling/netsim", "github.com/libp2p/go-libp2p\x00"} {
