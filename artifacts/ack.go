@@ -7,28 +7,28 @@ import (
 	"github.com/starling-swarm/starling/artifacts/schedule"
 )
 
-// unackedPiece is a piece that was written to a stream, and that its receiver has not acknowledged.
+// unackedPiece is a piece that was written to a stream but not yet acknowledged by the receiver.
 type unackedPiece struct {
 	piece uint32
 	bytes int
 	began time.Time
-	end   func() // gives its send slot back
+	end   func() // releases the piece's send slot
 }
 
-// awaitAck keeps the send slot of a piece until the receiver has it. A receiver that never
-// acknowledges holds no more slots than it may request pieces.
+// awaitAck holds the send slot of a piece until the receiver acknowledges the piece. A receiver
+// that never acknowledges cannot hold more slots than the number of pieces it may request.
 func (v *server) awaitAck(p unackedPiece) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if len(v.unacked) >= maxAsks(v.s)-schedule.PerPeer {
+	if len(v.unacked) >= maxRequests(v.s)-schedule.PerPeer {
 		p.end()
 		return
 	}
 	v.unacked = append(v.unacked, p)
 }
 
-// ackPieces gives back the send slots of pieces that the receiver has, and measures the upload
-// rate. The time to write a piece would only measure the socket's buffer.
+// ackPieces releases the send slots of acknowledged pieces and updates the upload rate. The rate is
+// based on acknowledgements because timing the write would only measure the socket buffer.
 func (v *server) ackPieces(pieces []uint32) {
 	now := time.Now()
 	v.mu.Lock()
@@ -44,7 +44,7 @@ func (v *server) ackPieces(pieces []uint32) {
 	})
 }
 
-// releaseSlots gives all send slots back: the stream is over.
+// releaseSlots releases all send slots of a stream that has ended.
 func (v *server) releaseSlots() {
 	v.mu.Lock()
 	defer v.mu.Unlock()

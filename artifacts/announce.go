@@ -10,9 +10,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// Tell lets up to n of the first candidates know what is here of an image that came
-// by another way than Fetch: a seed counts copies before it says that it may leave,
-// and would not hear of this one. Who cannot be reached is passed over.
+// Tell announces the locally held pieces of an image to the first n candidates. Use it for an image
+// that was not obtained with Fetch. A seed counts copies before it reports that it is safe to
+// leave, and would otherwise miss this copy. Unreachable members are skipped.
 func (x *Exchange) Tell(ctx context.Context, s Store, n int) {
 	all := x.cfg.Peers.Candidates()
 	for _, k := range all[:min(n, len(all))] {
@@ -22,7 +22,7 @@ func (x *Exchange) Tell(ctx context.Context, s Store, n int) {
 	}
 }
 
-// announceTo says what is here to one member, and waits until it has heard.
+// announceTo announces the locally held pieces to one member and waits for its response.
 func (x *Exchange) announceTo(ctx context.Context, s Store, to envelope.Key) error {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
@@ -30,12 +30,12 @@ func (x *Exchange) announceTo(ctx context.Context, s Store, to envelope.Key) err
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { _ = stream.Reset() })() // unblocks what follows
+	defer context.AfterFunc(ctx, func() { _ = stream.Reset() })() // unblocks the I/O below
 	err = stream.SetWriteDeadline(time.Now().Add(announceTimeout))
 	if err == nil {
 		err = wire.Write(stream, wire.Hello{Format: wire.Format, Manifest: s.Digest(), Have: s.Have().Trim()})
 	}
-	if err == nil { // the answer comes after the other side has taken note
+	if err == nil { // the peer responds after it has recorded the announcement
 		_, err = readHello(stream, wire.NewReader(bufio.NewReader(stream)))
 	}
 	return errors.Join(err, stream.Close())

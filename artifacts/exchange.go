@@ -1,12 +1,13 @@
-// Package artifacts moves images from robot to robot.
+// Package artifacts transfers images between robots.
 //
-// An Exchange serves the images that this node holds and fetches those that it
-// lacks, from all members at once: which piece of whom is the business of
-// package schedule, the frames are package wire's, the bytes lie in a Store.
-// What arrives is verified before it is written, and written before it is
-// passed on, so no wrong byte ever is; whoever sends wrong bytes is
-// named and banned. An operator's node seeds: it offers each piece once before
-// it repeats any, and says when it is safe to leave.
+// An Exchange serves the images that this node holds and downloads missing images from many members
+// in parallel. Package schedule decides which piece to request from which peer, package wire
+// defines the frames, and a Store holds the data.
+//
+// Received data is verified before it is written, and written before it is forwarded, so corrupt
+// data never spreads. A peer that sends corrupt data is reported and banned. An operator's node
+// acts as a seed: it offers each piece once before it repeats any, and reports when it is safe to
+// disconnect.
 package artifacts
 
 import (
@@ -25,84 +26,86 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// Protocol is the stream protocol to hand to Exchange.Serve; see package wire.
+// Protocol is the stream protocol that Exchange.Serve handles. Package wire describes it.
 const Protocol = wire.Protocol
 
-// A Store is one image, partly here. It is safe for concurrent use, and stores can
-// be compared with ==.
+// A Store holds one image, which may be incomplete. Implementations must be safe for concurrent use
+// and comparable with ==.
 type Store interface {
 	Manifest() *manifest.Manifest
 	Digest() manifest.Digest
 	// Have returns the verified pieces, indexed as Manifest.Pieces.
 	Have() manifest.Bitmap
 	HasChunk(n int) bool
-	// WriteRun verifies and writes chunks that follow each other, first and so on, of
-	// which data is the bytes. It returns how many are held now; that the bytes of the
-	// one after these are wrong is an error wrapping manifest.ErrDigest.
+	// WriteRun verifies and writes consecutive chunks, starting at index first. data is their
+	// concatenated content. It returns how many of the chunks are held afterwards. If the next
+	// chunk fails verification, the error wraps manifest.ErrDigest.
 	WriteRun(first int, data []byte) (held int, err error)
-	// ReadChunk returns verified bytes, in buf if it is large enough.
+	// ReadChunk returns the verified content of chunk n. It uses buf if buf is large enough.
 	ReadChunk(n int, buf []byte) ([]byte, error)
-	// ReadRun returns those of the chunks first to end-1, or an error if any is not
-	// right.
+	// ReadRun returns the concatenated content of the chunks first to end-1. It returns an error if
+	// any of them is missing or corrupt.
 	ReadRun(first, end int, buf []byte) ([]byte, error)
-	// Flush makes all that was written survive a power cut.
+	// Flush makes all previous writes durable, so that they survive a power failure.
 	Flush() error
 }
 
-// A Stream is an open stream to a member whose key is proven.
+// A Stream is an open stream to an authenticated member.
 type Stream interface {
 	io.ReadWriteCloser
 	SetReadDeadline(time.Time) error
 	SetWriteDeadline(time.Time) error
-	// Reset ends the stream at once, in both directions.
+	// Reset aborts the stream immediately in both directions.
 	Reset() error
 }
 
-// Peers are the other members.
+// Peers gives access to the other members of the swarm.
 type Peers interface {
 	// Open opens a stream of Protocol or StripedProtocol to a member.
 	Open(ctx context.Context, to envelope.Key) (Stream, error)
-	// Candidates lists members that may hold an image: seeds first, the others in
-	// a new random order each time. Members that listed them alike would all
-	// fetch from the same MaxSessions, and the uplinks of the rest would idle.
+	// Candidates lists the members that may hold an image. Seeds come first, followed by the others
+	// in a new random order on each call. With a fixed order, all nodes would download from the
+	// same MaxSessions members, and the other members' uplinks would stay idle.
 	Candidates() []envelope.Key
 }
 
-// Config is what an Exchange is made of.
+// Config configures an Exchange.
 type Config struct {
 	Peers Peers
-	// Self is this node's key, as the others know it. Members of one network partition
-	// share out by their keys what comes from others when it heals; with
-	// zero, more of it crosses twice.
+	// Self is this node's public key. When a network partition heals, the members on one side use
+	// their keys to divide the pieces to download from the other side. If Self is zero, more pieces
+	// are transferred twice between the sides.
 	Self envelope.Key
-	// Seed makes this node offer its images instead of answering whoever asks
-	// first: for an operator's node.
+	// Seed makes this node choose which pieces to offer to each peer, instead of serving requests
+	// first come, first served. Set it on an operator's node.
 	Seed bool
-	// UploadBytesPerSec and DownloadBytesPerSec limit what is sent and what is taken
-	// in; zero is no limit. Besides the rate, a quarter of a second of it, but no
-	// less than 32 KiB, may go at once. PeerBytesPerSec limits what is sent to any one
-	// member. SetLimits changes them.
+	// UploadBytesPerSec and DownloadBytesPerSec limit the total upload and download rates.
+	// PeerBytesPerSec limits the upload rate to each member. Zero means no limit. The burst size is
+	// a quarter of a second at the rate, but at least 32 KiB. SetLimits changes the limits.
 	UploadBytesPerSec, DownloadBytesPerSec, PeerBytesPerSec int64
-	// ControlBytesPerSec limits what Wait lets go as talk, and control beside it.
+	// ControlBytesPerSec limits the combined rate of the pace.Talk and pace.Control traffic that is
+	// passed to Wait.
 	ControlBytesPerSec int64
-	// Look is asked about once a second, while images are sent, how the members fare;
-	// what is sent is slowed by it, and by the queueing delay that TCP measures. It must not block.
-	// Nil slows nothing.
+	// Look returns the current health of the gossip probes. It is called about once a second during
+	// uploads and must not block. Uploads slow down based on its result and on the queueing delay
+	// that TCP measures. Nil disables both kinds of slowdown.
 	Look func() pace.Look
-	// Retry is how long to wait before a member that had nothing is tried again,
-	// and how often Candidates are looked at; zero is DefaultRetry. A member that
-	// could not be reached waits longer each time, up to 16 times as long. If it is
-	// longer than DefaultRetry, links are slow, and a seed is asked for what it did not
-	// offer only after twice as long. A seed that hears nothing for so long, or for
-	// schedule.Starve if that is less, offers again what nobody passes on.
+	// Retry is the delay before a member that lacked the image is tried again. It is also the
+	// interval between calls to Candidates. Zero means DefaultRetry. The delay for an unreachable
+	// member grows exponentially, up to 16 times Retry.
+	//
+	// A value above DefaultRetry indicates slow links. A download then waits twice Retry before it
+	// requests pieces that a seed has not offered. A seed re-offers pieces that no peer forwards
+	// after a period without activity. That period is Retry on slow links, and otherwise the lower
+	// of Retry and schedule.Starve.
 	Retry time.Duration
-	// Events takes what happens; it must not block. Nil discards.
+	// Events is called for each event and must not block. Nil discards events.
 	Events func(Event)
-	// Log takes the same for people, and why streams ended. Nil discards.
+	// Log receives faults and the reasons why streams ended. Nil discards them.
 	Log *slog.Logger
 }
 
-// Validate reports everything that is wrong with c.
+// Validate returns an error that lists all invalid fields of c.
 func (c Config) Validate() error {
 	var errs []error
 	if c.Peers == nil {
@@ -115,47 +118,49 @@ func (c Config) Validate() error {
 }
 
 const (
-	// DefaultRetry suits links of some 10 ms.
+	// DefaultRetry is the default for Config.Retry. It suits links with a latency of tens of
+	// milliseconds.
 	DefaultRetry = 2 * time.Second
-	// MaxSessions bounds the members that one image is fetched from at a time: some
-	// log2 of the largest swarm is enough (reference: Abeni et al. 2009). When none
-	// of them can help, one has to make room for another.
+	// MaxSessions limits how many members one image is downloaded from at a time. About log2 of the
+	// largest swarm size is enough (Abeni et al. 2009). If none of these members has a missing
+	// piece, the oldest session is closed so that another member can be tried.
 	MaxSessions = 10
-	// lateSessions of them wait for members that had nothing when they were first asked. Else the first
-	// dozen to hear of a release would fetch from each other alone, and lag behind all who came later.
-	lateSessions = 3
+	// reservedSessions is how many sessions are reserved for members that lacked the image at the
+	// first attempt. Otherwise the first dozen robots to learn of a release would download only
+	// from each other, and fall behind the robots that start later.
+	reservedSessions = 3
 	// enoughSessions is how many sources a fetch needs before it backs off from unreachable members.
 	enoughSessions = 4
-	// minSessionRetries is how many times Retry a session stays at least, though its
-	// peer cannot help yet: when a whole swarm waits for the same pieces, other peers
-	// cannot either.
+	// minSessionRetries is the minimum lifetime of a session whose peer has no useful pieces yet,
+	// in multiples of Config.Retry. When the whole swarm waits for the same pieces, switching to
+	// another peer does not help.
 	minSessionRetries = 4
-	// maxOpening bounds those of them that have not answered yet. A connection needs
-	// some 10 KB and 20 packets before the first useful one: a whole swarm that opens
-	// all its connections at once chokes the radio it shares, and then tries again.
+	// maxOpening limits the sessions whose peer has not responded yet. Setting up a connection
+	// takes about 10 KB and 20 packets. If a whole swarm opened all its connections at once, it
+	// would congest the shared radio channel and have to retry.
 	maxOpening = 2
-	// MaxServed bounds the streams served at a time, and MaxServedPerPeer those of
-	// one member; further ones are reset, and come again later.
+	// MaxServed limits the streams that are served concurrently, and MaxServedPerPeer limits those
+	// of one member. Further streams are reset, and their peers retry later.
 	MaxServed        = 64
 	MaxServedPerPeer = 4
 
-	// stallTimeout is how long a stream may be still, while it owes us something, before
-	// it counts as broken; helloTimeout is that for its first frame.
+	// stallTimeout is how long a stream with outstanding data may make no progress before it counts
+	// as broken. helloTimeout is the corresponding timeout for the first frame.
 	stallTimeout = time.Minute
 	helloTimeout = 15 * time.Second
-	// announceTimeout bounds what a complete fetch spends on telling the others so.
+	// announceTimeout limits how long a completed download spends on notifying its peers.
 	announceTimeout = 2 * time.Second
 )
 
-// errProtocol is wrapped by complaints about what the other side says: the stream
-// is reset, and a sender gets a strike.
+// errProtocol is wrapped by errors for protocol violations. The stream is reset and the peer gets a
+// strike.
 var errProtocol = errors.New("artifacts: the peer does not keep to the protocol")
 
-// An Event is something worth telling: see the types below.
+// An Event is a ChunkRejected, PieceVerified, SafeToLeave or PeerFault.
 type Event interface{ event() }
 
-// ChunkRejected says that From sent wrong bytes for a chunk. Out says that it has
-// done so often enough to be banned from this fetch.
+// ChunkRejected reports that From sent a corrupt chunk. Out is true if From has done so often
+// enough to be banned from this download.
 type ChunkRejected struct {
 	Image manifest.Digest
 	Chunk int
@@ -163,44 +168,45 @@ type ChunkRejected struct {
 	Out   bool
 }
 
-// PieceVerified says that a piece is here now. From is who sent the end of it, or
-// zero if that was several.
+// PieceVerified reports that a piece is complete and verified. From is the peer that completed the
+// piece, or zero if no single request completed it.
 type PieceVerified struct {
 	Image manifest.Digest
 	Piece int
 	From  envelope.Key
 }
 
-// SafeToLeave says that a seed may leave: every piece is held by enough others. It
-// comes again if that ceased to be so and is so again.
+// SafeToLeave reports that a seed may disconnect because enough other members hold every piece. It
+// is emitted each time this condition becomes true.
 type SafeToLeave struct{ Image manifest.Digest }
 
 func (ChunkRejected) event() {}
 func (PieceVerified) event() {}
 func (SafeToLeave) event()   {}
 
-// An Exchange serves and fetches. Make it with New, hand incoming streams to
-// Serve. It is safe for concurrent use.
+// An Exchange uploads and downloads images. Create it with New, and pass incoming streams to Serve.
+// It is safe for concurrent use.
 type Exchange struct {
 	cfg        Config
-	upShaper   *shaper // of what is sent
-	downShaper *shaper // of what is taken in; its Limits.Up
+	upShaper   *shaper // limits uploads
+	downShaper *shaper // limits downloads, using its Limits.Up
 	codec      *codec
 	sendSlots  sendSlots
 	rates      rates
 	stripes    stripe.Endpoint
-	// bannedSenders and bannedFetchers are members that were banned lately, for what
-	// they sent or for how they asked.
+	// bannedSenders holds members that were recently banned for the data they sent. bannedFetchers
+	// holds members that were recently banned for invalid requests.
 	bannedSenders, bannedFetchers banList
 
 	mu          sync.Mutex // guards the fields below
 	images      map[manifest.Digest]*servedImage
 	served      int                  // streams being served; <= MaxServed
-	perPeer     map[envelope.Key]int // the same by member; <= MaxServedPerPeer
-	downloaders []*server            // those of them that have said which image, oldest first
+	perPeer     map[envelope.Key]int // streams being served to each member; <= MaxServedPerPeer
+	downloaders []*server            // served streams that have named their image, oldest first
 }
 
-// New checks cfg. It starts nothing: Serve and Fetch run in their callers' goroutines.
+// New validates cfg and returns an Exchange. It starts no goroutines: Serve and Fetch run in their
+// callers' goroutines.
 func New(cfg Config) (*Exchange, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -222,14 +228,15 @@ func New(cfg Config) (*Exchange, error) {
 		cfg: cfg, upShaper: newShaper(cfg.Look, Limits{Up: cfg.UploadBytesPerSec, Peer: cfg.PeerBytesPerSec, Control: cfg.ControlBytesPerSec}), downShaper: newShaper(nil, Limits{Up: cfg.DownloadBytesPerSec}), codec: c,
 		images: map[manifest.Digest]*servedImage{}, perPeer: map[envelope.Key]int{},
 	}
-	// A robot's uplink carries its video and has capacity to spare. A seed's sets the swarm's pace.
+	// A robot's uplink carries its video and has spare capacity, so latency matters most. A seed's
+	// uplink determines the speed of the whole swarm, so throughput matters most.
 	x.upShaper.delay.Strict = !cfg.Seed
 	return x, nil
 }
 
-// Hold serves an image until the returned function is called; streams that are
-// under way end then, unless somebody else holds the image too. Several stores of
-// one image, two slots say, are served as one: what any of them has.
+// Hold serves an image until the returned function is called. Releasing the last hold on an image
+// ends its active streams. If several stores hold the same image, such as two slots, the union of
+// their pieces is served.
 func (x *Exchange) Hold(s Store) (release func()) {
 	d := s.Digest()
 	x.mu.Lock()
@@ -259,25 +266,25 @@ func (x *Exchange) release(h *servedImage, s Store) {
 	}
 }
 
-// image returns the image with this digest if it is held.
+// image returns the held image with digest d, or nil.
 func (x *Exchange) image(d manifest.Digest) *servedImage {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.images[d]
 }
 
-// Stats says how much of an image this node has put on the wire.
+// Stats describes this node's transfers of one image.
 type Stats struct {
-	SentBytes int64 // of chunks, before compression
-	WireBytes int64 // the same as sent
-	Bytes     int64 // of the image
-	Safe      bool  // a seed may leave
-	Takers    int   // members that fetch from here now
-	Pieces    int   // of the image
-	Nowhere   int   // pieces that a fetch lacks and nobody has who is there
+	SentBytes int64 // chunk bytes uploaded, before compression
+	WireBytes int64 // chunk bytes uploaded, after compression
+	Bytes     int64 // total for the image
+	Safe      bool  // a seed may disconnect; see SafeToLeave
+	Takers    int   // members currently downloading from this node
+	Pieces    int   // total for the image
+	Nowhere   int   // missing pieces that no connected peer has
 }
 
-// Stats returns the figures of a held image; ok is false if it is not held.
+// Stats returns the statistics of a held image. ok is false if the image is not held.
 func (x *Exchange) Stats(d manifest.Digest) (s Stats, ok bool) {
 	h := x.image(d)
 	if h == nil {
@@ -286,8 +293,7 @@ func (x *Exchange) Stats(d manifest.Digest) (s Stats, ok bool) {
 	return h.stats(), true
 }
 
-// Gone tells the exchange that a member will not come back, so that what it holds
-// no longer counts as a copy.
+// Gone records that a member has left permanently, so that its pieces no longer count as copies.
 func (x *Exchange) Gone(k envelope.Key) {
 	x.mu.Lock()
 	all := make([]*servedImage, 0, len(x.images))

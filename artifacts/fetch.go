@@ -14,48 +14,49 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// fetch is one image on its way in. Its run method owns the schedule and all below
-// it; sessions talk to it through events.
+// fetch is the download of one image. The goroutine that executes run owns the scheduler and the
+// other mutable fields. Sessions communicate with it through events.
 type fetch struct {
 	x            *Exchange
 	h            *servedImage
 	store        Store
-	plan         *schedule.Fetch
-	events       chan func(*fetch) error // from sessions to run; unbuffered, given up when run has ended
-	news         chan struct{}           // depth 1: what is here has changed, maybe not by us
+	scheduler    *schedule.Fetch
+	events       chan func(*fetch) error // from sessions to run; unbuffered, so senders give up when run has ended
+	storeChanged chan struct{}           // capacity 1: the held pieces have changed, possibly outside this fetch
 	done         chan struct{}           // closed by run when the image is complete
 	live         map[envelope.Key]*session
-	retries      map[envelope.Key]retry // of members that have no session
-	nextLookup   time.Time              // when to look for members again
-	checked      time.Time              // when checkStalls looked last
-	dial         context.Context        // of dials alone: ends when the image is complete, for then nobody waits for them
-	recentChunks *recentChunks          // what came last, for those who fetch from here
-	bytes        int64                  // verified so far
-	reported     int                    // progress told last, in per mille
+	retries      map[envelope.Key]retry // retry state of members without a session
+	nextLookup   time.Time              // when to list the candidates again
+	checked      time.Time              // when checkStalls last ran
+	dial         context.Context        // for dials only; canceled when the image is complete
+	recentChunks *recentChunks          // cache from which other downloaders are served
+	bytes        int64                  // bytes verified so far
+	reported     int                    // last reported progress, in per mille
 }
 
-// retry is when a member may be tried again, and how often it failed in a row.
+// retry records when a member may be tried again and how many consecutive attempts have failed.
 type retry struct {
 	at          time.Time
 	fails       int
 	unreachable bool // the last attempt opened no stream
 }
 
-// Fetch brings a store's image here, from whoever has it, and serves what is here
-// already while it runs. progress, which may be nil, gets the verified share in
-// per mille whenever it changes. Fetch returns nil when the image is complete and
-// flushed, ctx's error when ctx ends (what came is kept and flushed), or the
-// store's error if it cannot be written. It waits for as long as nobody has what is
-// missing.
+// Fetch downloads the missing pieces of a store's image from any members that have them. While it
+// runs, it also serves the pieces that the store already holds. progress may be nil. Otherwise it
+// is called with the verified fraction, in per mille, whenever that changes.
+//
+// Fetch returns nil when the image is complete and flushed. It returns ctx's error when ctx ends,
+// after flushing the data received so far. It returns the store's error if a write fails. If no
+// member has a missing piece, Fetch waits indefinitely.
 func (x *Exchange) Fetch(ctx context.Context, s Store, progress func(permille int)) error {
 	release := x.Hold(s)
 	defer release()
 	f := newFetch(x, x.image(s.Digest()), s)
-	defer f.h.subscribe(f.news)()
+	defer f.h.subscribe(f.storeChanged)()
 	f.h.cacheRecent(f.recentChunks)
 	defer f.h.cacheRecent(nil)
 	defer f.h.setCrossing(nil)
-	defer f.h.setNowhere(0)
+	defer f.h.setUnavailable(0)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var complete context.CancelFunc
@@ -69,7 +70,7 @@ func (x *Exchange) Fetch(ctx context.Context, s Store, progress func(permille in
 		}
 		close(f.done)
 		complete()
-		late = time.AfterFunc(announceTimeout, cancel) // for sessions whose peer does not listen
+		late = time.AfterFunc(announceTimeout, cancel) // ends sessions whose peer is not reading
 		return nil
 	})
 	err := g.Wait()
@@ -84,7 +85,7 @@ func newFetch(x *Exchange, h *servedImage, s Store) *fetch {
 	sizes := make([]int64, len(h.pieces))
 	f := &fetch{
 		x: x, h: h, store: s, reported: -1, recentChunks: newRecentChunks(h.bytes),
-		events: make(chan func(*fetch) error), news: make(chan struct{}, 1), done: make(chan struct{}),
+		events: make(chan func(*fetch) error), storeChanged: make(chan struct{}, 1), done: make(chan struct{}),
 		live: map[envelope.Key]*session{}, retries: map[envelope.Key]retry{},
 	}
 	for i, p := range h.pieces {
@@ -93,41 +94,41 @@ func newFetch(x *Exchange, h *servedImage, s Store) *fetch {
 			f.bytes += p.Bytes
 		}
 	}
-	f.plan = schedule.NewFetch(sizes, have, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	f.scheduler = schedule.NewFetch(sizes, have, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	if x.cfg.Self != (envelope.Key{}) {
-		f.plan.SetSelf(peerOf(x.cfg.Self))
+		f.scheduler.SetSelf(peerOf(x.cfg.Self))
 	}
 	if retry := x.cfg.Retry; retry > DefaultRetry {
-		f.plan.SetStarve(2 * retry)
+		f.scheduler.SetStarve(2 * retry)
 	}
 	return f
 }
 
-// run owns the schedule until nothing is missing.
+// run drives the scheduler until no piece is missing.
 func (f *fetch) run(ctx context.Context, g *errgroup.Group, progress func(int)) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		f.report(progress)
-		if f.plan.Done() {
-			if f.reconcile(); f.plan.Done() {
+		if f.scheduler.Done() {
+			if f.reconcile(); f.scheduler.Done() {
 				return nil
 			}
 		}
 		f.connect(ctx, g)
 		f.checkStalls()
-		f.execute(f.plan.Next(time.Now()))
-		f.h.setCrossing(f.plan.Crossing())
-		f.h.setNowhere(f.plan.Nowhere())
+		f.execute(f.scheduler.Next(time.Now()))
+		f.h.setCrossing(f.scheduler.Crossing())
+		f.h.setUnavailable(f.scheduler.Nowhere())
 		timer.Reset(f.wait())
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timer.C:
-		case <-f.news:
+		case <-f.storeChanged:
 			f.reconcile()
-		case k := <-f.h.callers:
-			f.callBack(k)
+		case k := <-f.h.newDownloaders:
+			f.retryNow(k)
 		case apply := <-f.events:
 			if err := apply(f); err != nil {
 				return err
@@ -136,13 +137,13 @@ func (f *fetch) run(ctx context.Context, g *errgroup.Group, progress func(int)) 
 	}
 }
 
-// reconcile tells the schedule of pieces that the store has no more: a chunk was found
-// damaged when it was read for somebody.
+// reconcile informs the scheduler of pieces that the store has lost. That happens when a chunk
+// turns out to be corrupt as it is read for an upload.
 func (f *fetch) reconcile() {
 	have := f.store.Have()
 	for i, p := range f.h.pieces {
-		if f.plan.Holds(i) && !have.Has(i) {
-			f.plan.Lost(i)
+		if f.scheduler.Holds(i) && !have.Has(i) {
+			f.scheduler.Lost(i)
 			f.bytes -= p.Bytes
 		}
 	}
@@ -159,17 +160,17 @@ func (f *fetch) report(progress func(int)) {
 	f.reported = permille
 }
 
-// wait is how long nothing needs to be done.
+// wait returns how long run may sleep if no event arrives.
 func (f *fetch) wait() time.Duration {
 	d := f.x.cfg.Retry
-	if at := f.plan.Deadline(); !at.IsZero() {
+	if at := f.scheduler.Deadline(); !at.IsZero() {
 		d = min(d, time.Until(at))
 	}
 	return max(d, time.Millisecond)
 }
 
-// connect opens sessions with members that may have the image. When there are as many
-// as there may be, and none of them can help, the oldest has to go.
+// connect opens sessions with members that may have the image. If MaxSessions are open and none has
+// a useful piece, it closes the oldest session.
 func (f *fetch) connect(ctx context.Context, g *errgroup.Group) {
 	now := time.Now()
 	if now.Before(f.nextLookup) {
@@ -177,23 +178,23 @@ func (f *fetch) connect(ctx context.Context, g *errgroup.Group) {
 	}
 	f.nextLookup = now.Add(f.x.cfg.Retry)
 	all := f.x.cfg.Peers.Candidates()
-	kept := f.keptFor(all)
+	reserved := f.reservedFor(all)
 	for _, k := range all {
-		if f.live[k] != nil || f.plan.Out(peerOf(k)) || now.Before(f.retries[k].at) || f.x.bannedSenders.banned(k, now) {
+		if f.live[k] != nil || f.scheduler.Out(peerOf(k)) || now.Before(f.retries[k].at) || f.x.bannedSenders.banned(k, now) {
 			continue
 		}
 		if f.opening() >= maxOpening {
 			return
 		}
 		if len(f.live) >= MaxSessions {
-			if old := f.oldest(); f.plan.Idle(now) && now.Sub(old.began) >= minSessionRetries*f.x.cfg.Retry {
+			if old := f.oldest(); f.scheduler.Idle(now) && now.Sub(old.began) >= minSessionRetries*f.x.cfg.Retry {
 				old.end()
 			}
 			return
 		}
 		if f.retries[k].fails == 1 {
-			kept = max(0, kept-1)
-		} else if len(f.live)+kept >= MaxSessions {
+			reserved = max(0, reserved-1)
+		} else if len(f.live)+reserved >= MaxSessions {
 			continue
 		}
 		sctx, end := context.WithCancel(ctx)
@@ -207,29 +208,31 @@ func (f *fetch) connect(ctx context.Context, g *errgroup.Group) {
 	}
 }
 
-// keptFor is how many sessions are kept free for those of the candidates that had nothing at the first try.
-func (f *fetch) keptFor(candidates []envelope.Key) (n int) {
+// reservedFor returns how many sessions to reserve for candidates that lacked the image at the
+// first attempt.
+func (f *fetch) reservedFor(candidates []envelope.Key) (n int) {
 	for _, k := range candidates {
-		if f.live[k] == nil && f.retries[k].fails == 1 && !f.plan.Out(peerOf(k)) {
+		if f.live[k] == nil && f.retries[k].fails == 1 && !f.scheduler.Out(peerOf(k)) {
 			n++
 		}
 	}
-	return min(n, lateSessions)
+	return min(n, reservedSessions)
 }
 
-// callBack ends the wait for a member that had nothing when it was tried, and fetches from here now:
-// robots hear of a release a moment apart. So does one that was unreachable. One that keeps failing
-// otherwise waits for its time.
-func (f *fetch) callBack(k envelope.Key) {
+// retryNow cancels the retry delay of a member that has started to download from this node. It
+// applies to a member that was unreachable or that lacked the image once, because robots learn of a
+// release at slightly different times. A member that failed repeatedly for other reasons keeps its
+// delay.
+func (f *fetch) retryNow(k envelope.Key) {
 	if t := f.retries[k]; t.fails == 1 || t.unreachable {
 		f.retries[k], f.nextLookup = retry{fails: t.fails}, time.Time{}
 	}
 }
 
-// opening counts the sessions whose peer has not answered yet.
+// opening counts the sessions whose peer has not responded yet.
 func (f *fetch) opening() (n int) {
 	for _, s := range f.live {
-		if !s.useful {
+		if !s.established {
 			n++
 		}
 	}
@@ -246,28 +249,29 @@ func (f *fetch) oldest() *session {
 	return old
 }
 
-// stallsEvery is how often checkStalls looks at most: silence counts in seconds.
-const stallsEvery = 50 * time.Millisecond
+// stallCheckInterval is the minimum time between stall checks. It can be coarse, because stall
+// timeouts are several seconds long.
+const stallCheckInterval = 50 * time.Millisecond
 
-// checkStalls tells the schedule whom bytes came from, and ends sessions with peers that
-// owe something and have been silent for too long.
+// checkStalls reports each peer's last activity to the scheduler. It also closes sessions that have
+// outstanding requests and have received nothing for stallTimeout.
 func (f *fetch) checkStalls() {
 	now := time.Now()
-	if now.Sub(f.checked) < stallsEvery {
+	if now.Sub(f.checked) < stallCheckInterval {
 		return
 	}
 	f.checked = now
 	for _, s := range f.live {
-		heard, owes := s.lastHeard()
-		f.plan.Heard(peerOf(s.peer), heard)
-		if owes && now.Sub(heard) >= stallTimeout {
+		last, pending := s.lastActivity()
+		f.scheduler.Heard(peerOf(s.peer), last)
+		if pending && now.Sub(last) >= stallTimeout {
 			s.stalled = true
 			s.end()
 		}
 	}
 }
 
-// execute passes on what the schedule wants.
+// execute sends the requests and cancellations that the scheduler has chosen.
 func (f *fetch) execute(asks []schedule.Ask) {
 	for _, a := range asks {
 		s := f.live[envelope.Key([]byte(a.Peer))]
@@ -286,8 +290,8 @@ func (f *fetch) execute(asks []schedule.Ask) {
 				chunks = chunks.With(k)
 			}
 		}
-		if chunks.Count() == 0 { // the last of it came late, from somebody who had been given up
-			f.plan.Ended(a.Peer, a.Piece)
+		if chunks.Count() == 0 { // an abandoned request has completed the piece in the meantime
+			f.scheduler.Ended(a.Peer, a.Piece)
 			f.pieceSent(envelope.Key{}, a.Piece)
 			continue
 		}
@@ -296,41 +300,41 @@ func (f *fetch) execute(asks []schedule.Ask) {
 	}
 }
 
-// pieceSent checks off a piece when its sender says that all of it was sent.
+// pieceSent handles a Sent frame. It marks the piece as received if the store has all its chunks.
 func (f *fetch) pieceSent(from envelope.Key, piece int) {
 	p := f.h.pieces[piece]
 	for k := range p.Count {
 		if !f.store.HasChunk(p.First + k) {
-			f.plan.Ended(peerOf(from), piece)
+			f.scheduler.Ended(peerOf(from), piece)
 			return
 		}
 	}
-	before := f.plan.Missing()
-	f.plan.Got(peerOf(from), piece, time.Now())
-	if s := f.live[from]; s != nil { // whose send slot is free; see sendSlots
+	before := f.scheduler.Missing()
+	f.scheduler.Got(peerOf(from), piece, time.Now())
+	if s := f.live[from]; s != nil { // the acknowledgement frees the peer's send slot; see sendSlots
 		s.send(wire.Have{Pieces: []uint32{uint32(piece)}})
 	}
-	if f.plan.Missing() < before {
+	if f.scheduler.Missing() < before {
 		f.bytes += p.Bytes
 		f.x.cfg.Events(PieceVerified{Image: f.h.digest, Piece: piece, From: from})
 		f.h.changed()
 	}
 }
 
-// sessionEnded takes leave of a session. err says why it ended.
+// sessionEnded removes a session that ended with err and schedules the next attempt.
 func (f *fetch) sessionEnded(s *session, err error) {
 	p := peerOf(s.peer)
 	t := retry{}
 	f.reportFault(s, err)
-	f.plan.Leave(p)
+	f.scheduler.Leave(p)
 	delete(f.live, s.peer)
-	if !s.useful || s.stalled && !s.hasDelivered() {
+	if !s.established || s.stalled && !s.hasDelivered() {
 		t.fails = min(s.fails+1, 5)
 	}
 	since := time.Now()
 	if t.unreachable = !s.opened; t.unreachable {
-		// The dial has waited already. And backing off would outlast a fade, so it applies only while
-		// there are enough other sources.
+		// The time spent dialing counts towards the delay. Exponential backoff could outlast a
+		// radio fade, so it applies only while there are enough other sources.
 		if since = s.began; len(f.live)-f.opening() < enoughSessions {
 			t.fails = 1
 		}
@@ -341,8 +345,8 @@ func (f *fetch) sessionEnded(s *session, err error) {
 	f.nextLookup = time.Time{}
 }
 
-// reportFault says what the peer of a session did wrong, if that is how it ended, and
-// counts it.
+// reportFault emits an event if a session ended because its peer misbehaved, and counts a strike
+// where appropriate.
 func (f *fetch) reportFault(s *session, err error) {
 	fault := PeerFault{Image: f.h.digest, From: s.peer}
 	var wrong *wrongChunk
@@ -356,7 +360,7 @@ func (f *fetch) reportFault(s *session, err error) {
 	case errors.Is(err, errFalseHave):
 		fault.Kind, fault.Out = FalseHave, f.strike(s.peer)
 	case s.stalled:
-		fault.Kind, err = Stalled, errStalled // which may be the link's fault: it comes later each time, but is not banned
+		fault.Kind, err = Stalled, errStalled // the link may be at fault, so back off instead of banning
 	default:
 		f.x.cfg.Log.Debug("transfer ended", "peer", s.peer.Short(), "err", err)
 		return
@@ -366,10 +370,10 @@ func (f *fetch) reportFault(s *session, err error) {
 	f.x.cfg.Events(fault)
 }
 
-// strike counts a fault of a sender, and reports whether it is banned now: of this
-// fetch for good, of others for a while.
+// strike counts a fault of a sender and reports whether the sender is banned as a result. The ban
+// is permanent for this download and lasts banDuration for other downloads.
 func (f *fetch) strike(k envelope.Key) (out bool) {
-	if out = f.plan.Strike(peerOf(k)); out {
+	if out = f.scheduler.Strike(peerOf(k)); out {
 		f.x.bannedSenders.ban(k, time.Now())
 	}
 	return out

@@ -6,10 +6,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// flowSeconds is how long bytes count as moving now.
+// flowSeconds is the length of the window over which the current transfer rate is averaged.
 const flowSeconds = 4
 
-// A flow counts bytes by the second in which they went, and needs no timer to forget them.
+// A flow counts transferred bytes in a ring of one-second buckets. Old buckets expire without a
+// timer.
 type flow [flowSeconds]struct{ second, bytes int64 }
 
 func (f *flow) add(now time.Time, bytes int) {
@@ -30,8 +31,8 @@ func (f *flow) perSecond(now time.Time) int64 {
 	return sum * 1000 / int64((flowSeconds-1)*1000+now.Nanosecond()/1e6)
 }
 
-// moved notes bytes of chunks that went to a member, and that came from it.
-func (r *rates) moved(k envelope.Key, out, in int) {
+// addFlow records chunk bytes sent to (out) and received from (in) a member.
+func (r *rates) addFlow(k envelope.Key, out, in int) {
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -40,12 +41,13 @@ func (r *rates) moved(k envelope.Key, out, in int) {
 	g.in.add(now, in)
 }
 
-// Flow is how many bytes of images per second went to a member in the last few seconds, and came from it.
+// Flow returns the rates of image data sent to and received from a member, in bytes per second,
+// averaged over the last few seconds.
 func (x *Exchange) Flow(k envelope.Key) (up, down int64) {
 	now := time.Now()
 	x.rates.mu.Lock()
 	defer x.rates.mu.Unlock()
-	if g := x.rates.of[k]; g != nil {
+	if g := x.rates.byPeer[k]; g != nil {
 		return g.out.perSecond(now), g.in.perSecond(now)
 	}
 	return 0, 0

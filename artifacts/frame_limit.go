@@ -7,13 +7,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// frameLimit bounds what the other side may say on one stream besides chunks.
+// frameLimit limits the number of frames other than Data that a peer may send on one stream.
 type frameLimit struct {
 	pieces, frames int
 }
 
-// check refuses pieces that there are not, and endless chatter: each piece can be
-// announced, offered, asked for and ended, and all that several times over.
+// check rejects piece indexes that are out of range, and floods of frames. The limit allows each
+// piece to be announced, offered, requested and ended several times.
 func (t *frameLimit) check(f wire.Frame) error {
 	var pieces []uint32
 	switch f := f.(type) {

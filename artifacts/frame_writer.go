@@ -8,19 +8,20 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// A corker is a Stream that joins writes by itself; see p2p.Stream.Cork.
+// A corker is a Stream that can coalesce writes itself; see p2p.Stream.Cork.
 type corker interface {
 	Cork() bool
 	Uncork() error
 }
 
-// A frameWriter joins a server's frames until Flush, or until there are enough.
+// A frameWriter buffers a server's frames until Flush is called or the buffer is full.
 //
-// Over a corker, and while no rate is limited, the bytes of a chunk are a write of their own. So they are
-// not copied, and the receiver reads in the first packet how many they are, and sleeps until all have come.
+// If the stream is a corker and no rate limit applies, the content of each chunk is written
+// separately. That avoids a copy. It also lets the receiver read the chunk's length from the first
+// packet and sleep until the whole chunk has arrived.
 type frameWriter struct {
 	out    *pacedWriter
-	buf    *bufio.Writer // of out
+	buf    *bufio.Writer // wraps out
 	corked corker        // out's stream, while it is corked
 }
 
@@ -28,14 +29,14 @@ func newFrameWriter(out *pacedWriter) *frameWriter {
 	return &frameWriter{out: out, buf: bufio.NewWriterSize(out, pace.Quantum)}
 }
 
-// put writes a frame, which may wait for Flush.
+// put writes a frame. The frame may stay buffered until Flush.
 func (w *frameWriter) put(f wire.Frame) error {
 	if _, ok := f.(wire.Data); !ok {
 		return wire.Write(w.buf, f)
 	}
-	if c, ok := w.out.s.(corker); ok && w.out.shape.free() && (w.corked != nil || c.Cork()) {
+	if c, ok := w.out.s.(corker); ok && w.out.shape.unthrottled() && (w.corked != nil || c.Cork()) {
 		w.corked = c
-		return wire.Write(apart{w.buf, w.out}, f)
+		return wire.Write(splitWriter{w.buf, w.out}, f)
 	}
 	if err := w.uncork(); err != nil {
 		return err
@@ -43,14 +44,15 @@ func (w *frameWriter) put(f wire.Frame) error {
 	return wire.Write(w.buf, f)
 }
 
-// apart writes what is long by itself, behind what is buffered.
-type apart struct {
+// splitWriter buffers short writes. For a long write, it flushes the buffer and then writes
+// directly to out.
+type splitWriter struct {
 	buf *bufio.Writer
 	out *pacedWriter
 }
 
-func (a apart) Write(b []byte) (int, error) {
-	if len(b) <= shortFrames {
+func (a splitWriter) Write(b []byte) (int, error) {
+	if len(b) <= shortFrameBytes {
 		return a.buf.Write(b)
 	}
 	if err := a.buf.Flush(); err != nil {
@@ -59,10 +61,10 @@ func (a apart) Write(b []byte) (int, error) {
 	return a.out.Write(b)
 }
 
-// pending reports whether something waits for Flush.
+// pending reports whether any data is waiting for Flush.
 func (w *frameWriter) pending() bool { return w.corked != nil || w.buf.Buffered() > 0 }
 
-// Flush sends all that was put.
+// Flush sends all buffered frames.
 func (w *frameWriter) Flush() error {
 	if err := w.buf.Flush(); err != nil {
 		return err

@@ -12,84 +12,89 @@ import (
 )
 
 const (
-	// batchBytes bounds what a session gathers before it is verified and written, and what a server
-	// reads at once: enough chunks to be hashed side by side.
+	// batchBytes limits how much a session buffers before it verifies and writes the data, and how
+	// much a server reads at once. It holds enough chunks to hash them in parallel.
 	batchBytes = 1 << 20
-	// batchTime is how soon after each other chunks must come to be gathered, and how long
-	// that may take. A link of 10 Mbit/s is too slow for it: there, whatever has come is
-	// verified and written at once.
+	// batchTime is the largest gap between chunks at which they are batched, and also the maximum
+	// age of a batch. A link of 10 Mbit/s is too slow for batching, so each chunk is verified and
+	// written as soon as it arrives.
 	batchTime = 50 * time.Millisecond
-	// fastPieceTime takes its place after a piece that came at a rate of batchBytes in this time: a pause
-	// before the next, or of a busy processor, does not make a link slow.
+	// fastPieceTime replaces batchTime after a piece that arrived at a rate of at least batchBytes
+	// per fastPieceTime. That keeps a pause between pieces, or a busy CPU, from making a fast link
+	// look slow.
 	fastPieceTime = 200 * time.Millisecond
 )
 
-// incoming takes the chunks of one session. On a fast link chunks that follow each other
-// are verified and written together, for that costs a third less; nothing is told to
-// anybody before it is written.
+// incoming receives the chunks of one session. On a fast link, it verifies and writes consecutive
+// chunks in batches, which costs a third less CPU time. A chunk is never announced before it is
+// written.
 type incoming struct {
 	s       *session
 	stream  Stream
 	limit   frameLimit
 	raw     []byte          // the decoder's buffer
-	holds   manifest.Bitmap // what the peer says that it has
-	flowing bool            // a piece has begun, and none has ended since
+	holds   manifest.Bitmap // pieces that the peer has announced
+	inPiece bool            // a piece has started and has not ended yet
 
-	// batch is chunks that are not written yet, one after the other, with room for whole chunks that
-	// follow; at most batchBytes. It lies in lease, or without one in own; nil is none.
-	batch []byte
-	lease *lease
-	own   []byte
-	aside []byte // what is read into that cannot join the batch
+	// batch holds consecutive chunks that are not written yet, or is nil. Its capacity covers a
+	// whole number of chunks and is at most batchBytes. Its memory belongs to lease, or to own if
+	// lease is nil.
+	batch   []byte
+	lease   *lease
+	own     []byte
+	scratch []byte // receives chunks that cannot be appended to batch
 
 	first int       // the chunk at the start of batch
-	next  int       // the chunk that would follow
-	since time.Time // when the first of batch came
-	last  time.Time // when a chunk came last
+	next  int       // the chunk that would extend batch
+	since time.Time // when the first chunk of batch arrived
+	last  time.Time // when the latest chunk arrived
 
-	took time.Duration // how long the last chunk was waited for
+	lastWait time.Duration // how long the latest chunk took to arrive
 
-	began     time.Time // when the piece began that is flowing
-	came      int       // bytes of it
-	fastPiece bool      // the last one came fast; see fastPieceTime
+	began      time.Time // when the current piece started
+	pieceBytes int       // bytes received of the current piece
+	fastPiece  bool      // the previous piece arrived quickly; see fastPieceTime
 }
 
-// begin is told that a chunk begins to come, and tells the schedule if a piece does.
+// begin is called when a chunk starts to arrive. It notifies the scheduler if the chunk is the
+// first of a piece.
 func (in *incoming) begin(ctx context.Context, chunk uint32) {
-	if in.flowing {
+	if in.inPiece {
 		return
 	}
 	piece, now := in.s.f.h.pieceOf(int(chunk)), time.Now()
-	in.flowing, in.began, in.came = true, now, 0
-	// An error says that the session is over, and so will the next read.
-	_ = in.s.emit(ctx, func(f *fetch) error { f.plan.Begun(peerOf(in.s.peer), piece, now); return nil })
+	in.inPiece, in.began, in.pieceBytes = true, now, 0
+	// An error means that the session has ended, which the next read reports too.
+	_ = in.s.emit(ctx, func(f *fetch) error { f.scheduler.Begun(peerOf(in.s.peer), piece, now); return nil })
 }
 
-// end is told that a piece has ended, whole or not.
+// end is called when the peer ends a piece, whether the piece is complete or not.
 func (in *incoming) end(ctx context.Context) error {
-	if in.flowing {
-		in.fastPiece = in.came > 0 && in.last.Sub(in.began) < fastPieceTime*time.Duration(in.came)/batchBytes
+	if in.inPiece {
+		in.fastPiece = in.pieceBytes > 0 && in.last.Sub(in.began) < fastPieceTime*time.Duration(in.pieceBytes)/batchBytes
 	}
-	in.flowing = false
+	in.inPiece = false
 	return in.flush(ctx)
 }
 
-// place is where so many bytes of chunk n are read to: behind the batch, if they can join it.
+// place returns a buffer of the given size to read chunk n into. If the chunk can extend the batch,
+// the buffer is the batch's spare capacity.
 func (in *incoming) place(n, bytes int) []byte {
 	if len(in.batch) == 0 && in.s.f.h.pieceOf(n) >= 0 {
 		in.open(n)
 	}
-	if n == in.next && bytes <= len(in.room()) {
-		return in.room()[:bytes]
+	if n == in.next && bytes <= len(in.spare()) {
+		return in.spare()[:bytes]
 	}
-	in.aside = slices.Grow(in.aside[:0], bytes)
-	return in.aside[:bytes]
+	in.scratch = slices.Grow(in.scratch[:0], bytes)
+	return in.scratch[:bytes]
 }
 
-func (in *incoming) room() []byte { return in.batch[len(in.batch):cap(in.batch)] }
+func (in *incoming) spare() []byte { return in.batch[len(in.batch):cap(in.batch)] }
 
-// open makes the empty batch begin with chunk n. On a fast link it has room for those that follow in
-// the piece. It lies among the recent chunks if others fetch from here.
+// open starts an empty batch at chunk n. On a fast link, the batch has capacity for the following
+// chunks of the piece. If other members download from this node, the batch is allocated in the
+// cache of recent chunks.
 func (in *incoming) open(n int) {
 	if in.batch != nil && in.first == n {
 		return
@@ -98,7 +103,7 @@ func (in *incoming) open(n int) {
 	f := in.s.f
 	p, bytes := f.h.pieces[f.h.pieceOf(n)], int(f.h.chunks[n].Bytes)
 	for _, c := range f.h.chunks[n+1 : p.First+p.Count] {
-		if !in.fastPiece && in.took >= batchTime || bytes+int(c.Bytes) > batchBytes {
+		if !in.fastPiece && in.lastWait >= batchTime || bytes+int(c.Bytes) > batchBytes {
 			break
 		}
 		bytes += int(c.Bytes)
@@ -113,36 +118,36 @@ func (in *incoming) open(n int) {
 	in.first, in.next = n, n
 }
 
-// close ends the batch, of whose chunks the first so many are verified.
+// close ends the batch. held is the number of leading chunks that were verified and written.
 func (in *incoming) close(held int) {
 	if in.lease != nil {
-		in.s.f.recentChunks.settle(in.lease, in.first, in.s.f.h.chunks[in.first:][:held])
+		in.s.f.recentChunks.commit(in.lease, in.first, in.s.f.h.chunks[in.first:][:held])
 	}
 	in.lease, in.batch = nil, nil
 }
 
-// data takes one chunk. What it is may be found out later, in flush.
+// data adds one chunk to the batch. The chunk may not be verified until a later flush.
 func (in *incoming) data(ctx context.Context, d wire.Data) error {
 	s, n := in.s, int(d.Chunk)
 	asked, ok := s.chunkArrived(n)
 	if !ok {
 		return fmt.Errorf("%w: sends chunk %d, which nobody asked for", errProtocol, n)
 	}
-	s.f.x.rates.moved(s.peer, 0, len(d.Bytes))
+	s.f.x.rates.addFlow(s.peer, 0, len(d.Bytes))
 	if s.f.store.HasChunk(n) {
-		return nil // came from somebody else meanwhile
+		return nil // received from another peer in the meantime
 	}
-	data, err := s.f.x.codec.unpack(d, int(s.f.h.chunks[n].Bytes), &in.raw)
+	data, err := s.f.x.codec.decode(d, int(s.f.h.chunks[n].Bytes), &in.raw)
 	if err != nil {
 		return errors.Join(&wrongChunk{n}, in.flush(ctx))
 	}
 	now := time.Now()
 	fast, longest := now.Sub(in.last) < batchTime, batchTime
-	if in.came += len(d.Bytes); in.fastPiece {
+	if in.pieceBytes += len(d.Bytes); in.fastPiece {
 		fast, longest = true, fastPieceTime
 	}
-	in.took, in.last = min(now.Sub(in.last), now.Sub(asked), stallTimeout), now
-	if n != in.next { // so data is not in the batch's room
+	in.lastWait, in.last = min(now.Sub(in.last), now.Sub(asked), stallTimeout), now
+	if n != in.next { // data was therefore not read into the batch
 		if err := in.flush(ctx); err != nil {
 			return err
 		}
@@ -152,17 +157,17 @@ func (in *incoming) data(ctx context.Context, d wire.Data) error {
 		in.open(n)
 		in.since = now
 	}
-	if room := in.room(); &room[0] != &data[0] { // see place
+	if room := in.spare(); &room[0] != &data[0] { // skipped if place has read it there already
 		copy(room, data)
 	}
 	in.batch, in.next = in.batch[:len(in.batch)+len(data)], n+1
-	if first && !fast || len(in.room()) == 0 || now.Sub(in.since) >= longest {
+	if first && !fast || len(in.spare()) == 0 || now.Sub(in.since) >= longest {
 		return in.flush(ctx)
 	}
 	return nil
 }
 
-// flush verifies and writes what was gathered.
+// flush verifies and writes the batch.
 func (in *incoming) flush(ctx context.Context) error {
 	if len(in.batch) == 0 {
 		in.close(0)
@@ -172,7 +177,7 @@ func (in *incoming) flush(ctx context.Context) error {
 	held, err := f.store.WriteRun(in.first, in.batch)
 	in.close(held)
 	if last := in.first + held - 1; held > 0 && f.h.hasDownloaders() {
-		in.passOn(last, int(f.h.chunks[last].Bytes))
+		in.forward(last, int(f.h.chunks[last].Bytes))
 	}
 	switch {
 	case errors.Is(err, manifest.ErrDigest):

@@ -62,9 +62,9 @@ func inOnePiece() *storetest.Sample {
 func TestSentIsNotHeld(t *testing.T) {
 	in, _ := newIncoming(t, storetest.NewSample(1))
 	f := in.s.f
-	missing := f.plan.Missing()
+	missing := f.scheduler.Missing()
 	f.pieceSent(in.s.peer, 0)
-	require.Equal(t, missing, f.plan.Missing())
+	require.Equal(t, missing, f.scheduler.Missing())
 }
 
 // TestSlowLinkDoesNotGather sends chunks as a radio would.

@@ -5,12 +5,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/schedule"
 )
 
-// Members that fetch one image from each other hear on one stream what the other has, and tell it on
-// another what is here. Whoever has a piece need not hear that it is here as well: in a swarm where
-// most know each other that is half of all such news, and each wakes somebody.
+// Two members that download the same image from each other use one stream per direction. On one
+// stream this node learns which pieces the peer has, and on the other it announces its own. It does
+// not announce pieces that the peer already has. In a well-connected swarm that halves the
+// announcements, each of which wakes the receiver.
 
-// setHolds notes what a member holds that this node fetches from; nil is that it tells no more. Its
-// server tells it what it may lack now.
+// setHolds records the pieces of a member that this node downloads from. Nil means that the session
+// has ended and the pieces are unknown. If the set shrinks, the member's server is woken to
+// announce the pieces that it had suppressed.
 func (h *servedImage) setHolds(p schedule.Peer, holds manifest.Bitmap) {
 	h.mu.Lock()
 	fewer := h.holds[p].Minus(holds).Count() > 0
@@ -26,8 +28,9 @@ func (h *servedImage) setHolds(p schedule.Peer, holds manifest.Bitmap) {
 	}
 }
 
-// worthTelling is what p should know that is here: all but what it has, if it was not told of it before.
-func (h *servedImage) worthTelling(p schedule.Peer, here, told manifest.Bitmap) manifest.Bitmap {
+// piecesToAnnounce returns the pieces of here that p should know about. It omits pieces that p
+// already has, unless they are in told, the set already announced to p.
+func (h *servedImage) piecesToAnnounce(p schedule.Peer, here, told manifest.Bitmap) manifest.Bitmap {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return here.Minus(h.holds[p].Minus(told))

@@ -19,10 +19,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// pacedWriter writes to a stream as the shaper allows. A write that makes no headway
-// for the time of silence is an error.
+// pacedWriter writes to a stream at the rate that the shaper allows. A write that blocks for
+// stallTimeout fails.
 type pacedWriter struct {
-	ctx   context.Context // ends with the stream: an io.Writer cannot be handed one
+	ctx   context.Context // ends with the stream; stored because Write takes no context
 	s     Stream
 	shape *shaper
 	peer  string
@@ -30,7 +30,8 @@ type pacedWriter struct {
 	observed time.Time // when the stream's round trip was last reported to shape
 }
 
-// observe reports the stream's round trip, if it has one and a report is due.
+// observe reports the stream's round-trip time to the shaper, if the stream measures it and a
+// report is due.
 func (p *pacedWriter) observe() {
 	if s, ok := p.s.(interface{ Link() tcp.Stats }); ok && time.Since(p.observed) >= delay.Interval {
 		p.observed = time.Now()
@@ -40,7 +41,7 @@ func (p *pacedWriter) observe() {
 
 func (p *pacedWriter) Write(b []byte) (int, error) {
 	for done := 0; done < len(b); {
-		if len(b) > shortFrames { // an idle stream's round trip is out of date
+		if len(b) > shortFrameBytes { // only for bulk data: an idle stream's round-trip time is stale
 			p.observe()
 		}
 		part := b[done : done+p.shape.step(len(b)-done)]
@@ -58,13 +59,13 @@ func (p *pacedWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// meteredReader reads from a stream at the node's download rate, and says when bytes
-// came. Not reading on holds the sender back.
+// meteredReader reads from a stream at the node's download rate, and calls onRead when bytes
+// arrive. Delaying the next read applies backpressure to the sender.
 type meteredReader struct {
-	ctx   context.Context // as in paced
-	r     io.Reader
-	shape *shaper // of what is taken in
-	heard func()
+	ctx    context.Context // as in pacedWriter
+	r      io.Reader
+	shape  *shaper // the download shaper
+	onRead func()
 }
 
 func (m meteredReader) Read(b []byte) (int, error) {
@@ -72,31 +73,32 @@ func (m meteredReader) Read(b []byte) (int, error) {
 	if n == 0 {
 		return n, err
 	}
-	if m.heard(); m.shape.unlimited.Load() {
+	if m.onRead(); m.shape.unlimited.Load() {
 		return n, err
 	}
 	if e := m.shape.wait(m.ctx, pace.Bulk, "", n); e != nil {
 		return n, e
 	}
-	m.heard() // it is us who were slow
+	m.onRead() // the local rate limit must not count as a stall of the peer
 	return n, err
 }
 
-// expecting is a buffered stream that is told what the reader needs, if it wants to know.
-type expecting struct {
+// expectReader is a buffered reader that forwards Expect calls to its stream, if the stream
+// supports them.
+type expectReader struct {
 	*bufio.Reader
 	s Stream
 }
 
 // Expect implements wire.Expecter.
-func (e expecting) Expect(bytes int) {
+func (e expectReader) Expect(bytes int) {
 	if s, ok := e.s.(wire.Expecter); ok && bytes > e.Buffered() {
 		s.Expect(bytes - e.Buffered())
 	}
 }
 
-// codec unpacks chunks. Its buffers are shared by all streams: each waits
-// for the one before, so that many streams need no more memory.
+// codec decompresses chunks. All streams share one decoder and take turns using it, so memory does
+// not grow with the number of streams.
 type codec struct {
 	dec *zstd.Decoder
 }
@@ -110,12 +112,12 @@ func newCodec() (*codec, error) {
 	return &codec{dec}, nil
 }
 
-// errEncoding says that a chunk's bytes cannot be what was asked for.
+// errEncoding means that a chunk cannot be decompressed or has the wrong length.
 var errEncoding = errors.New("artifacts: wrong length, or not zstd")
 
-// unpack returns the bytes of a chunk of the given length, in buf if they were
-// packed. It never makes more than that many.
-func (c *codec) unpack(d wire.Data, length int, buf *[]byte) ([]byte, error) {
+// decode returns the content of a chunk that must have the given length. A compressed chunk is
+// decompressed into buf. The output never exceeds length bytes.
+func (c *codec) decode(d wire.Data, length int, buf *[]byte) ([]byte, error) {
 	data := d.Bytes
 	if d.Encoding == wire.Zstd {
 		if cap(*buf) < length {
@@ -132,41 +134,42 @@ func (c *codec) unpack(d wire.Data, length int, buf *[]byte) ([]byte, error) {
 	return data, nil
 }
 
-// packer packs the chunks of one stream. After a chunk that did not shrink it leaves
-// the next ones alone, more of them each time: they lie near each other in the
-// image, and packing what is packed already costs more than sending it.
-type packer struct {
+// compressor compresses the chunks of one stream. After a chunk that did not shrink, it skips
+// compression for an exponentially growing number of chunks. Neighboring chunks of an image tend to
+// be similar, and compressing incompressible data costs more than sending it.
+type compressor struct {
 	buf        []byte
-	skip, next int // chunks to leave alone: now, and after the next failure
+	skip, next int // chunks to skip now, and after the next incompressible chunk
 }
 
 const maxSkip = 32
 
-// zipper serves all exchanges of a process, one chunk at a time, for its tables take megabytes. It is used as a
-// stream: EncodeAll makes a channel, which would tie it to one synctest bubble.
-var zipper struct {
+// sharedEncoder is used by all exchanges of a process, one chunk at a time, because its tables take
+// megabytes. It is used through the streaming API. EncodeAll creates a channel, which would tie the
+// encoder to one synctest bubble.
+var sharedEncoder struct {
 	sync.Mutex
 	enc *zstd.Encoder
 }
 
-// zip appends data to buf as one frame.
-func zip(data, buf []byte) (_ []byte, err error) {
-	zipper.Lock()
-	defer zipper.Unlock()
-	if zipper.enc == nil {
-		if zipper.enc, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(manifest.MaxChunkBytes)); err != nil {
+// compress appends data to buf as one zstd frame.
+func compress(data, buf []byte) (_ []byte, err error) {
+	sharedEncoder.Lock()
+	defer sharedEncoder.Unlock()
+	if sharedEncoder.enc == nil {
+		if sharedEncoder.enc, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(manifest.MaxChunkBytes)); err != nil {
 			return nil, err
 		}
 	}
 	out := bytes.NewBuffer(buf)
-	zipper.enc.ResetContentSize(out, int64(len(data)))
-	_, err = zipper.enc.Write(data)
-	err = errors.Join(err, zipper.enc.Close())
+	sharedEncoder.enc.ResetContentSize(out, int64(len(data)))
+	_, err = sharedEncoder.enc.Write(data)
+	err = errors.Join(err, sharedEncoder.enc.Close())
 	return out.Bytes(), err
 }
 
-// pack returns data as it should go on the wire.
-func (p *packer) pack(data []byte) (wire.Encoding, []byte) {
+// encode returns the encoding and the bytes to send for a chunk.
+func (p *compressor) encode(data []byte) (wire.Encoding, []byte) {
 	if p.skip > 0 {
 		p.skip--
 		return wire.Raw, data
@@ -180,12 +183,12 @@ func (p *packer) pack(data []byte) (wire.Encoding, []byte) {
 	return wire.Zstd, p.buf
 }
 
-// shrinks packs data into buf, and reports whether that pays.
-func (p *packer) shrinks(data []byte) bool {
+// shrinks compresses data into p.buf and reports whether that saves at least 5 %.
+func (p *compressor) shrinks(data []byte) bool {
 	if noise.Is(data) {
 		return false
 	}
 	var err error
-	p.buf, err = zip(data, p.buf[:0])
+	p.buf, err = compress(data, p.buf[:0])
 	return err == nil && len(p.buf) <= len(data)-len(data)/20
 }

@@ -39,31 +39,31 @@ func TestUnpackIsBounded(t *testing.T) {
 		var buf []byte
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, err := c.unpack(wire.Data{Encoding: wire.Zstd, Bytes: data}, length, &buf)
+		_, err := c.decode(wire.Data{Encoding: wire.Zstd, Bytes: data}, length, &buf)
 		runtime.ReadMemStats(&after)
 		require.ErrorIs(t, err, errEncoding, name)
 		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(3<<20), "%s: bytes allocated", name)
 		require.LessOrEqual(t, cap(buf), length, name)
 	}
 	var buf []byte
-	got, err := c.unpack(wire.Data{Encoding: wire.Zstd, Bytes: right}, length, &buf)
+	got, err := c.decode(wire.Data{Encoding: wire.Zstd, Bytes: right}, length, &buf)
 	require.NoError(t, err)
 	require.Equal(t, make([]byte, length), got)
-	_, err = c.unpack(wire.Data{Encoding: wire.Raw, Bytes: right}, length, &buf)
+	_, err = c.decode(wire.Data{Encoding: wire.Raw, Bytes: right}, length, &buf)
 	require.ErrorIs(t, err, errEncoding)
 }
 
 func FuzzUnpack(f *testing.F) {
 	c, err := newCodec()
 	require.NoError(f, err)
-	zeros, err := zip(make([]byte, 1000), nil)
+	zeros, err := compress(make([]byte, 1000), nil)
 	require.NoError(f, err)
 	f.Add(zeros, uint32(1000))
 	f.Add([]byte("raw"), uint32(3))
 	f.Fuzz(func(t *testing.T, data []byte, length uint32) {
 		length = min(length, manifest.MaxChunkBytes)
 		var buf []byte
-		got, err := c.unpack(wire.Data{Encoding: wire.Zstd, Bytes: data}, int(length), &buf)
+		got, err := c.decode(wire.Data{Encoding: wire.Zstd, Bytes: data}, int(length), &buf)
 		if err != nil {
 			require.Nil(t, got)
 			return
@@ -79,13 +79,13 @@ func TestPackerLeavesPackedAlone(t *testing.T) {
 	_, err := rand.NewChaCha8([32]byte{}).Read(noise)
 	require.NoError(t, err)
 	text := bytes.Repeat([]byte("all work and no play "), 3000)
-	p := packer{}
+	p := compressor{}
 	tries := 0
 	for range 1000 {
 		if p.skip == 0 {
 			tries++
 		}
-		e, out := p.pack(noise)
+		e, out := p.encode(noise)
 		require.Equal(t, wire.Raw, e)
 		require.Equal(t, &noise[0], &out[0], "no copy")
 	}
@@ -93,13 +93,13 @@ func TestPackerLeavesPackedAlone(t *testing.T) {
 	require.Nil(t, p.buf, "noise has gone through zstd")
 	left := 0
 	for ; ; left++ {
-		if e, _ := p.pack(text); e == wire.Zstd {
+		if e, _ := p.encode(text); e == wire.Zstd {
 			break
 		}
 	}
 	require.LessOrEqual(t, left, maxSkip)
 	for range 10 {
-		e, out := p.pack(text)
+		e, out := p.encode(text)
 		require.Equal(t, wire.Zstd, e)
 		require.Less(t, len(out), len(text)/10)
 	}
@@ -110,9 +110,9 @@ func TestChunksOfEverySizeComeBack(t *testing.T) {
 	require.NoError(t, err)
 	text := bytes.Repeat([]byte("all work and no play "), manifest.MaxChunkBytes/20)
 	for _, n := range []int{1, 255, 1025, 128<<10 - 1, 128 << 10, 128<<10 + 1, manifest.MaxChunkBytes - 1, manifest.MaxChunkBytes} {
-		frame, err := zip(text[:n], nil)
+		frame, err := compress(text[:n], nil)
 		require.NoError(t, err)
-		got, err := c.unpack(wire.Data{Encoding: wire.Zstd, Bytes: frame}, n, new([]byte))
+		got, err := c.decode(wire.Data{Encoding: wire.Zstd, Bytes: frame}, n, new([]byte))
 		require.NoError(t, err, n)
 		require.True(t, bytes.Equal(text[:n], got), n)
 	}

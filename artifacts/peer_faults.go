@@ -11,62 +11,64 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// A Fault is what a peer did wrong. Wrong bytes are told by ChunkRejected.
+// A Fault is a kind of misbehavior by a peer. Corrupt chunks are reported separately, by
+// ChunkRejected.
 type Fault uint8
 
-// The faults.
+// The kinds of fault.
 const (
-	// BrokeProtocol: frames that are too long, make no sense or never end, pieces that
-	// nobody asked for.
+	// BrokeProtocol means that the peer sent oversized or malformed frames, a flood of frames, or
+	// data that was not requested.
 	BrokeProtocol Fault = iota
-	// FalseHave: it claims pieces, and refuses them when they are asked for.
+	// FalseHave means that the peer announced pieces but refused requests for them.
 	FalseHave
-	// Stalled: it owed something, and nothing came for too long.
+	// Stalled means that the peer sent nothing for too long while requests were outstanding.
 	Stalled
-	// Flooded: it opened more streams than one member may.
+	// Flooded means that the peer opened more than MaxServedPerPeer streams.
 	Flooded
 )
 
-// String is "protocol", "false-have", "stalled" or "flood".
+// String returns "protocol", "false-have", "stalled" or "flood".
 func (f Fault) String() string { return [...]string{"protocol", "false-have", "stalled", "flood"}[f] }
 
-// PeerFault says that a peer misbehaved, as a sender or as a fetcher. Out says that it
-// is banned for a while. A flood makes as many of them as it has streams.
+// PeerFault reports that a peer misbehaved as an uploader or as a downloader. Out is true if the
+// peer is temporarily banned. A flood causes one event for each excess stream.
 type PeerFault struct {
-	Image manifest.Digest // zero if it did not come so far
+	Image manifest.Digest // zero if the image is not known
 	From  envelope.Key
 	Kind  Fault
-	Text  string // for people
+	Text  string // human-readable description
 	Out   bool
 }
 
 func (PeerFault) event() {}
 
-// errStalled is the text of a fault: the session itself only ends.
+// errStalled provides the text of a Stalled fault. The session itself is only canceled and does not
+// return this error.
 var errStalled = errors.New("artifacts: the peer owed something, and was silent for a minute")
 
 const (
-	// banDuration is for how long a member is banned. It is for this node alone:
-	// were it told to others, a liar could have honest members banned.
+	// banDuration is how long a member stays banned. Bans are local to this node. If they were
+	// shared, a malicious member could get honest members banned.
 	banDuration = 10 * time.Minute
-	// protocolStrikes is how many streams that broke the protocol ban a fetcher.
+	// protocolStrikes is the number of protocol violations after which a downloader is banned.
 	protocolStrikes = 3
-	// maxBans bounds the members that are remembered; above it all are forgiven.
+	// maxBans limits the size of a banList. At the limit, all entries are cleared.
 	maxBans = 1024
 )
 
-// banList are members that are banned for a while.
+// banList tracks strikes and temporary bans by member.
 type banList struct {
-	mu   sync.Mutex // guards of
+	mu   sync.Mutex // guards the map below
 	bans map[envelope.Key]ban
 }
 
 type ban struct {
 	strikes int
-	until   time.Time // banned until then; strikes are forgotten then too
+	until   time.Time // when the ban and the strikes expire
 }
 
-// strike counts one of several strikes, and reports whether it was the last.
+// strike records a strike against k and reports whether k has reached the limit given by of.
 func (o *banList) strike(k envelope.Key, now time.Time, of int) (out bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -82,7 +84,7 @@ func (o *banList) strike(k envelope.Key, now time.Time, of int) (out bool) {
 	return c.strikes >= of
 }
 
-// ban leaves a member out at once.
+// ban bans a member immediately.
 func (o *banList) ban(k envelope.Key, now time.Time) {
 	for !o.strike(k, now, protocolStrikes) {
 	}
@@ -96,7 +98,8 @@ func (o *banList) banned(k envelope.Key, now time.Time) bool {
 	return c.strikes >= protocolStrikes && now.Before(c.until)
 }
 
-// admitStream takes a place among the streams served, if there is one for the peer.
+// admitStream reserves capacity for one more stream of the peer. It returns false if the peer is
+// banned or a limit is reached.
 func (x *Exchange) admitStream(peer envelope.Key) bool {
 	if x.bannedFetchers.banned(peer, time.Now()) {
 		return false
@@ -137,7 +140,7 @@ func (x *Exchange) releaseStream(peer envelope.Key) {
 	}
 }
 
-// addDownloader notes that a stream is for an image here.
+// addDownloader registers a stream that has requested an image which this node holds.
 func (x *Exchange) addDownloader(v *server) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -155,15 +158,15 @@ func (x *Exchange) removeDownloader(v *server) {
 	}
 }
 
-// evictIdle ends the stream that has asked for nothing for longest, if that is as long
-// as stallTimeout: members that only hold places must not keep the others out. Whoever
-// really waits comes again. x.mu is held.
+// evictIdle closes the stream that has been without requests for the longest time, if that time is
+// at least stallTimeout. This keeps idle members from locking out the others. An evicted member
+// that still needs pieces reconnects. The caller holds x.mu.
 func (x *Exchange) evictIdle() {
 	var idle *server
 	var since time.Time
 	for _, v := range x.downloaders {
 		v.mu.Lock()
-		at, free := v.asked, len(v.asks) == 0 && !v.gone
+		at, free := v.lastRequest, len(v.requests) == 0 && !v.gone
 		v.mu.Unlock()
 		if free && time.Since(at) >= stallTimeout && (idle == nil || at.Before(since)) {
 			idle, since = v, at
@@ -177,12 +180,13 @@ func (x *Exchange) evictIdle() {
 	}
 }
 
-// brokeProtocol reports whether a stream ended because of what the peer sent.
+// brokeProtocol reports whether err is a protocol violation by the peer.
 func brokeProtocol(err error) bool {
 	return errors.Is(err, errProtocol) || errors.Is(err, wire.ErrFrame) || errors.Is(err, stripe.ErrProtocol)
 }
 
-// strikeFetcher counts a stream that a fetcher made end badly.
+// strikeFetcher records a strike against a downloader if its stream ended with a protocol
+// violation.
 func (x *Exchange) strikeFetcher(peer envelope.Key, err error) {
 	if !brokeProtocol(err) {
 		return

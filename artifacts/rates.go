@@ -10,26 +10,28 @@ import (
 )
 
 const (
-	// rateMin is how many bytes must have gone before a rate is told: less fits into
-	// the queues on the way, and says nothing.
-	rateMin = 384 << 10
-	// rateMost is how many are remembered: a robot's link changes as it moves.
-	rateMost = 16 << 20
-	// maxRates bounds the members that rates are kept of, above the largest swarm.
+	// minRateBytes is how many bytes must be transferred before a rate is reported. A smaller
+	// amount fits into the buffers along the path, so it does not measure the link.
+	minRateBytes = 384 << 10
+	// maxRateBytes is about how many recent bytes a rate covers. Older samples decay, because a
+	// robot's link changes as it moves.
+	maxRateBytes = 16 << 20
+	// maxRates limits the number of members whose rates are kept. It exceeds the largest swarm
+	// size.
 	maxRates = 2048
 )
 
-// A Rate is how fast a member was seen to take and to send, in bytes per second while
-// it did so; zero is not known. It includes the limits of both ends.
+// A Rate holds the measured upload and download rates for one member, in bytes per second of active
+// transfer. Zero means unknown. The rates reflect the rate limits at both ends.
 type Rate struct {
 	Peer     envelope.Key
 	Up, Down float64
 }
 
-// rates measures what goes to and comes from each member.
+// rates measures the throughput to and from each member.
 type rates struct {
-	mu sync.Mutex // guards of
-	of map[envelope.Key]*gauge
+	mu     sync.Mutex // guards the map below
+	byPeer map[envelope.Key]*gauge
 }
 
 type gauge struct {
@@ -37,32 +39,32 @@ type gauge struct {
 	out, in  flow
 }
 
-// A throughput is bytes that were delivered, and the time in which they were outstanding.
+// A throughput accumulates delivered bytes and the time during which they were outstanding.
 type throughput struct{ bytes, seconds float64 }
 
 func (t *throughput) add(bytes int, took time.Duration) {
 	t.bytes, t.seconds = t.bytes+float64(bytes), t.seconds+took.Seconds()
-	if t.bytes > rateMost {
+	if t.bytes > maxRateBytes {
 		t.bytes, t.seconds = t.bytes/2, t.seconds/2
 	}
 }
 
-// perSecond is zero if the sample is too small.
+// perSecond returns the rate in bytes per second, or zero if the sample is too small.
 func (t throughput) perSecond() float64 {
-	if t.bytes < rateMin || t.seconds == 0 {
+	if t.bytes < minRateBytes || t.seconds == 0 {
 		return 0
 	}
 	return t.bytes / t.seconds
 }
 
 func (r *rates) gauge(k envelope.Key) *gauge {
-	g := r.of[k]
+	g := r.byPeer[k]
 	if g == nil {
-		if r.of == nil || len(r.of) >= maxRates {
-			r.of = map[envelope.Key]*gauge{}
+		if r.byPeer == nil || len(r.byPeer) >= maxRates {
+			r.byPeer = map[envelope.Key]*gauge{}
 		}
 		g = &gauge{}
-		r.of[k] = g
+		r.byPeer[k] = g
 	}
 	return g
 }
@@ -74,28 +76,28 @@ func (r *rates) sent(k envelope.Key, n int, took time.Duration) {
 	r.gauge(k).up.add(n, took)
 }
 
-// got records bytes that a member has sent, and how long they were awaited.
-func (r *rates) got(k envelope.Key, n int, took time.Duration) {
+// received records bytes that arrived from a member, and how long they were outstanding.
+func (r *rates) received(k envelope.Key, n int, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.gauge(k).down.add(n, took)
 }
 
-// forget drops the rates; what flows now is still told.
+// forget discards the measured rates. It does not affect the values that Flow reports.
 func (r *rates) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, g := range r.of {
+	for _, g := range r.byPeer {
 		g.up, g.down = throughput{}, throughput{}
 	}
 }
 
-// Rates are those that were measured under the limits that count now, by key.
+// Rates returns the rates measured since the rate limits last changed, sorted by key.
 func (x *Exchange) Rates() []Rate {
 	x.rates.mu.Lock()
 	defer x.rates.mu.Unlock()
 	out := []Rate{}
-	for k, g := range x.rates.of {
+	for k, g := range x.rates.byPeer {
 		r := Rate{Peer: k, Up: g.up.perSecond(), Down: g.down.perSecond()}
 		if r.Up > 0 || r.Down > 0 {
 			out = append(out, r)

@@ -2,19 +2,21 @@ package artifacts
 
 import "sync"
 
-// readBuffers are those of servers that send no piece now: most wait for a slot, or are not asked.
+// readBuffers pools the read buffers of servers. Most servers need none at any given time, because
+// they are waiting for a send slot or have no requests.
 var readBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// readAhead is what a server has read of the piece that it sends: up to batchBytes at a
-// time, for it costs less to read and hash chunks together. They are proven when they are read, and sent soon.
+// readAhead buffers up to batchBytes of the piece that a server is sending, because reading and
+// hashing chunks together is cheaper. The chunks are verified when they are read and are sent soon
+// afterwards.
 type readAhead struct {
 	first, end int     // the chunks that are in data
-	data       []byte  // what is left of buf
+	data       []byte  // the unsent part of buf
 	buf        *[]byte // from readBuffers; nil between pieces
 }
 
-// next returns chunk n, valid until the next call. The chunks from there to end-1 are
-// wanted.
+// next returns chunk n. The result is valid until the next call. The chunks up to end-1 were
+// requested too and may be read ahead.
 func (a *readAhead) next(h *servedImage, n, end int) ([]byte, error) {
 	if n != a.first || a.first == a.end {
 		a.first, a.end = 0, 0
@@ -32,7 +34,7 @@ func (a *readAhead) next(h *servedImage, n, end int) ([]byte, error) {
 	return chunk, nil
 }
 
-// release is called at the end of a piece.
+// release returns the buffer to the pool. It is called at the end of a piece.
 func (a *readAhead) release() {
 	if a.buf != nil {
 		readBuffers.Put(a.buf)
@@ -40,7 +42,8 @@ func (a *readAhead) release() {
 	*a = readAhead{}
 }
 
-// consecutive is how many of these numbers, of which there are some, follow each other.
+// consecutive returns the length of the leading run of consecutive values in numbers, which must
+// not be empty.
 func consecutive(numbers []int) int {
 	n := 1
 	for n < len(numbers) && numbers[n] == numbers[n-1]+1 {

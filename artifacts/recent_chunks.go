@@ -6,40 +6,43 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// recentBytes bounds what a fetch keeps in memory of what came last.
+// recentBytes limits the size of a download's cache of recent chunks.
 const recentBytes = 8 << 20
 
-// recentChunks keeps the chunks that came last, verified, for a moment: what has just
-// come is what others ask for next, and reading it back would cost a read and a hash of
-// every byte passed on. It is a ring of bytes in which the newest chunks overwrite the
-// oldest. Sessions read straight into it, each into a lease. It is safe for concurrent use.
+// recentChunks caches the most recently received and verified chunks. Other members usually request
+// these chunks next, and the cache saves reading and hashing them again.
+//
+// The cache is a ring buffer in which new chunks overwrite the oldest. Each session leases a part
+// of the ring and reads from the network directly into it. It is safe for concurrent use.
 type recentChunks struct {
-	bytes int64 // of the ring
+	bytes int64 // size of the ring
 
 	mu     sync.Mutex // guards the fields below, and those of leases
 	ring   []byte
-	next   int          // where the next lease begins in ring, if there is room
-	leases []*lease     // in the order in which they lie from next on, round the ring; no two share bytes
-	place  map[int]kept // by chunk
+	next   int              // offset in ring at which the next lease starts, if it fits
+	leases []*lease         // in ring order, starting at next; they do not overlap
+	place  map[int]ringSpan // by chunk index
 }
 
-// A lease is a part of the ring. Its bytes are its holder's alone until it is settled.
+// A lease is a part of the ring. Its holder has exclusive access until the lease is committed.
 type lease struct {
 	from, to   int
-	settled    bool
-	first, end int // the chunks that it keeps
+	committed  bool
+	first, end int // the lease holds the chunks first to end-1
 }
 
-// kept is a chunk's place in the ring.
-type kept struct{ from, to int }
+// ringSpan is the position of a chunk in the ring.
+type ringSpan struct{ from, to int }
 
-// newRecentChunks is for an image of so many bytes. It takes memory with the first lease.
+// newRecentChunks returns a cache for an image of the given size. The ring is allocated on the
+// first lease.
 func newRecentChunks(bytes int64) *recentChunks {
-	return &recentChunks{bytes: min(bytes, recentBytes), place: map[int]kept{}}
+	return &recentChunks{bytes: min(bytes, recentBytes), place: map[int]ringSpan{}}
 }
 
-// lease returns an empty slice with room for so many bytes, one at least, in the place of the oldest chunks.
-// The lease must be settled. It is nil if those of others leave no room.
+// lease evicts the oldest chunks and returns an empty slice with the given capacity, which must be
+// positive. The caller must commit the lease. The lease is nil if uncommitted leases leave too
+// little space.
 func (r *recentChunks) lease(bytes int) (*lease, []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -59,17 +62,17 @@ func (r *recentChunks) lease(bytes int) (*lease, []byte) {
 		case free == len(r.ring):
 			r.next = 0
 			rounds++
-		case r.leases[0].settled:
+		case r.leases[0].committed:
 			r.forget(r.leases[0])
 			r.leases = r.leases[1:]
-		default: // a slow sender's
+		default: // skip an uncommitted lease, held by a slow session
 			r.next, r.leases = r.leases[0].to, append(r.leases[1:], r.leases[0])
 		}
 	}
 	return nil, nil
 }
 
-// forget drops the chunks of a lease, but for those that a newer one has too.
+// forget evicts the chunks of a lease, except those that a newer lease also holds.
 func (r *recentChunks) forget(l *lease) {
 	for n := l.first; n < l.end; n++ {
 		if k := r.place[n]; k.from >= l.from && k.from < l.to {
@@ -78,17 +81,18 @@ func (r *recentChunks) forget(l *lease) {
 	}
 }
 
-// settle ends a lease, which begins with these verified chunks, first and so on, or with none.
-func (r *recentChunks) settle(l *lease, first int, chunks []manifest.Chunk) {
+// commit ends a lease and adds its verified chunks to the cache. The chunks, of which there may be
+// none, lie at the start of the lease and are numbered from first.
+func (r *recentChunks) commit(l *lease, first int, chunks []manifest.Chunk) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l.settled, l.first, l.end = true, first, first+len(chunks)
+	l.committed, l.first, l.end = true, first, first+len(chunks)
 	at := l.from
 	for k, c := range chunks {
-		r.place[first+k] = kept{at, at + int(c.Bytes)}
+		r.place[first+k] = ringSpan{at, at + int(c.Bytes)}
 		at += int(c.Bytes)
 	}
-	if r.next == l.to && r.leases[len(r.leases)-1] == l { // the next may have what was not needed
+	if r.next == l.to && r.leases[len(r.leases)-1] == l { // the next lease can reuse the unused tail
 		if r.next, l.to = at, at; at == l.from {
 			r.leases = r.leases[:len(r.leases)-1]
 		}

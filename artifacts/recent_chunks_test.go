@@ -16,7 +16,7 @@ func (r *recentChunks) put(t *testing.T, n int, data []byte) {
 	l, room := r.lease(len(data))
 	require.NotNil(t, l)
 	copy(room[:len(data)], data)
-	r.settle(l, n, []manifest.Chunk{{Bytes: uint32(len(data))}})
+	r.commit(l, n, []manifest.Chunk{{Bytes: uint32(len(data))}})
 }
 
 // TestRecentKeepsTheNewest compares the ring with a list that remembers everything: what
@@ -26,7 +26,7 @@ func TestRecentKeepsTheNewest(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 50 {
 		r := newRecentChunks(ring)
-		var all [][]byte // by chunk
+		var all [][]byte // by chunk index
 		for n := range 300 {
 			all = append(all, bytes.Repeat([]byte{byte(n), byte(n >> 8)}, 1+rnd.IntN(150)))
 			r.put(t, n, all[n])
@@ -65,7 +65,7 @@ func TestLeasesAreTheirHolders(t *testing.T) {
 		if i := rnd.IntN(8); i < len(open) {
 			b := open[i]
 			require.Equal(t, b.want, b.data)
-			r.settle(b.lease, b.first, b.right)
+			r.commit(b.lease, b.first, b.right)
 			open = slices.Delete(open, i, i+1)
 		} else {
 			b := batch{first: rnd.IntN(chunks - 2)}

@@ -28,13 +28,13 @@ func TestBansAreBounded(t *testing.T) {
 func TestABombTakesNoMemory(t *testing.T) {
 	c, err := newCodec()
 	require.NoError(t, err)
-	frame, err := zip(make([]byte, 16<<20), nil)
+	frame, err := compress(make([]byte, 16<<20), nil)
 	require.NoError(t, err)
 	bomb := wire.Data{Encoding: wire.Zstd, Bytes: frame}
 	var buf []byte
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, err = c.unpack(bomb, 100, &buf)
+	_, err = c.decode(bomb, 100, &buf)
 	runtime.ReadMemStats(&after)
 	require.ErrorIs(t, err, errEncoding)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(8<<20))

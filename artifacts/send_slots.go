@@ -6,66 +6,69 @@ import (
 	"time"
 )
 
-// Pieces that are sent one after the other arrive sooner, on average, than pieces sent
-// side by side, and can be passed on sooner. So the streams share send slots:
-// maxSendSlots pieces are on their way at a time. More than one, because word that a
-// piece has arrived takes a while, and a receiver that others send to as well leaves a
-// part of our link free. A stream keeps its slot until the receiver has the piece: that
-// it was written says little, for the buffers on the way hold several. It keeps it for
-// maxSlotTime at most, and less if many wait: whoever receives slowly does not hold up
-// the others. The last of MaxServed streams waits for maxSlotWait at most, less than
-// schedule.MinPatience.
+// Send slots limit how many pieces a node uploads concurrently. Pieces that are sent one after
+// another arrive sooner on average than pieces sent in parallel, so they can be forwarded sooner.
+// All streams therefore share maxSendSlots slots. One slot would not fill the link, because
+// acknowledgements take time and a receiver may be busy with other senders.
 //
-// The first pieces of an image are all that others have to pass on, and the links of those who
-// receive them are free. So a node that has rested begins with one slot, and has another after each
-// piece; or all of them, once one was kept for firstSlotTime for each that there is: then
-// it is not this node's link that pieces wait for, or that is too slow for it to matter.
+// A stream holds its slot until the receiver acknowledges the piece. A completed write is not
+// enough, because the buffers along the path hold several pieces. A slot expires after maxSlotTime,
+// or sooner if many streams are waiting, so that a slow receiver does not block the others. Even
+// the last of MaxServed streams waits at most maxSlotWait, which is less than schedule.MinPatience.
+//
+// At the start of a transfer, the first pieces are the only ones that other members can forward,
+// and the receivers' links are idle. A node that was idle for slotIdleReset therefore starts with
+// one slot and adds one after each piece. It opens all slots at once if a slot is held for
+// firstSlotTime times the current number of slots. In that case this node's link is either not the
+// bottleneck, or so slow that the ramp-up makes no difference.
 const (
 	maxSendSlots  = 5
 	firstSlotTime = 300 * time.Millisecond
-	restTime      = 3 * time.Second
+	slotIdleReset = 3 * time.Second
 	maxSlotTime   = 1500 * time.Millisecond
 	minSlotTime   = 125 * time.Millisecond
 	maxSlotWait   = 4 * time.Second
 )
 
-// distantRTT is the round trip from which a node uses all slots from the start.
+// distantRTT is the round-trip time from which a node uses all send slots from the start.
 const distantRTT = 20 * time.Millisecond
 
-// slotShare is the part of a stream's pipeline that holds a slot: the rest are offers and requests
-// on their way, and a reserve for growth.
+// slotShare is the number of pipelined pieces per extra send slot. Only that fraction of a stream's
+// pipeline holds a slot. The rest is offers and requests in transit, and a reserve for growth.
 const slotShare = 3
 
-// allSlots is after how many pieces there are maxSendSlots.
+// allSlots is the number of pieces after which all maxSendSlots slots are open.
 const allSlots = maxSendSlots - 1
 
-// sendSlots are given out in the order in which they were asked for.
+// sendSlots grants send slots in the order in which they were requested.
 type sendSlots struct {
 	mu    sync.Mutex  // guards the fields below
-	inUse int         // <= slots(), unless that has fallen
-	sent  int         // pieces since the last rest, as far as they count; <= allSlots
-	last  time.Time   // when a slot was given back
-	queue []*sendSlot // those who wait; <= MaxServed
-	// pipelines are the pieces that streams need in flight only to cover their latency. They are on
-	// the way or awaiting acknowledgement, not competing for the link, so each adds a slot.
+	inUse int         // <= slots(), unless slots() has decreased
+	sent  int         // pieces sent since the node was last idle, capped at allSlots
+	last  time.Time   // when a slot was last released
+	queue []*sendSlot // waiting streams; <= MaxServed
+	// pipelines holds the number of pieces that each stream needs in flight only to cover its
+	// latency. These pieces are in transit or awaiting acknowledgement. They do not compete for the
+	// link, so each adds a slot.
 	pipelines   map[*server]int // in hundredths of a piece
 	pipelineSum int
 }
 
-// A sendSlot is one stream's.
+// A sendSlot is one stream's request for a slot, or the granted slot.
 type sendSlot struct {
-	granted  chan struct{} // closed when the stream has the slot
-	asked    time.Time     // set once
-	timer    *time.Timer   // set then; sendSlots.mu guards it
-	released bool          // sendSlots.mu guards it
+	granted   chan struct{} // closed when the stream has the slot
+	requested time.Time     // when the slot was requested; immutable
+	timer     *time.Timer   // expires the slot; nil until granted; guarded by sendSlots.mu
+	released  bool          // guarded by sendSlots.mu
 }
 
-// acquire queues for a slot. end must be called, whether it is granted or not.
-func (t *sendSlots) acquire() (come <-chan struct{}, end func()) {
-	my := &sendSlot{granted: make(chan struct{}), asked: time.Now()}
+// acquire requests a slot. The returned channel is closed when the slot is granted. The caller must
+// call end, whether or not the slot was granted.
+func (t *sendSlots) acquire() (granted <-chan struct{}, end func()) {
+	my := &sendSlot{granted: make(chan struct{}), requested: time.Now()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.inUse == 0 && my.asked.Sub(t.last) >= restTime {
+	if t.inUse == 0 && my.requested.Sub(t.last) >= slotIdleReset {
 		t.sent = 0
 	}
 	t.queue = append(t.queue, my)
@@ -81,7 +84,8 @@ func (t *sendSlots) openAll() {
 	t.next()
 }
 
-// release gives a slot back, which counts as so many pieces, or up.
+// release frees a granted slot or cancels a waiting request. A granted slot advances the ramp-up by
+// the given number of pieces.
 func (t *sendSlots) release(my *sendSlot, pieces int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -99,8 +103,8 @@ func (t *sendSlots) release(my *sendSlot, pieces int) {
 	t.next()
 }
 
-// crowded reports whether somebody waits.
-func (t *sendSlots) crowded() bool {
+// contended reports whether any stream is waiting for a slot.
+func (t *sendSlots) contended() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.queue) > 0
@@ -123,7 +127,7 @@ func (t *sendSlots) setPipeline(v *server, pieces float64) {
 	t.next()
 }
 
-// next lets whoever waits the longest have a slot that is free.
+// next grants free slots to the streams that have waited longest.
 func (t *sendSlots) next() {
 	for t.inUse < t.slots() && len(t.queue) > 0 {
 		first := t.queue[0]
@@ -134,15 +138,15 @@ func (t *sendSlots) next() {
 	}
 }
 
-// slotTime is how long a slot may be kept that is given now, so that none of those who
-// wait does so for longer than maxSlotWait.
+// slotTime returns how long a newly granted slot may be held, so that no waiting stream waits
+// longer than maxSlotWait.
 func (t *sendSlots) slotTime() time.Duration {
 	d := maxSlotTime
 	if t.slots() < maxSendSlots {
 		d = time.Duration(t.slots()) * firstSlotTime
 	}
 	for i, q := range t.queue {
-		d = min(d, (maxSlotWait-time.Since(q.asked))/time.Duration(i/maxSendSlots+1))
+		d = min(d, (maxSlotWait-time.Since(q.requested))/time.Duration(i/maxSendSlots+1))
 	}
 	return max(d, minSlotTime)
 }

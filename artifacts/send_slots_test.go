@@ -92,7 +92,7 @@ func TestSendSlotsBeginWithOne(t *testing.T) {
 			}
 			end()
 		}
-		time.Sleep(restTime)
+		time.Sleep(slotIdleReset)
 		ends := queue()
 		require.Equal(t, 1, inUse(), "it has rested")
 		time.Sleep(firstSlotTime)

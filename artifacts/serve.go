@@ -20,59 +20,61 @@ import (
 )
 
 var (
-	// errNotHeld says that no store has the chunk.
+	// errNotHeld means that no store has the chunk.
 	errNotHeld = errors.New("artifacts: chunk not held")
-	// errOver ends a stream that has done its work.
-	errOver = errors.New("artifacts: over")
+	// errDone ends a stream normally.
+	errDone = errors.New("artifacts: over")
 )
 
-// maxAsks bounds the pieces that a stream owes; more break the protocol.
-func maxAsks(s Stream) int {
+// maxRequests returns how many requests may be outstanding on s. Exceeding it violates the
+// protocol.
+func maxRequests(s Stream) int {
 	if _, striped := s.(*stripe.Conn); striped {
 		return 2*schedule.PerPeer + schedule.MaxPipeline
 	}
 	return 2 * schedule.PerPeer
 }
 
-// server is the serving end of one stream.
+// server is the uploading end of one stream.
 type server struct {
 	x        *Exchange
 	h        *servedImage
 	s        Stream
 	peer     envelope.Key
-	wake     chan struct{} // depth 1: there is something to tell or to send
-	replaced chan struct{} // closed by the peer's next stream for the same image
-	evicted  chan struct{} // closed when another member needs the place; by Exchange.evictIdle
+	wake     chan struct{} // capacity 1: there is something to announce or to send
+	replaced chan struct{} // closed when the peer opens another stream for the same image
+	evicted  chan struct{} // closed by Exchange.evictIdle to admit another member
 
-	mu      sync.Mutex     // guards the fields below
-	asks    []ask          // <= maxAsks; the first is being sent
-	asked   time.Time      // when an ask came or ended last
-	unacked []unackedPiece // <= maxAsks
-	acked   time.Time      // when a piece was last acknowledged
-	gone    bool           // evicted is closed
+	mu          sync.Mutex     // guards the fields below
+	requests    []request      // <= maxRequests; the first is being sent
+	lastRequest time.Time      // when a request last arrived or ended
+	unacked     []unackedPiece // <= maxRequests
+	acked       time.Time      // when a piece was last acknowledged
+	gone        bool           // evicted is closed
 
-	pipeline int // as last given to the offers; the reader's
+	pipeline int // as last passed to Offers.SetPipeline; owned by the reader
 
-	// The writer's.
+	// The writer goroutine owns the fields below.
 	w                 *frameWriter
-	announcedHave     manifest.Bitmap // pieces the other side knows we have
-	announcedCrossing manifest.Bitmap // pieces the other side knows are on their way here
-	announcedOffers   manifest.Bitmap // pieces the other side knows it is offered
-	gathering         time.Time       // since when it has not been told what is new; see gather
+	announcedHave     manifest.Bitmap // pieces announced as held
+	announcedCrossing manifest.Bitmap // pieces announced as arriving from another partition
+	announcedOffers   manifest.Bitmap // pieces announced as offered to the peer
+	delayedSince      time.Time       // since when announcements are delayed; see batchAnnouncements
 	readAhead         readAhead
-	packer            packer
+	compressor        compressor
 }
 
-// ask is a piece that a stream owes.
-type ask struct {
+// request is a piece that the peer has requested and that is not completely sent yet.
+type request struct {
 	wire.Ask
 	begun    bool // chunks are being sent
 	canceled bool
 }
 
-// Serve answers one stream of Protocol or StripedProtocol until the other side is done, ctx ends,
-// the image is no longer held, or the protocol is broken. It closes the stream. An additional
-// connection of a striped stream is handed over to that stream, and Serve returns at once.
+// Serve serves one stream of Protocol or StripedProtocol and closes it. It returns when the peer
+// has finished, ctx ends, the image is released, or the peer violates the protocol. If s is an
+// additional connection of a striped stream, Serve attaches it to that stream and returns
+// immediately.
 func (x *Exchange) Serve(ctx context.Context, s Stream, peer envelope.Key) error {
 	s, err := x.accept(s, peer)
 	if s == nil {
@@ -88,7 +90,7 @@ func (x *Exchange) Serve(ctx context.Context, s Stream, peer envelope.Key) error
 }
 
 func (x *Exchange) serve(ctx context.Context, s Stream, peer envelope.Key) error {
-	defer context.AfterFunc(ctx, func() { _ = s.Reset() })() // unblocks what reads and writes
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })() // unblocks reads and writes
 	r := wire.NewReader(bufio.NewReader(s))
 	hello, err := readHello(s, r)
 	if err != nil {
@@ -96,11 +98,11 @@ func (x *Exchange) serve(ctx context.Context, s Stream, peer envelope.Key) error
 	}
 	h := x.image(hello.Manifest)
 	if h == nil {
-		return s.Close() // not here: the other side asks again later
+		return s.Close() // the image is not held; the peer retries later
 	}
 	v := &server{
 		x: x, h: h, s: s, peer: peer, wake: make(chan struct{}, 1), replaced: make(chan struct{}),
-		evicted: make(chan struct{}), asked: time.Now(),
+		evicted: make(chan struct{}), lastRequest: time.Now(),
 	}
 	x.addDownloader(v)
 	defer x.removeDownloader(v)
@@ -125,15 +127,15 @@ func (v *server) run(ctx context.Context, r *wire.Reader) error {
 	g.Go(func() error { return v.write(ctx) })
 	g.Go(func() error {
 		<-ctx.Done()
-		return v.s.Reset() // unblocks the other two
+		return v.s.Reset() // unblocks the reader and the writer
 	})
-	if err := g.Wait(); !errors.Is(err, io.EOF) && !errors.Is(err, errOver) {
+	if err := g.Wait(); !errors.Is(err, io.EOF) && !errors.Is(err, errDone) {
 		return err
 	}
 	return nil
 }
 
-// readHello reads the first frame, which must come soon.
+// readHello reads the first frame, which must be a Hello and arrive within helloTimeout.
 func readHello(s Stream, r *wire.Reader) (wire.Hello, error) {
 	if err := s.SetReadDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return wire.Hello{}, err
@@ -149,7 +151,7 @@ func readHello(s Stream, r *wire.Reader) (wire.Hello, error) {
 	return hello, s.SetReadDeadline(time.Time{})
 }
 
-// read takes what the fetcher says. It returns io.EOF when the fetcher is done.
+// read processes the downloader's frames. It returns io.EOF when the downloader has finished.
 func (v *server) read(r *wire.Reader) error {
 	limit := frameLimit{pieces: len(v.h.pieces)}
 	p := peerOf(v.peer)
@@ -169,7 +171,7 @@ func (v *server) read(r *wire.Reader) error {
 		case wire.Lost:
 			v.h.offer(func(o *schedule.Offers) { o.Lacks(p, f.Pieces) })
 		case wire.Ask:
-			err = v.ask(f)
+			err = v.enqueue(f)
 		case wire.Cancel:
 			v.cancel(f)
 		default:
@@ -181,30 +183,30 @@ func (v *server) read(r *wire.Reader) error {
 	}
 }
 
-// ask queues a piece for the writer.
-func (v *server) ask(f wire.Ask) error {
+// enqueue validates a request and queues it for the writer.
+func (v *server) enqueue(f wire.Ask) error {
 	if n := v.h.pieces[f.Piece].Count; slices.ContainsFunc(f.Chunks.All(), func(k int) bool { return k >= n }) {
 		return fmt.Errorf("%w: asks for chunks beyond the %d of piece %d", errProtocol, n, f.Piece)
 	}
 	v.mu.Lock()
-	full := len(v.asks) >= maxAsks(v.s)
-	twice := slices.ContainsFunc(v.asks, func(a ask) bool { return a.Piece == f.Piece })
+	full := len(v.requests) >= maxRequests(v.s)
+	twice := slices.ContainsFunc(v.requests, func(a request) bool { return a.Piece == f.Piece })
 	if !full && !twice {
-		v.asks, v.asked = append(v.asks, ask{Ask: f}), time.Now()
+		v.requests, v.lastRequest = append(v.requests, request{Ask: f}), time.Now()
 	}
 	v.mu.Unlock()
 	if full || twice {
-		return fmt.Errorf("%w: asks for more than %d pieces, or for one twice, at once", errProtocol, maxAsks(v.s))
+		return fmt.Errorf("%w: asks for more than %d pieces, or for one twice, at once", errProtocol, maxRequests(v.s))
 	}
 	notify(v.wake)
 	return nil
 }
 
-// cancel marks a piece that is no longer wanted; the writer ends it.
+// cancel marks a request as canceled. The writer sends the frame that ends it.
 func (v *server) cancel(f wire.Cancel) {
 	v.mu.Lock()
-	for i := range v.asks {
-		if a := &v.asks[i]; a.Piece == f.Piece && !(f.Waiting && a.begun) {
+	for i := range v.requests {
+		if a := &v.requests[i]; a.Piece == f.Piece && !(f.Waiting && a.begun) {
 			a.canceled = true
 		}
 	}
@@ -212,40 +214,41 @@ func (v *server) cancel(f wire.Cancel) {
 	notify(v.wake)
 }
 
-// first is what to send now. It stays in the queue until it is ended.
-func (v *server) first() (a ask, ok bool) {
+// firstRequest returns the request to serve next. The request stays queued until finishRequest.
+func (v *server) firstRequest() (a request, ok bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if len(v.asks) == 0 {
-		return ask{}, false
+	if len(v.requests) == 0 {
+		return request{}, false
 	}
-	return v.asks[0], true
+	return v.requests[0], true
 }
 
-// begin notes that the first ask is being sent, and reports whether it is still wanted.
+// begin marks the first request as started. It returns false if the request was canceled.
 func (v *server) begin() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.asks[0].begun = true
-	return !v.asks[0].canceled
+	v.requests[0].begun = true
+	return !v.requests[0].canceled
 }
 
-// end ends the first ask.
-func (v *server) end(f wire.Frame) error {
+// finishRequest removes the first request and sends f, the frame that ends it.
+func (v *server) finishRequest(f wire.Frame) error {
 	v.mu.Lock()
-	v.asks, v.asked = slices.Delete(v.asks, 0, 1), time.Now()
+	v.requests, v.lastRequest = slices.Delete(v.requests, 0, 1), time.Now()
 	v.mu.Unlock()
 	return v.send(f)
 }
 
-// drop takes canceled asks out of the queue, but for the first, which is being sent.
-func (v *server) drop() (pieces []uint32) {
+// dropCanceled removes canceled requests from the queue and returns their pieces. It keeps the
+// first request, which is being sent.
+func (v *server) dropCanceled() (pieces []uint32) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for i := len(v.asks) - 1; i > 0; i-- {
-		if v.asks[i].canceled {
-			pieces = append(pieces, v.asks[i].Piece)
-			v.asks = slices.Delete(v.asks, i, i+1)
+	for i := len(v.requests) - 1; i > 0; i-- {
+		if v.requests[i].canceled {
+			pieces = append(pieces, v.requests[i].Piece)
+			v.requests = slices.Delete(v.requests, i, i+1)
 		}
 	}
 	return pieces

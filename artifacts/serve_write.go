@@ -12,37 +12,37 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// A server's writer tells the other side what is here and sends what it asked for,
-// one piece after the other; between chunks it passes on what is new.
+// A server's writer goroutine announces the held pieces and sends the requested ones in order.
+// Between chunks, it also announces newly available pieces.
 
-// gatherTime is how long a node that is busy sending keeps what is new to itself.
-const gatherTime = 150 * time.Millisecond
+// announceDelay is how long a node that is busy uploading may delay announcements to batch them.
+const announceDelay = 150 * time.Millisecond
 
-// write says what is here and sends what is asked for.
+// write sends announcements and requested pieces until the stream ends.
 func (v *server) write(ctx context.Context) error {
 	v.announcedHave = v.h.have()
 	err := v.send(wire.Hello{Format: wire.Format, Manifest: v.h.digest, Have: v.announcedHave.Trim(), Seed: v.x.cfg.Seed})
 	if err != nil {
 		return err
 	}
-	notify(v.wake) // offers may have been made before
+	notify(v.wake) // offers may already be waiting
 	for {
 		select {
 		case <-v.wake:
 		case <-v.h.gone:
-			return errOver
+			return errDone
 		case <-v.replaced:
-			return errOver
+			return errDone
 		case <-v.evicted:
-			return errOver
+			return errDone
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 		if err := v.announce(); err != nil {
 			return err
 		}
-		for a, ok := v.first(); ok; a, ok = v.first() {
-			if err := v.piece(ctx, a); err != nil {
+		for a, ok := v.firstRequest(); ok; a, ok = v.firstRequest() {
+			if err := v.sendPiece(ctx, a); err != nil {
 				return err
 			}
 		}
@@ -59,21 +59,21 @@ func (v *server) send(f wire.Frame) error {
 	return v.w.Flush()
 }
 
-// put is send for frames that may wait for the next send, or Flush.
+// put is like send, but the frame may stay buffered until the next send or Flush.
 func (v *server) put(f wire.Frame) error { return v.w.put(f) }
 
-// announce announces what came, went and is offered since the last time, and ends what is
-// no longer wanted. The caller flushes: between the chunks of a piece, a frame of its
-// own for each piece that came would cost more than the wait for the next chunk.
+// announce writes frames for the pieces that were added, lost or offered since the last call, and
+// refuses canceled requests. The caller flushes. During a piece, it is cheaper to let the
+// announcements wait for the next chunk than to send each in its own packet.
 func (v *server) announce() error {
-	for _, piece := range v.drop() {
+	for _, piece := range v.dropCanceled() {
 		if err := v.put(wire.Refuse{Piece: piece}); err != nil {
 			return err
 		}
 	}
-	offers := v.h.outstanding(peerOf(v.peer)) // before what is here: an offer is of that
-	soon := v.h.getCrossing()                 // before as well: what has come is told as such
-	here := v.gather(v.h.worthTelling(peerOf(v.peer), v.h.announceable(), v.announcedHave))
+	offers := v.h.outstanding(peerOf(v.peer)) // read before the held pieces, which must include the offers
+	soon := v.h.getCrossing()                 // likewise, so that a completed piece is announced as held
+	here := v.batchAnnouncements(v.h.piecesToAnnounce(peerOf(v.peer), v.h.announceable(), v.announcedHave))
 	if err := announceDiff(here, &v.announcedHave, v.put); err != nil {
 		return err
 	}
@@ -90,25 +90,26 @@ func (v *server) announce() error {
 	return nil
 }
 
-// gather is what of the pieces here is told now. While others wait for a send slot, to be asked for more is
-// of no use: what is new goes with the next chunk, or after gatherTime, for each packet wakes somebody.
-func (v *server) gather(here manifest.Bitmap) manifest.Bitmap {
+// batchAnnouncements returns the subset of here to announce now. While streams are waiting for a
+// send slot, attracting more requests is useless, and each packet wakes its receiver. New pieces
+// are then announced together with the next chunk, or after announceDelay.
+func (v *server) batchAnnouncements(here manifest.Bitmap) manifest.Bitmap {
 	fresh := here.Minus(v.announcedHave)
 	switch {
-	case fresh.Count() == 0 || v.w.pending() || v.x.cfg.Seed || !v.x.sendSlots.crowded():
-	case v.gathering.IsZero():
-		v.gathering = time.Now()
-		time.AfterFunc(gatherTime, func() { notify(v.wake) })
+	case fresh.Count() == 0 || v.w.pending() || v.x.cfg.Seed || !v.x.sendSlots.contended():
+	case v.delayedSince.IsZero():
+		v.delayedSince = time.Now()
+		time.AfterFunc(announceDelay, func() { notify(v.wake) })
 		fallthrough
-	case time.Since(v.gathering) < gatherTime:
+	case time.Since(v.delayedSince) < announceDelay:
 		return here.Minus(fresh)
 	}
-	v.gathering = time.Time{}
+	v.delayedSince = time.Time{}
 	return here
 }
 
-// announceCrossing says what is on its way here from another partition, and what no
-// longer is though it has not come.
+// announceCrossing announces the pieces that this node is downloading from another partition. It
+// retracts those whose download ended without completing.
 func (v *server) announceCrossing(soon manifest.Bitmap) error {
 	if len(soon) == 0 && len(v.announcedCrossing) == 0 {
 		return nil
@@ -116,24 +117,26 @@ func (v *server) announceCrossing(soon manifest.Bitmap) error {
 	soon = soon.Minus(v.announcedHave)
 	lost, fresh := v.announcedCrossing.Minus(soon).Minus(v.announcedHave), soon.Minus(v.announcedCrossing)
 	v.announcedCrossing = soon
-	if err := list(lost, asLost, v.put); err != nil {
+	if err := sendPieceList(lost, asLost, v.put); err != nil {
 		return err
 	}
-	return list(fresh, func(pieces []uint32) wire.Frame { return wire.Soon{Pieces: pieces} }, v.put)
+	return sendPieceList(fresh, func(pieces []uint32) wire.Frame { return wire.Soon{Pieces: pieces} }, v.put)
 }
 
-// announceDiff sends the difference of now and told, and brings told up to now.
+// announceDiff sends Lost and Have frames for the difference between told and now, and sets told to
+// now.
 func announceDiff(now manifest.Bitmap, told *manifest.Bitmap, send func(wire.Frame) error) error {
 	lost, fresh := told.Minus(now), now.Minus(*told)
 	*told = now
-	if err := list(lost, asLost, send); err != nil {
+	if err := sendPieceList(lost, asLost, send); err != nil {
 		return err
 	}
-	return list(fresh, func(pieces []uint32) wire.Frame { return wire.Have{Pieces: pieces} }, send)
+	return sendPieceList(fresh, func(pieces []uint32) wire.Frame { return wire.Have{Pieces: pieces} }, send)
 }
 
-// list sends as many frames as it takes to name these pieces; none if there are none.
-func list(pieces manifest.Bitmap, frame func([]uint32) wire.Frame, send func(wire.Frame) error) error {
+// sendPieceList sends the piece indexes in frames of at most wire.MaxHave entries. It sends nothing
+// for an empty set.
+func sendPieceList(pieces manifest.Bitmap, frame func([]uint32) wire.Frame, send func(wire.Frame) error) error {
 	var all []uint32
 	for _, i := range pieces.All() {
 		all = append(all, uint32(i))
@@ -148,9 +151,9 @@ func list(pieces manifest.Bitmap, frame func([]uint32) wire.Frame, send func(wir
 
 func asLost(pieces []uint32) wire.Frame { return wire.Lost{Pieces: pieces} }
 
-// piece sends the chunks that were asked for; between two of them it passes on what
-// is new, for a piece may take long.
-func (v *server) piece(ctx context.Context, a ask) error {
+// sendPiece sends the requested chunks of a piece. A piece can take a long time, so pending
+// announcements are sent between chunks.
+func (v *server) sendPiece(ctx context.Context, a request) error {
 	end, err := v.awaitSendSlot(ctx)
 	defer func() { end() }()
 	if err != nil {
@@ -163,76 +166,76 @@ func (v *server) piece(ctx context.Context, a ask) error {
 	asked := a.Chunks.All()
 	for i, k := range asked {
 		if !v.begin() {
-			return v.end(wire.Refuse{Piece: a.Piece})
+			return v.finishRequest(wire.Refuse{Piece: a.Piece})
 		}
 		n := p.First + k
 		if here, err := v.awaitChunk(ctx, int(a.Piece), n); err != nil {
 			return err
 		} else if !here {
-			return v.takeBack(a.Piece)
+			return v.retract(a.Piece)
 		}
 		data, err := v.readAhead.next(v.h, n, n+consecutive(asked[i:]))
 		if err != nil {
 			return v.unreadable(a, n, err)
 		}
 		d := wire.Data{Chunk: uint32(n)}
-		d.Encoding, d.Bytes = v.packer.pack(data)
+		d.Encoding, d.Bytes = v.compressor.encode(data)
 		v.h.count(len(data), len(d.Bytes))
-		if err := v.put(d); err != nil { // the next chunk, or the end, takes along what is left of it
+		if err := v.put(d); err != nil { // the next chunk or the final frame flushes the rest
 			return err
 		}
 		bytes += len(d.Bytes)
-		v.x.rates.moved(v.peer, len(d.Bytes), 0)
+		v.x.rates.addFlow(v.peer, len(d.Bytes), 0)
 		select {
 		case <-v.wake:
 			if err := v.announce(); err != nil {
 				return err
 			}
 		case <-v.h.gone:
-			return errOver
+			return errDone
 		case <-v.replaced:
-			return errOver
+			return errDone
 		default:
 		}
 	}
 	v.awaitAck(unackedPiece{a.Piece, bytes, began, end})
-	end = func() {} // it is the receiver who ends it
-	return v.end(wire.Sent{Piece: a.Piece})
+	end = func() {} // the receiver's acknowledgement releases the slot
+	return v.finishRequest(wire.Sent{Piece: a.Piece})
 }
 
-// awaitSendSlot waits until v may send its first ask, or it is canceled. end must be
-// called in any case.
+// awaitSendSlot waits until v is granted a send slot or its first request is canceled. The caller
+// must always call end.
 func (v *server) awaitSendSlot(ctx context.Context) (end func(), err error) {
-	come, end := v.x.sendSlots.acquire()
+	granted, end := v.x.sendSlots.acquire()
 	for {
 		select {
-		case <-come:
+		case <-granted:
 			return end, nil
 		case <-v.wake:
 			if err := errors.Join(v.announce(), v.w.Flush()); err != nil {
 				return end, err
 			}
-			if a, _ := v.first(); a.canceled {
+			if a, _ := v.firstRequest(); a.canceled {
 				return end, nil
 			}
 		case <-v.h.gone:
-			return end, errOver
+			return end, errDone
 		case <-v.replaced:
-			return end, errOver
+			return end, errDone
 		case <-ctx.Done():
 			return end, ctx.Err()
 		}
 	}
 }
 
-// unreadable answers for a chunk that is not here, or damaged on our disk: we are not
-// the liar, so we do not send it. If the store still vouches for it, something else
-// is wrong here, and the other side had better come back later.
-func (v *server) unreadable(a ask, n int, err error) error {
+// unreadable handles a chunk that is missing or corrupt on the local disk. It retracts the piece,
+// because the peer would blame this node for corrupt data. If the store still claims to hold the
+// chunk, the error has another cause. The stream then ends, and the peer retries later.
+func (v *server) unreadable(a request, n int, err error) error {
 	v.x.cfg.Log.Warn("chunk not served", "chunk", n, "peer", v.peer.Short(), "err", err)
 	if v.h.hasChunk(n) {
 		return fmt.Errorf("read chunk %d: %w", n, err)
 	}
 	v.h.changed()
-	return v.takeBack(a.Piece)
+	return v.retract(a.Piece)
 }

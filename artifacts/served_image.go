@@ -19,29 +19,31 @@ type servedImage struct {
 	bytes  int64
 	pieces []manifest.Piece
 	chunks []manifest.Chunk
-	gone   chan struct{} // closed when nobody holds the image any more
-	// callers are members that have begun to fetch it from here, and so serve it: from servers to
-	// the fetch, if there is one. A full one drops, and they are tried at their time.
-	callers chan envelope.Key
+	gone   chan struct{} // closed when the last hold is released
+	// newDownloaders carries the keys of members that have started to download the image from this
+	// node, and therefore also serve it. Servers send the keys, and the running fetch, if any,
+	// receives them. If the channel is full, the key is dropped and the member is tried after its
+	// normal retry delay.
+	newDownloaders chan envelope.Key
 
-	mu           sync.Mutex // guards the fields below; never held across a call of a Store
+	mu           sync.Mutex // guards the fields below; never held while calling a Store
 	held         []heldStore
-	subscribers  []chan struct{} // each of depth 1: what is here has changed; in the order of sessions, so that runs replay
+	subscribers  []chan struct{} // capacity 1 each; signaled when the held pieces change; a slice for determinism
 	downloaders  map[schedule.Peer]*server
-	holds        map[schedule.Peer]manifest.Bitmap // see setHolds; replaced, never changed
+	holds        map[schedule.Peer]manifest.Bitmap // see setHolds; the bitmaps are immutable
 	arriving     map[int]arrival                   // by piece; <= schedule.PerPeer for each session
 	offers       *schedule.Offers                  // nil unless seeding; set once
-	reofferTimer *time.Timer                       // fires when offers have not changed for a while; nil before the first
-	lookups      [2]int                            // how often what is here was looked up: begun, newest applied
+	reofferTimer *time.Timer                       // fires after the offers have been idle; created on first use
+	lookups      [2]int                            // sequence numbers of snapshots of the held pieces: last started, last applied
 	safe         bool
-	sent         int64           // chunk bytes put on the wire, before compression
-	wire         int64           // the same after it
-	recentChunks *recentChunks   // of the newest fetch, while it runs
-	crossing     manifest.Bitmap // what it fetches from another partition; replaced, never changed
-	nowhere      int             // pieces that a fetch lacks and nobody has who is there
+	sent         int64           // chunk bytes uploaded, before compression
+	wire         int64           // chunk bytes uploaded, after compression
+	recentChunks *recentChunks   // cache of the newest fetch; nil if none is running
+	crossing     manifest.Bitmap // pieces being downloaded from another partition; immutable
+	unavailable  int             // missing pieces that no connected peer has
 }
 
-// heldStore is a store and how often it is held.
+// heldStore is a store with its reference count.
 type heldStore struct {
 	store Store
 	users int
@@ -51,8 +53,8 @@ func newServedImage(x *Exchange, s Store) *servedImage {
 	m := s.Manifest()
 	h := &servedImage{
 		x: x, digest: s.Digest(), bytes: m.Bytes(), pieces: m.Pieces(), chunks: m.Chunks, gone: make(chan struct{}),
-		callers:     make(chan envelope.Key, MaxSessions),
-		downloaders: map[schedule.Peer]*server{}, holds: map[schedule.Peer]manifest.Bitmap{}, arriving: map[int]arrival{},
+		newDownloaders: make(chan envelope.Key, MaxSessions),
+		downloaders:    map[schedule.Peer]*server{}, holds: map[schedule.Peer]manifest.Bitmap{}, arriving: map[int]arrival{},
 	}
 	if x.cfg.Seed {
 		h.offers = schedule.NewOffers(len(h.pieces), rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
@@ -72,7 +74,7 @@ func (h *servedImage) hold(s Store) {
 	h.held = append(h.held, heldStore{s, 1})
 }
 
-// release takes back one hold and reports whether that was the last of all.
+// release drops one hold on s and reports whether no store holds the image any more.
 func (h *servedImage) release(s Store) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -95,7 +97,7 @@ func (h *servedImage) stores() []Store {
 	return out
 }
 
-// have is the pieces that any store has. The caller owns it.
+// have returns the union of the pieces of all stores. The caller owns the result.
 func (h *servedImage) have() manifest.Bitmap {
 	var all manifest.Bitmap
 	for _, s := range h.stores() {
@@ -109,8 +111,8 @@ func (h *servedImage) hasChunk(n int) bool {
 	return slices.ContainsFunc(h.stores(), func(s Store) bool { return s.HasChunk(n) })
 }
 
-// read reads chunk n from the first store that can, or from what has just come; and if
-// more of those before end can be read with it, these too: last is the one after them.
+// read reads chunk n from the cache of recent chunks, or from the first store that can provide it.
+// It may also read following chunks, up to end-1. The result holds the chunks n to last-1.
 func (h *servedImage) read(n, end int, buf []byte) (data []byte, last int, err error) {
 	h.mu.Lock()
 	recentChunks := h.recentChunks
@@ -125,10 +127,10 @@ func (h *servedImage) read(n, end int, buf []byte) (data []byte, last int, err e
 				return data, n + 1, nil
 			}
 		}
-		if last := h.run(s, n, end); last > n+1 {
+		if last := h.runEnd(s, n, end); last > n+1 {
 			if data, err := s.ReadRun(n, last, buf); err == nil {
 				return data, last, nil
-			} // else one of them is at fault: chunk n itself, or we meet it later
+			} // on error, read chunk n alone; a later bad chunk is found in its turn
 		}
 		if data, err = s.ReadChunk(n, buf); err == nil {
 			return data, n + 1, nil
@@ -137,8 +139,9 @@ func (h *servedImage) read(n, end int, buf []byte) (data []byte, last int, err e
 	return nil, 0, err
 }
 
-// run is up to where the chunks from n on can be read together.
-func (h *servedImage) run(s Store, n, end int) (last int) {
+// runEnd returns the exclusive end of the run of chunks from n that can be read from s in one
+// batch.
+func (h *servedImage) runEnd(s Store, n, end int) (last int) {
 	bytes := 0
 	for last = n; last < end && (last == n || s.HasChunk(last)); last++ {
 		if bytes += int(h.chunks[last].Bytes); bytes > batchBytes {
@@ -148,8 +151,8 @@ func (h *servedImage) run(s Store, n, end int) (last int) {
 	return last
 }
 
-// changed is called when what is here has become more or less: it wakes everybody
-// who tells others, and corrects a seed's offers.
+// changed must be called when the set of held pieces changes. It wakes the subscribers and updates
+// a seed's offers.
 func (h *servedImage) changed() {
 	h.mu.Lock()
 	wake := slices.Clone(h.subscribers)
@@ -164,15 +167,15 @@ func (h *servedImage) changed() {
 	}
 	have := h.have()
 	h.offer(func(o *schedule.Offers) {
-		if look > h.lookups[1] { // else somebody has looked after us
+		if look > h.lookups[1] { // otherwise a newer snapshot was already applied
 			h.lookups[1] = look
 			o.Mine(have)
 		}
 	})
 }
 
-// setCrossing notes what a fetch has on its way from another partition, and wakes those
-// who tell others.
+// setCrossing records the pieces that a fetch is downloading from another partition. It wakes the
+// servers if the set has changed.
 func (h *servedImage) setCrossing(soon manifest.Bitmap) {
 	h.mu.Lock()
 	same := bytes.Equal(h.crossing, soon)
@@ -183,7 +186,7 @@ func (h *servedImage) setCrossing(soon manifest.Bitmap) {
 	}
 }
 
-// wakeServers wakes those who tell others what is here.
+// wakeServers wakes all subscribers, so that they send their pending announcements.
 func (h *servedImage) wakeServers() {
 	h.mu.Lock()
 	wake := slices.Clone(h.subscribers)
@@ -193,21 +196,22 @@ func (h *servedImage) wakeServers() {
 	}
 }
 
-// setNowhere notes how many pieces a fetch lacks that nobody has.
-func (h *servedImage) setNowhere(pieces int) {
+// setUnavailable records how many missing pieces no connected peer has.
+func (h *servedImage) setUnavailable(pieces int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.nowhere = pieces
+	h.unavailable = pieces
 }
 
-// getCrossing is what setCrossing was told last.
+// getCrossing returns the set last passed to setCrossing.
 func (h *servedImage) getCrossing() manifest.Bitmap {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.crossing
 }
 
-// notify wakes the receiver of a channel of depth 1, or finds it about to wake.
+// notify signals a channel of capacity 1 without blocking. It does nothing if a signal is already
+// pending.
 func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -215,7 +219,7 @@ func notify(c chan struct{}) {
 	}
 }
 
-// subscribe makes changed notify c until cancel is called.
+// subscribe registers c to be signaled when the held pieces change, until cancel is called.
 func (h *servedImage) subscribe(c chan struct{}) (cancel func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -227,8 +231,8 @@ func (h *servedImage) subscribe(c chan struct{}) (cancel func()) {
 	}
 }
 
-// offer changes a seed's offers, and wakes those who have something new to offer.
-// It does nothing on other nodes. change is called with the lock held.
+// offer applies change to a seed's offers and wakes the servers that have new offers to send.
+// change runs with h.mu held. offer does nothing if this node is not a seed.
 func (h *servedImage) offer(change func(*schedule.Offers)) {
 	if h.offers == nil {
 		return
@@ -249,7 +253,7 @@ func (h *servedImage) offer(change func(*schedule.Offers)) {
 	}
 }
 
-// toWake are those who have something new to offer. The caller holds mu.
+// toWake returns the wake channels of the servers that must send these offers. The caller holds mu.
 func (h *servedImage) toWake(offers []schedule.Offer) (wake []chan struct{}) {
 	for _, o := range offers {
 		if v := h.downloaders[o.Peer]; v != nil {
@@ -259,8 +263,8 @@ func (h *servedImage) toWake(offers []schedule.Offer) (wake []chan struct{}) {
 	return wake
 }
 
-// resetReoffer has again called in a while, if nothing happens until then and somebody
-// here lacks something. The caller holds mu.
+// resetReoffer restarts the timer for reoffer if any connected downloader lacks a piece. The caller
+// holds mu.
 func (h *servedImage) resetReoffer() {
 	switch {
 	case !h.offers.Lacking():
@@ -271,9 +275,9 @@ func (h *servedImage) resetReoffer() {
 	}
 }
 
-// reofferAfter is for how long a seed hears nothing before it offers again: less than
-// those who lack pieces take to a fallback request, or there would always be something to
-// hear.
+// reofferAfter returns how long a seed waits without activity before it re-offers pieces. This is
+// shorter than the downloaders' delay before a fallback request. Otherwise those requests would
+// keep resetting the timer.
 func (x *Exchange) reofferAfter() time.Duration {
 	if x.cfg.Retry > DefaultRetry {
 		return x.cfg.Retry
@@ -281,7 +285,7 @@ func (x *Exchange) reofferAfter() time.Duration {
 	return min(x.cfg.Retry, schedule.Starve)
 }
 
-// reoffer is called when a seed has heard nothing for a while: see schedule.Offers.Again.
+// reoffer runs when a seed has seen no activity for reofferAfter; see schedule.Offers.Again.
 func (h *servedImage) reoffer() {
 	select {
 	case <-h.gone:
@@ -297,7 +301,7 @@ func (h *servedImage) reoffer() {
 	}
 }
 
-// outstanding is what a seed offers to p now.
+// outstanding returns the pieces that a seed currently offers to p.
 func (h *servedImage) outstanding(p schedule.Peer) manifest.Bitmap {
 	if h.offers == nil {
 		return nil
@@ -307,8 +311,8 @@ func (h *servedImage) outstanding(p schedule.Peer) manifest.Bitmap {
 	return h.offers.Outstanding(p)
 }
 
-// addServer makes v the server of its peer. The peer's older stream, which it has given
-// up or forgotten, ends.
+// addServer registers v as the server for its peer. It ends any older stream of that peer, which
+// the peer must have abandoned or lost.
 func (h *servedImage) addServer(v *server, have manifest.Bitmap) {
 	p := peerOf(v.peer)
 	h.mu.Lock()
@@ -319,7 +323,7 @@ func (h *servedImage) addServer(v *server, have manifest.Bitmap) {
 		close(old.replaced)
 	}
 	select {
-	case h.callers <- v.peer:
+	case h.newDownloaders <- v.peer:
 	default:
 	}
 	h.offer(func(o *schedule.Offers) {
@@ -329,7 +333,7 @@ func (h *servedImage) addServer(v *server, have manifest.Bitmap) {
 	})
 }
 
-// removeServer is called when v ends.
+// removeServer unregisters v when its stream ends.
 func (h *servedImage) removeServer(v *server) {
 	p := peerOf(v.peer)
 	h.mu.Lock()
@@ -347,14 +351,14 @@ func (h *servedImage) removeServer(v *server) {
 	}
 }
 
-// cacheRecent makes what a fetch has just brought be served from memory; nil ends that.
+// cacheRecent sets the cache from which recently downloaded chunks are served. Nil disables it.
 func (h *servedImage) cacheRecent(r *recentChunks) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.recentChunks = r
 }
 
-// hasDownloaders reports whether anybody fetches from here.
+// hasDownloaders reports whether any member is downloading the image from this node.
 func (h *servedImage) hasDownloaders() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -364,10 +368,10 @@ func (h *servedImage) hasDownloaders() bool {
 func (h *servedImage) stats() Stats {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return Stats{SentBytes: h.sent, WireBytes: h.wire, Bytes: h.bytes, Safe: h.safe, Takers: len(h.downloaders), Pieces: len(h.pieces), Nowhere: h.nowhere}
+	return Stats{SentBytes: h.sent, WireBytes: h.wire, Bytes: h.bytes, Safe: h.safe, Takers: len(h.downloaders), Pieces: len(h.pieces), Nowhere: h.unavailable}
 }
 
-// count counts a chunk's bytes, and those it takes on the wire.
+// count adds the size of an uploaded chunk, before and after compression, to the statistics.
 func (h *servedImage) count(bytes, wire int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -375,7 +379,7 @@ func (h *servedImage) count(bytes, wire int) {
 	h.wire += int64(wire)
 }
 
-// pieceOf is the piece that holds chunk n, or -1.
+// pieceOf returns the index of the piece that contains chunk n, or -1.
 func (h *servedImage) pieceOf(n int) int {
 	i, ok := slices.BinarySearchFunc(h.pieces, n, func(p manifest.Piece, n int) int {
 		switch {

@@ -17,80 +17,82 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// session is the fetching end of one stream.
+// session is the downloading end of one stream.
 type session struct {
 	f      *fetch
 	peer   envelope.Key
 	began  time.Time
-	fails  int             // of earlier sessions with the peer, in a row
-	end    func()          // gives the session up
-	outbox chan wire.Frame // run to writer; depth as many as can be owed; a full one ends the session
+	fails  int             // consecutive failures of earlier sessions with the peer
+	end    func()          // cancels the session
+	outbox chan wire.Frame // from fetch.run to the writer; overflowing it ends the session
 
-	opened  bool // its stream was opened; read by the fetch once the session has ended
-	useful  bool // the peer has the image; run's
-	stalled bool // it was given up because nothing came that was owed; the fetch's
-	// seed says that the peer offers: it alone wants to know all that is here. Whoever
-	// else sends is told only what came from it; if it fetches from here, it hears the
-	// rest on its own stream.
-	seed atomic.Bool
-	news chan struct{} // depth 1: what is here has changed, or seed
+	opened      bool // its stream was opened; read by the fetch once the session has ended
+	established bool // the peer has responded and has the image; owned by fetch.run
+	stalled     bool // ended because requested data did not arrive; owned by fetch.run
+	// seed is true if the peer is a seed. Only a seed is notified of all pieces that this node
+	// holds. Other peers only receive acknowledgements for the pieces they sent. If they also
+	// download from this node, they learn of the other pieces on that stream.
+	seed         atomic.Bool
+	storeChanged chan struct{} // capacity 1: the held pieces have changed, or seed was set
 
-	mu     sync.Mutex // guards the fields below
-	asked  time.Time  // when the peer began to owe some
-	lapped time.Time  // when lap was last called
-	heard  time.Time  // when bytes came last, or when the peer began to owe some
-	// pendingChunks is the chunks, by piece, that were asked for and have not come. A
-	// piece stays until the peer has said its last of it.
+	mu           sync.Mutex // guards the fields below
+	pendingSince time.Time  // when pendingChunks last became non-empty
+	lapped       time.Time  // when lap was last called
+	lastReceived time.Time  // when bytes last arrived, or pendingSince if that is later
+	// pendingChunks holds, by piece, the requested chunks that have not arrived. An entry stays
+	// until the peer ends the piece with Sent or Refuse.
 	pendingChunks map[int]manifest.Bitmap
-	// delivered is what the peer has sent whole, and refused what it refused since then
-	// though it had said that it holds it, and nobody had told it to stop.
+	// delivered counts the pieces that the peer has sent completely. refused counts the requests
+	// that it has refused since the last complete piece, except canceled requests.
 	delivered, refused int
-	canceled           manifest.Bitmap // pieces that it was told to stop
-	abandoned          manifest.Bitmap // those of them that it shall stop though it has begun
+	canceled           manifest.Bitmap // pieces whose request was canceled
+	abandoned          manifest.Bitmap // the subset of canceled that must stop even if already started
 }
 
-// seedNews is how long what has come from others waits for another frame to a seed, to go with it: the
-// seed counts copies, and would be woken by each piece of each member otherwise. It is less than a seed
-// hears nothing before it offers again.
-func (x *Exchange) seedNews() time.Duration { return min(time.Second/2, x.reofferAfter()*3/4) }
+// seedAnnounceDelay returns how long announcements to a seed may wait for another frame to be sent
+// with. A seed counts copies, and without batching it would wake up for every piece of every
+// member. The delay is shorter than reofferAfter.
+func (x *Exchange) seedAnnounceDelay() time.Duration { return min(time.Second/2, x.reofferAfter()*3/4) }
 
-// shortFrames is the buffer of what is read: the bytes of chunks go past it, and are not copied.
-const shortFrames = 512
+// shortFrameBytes is the size of a session's read buffer, and the largest write that counts as
+// short. Chunk data bypasses the buffer and is not copied.
+const shortFrameBytes = 512
 
-// maxRefused is after how many refusals in a row a peer's word about what it holds is
-// no longer believed: a disk that dies says so with Lost.
+// maxRefused is the number of consecutive refusals after which a peer's announcements are
+// considered false. An honest peer with a failing disk retracts its pieces with Lost instead.
 const maxRefused = 16
 
-// errFalseHave says that a peer claims to hold what it does not send.
+// errFalseHave means that a peer announces pieces but does not send them.
 var errFalseHave = errors.New("artifacts: the peer does not send what it says it holds")
 
 func newSession(f *fetch, k envelope.Key, now time.Time, end func()) *session {
 	return &session{
 		f: f, peer: k, began: now, fails: f.retries[k].fails, end: end,
-		news: make(chan struct{}, 1), outbox: make(chan wire.Frame, 4*(schedule.PerPeer+schedule.MaxPipeline)), pendingChunks: map[int]manifest.Bitmap{},
+		storeChanged: make(chan struct{}, 1), outbox: make(chan wire.Frame, 4*(schedule.PerPeer+schedule.MaxPipeline)), pendingChunks: map[int]manifest.Bitmap{},
 	}
 }
 
-// wrongChunk reports bytes that are not what was asked for.
+// wrongChunk is the error for a chunk that fails verification.
 type wrongChunk struct{ chunk int }
 
 func (e *wrongChunk) Error() string {
 	return fmt.Sprintf("artifacts: chunk %d has wrong bytes", e.chunk)
 }
 
-// expect notes that chunks of a piece are asked for.
+// expect records that the given chunks of a piece were requested.
 func (s *session) expect(piece int, chunks manifest.Bitmap) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.pendingChunks) == 0 {
-		s.heard = time.Now()
-		s.asked = s.heard
+		s.lastReceived = time.Now()
+		s.pendingSince = s.lastReceived
 	}
 	s.pendingChunks[piece] = chunks.Clone()
 	s.canceled, s.abandoned = s.canceled.Without(piece), s.abandoned.Without(piece)
 }
 
-// cancel notes that the peer is told to stop a piece: it may refuse it.
+// cancel records that the request for a piece was canceled, so that a refusal is not held against
+// the peer.
 func (s *session) cancel(piece int, evenIfBegun bool) {
 	s.mu.Lock()
 	s.canceled = s.canceled.With(piece)
@@ -99,11 +101,11 @@ func (s *session) cancel(piece int, evenIfBegun bool) {
 	}
 	s.mu.Unlock()
 	if evenIfBegun {
-		s.f.h.arrivalOver(piece, s)
+		s.f.h.endArrival(piece, s)
 	}
 }
 
-// refusal notes a refusal; false says that there have been too many.
+// refusal records a refused request. It returns false if the peer has reached maxRefused.
 func (s *session) refusal(piece int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +115,7 @@ func (s *session) refusal(piece int) bool {
 	return s.refused < maxRefused
 }
 
-// markDelivered notes a piece that was sent whole.
+// markDelivered records that the peer has sent a complete piece.
 func (s *session) markDelivered() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,24 +123,25 @@ func (s *session) markDelivered() {
 	s.refused = 0
 }
 
-// lap returns for how long the peer has owed data since the last call.
+// lap returns how long requests have been outstanding since the previous call.
 func (s *session) lap() time.Duration {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	d := min(now.Sub(s.asked), now.Sub(s.lapped))
+	d := min(now.Sub(s.pendingSince), now.Sub(s.lapped))
 	s.lapped = now
 	return d
 }
 
-// hasDelivered reports whether the peer has sent anything whole.
+// hasDelivered reports whether the peer has sent at least one complete piece.
 func (s *session) hasDelivered() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.delivered > 0
 }
 
-// chunkArrived takes a chunk off what is owed, and says since when anything is; false says that it is not.
+// chunkArrived removes a chunk from the pending set and returns since when requests have been
+// outstanding. ok is false if the chunk was not pending.
 func (s *session) chunkArrived(chunk int) (since time.Time, ok bool) {
 	piece := s.f.h.pieceOf(chunk)
 	if piece < 0 {
@@ -151,11 +154,12 @@ func (s *session) chunkArrived(chunk int) (since time.Time, ok bool) {
 		return since, false
 	}
 	s.pendingChunks[piece] = s.pendingChunks[piece].Without(k)
-	return s.asked, true
+	return s.pendingSince, true
 }
 
-// owedBytes is what has not come of a piece, and whether it is still waited for.
-func (s *session) owedBytes(piece int) (bytes int, wanted bool) {
+// pendingBytes returns how many requested bytes of a piece have not arrived. wanted is false if the
+// request was abandoned.
+func (s *session) pendingBytes(piece int) (bytes int, wanted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, k := range s.pendingChunks[piece].All() {
@@ -164,8 +168,8 @@ func (s *session) owedBytes(piece int) (bytes int, wanted bool) {
 	return bytes, !s.abandoned.Has(piece)
 }
 
-// owedPieces are those of which the peer has not said its last.
-func (s *session) owedPieces() (pieces manifest.Bitmap) {
+// pendingPieces returns the requested pieces that the peer has not ended yet.
+func (s *session) pendingPieces() (pieces manifest.Bitmap) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for piece := range s.pendingChunks {
@@ -174,10 +178,10 @@ func (s *session) owedPieces() (pieces manifest.Bitmap) {
 	return pieces
 }
 
-// pieceEnded notes that the peer has said its last of a piece. It returns how many chunks
-// did not come; ok is false if the piece was not asked for.
+// pieceEnded records that the peer has ended a piece with Sent or Refuse. It returns how many
+// requested chunks did not arrive. ok is false if the piece was not requested.
 func (s *session) pieceEnded(piece int) (left int, ok bool) {
-	s.f.h.arrivalOver(piece, s)
+	s.f.h.endArrival(piece, s)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	chunks, ok := s.pendingChunks[piece]
@@ -185,21 +189,22 @@ func (s *session) pieceEnded(piece int) (left int, ok bool) {
 	return chunks.Count(), ok
 }
 
-// lastHeard is when bytes came last, and whether the peer owes any.
-func (s *session) lastHeard() (at time.Time, owes bool) {
+// lastActivity returns when bytes last arrived, and whether any request is outstanding.
+func (s *session) lastActivity() (at time.Time, pending bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.heard, len(s.pendingChunks) > 0
+	return s.lastReceived, len(s.pendingChunks) > 0
 }
 
-// touch notes that bytes came.
+// touch records that bytes have arrived.
 func (s *session) touch() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.heard = time.Now()
+	s.lastReceived = time.Now()
 }
 
-// send hands a frame to the writer. If that is stuck, the session is of no use.
+// send queues a frame for the writer. A full queue means that the writer is stuck, so the session
+// ends.
 func (s *session) send(f wire.Frame) {
 	select {
 	case s.outbox <- f:
@@ -208,26 +213,26 @@ func (s *session) send(f wire.Frame) {
 	}
 }
 
-// emit hands an event to the fetch's goroutine.
+// emit passes an event to the fetch's goroutine.
 func (s *session) emit(ctx context.Context, apply func(*fetch) error) error {
 	select {
 	case s.f.events <- apply:
 		return nil
 	case <-s.f.done:
-		return errOver
+		return errDone
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// run talks to one member until it has nothing more to say, or ctx ends. all is the
-// context of the whole fetch.
+// run downloads from one member until the stream ends or ctx is canceled. all is the context of the
+// whole fetch.
 func (s *session) run(all, ctx context.Context) {
 	err := s.exchange(ctx)
-	for _, piece := range s.owedPieces().All() {
-		s.f.h.arrivalOver(piece, s)
+	for _, piece := range s.pendingPieces().All() {
+		s.f.h.endArrival(piece, s)
 	}
-	// An error says that the fetch is over.
+	// An error means that the fetch has ended.
 	_ = s.emit(all, func(f *fetch) error { f.sessionEnded(s, err); return nil })
 }
 
@@ -242,12 +247,12 @@ func (s *session) exchange(ctx context.Context) error {
 	g.Go(func() error { return s.read(ctx, stream) })
 	g.Go(func() error {
 		<-ctx.Done()
-		return stream.Reset() // unblocks the other two
+		return stream.Reset() // unblocks the reader and the writer
 	})
 	return g.Wait()
 }
 
-// open opens a stream, unless the image is complete before it has.
+// open opens a stream to the peer. It gives up if the image is completed first.
 func (s *session) open(ctx context.Context) (Stream, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -255,48 +260,48 @@ func (s *session) open(ctx context.Context) (Stream, error) {
 	return s.f.x.open(ctx, s.peer)
 }
 
-// write says what is here, and asks. When the image is complete it says so and
-// closes the stream.
+// write sends the Hello, requests and announcements. When the image is complete, it sends the final
+// announcement and closes the stream.
 func (s *session) write(ctx context.Context, stream Stream) error {
 	w := bufio.NewWriter(stream)
-	patience := stallTimeout
+	timeout := stallTimeout
 	put := func(f wire.Frame) error {
-		if err := stream.SetWriteDeadline(time.Now().Add(patience)); err != nil {
+		if err := stream.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
 			return err
 		}
 		return wire.Write(w, f)
 	}
 	store := s.f.store
-	var gathered *time.Timer // until a seed hears what is new; nil is nothing
+	var announceTimer *time.Timer // delays announcements to a seed; nil if none is pending
 	told := store.Have()
-	tellSeed := func() error {
-		if gathered == nil {
+	announceToSeed := func() error {
+		if announceTimer == nil {
 			return nil
 		}
-		gathered.Stop()
-		gathered = nil
+		announceTimer.Stop()
+		announceTimer = nil
 		return announceDiff(store.Have(), &told, put)
 	}
 	if err := put(wire.Hello{Format: wire.Format, Manifest: store.Digest(), Have: told.Trim()}); err != nil {
 		return err
 	}
 	for {
-		if len(s.outbox) == 0 { // else the next goes with it: that a piece is here, and what to send now
+		if len(s.outbox) == 0 { // otherwise coalesce, typically an acknowledgement and the next request
 			if err := w.Flush(); err != nil {
 				return err
 			}
 		}
 		var due <-chan time.Time
-		if gathered != nil {
-			due = gathered.C
+		if announceTimer != nil {
+			due = announceTimer.C
 		}
 		select {
-		case <-s.news:
-			if s.seed.Load() && gathered == nil {
-				gathered = time.NewTimer(s.f.x.seedNews())
+		case <-s.storeChanged:
+			if s.seed.Load() && announceTimer == nil {
+				announceTimer = time.NewTimer(s.f.x.seedAnnounceDelay())
 			}
 		case <-due:
-			if err := tellSeed(); err != nil {
+			if err := announceToSeed(); err != nil {
 				return err
 			}
 		case f := <-s.outbox:
@@ -305,25 +310,25 @@ func (s *session) write(ctx context.Context, stream Stream) error {
 					told = told.With(int(i))
 				}
 			}
-			if err := errors.Join(put(f), tellSeed()); err != nil {
+			if err := errors.Join(put(f), announceToSeed()); err != nil {
 				return err
 			}
 		case <-s.f.done:
-			patience = announceTimeout
+			timeout = announceTimeout
 			var last error
 			if s.seed.Load() {
 				last = announceDiff(store.Have(), &told, put)
 			}
-			return errors.Join(errOver, last, w.Flush(), stream.Close())
+			return errors.Join(errDone, last, w.Flush(), stream.Close())
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// read takes what the member says and sends.
+// read processes the peer's frames until the stream ends.
 func (s *session) read(ctx context.Context, stream Stream) error {
-	r := wire.NewReader(expecting{bufio.NewReaderSize(meteredReader{ctx, stream, s.f.x.downShaper, s.touch}, shortFrames), stream})
+	r := wire.NewReader(expectReader{bufio.NewReaderSize(meteredReader{ctx, stream, s.f.x.downShaper, s.touch}, shortFrameBytes), stream})
 	hello, err := readHello(stream, r)
 	if err != nil {
 		return err
@@ -333,14 +338,14 @@ func (s *session) read(ctx context.Context, stream Stream) error {
 	}
 	if hello.Seed {
 		s.seed.Store(true)
-		defer s.f.h.subscribe(s.news)()
-		notify(s.news)
+		defer s.f.h.subscribe(s.storeChanged)()
+		notify(s.storeChanged)
 	}
 	err = s.emit(ctx, func(f *fetch) error {
-		s.useful = true
-		f.nextLookup = time.Time{} // there is room to open the next
-		f.plan.Join(peerOf(s.peer), hello.Have, hello.Seed)
-		f.plan.SetPipeline(peerOf(s.peer), s.pipelineFrom(stream))
+		s.established = true
+		f.nextLookup = time.Time{} // another session may be opened now
+		f.scheduler.Join(peerOf(s.peer), hello.Have, hello.Seed)
+		f.scheduler.SetPipeline(peerOf(s.peer), s.pipelineFrom(stream))
 		return nil
 	})
 	if err != nil {
@@ -362,7 +367,7 @@ func (s *session) read(ctx context.Context, stream Stream) error {
 	return errors.Join(err, in.flush(ctx))
 }
 
-// frame takes one frame.
+// frame processes one frame.
 func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 	if err := in.limit.check(f); err != nil {
 		return err
@@ -380,18 +385,18 @@ func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 			in.holds = in.holds.With(int(i))
 		}
 		s.f.h.setHolds(peer, in.holds)
-		return s.emit(ctx, func(x *fetch) error { x.plan.Has(peer, f.Pieces); return nil })
+		return s.emit(ctx, func(x *fetch) error { x.scheduler.Has(peer, f.Pieces); return nil })
 	case wire.Soon:
-		return s.emit(ctx, func(x *fetch) error { x.plan.Soon(peer, f.Pieces); return nil })
+		return s.emit(ctx, func(x *fetch) error { x.scheduler.Soon(peer, f.Pieces); return nil })
 	case wire.Lost:
 		for _, i := range f.Pieces {
 			in.holds = in.holds.Without(int(i))
-			s.cancel(int(i), false) // its refusal may come before the schedule has told it to stop
+			s.cancel(int(i), false) // the refusal may arrive before the scheduler cancels the request
 		}
 		s.f.h.setHolds(peer, in.holds)
-		return s.emit(ctx, func(x *fetch) error { x.plan.Lacks(peer, f.Pieces); return nil })
+		return s.emit(ctx, func(x *fetch) error { x.scheduler.Lacks(peer, f.Pieces); return nil })
 	case wire.Offer:
-		return s.emit(ctx, func(x *fetch) error { x.plan.Offered(peer, int(f.Piece)); return nil })
+		return s.emit(ctx, func(x *fetch) error { x.scheduler.Offered(peer, int(f.Piece)); return nil })
 	case wire.Refuse:
 		if _, ok := s.pieceEnded(int(f.Piece)); !ok {
 			return fmt.Errorf("%w: refuses piece %d, which nobody asked for", errProtocol, f.Piece)
@@ -399,16 +404,16 @@ func (in *incoming) frame(ctx context.Context, f wire.Frame) error {
 		if !s.refusal(int(f.Piece)) {
 			return fmt.Errorf("%w: %d pieces in a row", errFalseHave, maxRefused)
 		}
-		return s.emit(ctx, func(x *fetch) error { x.plan.Refused(peer, int(f.Piece)); return nil })
+		return s.emit(ctx, func(x *fetch) error { x.scheduler.Refused(peer, int(f.Piece)); return nil })
 	case wire.Sent:
-		s.f.x.rates.got(s.peer, in.came, s.lap())
+		s.f.x.rates.received(s.peer, in.pieceBytes, s.lap())
 		if left, ok := s.pieceEnded(int(f.Piece)); !ok || left > 0 {
 			return fmt.Errorf("%w: says that piece %d was sent, but it was not", errProtocol, f.Piece)
 		}
 		s.markDelivered()
 		pipeline := s.pipelineFrom(in.stream)
 		return s.emit(ctx, func(x *fetch) error {
-			x.plan.SetPipeline(peer, pipeline)
+			x.scheduler.SetPipeline(peer, pipeline)
 			x.pieceSent(s.peer, int(f.Piece))
 			return nil
 		})

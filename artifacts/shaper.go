@@ -13,22 +13,22 @@ import (
 	"github.com/starling-swarm/starling/artifacts/pace"
 )
 
-// healthInterval is how often the shaper is told how the members fare.
+// healthInterval is how often the shaper polls Config.Look.
 const healthInterval = time.Second
 
-// congestedQueue is the queueing delay below which late or failed gossip probes are put down to
-// random loss, and do not slow images.
+// congestedQueue is the queueing delay below which late or failed gossip probes are attributed to
+// random loss. Such probes do not slow down uploads.
 const congestedQueue = 100 * time.Millisecond
 
-// Limits are what an Exchange keeps to, in bytes per second; zero is no limit. See Config.
+// Limits holds the rate limits of an Exchange in bytes per second. Zero means no limit. See Config.
 type Limits struct {
-	Up, Down int64 // what is sent, and what is taken in
-	Peer     int64 // what is sent to any one member
-	Control  int64 // what is sent beside images and documents; see pace.Limits
+	Up, Down int64 // total upload and download
+	Peer     int64 // upload to each member
+	Control  int64 // traffic other than images and documents; see pace.Limits
 }
 
-// SetLimits makes other limits count from now on, for what is under way too. None may
-// be negative. Rates that were measured under other limits are forgotten.
+// SetLimits replaces the rate limits, including for transfers in progress. No limit may be
+// negative. If a limit on images changes, the measured rates are discarded.
 func (x *Exchange) SetLimits(l Limits) {
 	up, down := x.upShaper.setLimits(l), x.downShaper.setLimits(Limits{Up: l.Down})
 	if up.Up != l.Up || up.Peer != l.Peer || down.Up != l.Down {
@@ -36,31 +36,32 @@ func (x *Exchange) SetLimits(l Limits) {
 	}
 }
 
-// shaper is a pace.Shaper for all streams, with a clock.
+// shaper wraps a pace.Shaper with a clock and a mutex, so that all streams can share it.
 type shaper struct {
-	look      func() pace.Look
-	unlimited atomic.Bool // nothing is limited, unless setLimits comes
+	health    func() pace.Look
+	unlimited atomic.Bool // fast path: no limit applies until the next setLimits
 
-	mu         sync.Mutex // guards the fields below; not held while anybody waits or looks
+	mu         sync.Mutex // guards the fields below; not held while waiting or calling health
 	s          *pace.Shaper
 	delay      delay.Limiter
 	score      int // the health score last given to s
 	limits     Limits
 	lastHealth time.Time
-	changed    chan struct{} // closed when there are other limits
+	changed    chan struct{} // closed and replaced when the limits change
 }
 
 func newShaper(look func() pace.Look, l Limits) *shaper {
-	p := &shaper{look: look, s: pace.NewShaper(pace.Limits{}), changed: make(chan struct{})}
+	p := &shaper{health: look, s: pace.NewShaper(pace.Limits{}), changed: make(chan struct{})}
 	p.setLimits(l)
 	return p
 }
 
-// setLimits lets whoever waits ask again, and returns the limits before.
+// setLimits applies new limits and returns the previous ones. Waiting callers recompute their
+// delay.
 func (p *shaper) setLimits(l Limits) (before Limits) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.unlimited.Store(p.look == nil && l == Limits{Down: l.Down})
+	p.unlimited.Store(p.health == nil && l == Limits{Down: l.Down})
 	before, p.limits = p.limits, l
 	p.s.SetLimits(pace.Limits{Node: l.Up, Peer: l.Peer, Control: l.Control})
 	close(p.changed)
@@ -68,7 +69,7 @@ func (p *shaper) setLimits(l Limits) (before Limits) {
 	return before
 }
 
-// step is how many of n bytes to write at a time.
+// step returns how many of n bytes to write at a time.
 func (p *shaper) step(n int) int {
 	if p.unlimited.Load() {
 		return n
@@ -81,7 +82,7 @@ func (p *shaper) step(n int) int {
 
 // observe records the round trip of a stream that is sending images.
 func (p *shaper) observe(peer string, link tcp.Stats) {
-	if p.look == nil {
+	if p.health == nil {
 		return
 	}
 	p.mu.Lock()
@@ -89,12 +90,12 @@ func (p *shaper) observe(peer string, link tcp.Stats) {
 	p.delay.Observe(time.Now(), peer, link)
 }
 
-// free reports whether images go as fast as they can now.
-func (p *shaper) free() bool { return p.step(math.MaxInt32) == math.MaxInt32 }
+// unthrottled reports whether no rate limit currently applies to images.
+func (p *shaper) unthrottled() bool { return p.step(math.MaxInt32) == math.MaxInt32 }
 
-// refreshHealth looks at the members if that was long ago.
+// refreshHealth polls the health callback if healthInterval has passed.
 func (p *shaper) refreshHealth() {
-	if p.look == nil || onlooker.Looks() {
+	if p.health == nil || onlooker.Looks() {
 		return
 	}
 	now := time.Now()
@@ -107,7 +108,7 @@ func (p *shaper) refreshHealth() {
 	if !due {
 		return
 	}
-	l := p.look()
+	l := p.health()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if queue, known := p.delay.Queue(now); known && queue < congestedQueue {
@@ -117,9 +118,9 @@ func (p *shaper) refreshHealth() {
 	p.s.Look(now, l)
 }
 
-// wait returns when n bytes of a class may go to a peer, or ctx's error: at once if they
-// may not go before ctx's deadline. What does not go costs nothing, or members that ask
-// again and again for what comes too late would keep everybody waiting for ever.
+// wait blocks until n bytes of class c may be sent to peer, or returns ctx's error. It fails
+// immediately if the delay would exceed ctx's deadline. Tokens for unsent bytes are refunded.
+// Otherwise members that keep retrying requests which time out would starve all others.
 func (p *shaper) wait(ctx context.Context, c pace.Class, peer string, n int) error {
 	for !p.unlimited.Load() {
 		d, changed := p.take(c, peer, n)
@@ -146,8 +147,8 @@ func (p *shaper) wait(ctx context.Context, c pace.Class, peer string, n int) err
 	return nil
 }
 
-// take takes bytes, and returns how long to wait before they go, unless changed is
-// closed before.
+// take reserves n bytes and returns the delay before they may be sent. The delay is invalid once
+// changed is closed.
 func (p *shaper) take(c pace.Class, peer string, n int) (wait time.Duration, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -171,12 +172,12 @@ func (p *shaper) forget(peer string) {
 	p.s.Forget(peer)
 }
 
-// Wait returns when n bytes that this node sends beside images may go, or ctx's error.
-// Control never waits, but images and talk make room for it; talk waits for the control
-// before it, documents for those before them. Without limits nothing waits.
+// Wait blocks until n bytes of traffic other than images may be sent, or returns ctx's error.
+// Control traffic never waits, but it delays images and Talk traffic. Talk waits for earlier Talk
+// and Control traffic, and documents wait for earlier documents. Without limits, nothing waits.
 func (x *Exchange) Wait(ctx context.Context, c pace.Class, n int) error {
 	if c == pace.Talk && x.upShaper.limitsControl() {
-		x.upShaper.refreshHealth() // what gossip has sent counts
+		x.upShaper.refreshHealth() // also accounts for recent gossip traffic
 	}
 	return x.upShaper.wait(ctx, c, "", n)
 }
@@ -187,9 +188,9 @@ func (p *shaper) limitsControl() bool {
 	return p.limits.Control > 0
 }
 
-// Pace is what images may use of the link now, in bytes per second; zero is no limit.
-// slowed says that it is less than was configured because queues on the link are growing,
-// floored because the robot spares itself.
+// Pace returns the current upload limit for images in bytes per second. Zero means no limit. slowed
+// is true if congestion has lowered it below the configured limit. floored is true if the robot is
+// conserving resources; see pace.Look.Floor.
 func (x *Exchange) Pace() (bytesPerSec int64, slowed, floored bool) {
 	x.upShaper.refreshHealth()
 	x.upShaper.mu.Lock()

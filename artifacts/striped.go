@@ -10,15 +10,16 @@ import (
 	"github.com/starling-swarm/starling/artifacts/schedule"
 )
 
-// StripedProtocol is the second stream protocol to hand to Exchange.Serve. Peers.Open should prefer
-// it, and use it only for streams that have a connection of their own; see p2p.Host.OpenDirectOr.
+// StripedProtocol is the second stream protocol that Exchange.Serve handles. Peers.Open should
+// prefer it, but must use it only for streams with a dedicated connection; see
+// p2p.Host.OpenDirectOr.
 //
-// It has the frames of Protocol, but spreads them over as many connections as a lossy link needs,
-// and lets a fetcher request as many pieces ahead as the round trip needs. The format is described
-// in package artifacts/internal/stripe.
+// It uses the frames of Protocol, but spreads them over as many connections as a lossy link needs.
+// It also lets a downloader pipeline enough requests to cover the round-trip time. Package
+// artifacts/internal/stripe describes the format.
 const StripedProtocol = "/starling/exchange/2"
 
-// errNoLane means that the peer has no room for another connection.
+// errNoLane means that the peer cannot accept another connection.
 var errNoLane = errors.New("artifacts: the peer offers no further connection")
 
 // asLane returns s as a lane if its protocol is StripedProtocol.
@@ -52,7 +53,8 @@ func (x *Exchange) open(ctx context.Context, to envelope.Key) (Stream, error) {
 	}), nil
 }
 
-// accept returns the stream to serve for s, or nil if s has joined one that is being served.
+// accept returns the stream to serve for s. It returns nil if s was attached to a striped stream
+// that is already being served.
 func (x *Exchange) accept(s Stream, peer envelope.Key) (Stream, error) {
 	l, ok := asLane(s)
 	if !ok {
@@ -65,8 +67,8 @@ func (x *Exchange) accept(s Stream, peer envelope.Key) (Stream, error) {
 	return c, nil
 }
 
-// pipeline returns how many pieces must be in flight on s, besides the usual ones, to cover its
-// latency in each direction.
+// pipeline returns how many additional pieces must be in flight on s, in each direction, to cover
+// its latency.
 func (h *servedImage) pipeline(s Stream) (send, receive float64) {
 	c, ok := s.(*stripe.Conn)
 	if !ok || h.bytes == 0 {
@@ -89,8 +91,8 @@ func (v *server) sizePipeline() {
 	}
 }
 
-// pipelineFrom is how many more pieces may be requested on the session's stream. A seed sizes its
-// offers itself, and a fetcher requests all of them.
+// pipelineFrom returns how many additional pieces may be requested on the session's stream. For a
+// seed this is the maximum, because the seed limits its offers itself.
 func (s *session) pipelineFrom(stream Stream) int {
 	if _, striped := stream.(*stripe.Conn); striped && s.seed.Load() {
 		return schedule.MaxPipeline
@@ -99,7 +101,8 @@ func (s *session) pipelineFrom(stream Stream) int {
 	return int(math.Round(pieces))
 }
 
-// isDistant reports whether TCP's slow start, not the link, decides how long the first piece takes.
+// isDistant reports whether the latency of s is so high that TCP slow start, not the bandwidth,
+// determines how long the first piece takes.
 func isDistant(s Stream) bool {
 	c, striped := s.(*stripe.Conn)
 	return striped && c.Link().MinRTT >= distantRTT

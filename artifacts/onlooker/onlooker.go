@@ -1,16 +1,19 @@
-// Package onlooker lets the simulator ask a node without leaving a trace. A node that is asked
-// for its status keeps what it has decoded, sends for what it lacks, and brings its pace
-// up to date; a run that is recorded must be the same as one that is not, so all this asks Looks first.
+// Package onlooker lets the simulator inspect a node without side effects. A status query normally
+// makes a node cache decoded data, request missing data and update its rate limits. A recorded
+// simulation must behave exactly like an unrecorded one, so that code is skipped while Looks
+// returns true.
 package onlooker
 
 import "sync/atomic"
 
 var looks atomic.Bool
 
-// Looks reports whether the caller runs within Look. It never does on a real machine.
+// Looks reports whether the caller is running inside Look. It always returns false outside the
+// simulator.
 func Looks() bool { return looks.Load() }
 
-// Look runs f as an onlooker. No other goroutine may run meanwhile, which only the simulator's runtime can promise.
+// Look runs f with Looks returning true. No other goroutine may run in the meantime, which only the
+// simulator's runtime can guarantee.
 func Look(f func()) {
 	defer looks.Store(looks.Swap(true))
 	f()

@@ -8,9 +8,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// Ends counts the members that are connected by the address of this machine at which
-// their connection ends: there others do reach it. An address that is no IP address with
-// a port is not counted.
+// Ends counts the connected members by the local IP address of their connection. Other members can
+// evidently reach this machine at these addresses. Connections whose local address is not an IP
+// address with a port are ignored.
 func (h *Host) Ends() map[netip.Addr]int {
 	out := map[netip.Addr]int{}
 	seen := map[envelope.Key]bool{}
@@ -25,8 +25,8 @@ func (h *Host) Ends() map[netip.Addr]int {
 	return out
 }
 
-// From are the addresses from which a member's connections come: there it has a way to this
-// machine, whichever address it tells others.
+// From returns the source addresses of a member's incoming connections. The member can reach this
+// machine from these addresses, whichever address it advertises.
 func (h *Host) From(key envelope.Key) []netip.Addr {
 	var out []netip.Addr
 	for _, c := range h.allConns() {
@@ -40,8 +40,8 @@ func (h *Host) From(key envelope.Key) []netip.Addr {
 	return out
 }
 
-// Sever closes the connections that end here at an address of which gone says that this
-// machine has it no more: nothing would tell them so for a long time.
+// Sever closes the connections whose local address has been removed from this machine, as reported
+// by gone. Such connections would otherwise take a long time to fail.
 func (h *Host) Sever(gone func(netip.Addr) bool) {
 	for _, c := range h.allConns() {
 		if at, ok := c.localAddr(); ok && gone(at) {
@@ -51,7 +51,7 @@ func (h *Host) Sever(gone func(netip.Addr) bool) {
 	}
 }
 
-// allConns are the connections that stand, by key.
+// allConns returns all open connections, sorted by peer key.
 func (h *Host) allConns() []*conn {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -59,11 +59,11 @@ func (h *Host) allConns() []*conn {
 	for _, cs := range h.conns {
 		all = append(all, cs...)
 	}
-	slices.SortStableFunc(all, func(a, b *conn) int { return byKey(a.key, b.key) })
+	slices.SortStableFunc(all, func(a, b *conn) int { return compareKeys(a.key, b.key) })
 	return all
 }
 
-// localAddr is where c ends on this machine.
+// localAddr returns the local IP address of c, if it has one.
 func (c *conn) localAddr() (netip.Addr, bool) {
 	local := c.raw.LocalAddr()
 	if tcp, ok := local.(*net.TCPAddr); ok {

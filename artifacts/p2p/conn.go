@@ -11,27 +11,27 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-func byKey(a, b envelope.Key) int { return bytes.Compare(a[:], b[:]) }
+func compareKeys(a, b envelope.Key) int { return bytes.Compare(a[:], b[:]) }
 
-// A conn is one authenticated connection. While it is in Host.conns the Host
-// owns it; serve runs as long as it lives.
+// A conn is one authenticated connection. The Host owns it while it is in Host.conns. Its serve
+// method runs for as long as it is open.
 type conn struct {
-	host        *Host
-	key         envelope.Key // of the peer, proved
-	raw         *meteredConn
-	mux         network.MuxedConn
-	outbound    bool        // we dialed
-	since       time.Time   // when the keys were proved
-	rateLimited bool        // a stranger's first stream, which its connection has paid for; serve's
-	served      atomic.Bool // a member has opened a stream over it; see outsiders
-	observed    Link        // what host.links has counted
+	host            *Host
+	key             envelope.Key // the peer's authenticated key
+	raw             *meteredConn
+	mux             network.MuxedConn
+	outbound        bool        // this host dialed
+	since           time.Time   // when the handshake completed
+	firstStreamPaid bool        // the connection's rate-limit token covers a stranger's first stream; owned by serve
+	served          atomic.Bool // a member has opened a stream on it; see formerMembers
+	observed        Link        // the statistics already added to host.links
 
 	// Guarded by host.mu.
 	open         int       // streams in both directions
 	lastUse      time.Time // when open became zero
 	strangerConn bool      // counted in host.strangerConns
-	movedBytes   int64     // of a direct connection: what raw had heard and sent when that was looked at,
-	movedAt      time.Time // and when it had grown last
+	movedBytes   int64     // direct connections only: bytes read and written at the last check
+	movedAt      time.Time // when movedBytes last increased
 }
 
 // isDirect reports whether the connection carries one stream only.
@@ -40,10 +40,10 @@ func (c *conn) isDirect() bool {
 	return ok
 }
 
-// close ends the connection and its streams. The raw connection goes first, so
-// that nothing of the muxer's own closing can wait for a dead link.
+// close closes the connection and its streams. It closes the raw connection before the muxer, so
+// that the muxer's shutdown cannot block on a dead link.
 func (c *conn) close() {
-	if d, ok := c.mux.(*direct); ok { // first, or a handler whose read fails might yet say goodbye
+	if d, ok := c.mux.(*direct); ok { // first, or a handler whose read fails could still close it cleanly
 		d.Close()
 	}
 	c.raw.Close()
@@ -51,8 +51,8 @@ func (c *conn) close() {
 	c.host.links.observe(c)
 }
 
-// refuse ends the connection and tells the peer that there is no room, if that
-// works within a moment.
+// refuse closes the connection. It spends up to a second on notifying the peer that a resource
+// limit was reached.
 func (c *conn) refuse(ctx context.Context) {
 	const moment = time.Second
 	ctx, cancel := context.WithTimeout(ctx, moment)
@@ -62,11 +62,10 @@ func (c *conn) refuse(ctx context.Context) {
 	c.close()
 }
 
-// preferred reports whether this is the one to use of two connections that
-// arose because both sides dialed at once: both choose alike, and the other one
-// falls idle.
+// preferred reports whether c is the connection to use when both sides have dialed at the same
+// time. Both sides choose the same connection, and the other one becomes idle.
 func (c *conn) preferred() bool {
-	return c.outbound == (byKey(c.host.key, c.key) < 0)
+	return c.outbound == (compareKeys(c.host.key, c.key) < 0)
 }
 
 // serve accepts streams until the connection ends.
@@ -88,15 +87,15 @@ func (c *conn) serve(ctx context.Context) {
 // incoming starts a handler for s, or resets it with the reason.
 func (c *conn) incoming(ctx context.Context, s network.MuxedStream) {
 	known := c.host.cfg.Known(c.key)
-	// Were a stranger asked to pay for its first stream again, then with thrice as
-	// many strangers as there is room for, one in nine would get through and not one
-	// in three, and they would all come again.
-	if !known && !c.rateLimited && !c.host.strangerLimiter.Allow() {
+	// A stranger's first stream needs no token of its own. If it did, and three times more
+	// strangers arrived than the rate allows, one in nine would get through instead of one in
+	// three. All the others would retry.
+	if !known && !c.firstStreamPaid && !c.host.strangerLimiter.Allow() {
 		c.host.cfg.Refused(c.key, remoteHost(c.raw), "strangers open streams too fast")
 		_ = s.ResetWithError(network.StreamRateLimited)
 		return
 	}
-	c.rateLimited = false
+	c.firstStreamPaid = false
 	if !c.host.reserve(c, known) {
 		c.host.cfg.Refused(c.key, remoteHost(c.raw), "too many streams")
 		_ = s.ResetWithError(network.StreamResourceLimitExceeded)
@@ -106,14 +105,14 @@ func (c *conn) incoming(ctx context.Context, s network.MuxedStream) {
 		c.served.Store(true)
 	}
 	st := &Stream{c: c, s: s, inbound: true}
-	if !c.host.spawn(func() { st.answer(ctx) }) {
+	if !c.host.spawn(func() { st.serve(ctx) }) {
 		_ = st.Reset()
 	}
 }
 
-// watch closes c if nothing is heard from it for a whole period before ctx ends.
-// It is for times when an answer is due.
-func (c *conn) watch(ctx context.Context, period time.Duration) {
+// closeIfSilent closes c if it receives nothing for a whole period before ctx ends. Use it only
+// while a response is expected.
+func (c *conn) closeIfSilent(ctx context.Context, period time.Duration) {
 	tick := time.NewTicker(period)
 	defer tick.Stop()
 	for heard := c.raw.received(); ; {

@@ -12,30 +12,29 @@ import (
 )
 
 const (
-	// directALPN is what both sides choose inside the handshake for a connection without
-	// a muxer. Whoever does not know it chooses yamux.
+	// directALPN is the ALPN name of a connection without a muxer. A peer that does not support it
+	// selects yamux.
 	directALPN = "starling/direct/1"
-	// lingerTime is how long the end of a direct stream waits for the peer to take what is
-	// being written, and then for it to have read that.
+	// lingerTime is how long a closing direct stream waits for pending writes, and then again for
+	// the peer to close its side.
 	lingerTime = 5 * time.Second
 )
 
-// The lines that answer a proposal which is turned down.
+// The responses that reject a protocol proposal.
 const (
-	refusedLine = "na" // multistream-select's word for it
+	refusedLine = "na" // defined by multistream-select
 	busyLine    = "busy"
 )
 
-// errDirectOver ends whoever waits for another stream of a direct connection.
-var errDirectOver = errors.New("the connection carries one stream, and that has ended")
+// errDirectDone is returned when a second stream is opened or accepted on a direct connection.
+var errDirectDone = errors.New("the connection carries one stream, and that has ended")
 
-// A direct is a TLS connection that carries one stream and no muxer: bytes are copied
-// less often and wake fewer goroutines, for a third less processor time. It implements
-// network.MuxedConn.
+// A direct is a TLS connection that carries a single stream without a muxer. It needs fewer copies
+// and goroutine wake-ups, which saves a third of the CPU time. It implements network.MuxedConn.
 type direct struct {
 	conn    *tls.Conn
 	raw     *meteredConn
-	stream  chan struct{} // holds one token until the stream has begun
+	stream  chan struct{} // holds one token until the stream is opened or accepted
 	inbound bool
 	// protocol was selected during the handshake; empty if the stream negotiates it.
 	protocol string
@@ -43,17 +42,17 @@ type direct struct {
 	closed chan struct{} // closed with the connection
 	close  sync.Once     // guards closed
 
-	// reading and writing hold one token each, taken by whoever reads and by whoever
-	// writes: TLS has locks of its own, and to wait for those is not seen in virtual time.
+	// reading and writing are semaphores of capacity 1 that serialize reads and writes. crypto/tls
+	// has its own mutexes, but virtual time does not advance while a goroutine waits for a mutex.
 	reading, writing chan struct{}
-	broken           error // why nothing more can be written; the writer's
-	corked           bool  // see Stream.Cork; the writer's
+	broken           error // the error that ended writing; guarded by writing
+	corked           bool  // see Stream.Cork; guarded by writing
 
-	ended chan struct{} // closed when the stream was closed at this end
+	ended chan struct{} // closed when the stream is closed locally
 
-	mu      sync.Mutex // guards what follows, and that deadlines are the user's until ended is closed
-	answer  string     // the line that refuses the stream; final when ended is closed
-	writeBy time.Time  // the deadline for writes
+	mu            sync.Mutex // guards the fields below, and keeps the user from setting deadlines once ended is closed
+	refusal       string     // the response that rejects the stream; immutable once ended is closed
+	writeDeadline time.Time
 }
 
 func newDirect(c *tls.Conn, raw *meteredConn, inbound bool) *direct {
@@ -75,7 +74,8 @@ func (d *direct) Close() error {
 	return d.raw.Close()
 }
 
-// CloseWithError implements network.MuxedConn: a peer that waits for an answer gets it.
+// CloseWithError implements network.MuxedConn. A peer that is waiting for the response to its
+// proposal receives "busy".
 func (d *direct) CloseWithError(network.ConnErrorCode) error {
 	d.finish(busyLine)
 	d.linger()
@@ -88,18 +88,19 @@ func (d *direct) IsClosed() bool { return isDone(d.closed) }
 // As implements network.MuxedConn.
 func (d *direct) As(any) bool { return false }
 
-// OpenStream implements network.MuxedConn, for the side that dialed, once.
+// OpenStream implements network.MuxedConn. It succeeds once, on the dialing side.
 func (d *direct) OpenStream(context.Context) (network.MuxedStream, error) {
 	select {
 	case <-d.stream:
 		return directStream{d}, nil
 	default:
-		return nil, errDirectOver
+		return nil, errDirectDone
 	}
 }
 
-// AcceptStream implements network.MuxedConn, for the other side once. Then it waits, at
-// either side, until the stream has ended, sees it off, and returns an error.
+// AcceptStream implements network.MuxedConn. On the accepting side, the first call returns the
+// stream. Any other call waits until the stream has ended, shuts the connection down gracefully,
+// and returns an error.
 func (d *direct) AcceptStream() (network.MuxedStream, error) {
 	if d.inbound {
 		select {
@@ -113,55 +114,54 @@ func (d *direct) AcceptStream() (network.MuxedStream, error) {
 		d.linger()
 	case <-d.closed:
 	}
-	return nil, errDirectOver
+	return nil, errDirectDone
 }
 
-// finish ends the stream at this end, at once; what is left to do is linger's. answer
-// refuses the stream, if it is not empty.
+// finish closes the stream locally without blocking. linger completes the shutdown. If answer is
+// not empty, it is sent to the peer to reject the stream.
 func (d *direct) finish(answer string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if isDone(d.ended) {
 		return
 	}
-	d.answer, d.writeBy = answer, time.Now().Add(lingerTime)
+	d.refusal, d.writeDeadline = answer, time.Now().Add(lingerTime)
 	close(d.ended)
-	// Whoever reads returns, and soon whoever writes. An error says that the connection
-	// has ended.
+	// Unblock readers immediately, and writers after lingerTime. An error means that the connection
+	// is already closed.
 	_ = d.conn.SetReadDeadline(time.Unix(1, 0))
-	_ = d.conn.SetWriteDeadline(d.writeBy)
+	_ = d.conn.SetWriteDeadline(d.writeDeadline)
 }
 
-// linger says goodbye, waits until the peer has done so too, and closes the connection.
-// Were it closed before, what the peer has not read yet would be lost if it is still
-// writing.
+// linger sends a TLS close_notify, waits for the peer's, and closes the connection. Closing earlier
+// could discard data that the peer has not read yet, if the peer is still writing.
 func (d *direct) linger() {
 	defer d.Close()
-	if d.IsClosed() || d.goodbye() != nil {
+	if d.IsClosed() || d.sendClose() != nil {
 		return
 	}
 	d.reading <- struct{}{}
 	defer func() { <-d.reading }()
-	d.raw.needed = 0 // the peer's goodbye is enough
+	d.raw.needed = 0 // wake up for the peer's close_notify, however short
 	if err := d.conn.SetReadDeadline(time.Now().Add(lingerTime)); err != nil {
 		return
 	}
-	_, _ = io.Copy(io.Discard, d.conn) // its error is the end that it waits for
+	_, _ = io.Copy(io.Discard, d.conn) // any error ends the wait
 }
 
-func (d *direct) goodbye() error {
+func (d *direct) sendClose() error {
 	d.writing <- struct{}{}
 	defer func() { <-d.writing }()
-	if d.answer != "" && d.protocol == "" {
-		if _, err := d.write(lines(header, d.answer)); err != nil {
+	if d.refusal != "" && d.protocol == "" {
+		if _, err := d.write(lines(header, d.refusal)); err != nil {
 			return err
 		}
 	}
 	return d.endWrites()
 }
 
-// write writes b. What was written in part cannot be gone on with: the peer could not
-// decrypt that. The caller holds writing.
+// write writes b. After a partial write, all further writes fail, because the peer could not
+// decrypt them. The caller holds writing.
 func (d *direct) write(b []byte) (n int, err error) {
 	if d.broken != nil {
 		return 0, d.broken
@@ -175,9 +175,9 @@ func (d *direct) write(b []byte) (n int, err error) {
 	return n, d.broken
 }
 
-// endWrites tells the peer that nothing more will come, once. TLS would give up after
-// five seconds, whatever the deadline; so that is not when it is sent. The caller holds
-// writing.
+// endWrites sends a TLS close_notify, at most once. crypto/tls would apply its own timeout of five
+// seconds regardless of the write deadline. The alert is therefore buffered first, and sent after
+// the deadline is restored. The caller holds writing.
 func (d *direct) endWrites() error {
 	if d.broken != nil {
 		return d.broken
@@ -185,7 +185,7 @@ func (d *direct) endWrites() error {
 	d.raw.cork()
 	err := d.conn.CloseWrite()
 	d.mu.Lock()
-	_ = d.conn.SetWriteDeadline(d.writeBy) // an error says that the connection has ended: so does send
+	_ = d.conn.SetWriteDeadline(d.writeDeadline) // if the connection is closed, uncork reports it too
 	d.mu.Unlock()
 	d.broken = errors.Join(err, d.raw.uncork())
 	return d.broken

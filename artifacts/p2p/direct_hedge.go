@@ -9,16 +9,17 @@ import (
 )
 
 const (
-	// hedgedDials bounds the attempts at one direct connection.
+	// hedgedDials limits the parallel attempts to establish one direct connection.
 	hedgedDials = 3
-	// An attempt is late after dialRTTs round trips and dialSlack. Without loss it takes two round
-	// trips, but TCP waits a whole second for a lost SYN.
+	// An attempt is late after dialRTTs round trips plus dialSlack. Without loss it takes two round
+	// trips, but TCP waits a whole second before it retransmits a lost SYN.
 	dialRTTs  = 3
 	dialSlack = 100 * time.Millisecond
 )
 
-// hedgeDial is dialOne for a direct connection. If that is the first one to the peer and it is
-// late, further attempts start beside it, and the first to finish decides.
+// hedgeDial is like dialOne for a direct connection. For the first direct connection to a peer, it
+// starts another attempt in parallel whenever the previous one is late. It returns the result of
+// the attempt that finishes first.
 func (h *Host) hedgeDial(ctx context.Context, addr string, peer envelope.Key, alpn []string) (*conn, error) {
 	link, measured := h.Link(peer)
 	if !measured || slices.ContainsFunc(h.connsTo(peer), (*conn).isDirect) {

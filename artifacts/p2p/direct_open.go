@@ -9,34 +9,35 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// directSilence is how long nothing may move over a direct connection: no muxer asks the
-// peer whether it is still there.
-const directSilence = 2 * keepAlive
+// directIdleTimeout is how long a direct connection may transfer nothing before it is closed. It
+// has no muxer, and therefore no keep-alives.
+const directIdleTimeout = 2 * keepAlive
 
-// directParts is how many members it takes at least to fill the table with connections
-// that they have dialed.
-const directParts = 4
+// directShareDivisor limits each member's incoming direct connections to 1/directShareDivisor of
+// the table.
+const directShareDivisor = 4
 
-// errNoDirect is a peer that answers, and would not agree on a direct connection.
+// errNoDirect means that the peer responded but declined a direct connection.
 var errNoDirect = errors.New("no connection for one stream")
 
-// OpenDirect is Open with a connection for this stream alone, which costs a handshake
-// and spares processor time with every byte: for streams that bring much over fast
-// links. A peer that has no place for one more, or does not know of such connections,
-// gets a stream over one that stands, or is made, for all; one that cannot be dialed,
-// over one that stands.
+// OpenDirect is like Open, but dials a dedicated connection for the stream. That costs a handshake
+// and saves CPU time per byte, so it suits bulk transfers over fast links. If the peer is at its
+// limit or does not support direct connections, the stream uses the shared connection, which is
+// dialed if necessary. If the peer cannot be dialed, the stream uses an existing shared connection.
 //
-// The stream differs from others in this: it ends with ErrReset when nothing has moved,
-// in either direction, for directSilence; that the connection has ended is noticed by
-// whoever reads or writes; CloseWrite waits for a peer that does not read, as Write does;
-// and after a write that has failed, at its deadline too, nothing more can be written.
+// A direct stream differs from other streams:
+//   - It fails with ErrReset after four minutes without traffic in either direction.
+//   - Only a read or a write detects that the connection has ended.
+//   - CloseWrite blocks like Write while the peer is not reading.
+//   - After a write has failed, even with a timeout, all further writes fail.
 func (h *Host) OpenDirect(ctx context.Context, peer envelope.Key, protocol string) (*Stream, error) {
 	s, err := h.tryDirect(ctx, peer, protocol, []string{directALPN})
 	return s, h.reportOpen(ctx, err, peer, protocol)
 }
 
 // OpenDirectOr opens a direct stream of the preferred protocol if the peer lists it in its
-// Config.DirectProtocols. Otherwise it is OpenDirect for fallback; Stream.Protocol tells which.
+// Config.DirectProtocols. Otherwise it behaves like OpenDirect for fallback. Stream.Protocol
+// returns the protocol that was selected.
 //
 // The preferred protocol is selected during the TLS handshake, which saves a round trip. A peer
 // that is busy or does not admit this host therefore closes the stream instead of failing the call.
@@ -65,13 +66,13 @@ func (h *Host) tryDirect(ctx context.Context, peer envelope.Key, protocol string
 	case errors.Is(err, errNoDirect) || errors.Is(err, ErrBusy):
 		return h.tryOpen(ctx, "", peer, protocol, nil)
 	}
-	return h.openStanding(ctx, peer, protocol, err)
+	return h.openExisting(ctx, peer, protocol, err)
 }
 
-// openStanding opens a stream over a connection that stands. It does not dial: that was
-// tried just now, and err is what came of it.
-func (h *Host) openStanding(ctx context.Context, peer envelope.Key, protocol string, err error) (*Stream, error) {
-	for range 2 { // at most two stand
+// openExisting opens a stream on an existing connection. It does not dial, because a dial has just
+// failed with err. It returns err if there is no usable connection.
+func (h *Host) openExisting(ctx context.Context, peer envelope.Key, protocol string, err error) (*Stream, error) {
+	for range 2 { // a peer has at most two shared connections
 		c := h.best(peer)
 		if c == nil || ctx.Err() != nil {
 			break
@@ -91,9 +92,9 @@ func (h *Host) directsFull() bool {
 	return len(h.directs) >= h.cfg.MaxPeers
 }
 
-// admitDirect enters a direct connection into its table, or returns ErrBusy, ErrRefused
-// or ErrClosed. Of the incoming ones a member holds a part, with those whose streams have
-// just ended.
+// admitDirect adds a direct connection to the table, or returns ErrBusy, ErrRefused or ErrClosed.
+// Each member's incoming connections are limited to a share of the table. Connections that are
+// still shutting down count towards that share.
 func (h *Host) admitDirect(c *conn) error {
 	if !c.outbound && !h.cfg.Known(c.key) {
 		if !h.strangerLimiter.Allow() {
@@ -112,7 +113,7 @@ func (h *Host) admitDirect(c *conn) error {
 			theirs++
 		}
 	}
-	if len(h.directs) >= h.cfg.MaxPeers || !c.outbound && theirs >= max(1, h.cfg.MaxPeers/directParts) {
+	if len(h.directs) >= h.cfg.MaxPeers || !c.outbound && theirs >= max(1, h.cfg.MaxPeers/directShareDivisor) {
 		return fmt.Errorf("%w: %d streams have connections of their own, %d of them the peer's", ErrBusy, len(h.directs), theirs)
 	}
 	c.movedAt = time.Now()
@@ -120,14 +121,14 @@ func (h *Host) admitDirect(c *conn) error {
 	return nil
 }
 
-// silentDirects returns the direct connections over which nothing has moved for too long:
-// to write much to a peer that has nothing to say is no silence. host.mu is held.
+// silentDirects returns the direct connections that have had no traffic for directIdleTimeout.
+// Writes count as traffic, even if the peer sends nothing. The caller holds h.mu.
 func (h *Host) silentDirects(now time.Time) (old []*conn) {
 	for _, c := range h.directs {
-		if moved := c.raw.heard.Load() + c.raw.sent.Load(); moved != c.movedBytes {
+		if moved := c.raw.bytesRead.Load() + c.raw.sent.Load(); moved != c.movedBytes {
 			c.movedBytes, c.movedAt = moved, now
 		}
-		if now.Sub(c.movedAt) >= directSilence {
+		if now.Sub(c.movedAt) >= directIdleTimeout {
 			old = append(old, c)
 		}
 	}

@@ -138,7 +138,7 @@ func TestDirectWhenFullHere(t *testing.T) {
 func TestDirectOneMemberHasAPart(t *testing.T) {
 	b := newAddressBook()
 	greedy, other := b.start(t, 1, nil), b.start(t, 3, nil)
-	z := b.start(t, 2, func(c *Config) { c.MaxPeers = 2 * directParts }, silentHosts)
+	z := b.start(t, 2, func(c *Config) { c.MaxPeers = 2 * directShareDivisor }, silentHosts)
 	alone(t, greedy, z.Key(), deaf)
 	require.NoError(t, alone(t, greedy, z.Key(), deaf).Close()) // it lingers at both ends
 	s, err := greedy.OpenDirect(soon(t), z.Key(), deaf)

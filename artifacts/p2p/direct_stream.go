@@ -7,7 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 )
 
-// A directStream is the one stream of a direct connection.
+// A directStream is the single stream of a direct connection.
 type directStream struct{ direct *direct }
 
 // Read implements network.MuxedStream.
@@ -21,10 +21,10 @@ func (s directStream) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// expect is Stream.Expect.
+// expect implements Stream.Expect.
 func (s directStream) expect(bytes int) {
 	if s.direct.acquire(s.direct.reading) != nil {
-		return // whoever reads is told
+		return // the next Read returns the error
 	}
 	defer func() { <-s.direct.reading }()
 	s.direct.raw.needed = s.direct.raw.taken + int64(bytes)
@@ -39,7 +39,7 @@ func (s directStream) Write(b []byte) (int, error) {
 	return s.direct.write(b)
 }
 
-// cork is Stream.Cork and Stream.Uncork.
+// cork implements Stream.Cork and Stream.Uncork.
 func (s directStream) cork(corked bool) error {
 	d := s.direct
 	if err := d.acquire(d.writing); err != nil {
@@ -61,11 +61,11 @@ func (s directStream) CloseWrite() error {
 	return s.direct.endWrites()
 }
 
-// acquire takes the token of those who read, or write, for the stream's user. Once the
-// stream has ended nobody waits for it: that may take as long as linger does.
+// acquire takes the reading or writing semaphore for the stream's user. It fails instead of waiting
+// once the stream has ended, because linger may hold the semaphore for a long time.
 func (d *direct) acquire(token chan struct{}) error {
 	select {
-	case token <- struct{}{}: // nearly always, and for each record: without a choice it costs less
+	case token <- struct{}{}: // fast path, taken for almost every record; cheaper than a blocking select
 	default:
 		select {
 		case <-d.ended:
@@ -89,16 +89,16 @@ func (s directStream) Close() error {
 	return nil
 }
 
-// Reset implements network.MuxedStream. The connection goes first, or there would be
-// a goodbye.
+// Reset implements network.MuxedStream. It closes the connection first, so that no close_notify is
+// sent.
 func (s directStream) Reset() error {
-	_ = s.direct.Close() // an error says that it has ended otherwise
+	_ = s.direct.Close() // an error means that it was already closed
 	s.direct.finish("")
 	return nil
 }
 
-// ResetWithError implements network.MuxedStream. The peer hears the reason if it waits
-// for the answer to its proposal.
+// ResetWithError implements network.MuxedStream. The peer receives the reason only if it is waiting
+// for the response to its proposal.
 func (s directStream) ResetWithError(code network.StreamErrorCode) error {
 	switch code {
 	case network.StreamGated, network.StreamProtocolNegotiationFailed:
@@ -133,6 +133,6 @@ func (s directStream) SetWriteDeadline(t time.Time) error {
 	if isDone(s.direct.ended) {
 		return network.ErrReset
 	}
-	s.direct.writeBy = t
+	s.direct.writeDeadline = t
 	return s.direct.conn.SetWriteDeadline(t)
 }

@@ -203,7 +203,7 @@ func TestDirectDeathIsNoticed(t *testing.T) {
 		a, z := n.on(t, b, 1), n.on(t, b, 2)
 		s := alone(t, a, z.Key(), echoProtocol)
 		for range 10 { // a talk that goes on is not ended
-			time.Sleep(directSilence / 2)
+			time.Sleep(directIdleTimeout / 2)
 			_, err := s.Write([]byte("x"))
 			require.NoError(t, err)
 			_, err = io.ReadFull(s, make([]byte, 1))
@@ -213,7 +213,7 @@ func TestDirectDeathIsNoticed(t *testing.T) {
 		start := time.Now()
 		_, err := s.Read(make([]byte, 1))
 		require.ErrorIs(t, err, ErrReset)
-		require.Less(t, time.Since(start), directSilence+2*sweepInterval)
+		require.Less(t, time.Since(start), directIdleTimeout+2*sweepInterval)
 		require.NoError(t, s.Close())
 		synctest.Wait()
 		require.Zero(t, directsOf(a))

@@ -13,18 +13,17 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// ErrFrame is returned for a frame above the limit: the other side speaks
-// something else or means harm. Reset the stream.
+// ErrFrame is returned for a frame that exceeds the limit. The peer uses another protocol or is
+// malicious, so the caller should reset the stream.
 var ErrFrame = errors.New("p2p: frame above the limit")
 
 const (
-	frameHead  = 4       // bytes of the big-endian length
-	firstAlloc = 4 << 10 // what a frame's buffer starts with
+	frameHead  = 4       // size of the big-endian length prefix
+	firstAlloc = 4 << 10 // initial capacity of a frame's buffer
 	smallFrame = 32 << 10
 )
 
-// WriteFrame writes the length of b, four bytes big-endian, and b. It does not
-// keep b.
+// WriteFrame writes the length of b as four big-endian bytes, followed by b. It does not retain b.
 func WriteFrame(w io.Writer, b []byte) error {
 	if uint64(len(b)) > math.MaxUint32 {
 		return fmt.Errorf("%w: %d bytes", ErrFrame, len(b))
@@ -41,10 +40,10 @@ func WriteFrame(w io.Writer, b []byte) error {
 	return err
 }
 
-// ReadFrame reads what WriteFrame wrote. It returns ErrFrame if more than limit
-// bytes are announced, io.EOF if the stream ended before the frame and
-// io.ErrUnexpectedEOF if within it. It never holds more than about three times
-// the bytes that arrived, whatever is announced.
+// ReadFrame reads a frame written by WriteFrame. It returns ErrFrame if the declared length exceeds
+// limit. It returns io.EOF if the stream ends before the frame, and io.ErrUnexpectedEOF if it ends
+// within the frame. Whatever the declared length, it uses no more than about three times as much
+// memory as the bytes received.
 func ReadFrame(r io.Reader, limit int) ([]byte, error) {
 	var head [frameHead]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -75,9 +74,9 @@ func ReadFrame(r io.Reader, limit int) ([]byte, error) {
 	return buf, nil
 }
 
-// Call opens a stream to peer, sends request as one frame, and returns the
-// answer, one frame of at most limit bytes. ctx bounds all of it. With an error
-// of Open the request was not sent; with any other it may have been handled.
+// Call opens a stream to peer, sends request as one frame, and returns the response, which is one
+// frame of at most limit bytes. ctx applies to the whole call. If Call returns one of the errors of
+// Open, the request was not sent. After any other error, the peer may have handled it.
 func (h *Host) Call(ctx context.Context, peer envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
 	s, err := h.Open(ctx, peer, protocol)
 	if err != nil {
@@ -86,7 +85,7 @@ func (h *Host) Call(ctx context.Context, peer envelope.Key, protocol string, req
 	return s.call(ctx, limit, func() error { return s.send(request) })
 }
 
-// CallAt is Call at a known address, as OpenAt.
+// CallAt is like Call, but dials the given address as OpenAt does.
 func (h *Host) CallAt(ctx context.Context, addr string, peer envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
 	s, err := h.OpenAt(ctx, addr, peer, protocol)
 	if err != nil {
@@ -95,9 +94,10 @@ func (h *Host) CallAt(ctx context.Context, addr string, peer envelope.Key, proto
 	return s.call(ctx, limit, func() error { return s.send(request) })
 }
 
-// Query is Call for idempotent requests. It sends the request together with the protocol proposal,
-// so it takes one round trip instead of two. In return the peer may handle the request more than
-// once, and may have handled it whatever the error is, except for ErrRefused and ErrNoAddress.
+// Query is like Call, for idempotent requests. It sends the request together with the protocol
+// proposal, so it takes one round trip instead of two. In return, the peer may handle the request
+// more than once. The peer may also have handled it after any error except ErrRefused and
+// ErrNoAddress.
 func (h *Host) Query(ctx context.Context, peer envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
 	if len(request) > smallFrame { // a long write would look like a silent connection
 		return h.Call(ctx, peer, protocol, request, limit)
@@ -105,7 +105,7 @@ func (h *Host) Query(ctx context.Context, peer envelope.Key, protocol string, re
 	return h.query(ctx, "", peer, protocol, request, limit)
 }
 
-// QueryAt is Query at a known address, as OpenAt.
+// QueryAt is like Query, but dials the given address as OpenAt does.
 func (h *Host) QueryAt(ctx context.Context, addr string, peer envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
 	if len(request) > smallFrame || addr == "" {
 		return h.CallAt(ctx, addr, peer, protocol, request, limit)
@@ -125,7 +125,7 @@ func (h *Host) query(ctx context.Context, addr string, peer envelope.Key, protoc
 	return s.call(ctx, limit, func() error { return nil })
 }
 
-// send writes the only frame of this direction.
+// send writes one frame and closes the stream for writing.
 func (s *Stream) send(frame []byte) error {
 	if err := WriteFrame(s, frame); err != nil {
 		return err
@@ -158,10 +158,10 @@ func (s *Stream) call(ctx context.Context, limit int, send func() error) (answer
 	return answer, s.Close()
 }
 
-// Answer makes f the handler of a protocol of one request and one answer: it
-// reads a frame of at most limit bytes, and sends what f returns. All of it must
-// be done within timeout, which also bounds f's ctx. An error of f resets the
-// stream; f does not keep request.
+// Answer returns a handler for a request-response protocol. The handler reads one frame of at most
+// limit bytes, calls f, and sends the result as one frame. timeout applies to the whole exchange,
+// including the context passed to f. If f returns an error, the stream is reset. f must not retain
+// request.
 func Answer(limit int, timeout time.Duration, f func(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error)) func(context.Context, *Stream) {
 	return func(ctx context.Context, s *Stream) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)

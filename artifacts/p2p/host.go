@@ -15,36 +15,36 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// A Host is one robot's end of all its connections. Its methods are safe for
-// concurrent use. The caller owns it and closes it.
+// A Host manages all connections of one robot. It is safe for concurrent use. The caller must close
+// it.
 type Host struct {
 	cfg             Config
 	key             envelope.Key
 	sec             *security
-	strangerLimiter *rate.Limiter // new connections and streams of all strangers
-	unread          unreadBudget  // what strangers have sent
+	strangerLimiter *rate.Limiter // limits new connections and streams of all strangers together
+	unread          unreadBudget  // limits unread data from strangers
 	links           linkTable
 	congestion      atomic.Pointer[CongestionControl] // of the newest connection
 
 	running chan struct{} // closed by Run when streams may be opened
-	closing chan struct{} // closed by the first shutdown
+	closing chan struct{} // closed by the first call to Close
 	tasks   sync.WaitGroup
 
-	mu             sync.Mutex // guards what follows; never held over I/O or callbacks
-	life           context.Context
+	mu             sync.Mutex // guards the fields below; never held during I/O or callbacks
+	runCtx         context.Context
 	ended          bool
 	handlers       map[string]func(context.Context, *Stream)
 	conns          map[envelope.Key][]*conn // by peer, oldest first; at most two each; none is direct
 	directs        []*conn                  // oldest first; at most MaxPeers
-	dials          map[envelope.Key]*dial   // one per peer
+	dials          map[envelope.Key]*dial   // dials in progress; one per peer
 	inbound        map[envelope.Key]int     // open incoming streams
-	lastGood       map[envelope.Key]string  // address that worked last; at most MaxPeers
-	handshakesFrom map[string]int           // unfinished incoming connections by remote host
-	handshakes     int                      // sum of pending
+	lastGood       map[envelope.Key]string  // the last address that worked; at most MaxPeers entries
+	handshakesFrom map[string]int           // incoming handshakes in progress, by remote host
+	handshakes     int                      // sum of handshakesFrom
 	strangerConns  int                      // incoming connections of strangers
 }
 
-// New returns a Host that listens but does not yet accept.
+// New returns a Host. It accepts no connections until Run is called.
 func New(cfg Config) (*Host, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -66,10 +66,10 @@ func New(cfg Config) (*Host, error) {
 	return h, nil
 }
 
-// Key is the public half of Config.Key.
+// Key returns the public key of Config.Key.
 func (h *Host) Key() envelope.Key { return h.key }
 
-// Addr is the listener's address, nil without a listener.
+// Addr returns the listener's address, or nil if there is no listener.
 func (h *Host) Addr() net.Addr {
 	if h.cfg.Listener == nil {
 		return nil
@@ -77,10 +77,12 @@ func (h *Host) Addr() net.Addr {
 	return h.cfg.Listener.Addr()
 }
 
-// Handle makes handler serve incoming streams of protocol. The handler owns the
-// stream and must close it; it may keep it after it has returned. Its ctx ends
-// with the connection; that one of OpenDirect has ended is seen when it is read.
-// Call Handle before Run, once per protocol.
+// Handle registers the handler for incoming streams of protocol. Call it before Run, once per
+// protocol.
+//
+// The handler owns the stream and must close it, but may keep it after returning. The handler's
+// context is canceled when the connection ends. On a direct connection, only a read or a write
+// detects that end.
 func (h *Host) Handle(protocol string, handler func(ctx context.Context, s *Stream)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -90,15 +92,15 @@ func (h *Host) Handle(protocol string, handler func(ctx context.Context, s *Stre
 	h.handlers[protocol] = handler
 }
 
-// Run accepts connections and streams until ctx ends or Close is called, and
-// returns nil then; all goroutines of the Host have ended. It can run once.
-// Opening streams waits for it.
+// Run accepts connections and streams until ctx ends or Close is called. It then waits for all
+// goroutines of the Host and returns nil. Run may be called only once. Calls that open streams
+// block until Run has started.
 func (h *Host) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	h.mu.Lock()
-	again, ended := h.life != nil, h.ended
-	h.life = ctx // the span of connections, which outlive the calls that open them
+	again, ended := h.runCtx != nil, h.ended
+	h.runCtx = ctx // connections outlive the calls that open them
 	h.mu.Unlock()
 	switch {
 	case again:
@@ -108,7 +110,7 @@ func (h *Host) Run(ctx context.Context) error {
 	}
 	close(h.running)
 
-	failed := make(chan error, 1) // accept's error; at most one
+	failed := make(chan error, 1) // receives the single result of accept
 	if h.cfg.Listener != nil {
 		h.spawn(func() { failed <- h.accept(ctx) })
 	}
@@ -128,8 +130,8 @@ func (h *Host) Run(ctx context.Context) error {
 	return closed
 }
 
-// Close ends the listener, every connection and every stream. It does not wait
-// for handlers: Run does.
+// Close closes the listener and all connections and streams. Unlike Run, it does not wait for
+// handlers to return.
 func (h *Host) Close() error {
 	h.mu.Lock()
 	if h.ended {
@@ -144,7 +146,7 @@ func (h *Host) Close() error {
 	h.directs = nil
 	clear(h.conns)
 	h.mu.Unlock()
-	slices.SortStableFunc(all, func(a, b *conn) int { return byKey(a.key, b.key) })
+	slices.SortStableFunc(all, func(a, b *conn) int { return compareKeys(a.key, b.key) })
 	close(h.closing)
 	for _, c := range all {
 		c.close()
@@ -158,7 +160,8 @@ func (h *Host) Close() error {
 	return nil
 }
 
-// spawn runs f in a goroutine that Run awaits, unless the Host has ended.
+// spawn runs f in a goroutine that Run waits for. It returns false without running f if the Host is
+// closed.
 func (h *Host) spawn(f func()) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -169,8 +172,8 @@ func (h *Host) spawn(f func()) bool {
 	return true
 }
 
-// accept takes raw connections in. An error of the listener that is not its end
-// (no file descriptors left) is waited out.
+// accept accepts raw connections until the listener is closed. After other errors, such as running
+// out of file descriptors, it pauses and retries.
 func (h *Host) accept(ctx context.Context) error {
 	const pause = 200 * time.Millisecond
 	for {
@@ -199,8 +202,8 @@ func (h *Host) isEnded() bool {
 	return h.ended
 }
 
-// handshake upgrades an incoming connection in its own goroutine and serves it,
-// if not too many are doing that already.
+// handshake authenticates and serves an incoming connection in a new goroutine. It closes the
+// connection instead if too many handshakes are in progress.
 func (h *Host) handshake(ctx context.Context, raw net.Conn) {
 	from := remoteHost(raw)
 	if !h.startHandshake(from) {
@@ -230,8 +233,9 @@ func (h *Host) handshake(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// reject refuses c, which came from an address, because of err. ErrRefused is no
-// limit that was reached: a member of whom we have not heard yet comes in another way.
+// reject closes the incoming connection c and logs err as the reason. ErrRefused is not reported to
+// Config.Refused, because no limit was reached. It also occurs for a member that is not known here
+// yet, which falls back to a shared connection.
 func (h *Host) reject(ctx context.Context, c *conn, from string, err error) {
 	if errors.Is(err, ErrRefused) {
 		h.cfg.Log.Debug("connection refused", "peer", c.key.Short(), "addr", from, "err", err)
@@ -242,7 +246,7 @@ func (h *Host) reject(ctx context.Context, c *conn, from string, err error) {
 	c.refuse(ctx)
 }
 
-// remoteHost is the other end's address without its port.
+// remoteHost returns the remote address of raw without the port.
 func remoteHost(raw net.Conn) string {
 	if raw.RemoteAddr() == nil {
 		return ""
@@ -254,7 +258,7 @@ func remoteHost(raw net.Conn) string {
 	return host
 }
 
-// startHandshake counts an unfinished connection in, or refuses it.
+// startHandshake counts a new incoming handshake. It returns false if a limit is reached.
 func (h *Host) startHandshake(from string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -276,7 +280,7 @@ func (h *Host) endHandshake(from string) {
 	}
 }
 
-// Disconnect closes the connections to peer and with them its streams.
+// Disconnect closes all connections to peer, and with them all streams.
 func (h *Host) Disconnect(peer envelope.Key) {
 	for _, c := range h.connsTo(peer) {
 		h.drop(c)
@@ -296,8 +300,8 @@ func (h *Host) connsTo(peer envelope.Key) []*conn {
 	return cs
 }
 
-// Connected returns the peers to which a connection for any stream stands, in order of
-// key. Some may have died without anybody noticing yet.
+// Connected returns the peers that have a shared (not direct) connection, sorted by key. Some of
+// these connections may have failed without being detected yet.
 func (h *Host) Connected() []envelope.Key {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -305,6 +309,6 @@ func (h *Host) Connected() []envelope.Key {
 	for k := range h.conns {
 		keys = append(keys, k)
 	}
-	slices.SortStableFunc(keys, byKey)
+	slices.SortStableFunc(keys, compareKeys)
 	return keys
 }

@@ -80,7 +80,7 @@ func TestKeysOfNobody(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				key, err := prove()
 				require.NoError(t, err)
-				id, err := libp2ptls.NewIdentity(key, libp2ptls.WithCertTemplate(timelessCert()))
+				id, err := libp2ptls.NewIdentity(key, libp2ptls.WithCertTemplate(nonExpiringCert()))
 				require.NoError(t, err)
 				b, n := newAddressBook(), newMemNet()
 				a, z := n.on(t, b, 1, func(h *Host) { h.sec.tls = id }), n.on(t, b, 2)

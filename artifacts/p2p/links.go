@@ -11,7 +11,8 @@ import (
 type Link = tcp.Stats
 
 const (
-	// maxLinks bounds the peers whose measurements are kept. At the bound all are forgotten.
+	// maxLinks limits the number of peers whose measurements are kept. At the limit, all are
+	// discarded.
 	maxLinks = 2048
 	// linkPackets is about how many packets the loss estimate covers: links change as robots move.
 	linkPackets = 20_000
@@ -37,7 +38,7 @@ func (s *Stream) Link() Link {
 	return Link{}
 }
 
-// A linkTable sums up the statistics of connections by peer. Its zero value is ready.
+// A linkTable aggregates connection statistics by peer. Its zero value is ready to use.
 type linkTable struct {
 	mu     sync.Mutex // also guards conn.observed
 	byPeer map[envelope.Key]Link

@@ -11,24 +11,27 @@ import (
 )
 
 const (
-	// packetBytes is what one packet brings, about. A mark that would be off by less
-	// spares no wake-up.
+	// packetBytes is the approximate payload of one packet. Raising the low-water mark by less than
+	// this saves no wake-up.
 	packetBytes = 1400
-	// lowWaterParts is how many times the mark fits into the socket's buffer at least. What
-	// packets are kept in takes room as well, and kernels before 5.12 wait for the mark
-	// though the buffer is full.
+	// lowWaterParts limits the low-water mark to 1/lowWaterParts of the socket buffer. Packet
+	// metadata also uses the buffer, and kernels before 5.12 keep waiting for the mark even when
+	// the buffer is full.
 	lowWaterParts = 4
-	// leastBuffer is below what any Linux gives a socket by itself. One that somebody has made
-	// smaller overflows when its reader sleeps, and what is lost comes again much later.
-	leastBuffer = 64 << 10
-	// highMark is the highest mark. Above bufferBytes it is for links that bring so much within
-	// quickTime: while the reader sleeps, the peer seems silent to whoever waits for it.
-	highMark  = 192 << 10
-	quickTime = 500 * time.Millisecond
+	// minSocketBuffer is the smallest receive buffer for which a low-water mark is used. All Linux
+	// defaults are larger. A smaller buffer overflows while its reader sleeps, and the dropped
+	// packets are retransmitted much later.
+	minSocketBuffer = 64 << 10
+	// maxLowWater is the limit of the low-water mark on kernels that grow the buffer for it. A mark
+	// above bufferBytes is used only on links that deliver that much within quickTime, because the
+	// peer appears silent while the reader sleeps.
+	maxLowWater = 192 << 10
+	quickTime   = 500 * time.Millisecond
 )
 
-// wakesWhenFull reports whether this is Linux 5.12 or later, which makes room for the mark, and wakes
-// the reader of a socket that has none left, or has what a new mark asks for.
+// wakesWhenFull reports whether the kernel is Linux 5.12 or later. Such a kernel grows the socket
+// buffer to fit the low-water mark. It also wakes the reader when the buffer is full, or when the
+// buffered data already satisfies a new mark.
 var wakesWhenFull = sync.OnceValue(func() bool {
 	var u unix.Utsname
 	var major, minor int
@@ -39,40 +42,42 @@ var wakesWhenFull = sync.OnceValue(func() bool {
 	return err == nil && (major > 5 || major == 5 && minor >= 12)
 })
 
-// A lowWater is from how many bytes on the kernel wakes the reader of a socket
-// (SO_RCVLOWAT). An end of the connection wakes it at once. The reader owns it.
+// A lowWater manages the receive low-water mark of a socket (SO_RCVLOWAT): the number of buffered
+// bytes at which the kernel wakes the reader. The end of the connection always wakes the reader.
+// Only the reader may use a lowWater.
 type lowWater struct {
-	most  int       // what the mark may be; 0 is a socket that keeps its own
-	mark  int       // what the kernel was told; 0 is nothing yet, which is 1
-	since time.Time // when it was told
+	limit int       // highest allowed mark; 0 leaves the socket's default unchanged
+	mark  int       // the mark last set; 0 means the default, which is 1
+	since time.Time // when mark was set
 	quick bool      // the last high mark was reached within quickTime
 }
 
-// newLowWater looks at a socket. Only TCP's own marks are used: of the others, Multipath
-// TCP among them, not every kernel keeps the promise that nothing is waited for in vain.
+// newLowWater determines the highest safe mark for a socket. It enables marks only for plain TCP.
+// For other protocols, including Multipath TCP, some kernels can leave the reader waiting forever.
 func newLowWater(sys syscall.RawConn) (l lowWater) {
-	// An error leaves most at 0, and the reader is woken by each packet.
+	// After an error, limit stays 0 and every packet wakes the reader.
 	_ = sys.Control(func(fd uintptr) {
 		protocol, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PROTOCOL)
 		if err != nil || protocol != unix.IPPROTO_TCP {
 			return
 		}
 		buffer, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUF)
-		if err == nil && buffer >= leastBuffer {
-			l.most = buffer / lowWaterParts
+		if err == nil && buffer >= minSocketBuffer {
+			l.limit = buffer / lowWaterParts
 			if wakesWhenFull() {
-				l.most = max(l.most, highMark)
+				l.limit = max(l.limit, maxLowWater)
 			}
 		}
 	})
 	return l
 }
 
-// await has the kernel wake the reader when so many bytes are there; it may do so sooner.
-// again says that some may be there already, of which the kernel would tell nothing.
+// await makes the kernel wake the reader once the given number of bytes is buffered, or earlier. If
+// again is true, the caller must retry the read first, because the kernel would not signal data
+// that is already buffered.
 func (l *lowWater) await(fd, bytes int) (again bool, err error) {
-	want, is := max(1, min(bytes, l.most)), max(1, l.mark)
-	if is > recordMost {
+	want, is := max(1, min(bytes, l.limit)), max(1, l.mark)
+	if is > maxRecordBytes {
 		l.quick = time.Since(l.since) < quickTime
 	}
 	if !l.quick {
@@ -87,16 +92,16 @@ func (l *lowWater) await(fd, bytes int) (again bool, err error) {
 		l.mark, l.since = want, time.Now()
 		return want < is && !wakesWhenFull(), nil
 	case want > is:
-		l.most = 0 // the reader is woken more often, and that is all
+		l.limit = 0 // harmless: the reader only wakes up more often
 		return false, nil
 	}
 	return false, os.NewSyscallError("setsockopt", err)
 }
 
-// received is how many bytes have come over a connection, with those that nobody has read
-// yet, or 0 if the kernel does not say.
+// received returns how many bytes the kernel has received on a connection, including unread bytes.
+// It returns 0 if that is unknown.
 func received(sys syscall.RawConn) (n int64) {
-	// An error is a connection that has ended.
+	// An error means that the connection is closed.
 	_ = sys.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			n = int64(info.Bytes_received)

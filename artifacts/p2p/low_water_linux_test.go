@@ -21,7 +21,7 @@ const fullRecord = 16<<10 + 17
 
 // record is a TLS record of n bytes behind its head. Nobody decrypts it.
 func record(n int) []byte {
-	b := make([]byte, recordHead+n)
+	b := make([]byte, recordHeaderBytes+n)
 	_, _ = rand.NewChaCha8([32]byte{byte(n)}).Read(b) // never fails
 	binary.BigEndian.PutUint16(b[3:], uint16(n))
 	return b
@@ -88,7 +88,7 @@ func TestReaderSleepsUntilTheRecordIsWhole(t *testing.T) {
 	asleep(t, c, len(long)-100)
 	write(t, from, long[100:len(long)-1])
 	require.Eventually(t, func() bool { return c.received() == int64(len(long)-1) }, time.Minute, time.Millisecond)
-	require.EqualValues(t, 100, c.heard.Load(), "the reader was woken for a part")
+	require.EqualValues(t, 100, c.bytesRead.Load(), "the reader was woken for a part")
 	write(t, from, long[len(long)-1:])
 	require.Equal(t, taken{b: long}, <-got)
 
@@ -104,10 +104,10 @@ func TestReaderSleepsUntilWhatItExpectsIsThere(t *testing.T) {
 	first, second := record(5000), record(7000)
 	c.needed = 11_000
 	got := take(c, len(first)+len(second))
-	asleep(t, c, 11_000+recordHead+recordTail)
+	asleep(t, c, 11_000+recordHeaderBytes+recordOverhead)
 	write(t, from, first)
 	require.Eventually(t, func() bool { return c.received() == int64(len(first)) }, time.Minute, time.Millisecond)
-	require.Zero(t, c.heard.Load(), "the reader was woken for a part")
+	require.Zero(t, c.bytesRead.Load(), "the reader was woken for a part")
 	write(t, from, second)
 	require.Equal(t, taken{b: append(first, second...)}, <-got)
 }
@@ -119,14 +119,14 @@ func TestHighMarksAreForQuickLinks(t *testing.T) {
 	}
 	_, c := encryptedPair(t)
 	markAfter := func(waited time.Duration) int {
-		l := lowWater{most: c.lowWater.most, mark: 2 * recordMost, since: time.Now().Add(-waited)}
+		l := lowWater{limit: c.lowWater.limit, mark: 2 * maxRecordBytes, since: time.Now().Add(-waited)}
 		var err error
-		require.NoError(t, c.sys.Control(func(fd uintptr) { _, err = l.await(int(fd), highMark) }))
+		require.NoError(t, c.sys.Control(func(fd uintptr) { _, err = l.await(int(fd), maxLowWater) }))
 		require.NoError(t, err)
 		return socketOption(c, unix.SO_RCVLOWAT)
 	}
 	require.Equal(t, bufferBytes, markAfter(quickTime))
-	require.Equal(t, highMark, markAfter(-time.Hour))
+	require.Equal(t, maxLowWater, markAfter(-time.Hour))
 }
 
 // TestRecordsOfAllSizesArrive sends each record when the one before has been read whole: none may

@@ -4,7 +4,7 @@ package p2p
 
 import "syscall"
 
-// A lowWater does nothing: this system's reader is woken by each packet.
+// A lowWater does nothing on this platform, so every packet wakes the reader.
 type lowWater struct{}
 
 func newLowWater(syscall.RawConn) lowWater { return lowWater{} }

@@ -12,40 +12,40 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A meteredConn is a raw connection that counts what it hears, so that a dead one can
-// be told from a busy one. While corked, it joins what is written to it: TLS
-// writes records of 16 KiB at most, and a system call costs as much as copying that.
+// A meteredConn is a raw connection that counts its traffic, so that a dead connection can be
+// distinguished from a busy one. While corked, it coalesces writes. TLS writes records of at most
+// 16 KiB, and a system call costs as much as copying one record.
 type meteredConn struct {
 	net.Conn
-	heard atomic.Int64 // bytes read
-	sent  atomic.Int64 // bytes that were taken to be sent
-	wrote func(int)    // is told of bytes to write; may be nil
-	tuner *tuner       // nil if the connection has no TCP socket
+	bytesRead atomic.Int64
+	sent      atomic.Int64 // bytes written to the raw connection
+	wrote     func(int)    // called with the size of each write; may be nil
+	tuner     *tuner       // nil if the connection has no TCP socket
 
-	// writing holds one token, taken by whoever writes: the muxer's sender, and
-	// rarely TLS itself from where it reads. It guards out.
+	// writing is a semaphore of capacity 1 that guards out. The muxer's sender takes it, and
+	// occasionally crypto/tls does so while reading.
 	writing chan struct{}
 	out     *buffer // nil unless corked
 
-	// The reader's.
-	strictEOF bool            // an end that the peer has not announced is an error: TLS takes it for the stream's
-	sys       syscall.RawConn // nil if the connection is not the kernel's
-	in        *buffer         // what was read and not asked for yet; nil is nothing
-	encrypted bool            // what comes is TLS records
-	records   recordWalk      // of what was read
+	// The reader owns the fields below.
+	strictEOF bool            // report EOF as an error, or TLS would treat truncation as a clean end
+	sys       syscall.RawConn // nil if the connection is not an operating system socket
+	in        *buffer         // data read from the socket but not yet returned; nil if none
+	encrypted bool            // the incoming data consists of TLS records
+	records   recordTracker   // position within the incoming TLS records
 	lowWater  lowWater
-	// taken is how many bytes were read of the stream that the records carry, and needed how many
-	// must have come before whoever reads them can go on; see Stream.Expect.
+	// taken counts the plaintext bytes read from the stream. needed is the count that must be
+	// reached before the reader can make progress; see Stream.Expect.
 	taken, needed int64
 }
 
-// bufferBytes holds one frame of the muxer with what encryption adds.
+// bufferBytes is enough for one muxer frame plus the encryption overhead.
 const bufferBytes = 72 << 10
 
-// A buffer is bytes on their way. Connections own one only while there are some:
-// most are idle.
+// A buffer holds data in transit. Most connections are idle, so a connection takes a buffer from
+// the pool only while it has data.
 type buffer struct {
-	from, to int // what is not gone yet
+	from, to int // b[from:to] is not consumed yet
 	b        [bufferBytes]byte
 }
 
@@ -54,36 +54,36 @@ var buffers = sync.Pool{New: func() any { return new(buffer) }}
 func newMeteredConn(raw net.Conn, wrote func(int)) *meteredConn {
 	p := &meteredConn{Conn: raw, wrote: wrote, writing: make(chan struct{}, 1)}
 	if c, ok := raw.(syscall.Conn); ok {
-		// Without it, reads are smaller, and that is all.
+		// An error is harmless: it only results in smaller reads.
 		p.sys, _ = c.SyscallConn()
 	}
 	return p
 }
 
-// startRecords says that from now on all that comes is TLS records: the reader may sleep
-// until one is whole. Only the reader calls it.
+// startRecords declares that all further incoming data consists of TLS records, so the reader may
+// sleep until a record is complete. Only the reader may call it.
 func (p *meteredConn) startRecords() {
 	if p.sys == nil {
 		return
 	}
 	p.encrypted, p.lowWater = true, newLowWater(p.sys)
 	if p.in != nil {
-		p.records.pass(p.in.b[p.in.from:p.in.to])
+		p.records.advance(p.in.b[p.in.from:p.in.to])
 	}
 }
 
-// received is how many bytes have come, with those of a record that is not whole yet.
+// received returns how many bytes have arrived, including those of an incomplete record.
 func (p *meteredConn) received() int64 {
 	if p.sys != nil {
 		if n := received(p.sys); n > 0 {
 			return n
 		}
 	}
-	return p.heard.Load()
+	return p.bytesRead.Load()
 }
 
-// Write implements net.Conn. Of what is held back it says that it was written; if it
-// cannot be sent after all, send says so.
+// Write implements net.Conn. While the connection is corked, buffered data is reported as written.
+// A later Write or uncork returns the error if sending it fails.
 func (p *meteredConn) Write(b []byte) (int, error) {
 	if p.wrote != nil {
 		p.wrote(len(b))
@@ -124,7 +124,7 @@ func (p *meteredConn) Close() error {
 	return p.Conn.Close()
 }
 
-// cork begins to join writes, unless that has begun.
+// cork starts to coalesce writes. It does nothing if the connection is already corked.
 func (p *meteredConn) cork() {
 	p.writing <- struct{}{}
 	if p.out == nil {
@@ -133,7 +133,7 @@ func (p *meteredConn) cork() {
 	<-p.writing
 }
 
-// uncork ends cork and sends what was held back.
+// uncork stops coalescing writes and sends the buffered data.
 func (p *meteredConn) uncork() error {
 	p.writing <- struct{}{}
 	defer func() { <-p.writing }()
@@ -147,7 +147,7 @@ func (p *meteredConn) uncork() error {
 	return err
 }
 
-// send empties the buffer, in any case.
+// send writes the buffered data to p. It empties the buffer even if the write fails.
 func (o *buffer) send(p *meteredConn) error {
 	n := o.to
 	o.to = 0
@@ -158,23 +158,23 @@ func (o *buffer) send(p *meteredConn) error {
 	return err
 }
 
-// Read implements net.Conn. It takes all that the kernel has, up to a buffer, and keeps
-// what b does not hold for the next call: TLS asks for one record at a time.
+// Read implements net.Conn. crypto/tls reads one record at a time, so Read saves system calls by
+// fetching up to bufferBytes from the kernel. It keeps the surplus for the next call.
 func (p *meteredConn) Read(b []byte) (int, error) {
 	n, err := p.read(b)
 	if err == io.EOF && p.strictEOF {
-		err = errCut
+		err = errTruncated
 	}
 	return n, err
 }
 
-// errCut is a connection that ended within a stream.
-var errCut = errors.New("the connection was cut")
+// errTruncated means that the connection ended in the middle of a stream.
+var errTruncated = errors.New("the connection was cut")
 
 func (p *meteredConn) read(b []byte) (int, error) {
 	if p.in == nil && p.sys == nil {
 		n, err := p.Conn.Read(b)
-		p.heard.Add(int64(n))
+		p.bytesRead.Add(int64(n))
 		return n, err
 	}
 	if p.in == nil {
@@ -191,9 +191,9 @@ func (p *meteredConn) read(b []byte) (int, error) {
 	return n, nil
 }
 
-// fill waits for bytes and reads them. It takes a buffer when there are some. Within a
-// record it sleeps until the rest is there: to be woken by each packet costs more than all
-// else that is done with it.
+// fill waits for data and reads it into a pooled buffer. It holds no buffer while it waits. Within
+// a TLS record, it sleeps until the whole record has arrived, because waking up for each packet
+// costs more than all other processing of the packet.
 func (p *meteredConn) fill() error {
 	var failed error
 	err := p.sys.Read(func(fd uintptr) (done bool) {
@@ -211,11 +211,11 @@ func (p *meteredConn) fill() error {
 	return failed
 }
 
-// missing is how many bytes must come at least before the reader can go on. TLS asks for more
-// only when all that whole records held is taken.
-func (p *meteredConn) missing() int { return p.records.until(int(max(0, p.needed-p.taken))) }
+// missing returns the minimum number of bytes that must arrive before the reader can make progress.
+// It relies on crypto/tls reading only after all complete records are consumed.
+func (p *meteredConn) missing() int { return p.records.bytesNeeded(int(max(0, p.needed-p.taken))) }
 
-// tryFill reads what the kernel has; done is false if that is nothing.
+// tryFill reads the available data without blocking. done is false if there is none.
 func (p *meteredConn) tryFill(fd int) (done bool, err error) {
 	in := buffers.Get().(*buffer)
 	n, err := readSocket(fd, in.b[:])
@@ -225,9 +225,9 @@ func (p *meteredConn) tryFill(fd int) (done bool, err error) {
 	if n > 0 {
 		in.to = n
 		p.in = in
-		p.heard.Add(int64(n))
+		p.bytesRead.Add(int64(n))
 		if p.encrypted {
-			p.records.pass(in.b[:n])
+			p.records.advance(in.b[:n])
 		}
 		return true, nil
 	}
@@ -241,9 +241,8 @@ func (p *meteredConn) tryFill(fd int) (done bool, err error) {
 	return false, os.NewSyscallError("read", err)
 }
 
-// secureConn is the authenticated connection under the muxer, which alone writes to it.
-// It closes the raw connection without a TLS farewell, which could block on a dead
-// link.
+// secureConn is the authenticated connection below the muxer, which is its only writer. It closes
+// the raw connection without a TLS close_notify, which could block on a dead link.
 type secureConn struct {
 	net.Conn
 	raw *meteredConn

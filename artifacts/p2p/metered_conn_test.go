@@ -74,7 +74,7 @@ func TestMeteredConnPassesOnWhatItIsGiven(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.True(t, bytes.Equal(sent, got.Bytes()), "%d of %d bytes came, or others", got.Len(), len(sent))
-	require.EqualValues(t, len(sent), b.heard.Load())
+	require.EqualValues(t, len(sent), b.bytesRead.Load())
 	require.Nil(t, b.in, "a connection without bytes keeps no buffer")
 }
 

@@ -12,24 +12,24 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// A dial is one attempt to connect to a peer, shared by all who wait for it.
+// A dial is one attempt to connect to a peer. Concurrent callers share its result.
 type dial struct {
-	done chan struct{} // closed by the one who dials, after c and err are set
-	at   string        // as connect's
+	done chan struct{} // closed by the dialing goroutine after it sets c and err
+	at   string        // the addr argument of connect
 	c    *conn
 	err  error
 }
 
-// Open opens a stream to peer for protocol, over the connection that stands or
-// a new one to an address from Config.Resolve. ctx bounds the opening only.
-// Errors are ErrNoAddress, ErrUnreachable (with ErrWrongKey), ErrRefused,
-// ErrBusy, ErrClosed and those of ctx.
+// Open opens a stream to peer for protocol. It uses an existing connection, or dials the addresses
+// from Config.Resolve. ctx applies only to opening the stream. Errors wrap ErrNoAddress,
+// ErrUnreachable (possibly with ErrWrongKey), ErrRefused, ErrBusy, ErrClosed or ctx's error.
 func (h *Host) Open(ctx context.Context, peer envelope.Key, protocol string) (*Stream, error) {
 	return h.openAt(ctx, "", peer, protocol)
 }
 
-// OpenAt is Open with an address, for instance from an invite. The peer must
-// prove its key all the same. A connection that stands is used, wherever to.
+// OpenAt is like Open, but dials the given address, for instance from an invite. The peer must
+// still authenticate with its key. An existing connection to the peer is reused, whatever its
+// address.
 func (h *Host) OpenAt(ctx context.Context, addr string, peer envelope.Key, protocol string) (*Stream, error) {
 	if addr == "" {
 		return nil, fmt.Errorf("open %s to %s: %w", protocol, peer.Short(), ErrNoAddress)
@@ -42,7 +42,8 @@ func (h *Host) openAt(ctx context.Context, addr string, peer envelope.Key, proto
 	return s, h.reportOpen(ctx, err, peer, protocol)
 }
 
-// reportOpen is err for whoever asked for the stream.
+// reportOpen wraps an error from opening a stream with context for the caller. It returns nil if
+// err is nil.
 func (h *Host) reportOpen(ctx context.Context, err error, peer envelope.Key, protocol string) error {
 	if err == nil {
 		return nil
@@ -56,13 +57,13 @@ func (h *Host) reportOpen(ctx context.Context, err error, peer envelope.Key, pro
 	return fmt.Errorf("open %s to %s: %w", protocol, peer.Short(), err)
 }
 
-// tryOpen retries over a fresh connection when the one that stood was dead. early is as in
-// Stream.propose.
+// tryOpen opens a stream, and retries on a new connection if an existing one turns out to be dead.
+// Stream.propose describes early.
 func (h *Host) tryOpen(ctx context.Context, addr string, peer envelope.Key, protocol string, early []byte) (*Stream, error) {
 	if err := h.ready(ctx, peer, protocol); err != nil {
 		return nil, err
 	}
-	const attempts = 3 // two connections at most stand, then a fresh one
+	const attempts = 3 // at most two existing connections, then a new one
 	for range attempts - 1 {
 		c, fresh, err := h.connect(ctx, addr, peer)
 		if err != nil {
@@ -81,7 +82,7 @@ func (h *Host) tryOpen(ctx context.Context, addr string, peer envelope.Key, prot
 	return h.openOn(ctx, c, protocol, early)
 }
 
-// ready waits until streams may be opened, and refuses what cannot be one.
+// ready validates peer and protocol, and waits until Run has started.
 func (h *Host) ready(ctx context.Context, peer envelope.Key, protocol string) error {
 	switch {
 	case peer == h.key:
@@ -99,15 +100,15 @@ func (h *Host) ready(ctx context.Context, peer envelope.Key, protocol string) er
 	}
 }
 
-// openOn opens a stream over c. When the link stays silent for DialTimeout it
-// closes c; a link that is merely slow is waited for.
+// openOn opens a stream on c. It closes c if nothing arrives for DialTimeout, but keeps waiting on
+// a link that is only slow.
 func (h *Host) openOn(ctx context.Context, c *conn, protocol string, early []byte) (*Stream, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	h.mu.Lock()
 	c.open++
 	h.mu.Unlock()
-	h.spawn(func() { c.watch(ctx, h.cfg.DialTimeout) })
+	h.spawn(func() { c.closeIfSilent(ctx, h.cfg.DialTimeout) })
 	ms, err := c.mux.OpenStream(ctx)
 	if err != nil {
 		h.release(c, false)
@@ -126,7 +127,7 @@ func (h *Host) openOn(ctx context.Context, c *conn, protocol string, early []byt
 	return s, nil
 }
 
-// openError says in our words why a stream could not be opened.
+// openError converts an error from opening a stream to one of this package's errors.
 func openError(err error) error {
 	var stream *network.StreamError
 	var conn *network.ConnError
@@ -146,9 +147,9 @@ func openError(err error) error {
 	return fmt.Errorf("%w: %v", ErrUnreachable, err)
 }
 
-// connect returns the connection to peer, and whether it was dialed now: at
-// addr, or where Config.Resolve says if that is empty. Only one caller dials a
-// peer at a time, the others wait for it.
+// connect returns a connection to peer and reports whether it was newly dialed. It dials addr, or
+// the addresses from Config.Resolve if addr is empty. Only one caller dials a given peer at a time,
+// and the others wait for the result.
 func (h *Host) connect(ctx context.Context, addr string, peer envelope.Key) (c *conn, fresh bool, err error) {
 	for {
 		if c := h.best(peer); c != nil {
@@ -177,20 +178,20 @@ func (h *Host) connect(ctx context.Context, addr string, peer envelope.Key) (c *
 		if d.err == nil {
 			return d.c, true, nil
 		}
-		if c := h.best(peer); c != nil { // the peer came to us meanwhile
+		if c := h.best(peer); c != nil { // the peer has connected to this host in the meantime
 			return c, false, nil
 		}
-		if mine || ctx.Err() != nil || d.at == addr && !errors.Is(d.err, errGaveUp) {
+		if mine || ctx.Err() != nil || d.at == addr && !errors.Is(d.err, errDialCanceled) {
 			return nil, false, d.err
 		}
 	}
 }
 
-// errGaveUp marks a dial whose caller left before it was known how it ends.
-var errGaveUp = errors.New("the caller gave up")
+// errDialCanceled marks a dial whose caller gave up before the outcome was known.
+var errDialCanceled = errors.New("the caller gave up")
 
-// dialPeer tries the addresses one after the other, the one that worked last
-// first, and enters the connection into the table; direct as in upgrade.
+// dialPeer tries the peer's addresses in order and registers the resulting connection.
+// security.upgrade describes direct.
 func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key, direct []string) (*conn, error) {
 	addrs := []string{addr}
 	if addr == "" {
@@ -200,7 +201,7 @@ func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key, dir
 		return nil, ErrNoAddress
 	}
 	h.mu.Lock()
-	life := h.life
+	life := h.runCtx
 	h.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -216,14 +217,15 @@ func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key, dir
 			return c, h.adopt(life, c, a)
 		}
 		if errs = append(errs, fmt.Errorf("%s: %w", a, err)); ctx.Err() != nil {
-			errs = append(errs, errGaveUp)
+			errs = append(errs, errDialCanceled)
 			break
 		}
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUnreachable, errors.Join(errs...))
 }
 
-// addresses is Resolve's answer, with the one that worked last first.
+// addresses returns the result of Config.Resolve, with the address that last worked moved to the
+// front.
 func (h *Host) addresses(peer envelope.Key) []string {
 	addrs := slices.Clone(h.cfg.Resolve(peer))
 	h.mu.Lock()
@@ -235,7 +237,7 @@ func (h *Host) addresses(peer envelope.Key) []string {
 	return addrs[:min(len(addrs), maxAddrs)]
 }
 
-// dialOne connects to one address and makes the peer prove its key.
+// dialOne connects to one address and authenticates the peer.
 func (h *Host) dialOne(ctx context.Context, addr string, peer envelope.Key, direct []string) (*conn, error) {
 	dctx, cancel := context.WithTimeout(ctx, h.cfg.DialTimeout)
 	defer cancel()
@@ -254,7 +256,7 @@ func (h *Host) dialOne(ctx context.Context, addr string, peer envelope.Key, dire
 	return &conn{host: h, key: key, raw: p, mux: mux, outbound: true, since: time.Now()}, nil
 }
 
-// adopt enters a connection that was dialed at addr and serves it.
+// adopt registers a connection that was dialed at addr and starts to serve it.
 func (h *Host) adopt(life context.Context, c *conn, addr string) error {
 	if err := h.register(c); err != nil {
 		c.close()

@@ -1,27 +1,29 @@
-// Package p2p gives robots authenticated streams to each other, by key.
+// Package p2p provides authenticated, encrypted streams between robots, addressed by public key.
 //
-// A Host listens on one address and dials others. Whoever it talks to has
-// proved an ed25519 key, encrypted and in both directions; addresses are only
-// hints where to look. One connection per pair carries all streams between
-// them, but for those of OpenDirect, each for one named protocol ("/starling/meta/1"):
+// A Host listens on one address and dials other hosts. Both sides of a connection authenticate with
+// an ed25519 key. Network addresses are only hints for finding a peer. Each stream uses one named
+// protocol, such as "/starling/meta/1". All streams between two hosts share one connection, except
+// those opened with OpenDirect.
 //
 //	h, err := p2p.New(p2p.Config{Key: key, Listener: l, Resolve: roster.Addrs, Known: roster.Has, Admit: rules})
 //	h.Handle("/starling/meta/1", p2p.Answer(64<<10, 10*time.Second, meta))
 //	go h.Run(ctx)
 //	answer, err := h.Call(ctx, peer, "/starling/meta/1", request, 64<<10)
 //
-// On the wire this is libp2p: multistream-select, TLS 1.3 or Noise, yamux,
-// multistream-select per stream. Its swarm, resource manager and peer store are
-// not used; the table of connections here is small because identities are known
-// and an address is whatever Config.Dial understands.
+// The wire format is libp2p's: multistream-select, TLS 1.3, yamux, and multistream-select again for
+// each stream. The libp2p swarm, resource manager and peer store are not used. A small connection
+// table is enough, because identities are known in advance and addresses are opaque strings for
+// Config.Dial.
 //
-// What a Host promises: no handler runs, and nothing but a refusal is answered, before
-// Config.Admit has agreed to peer and protocol; strangers (not Config.Known)
-// together hold at most MaxStrangers connections, 16 MiB that nobody has read yet, and a
-// bounded rate of streams;
-// sockets are tuned for lossy links (Config.CongestionControl);
-// a connection that died silently costs Open one dial timeout, not a failure;
-// two hosts that dial each other at once both succeed; Close ends every stream.
+// A stranger is a peer that Config.Known does not recognize as a member. A Host guarantees that:
+//   - No handler runs, and nothing except a refusal is sent on a stream, until Config.Admit has
+//     accepted the peer and the protocol.
+//   - All strangers together are limited to MaxStrangers connections, 16 MiB of unread data and a
+//     fixed rate of new streams.
+//   - Sockets are tuned for lossy links; see Config.CongestionControl.
+//   - A connection that died silently delays Open by one dial timeout, but does not make it fail.
+//   - Two hosts that dial each other at the same time both succeed.
+//   - Close ends every stream.
 package p2p
 
 import (
@@ -37,100 +39,99 @@ import (
 )
 
 var (
-	// ErrNoAddress is returned when nobody knows where the peer is. Ask the
-	// roster or another peer, or use OpenAt.
+	// ErrNoAddress is returned when no address is known for the peer. Get one from the roster or
+	// from another peer, or use OpenAt.
 	ErrNoAddress = errors.New("p2p: no address known for the peer")
-	// ErrUnreachable is returned when no connection to the peer could be made or
-	// kept. Try again later, or another peer.
+	// ErrUnreachable is returned when a connection to the peer could not be established or was
+	// lost. Retry later, or try another peer.
 	ErrUnreachable = errors.New("p2p: peer unreachable")
-	// ErrWrongKey is returned when somebody else answers at the peer's address.
-	// The address is old or the network lies; look for a newer one. It comes
-	// together with ErrUnreachable.
+	// ErrWrongKey is returned, together with ErrUnreachable, when a host with another key responds
+	// at the peer's address. The address is stale or spoofed, so look for a newer one.
 	ErrWrongKey = errors.New("p2p: another key answers at this address")
-	// ErrRefused is returned when the peer does not speak the protocol or does
-	// not admit us to it. Do not try again before one side has changed.
+	// ErrRefused is returned when the peer does not support the protocol or does not admit this
+	// host to it. Retrying is useless until one side has changed.
 	ErrRefused = errors.New("p2p: refused by the peer")
-	// ErrBusy is returned when a limit is reached, here or at the peer. Try again
-	// after a while.
+	// ErrBusy is returned when a limit is reached on this host or on the peer. Retry later.
 	ErrBusy = errors.New("p2p: too many connections or streams")
-	// ErrReset is returned by reads and writes on a stream that the other side
-	// gave up, or whose connection ended. Open a new one.
+	// ErrReset is returned by reads and writes after the peer has reset the stream or the
+	// connection has ended. Open a new stream.
 	ErrReset = errors.New("p2p: stream reset")
-	// ErrClosed is returned by a Host that has ended.
+	// ErrClosed is returned after the Host has been closed.
 	ErrClosed = errors.New("p2p: host closed")
 )
 
 const (
-	// DefaultDialTimeout is how long one address may take to accept a raw
-	// connection, and how long an old connection may stay silent when a stream is
-	// opened on it: short, because on a mesh a peer that does not answer at once
-	// is usually gone.
+	// DefaultDialTimeout is the default timeout for dialing one address. It is also how long an
+	// existing connection may stay silent while a stream is being opened on it. It is short
+	// because, on a mesh, a peer that does not respond promptly is usually offline.
 	DefaultDialTimeout = 3 * time.Second
-	// DefaultMaxPeers holds a bulk host's neighbours and a whole small swarm; an
-	// idle connection takes some 100 kB.
+	// DefaultMaxPeers is enough for the neighbors of a host that transfers images, and for all
+	// members of a small swarm. An idle connection takes about 100 kB of memory.
 	DefaultMaxPeers = 256
-	// DefaultMaxStreamsPerPeer leaves room for every protocol several times.
+	// DefaultMaxStreamsPerPeer allows several concurrent streams of every protocol.
 	DefaultMaxStreamsPerPeer = 64
-	// MaxStrangers bounds the connections that all strangers together hold.
+	// MaxStrangers limits the total number of connections from strangers.
 	MaxStrangers = 16
-	// MaxStrangerStreams bounds the streams that one stranger holds.
+	// MaxStrangerStreams limits the concurrent streams of one stranger.
 	MaxStrangerStreams = 4
-	// DefaultIdleTimeout is after how long a connection without streams is closed.
+	// DefaultIdleTimeout is the default time after which a connection without streams is closed.
 	DefaultIdleTimeout = time.Minute
-	// StrangerAge is after how long a stranger's connection is closed, busy or
-	// not, so that others get a turn.
+	// StrangerAge is the maximum lifetime of a stranger's connection, even a busy one, so that
+	// other strangers get a turn.
 	StrangerAge = time.Minute
 
-	// handshakeTimeout bounds proving keys, which takes two round trips and 4 KB. On a
-	// full radio a round trip takes seconds; a handshake that is given up there is
-	// begun again, and keeps the radio full.
+	// handshakeTimeout limits the handshake, which takes two round trips and 4 KB. It is long
+	// because a round trip takes seconds on a saturated radio channel. Handshakes that time out
+	// there are retried and keep the channel saturated.
 	handshakeTimeout = 30 * time.Second
-	// openTimeout bounds agreeing on a stream's protocol on a live connection.
+	// openTimeout limits the protocol negotiation for a stream on a working connection.
 	openTimeout = 30 * time.Second
-	// maxHandshakes bounds unfinished incoming connections; above it new ones are
-	// closed at once. One address other than loopback gets a quarter.
+	// maxHandshakes limits concurrent incoming handshakes. Further connections are closed
+	// immediately. A single address other than loopback may use a quarter of the limit.
 	maxHandshakes = 64
-	// strangersPerSec and strangersBurst bound new connections and streams of all
-	// strangers together.
+	// strangersPerSec and strangersBurst limit the combined rate of new connections and streams
+	// from all strangers.
 	strangersPerSec, strangersBurst = 10, 40
 	// maxProtocol is the longest protocol name, in bytes.
 	maxProtocol = 120
 	// maxAddrs is how many addresses of one peer are tried.
 	maxAddrs = 8
-	// sweepInterval is how often idle connections are looked for.
+	// sweepInterval is the time between checks for idle connections.
 	sweepInterval = 10 * time.Second
 )
 
-// Config says who a Host is, how it reaches the network and whom it serves.
+// Config holds a Host's identity, its access to the network and its admission rules.
 type Config struct {
 	// Key is the robot's private key and identity. Several hosts may share it.
 	Key ed25519.PrivateKey
-	// Listener brings raw connections in; the Host owns it after New. Nil takes
-	// none in.
+	// Listener accepts raw connections. The Host owns it after New. If it is nil, the Host only
+	// dials.
 	Listener net.Listener
-	// Dial makes raw connections out to an address "host:port". Nil is TCP.
+	// Dial opens a raw connection to an address of the form "host:port". Nil means TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Resolve returns addresses to try for a peer, best first. Nil knows none.
+	// Resolve returns the addresses to try for a peer, best first. Nil means that no addresses are
+	// known.
 	Resolve func(envelope.Key) []string
-	// Admit is asked for every incoming stream before anything is answered; an
-	// error resets the stream. Nil admits everybody to every protocol.
+	// Admit is called for every incoming stream before any response is sent. An error resets the
+	// stream. Nil admits all peers to all protocols.
 	Admit func(peer envelope.Key, protocol string) error
-	// Known reports members. Others are strangers, held to MaxStrangers,
-	// MaxStrangerStreams and a rate. The streams that a member has opened end soon after
-	// it is known no more. Nil knows nobody.
+	// Known reports whether a key belongs to a member. Other peers are strangers, and are subject
+	// to MaxStrangers, MaxStrangerStreams and a rate limit. The streams that a member has opened
+	// are closed soon after Known starts to return false for it. Nil treats all peers as strangers.
 	Known func(envelope.Key) bool
-	// IdleTimeout is after how long a connection without streams is closed. Standing, it
-	// costs memory and a keep-alive every two minutes; made again, a handshake of 4 KB.
-	// Zero means DefaultIdleTimeout.
+	// IdleTimeout is the time after which a connection without streams is closed. An open
+	// connection costs memory and a keep-alive every two minutes. Reconnecting costs a handshake of
+	// 4 KB. Zero means DefaultIdleTimeout.
 	IdleTimeout time.Duration
-	// DialTimeout bounds one raw dial. Zero means DefaultDialTimeout.
+	// DialTimeout is the timeout for dialing one address. Zero means DefaultDialTimeout.
 	DialTimeout time.Duration
-	// MaxStreamsPerPeer bounds the incoming streams of one member; above it new
-	// ones are reset. Zero means DefaultMaxStreamsPerPeer.
+	// MaxStreamsPerPeer limits the concurrent incoming streams of one member. Further streams are
+	// reset. Zero means DefaultMaxStreamsPerPeer.
 	MaxStreamsPerPeer int
-	// MaxPeers bounds connected peers, in and out; at the bound the longest idle
-	// one is closed, and if none is idle the new one. As many streams besides have
-	// connections of their own, see OpenDirect. Zero means DefaultMaxPeers.
+	// MaxPeers limits the number of connected peers, incoming and outgoing together. At the limit,
+	// the connection that has been idle longest is closed. If none is idle, the new connection is
+	// refused. The same limit applies separately to direct connections; see OpenDirect. Zero means
+	// DefaultMaxPeers.
 	MaxPeers int
 	// DirectProtocols are the protocols that peers may select during the TLS handshake of a direct
 	// connection; see OpenDirectOr.
@@ -139,18 +140,18 @@ type Config struct {
 	// for BBR, "system" for the host's default, or the kernel's name for one. If the kernel refuses
 	// it, the host's default is used; see Host.CongestionControl.
 	CongestionControl string
-	// Wrote is called with how many bytes were written to raw connections, from many
-	// goroutines; it must not block. Nil counts nothing.
+	// Wrote is called with the size of each write to a raw connection. It is called concurrently
+	// and must not block. It may be nil.
 	Wrote func(bytes int)
-	// Refused is called when a limit turned something away: who it was, zero before it
-	// has proved a key, from which address, and which limit. It must not block; a flood
-	// calls it for each connection and stream. Nil ignores it.
+	// Refused is called when a connection or stream is rejected because of a limit. peer is zero if
+	// the peer has not authenticated yet, addr is its address, and why describes the limit. Refused
+	// must not block, because a flood calls it for every connection and stream. It may be nil.
 	Refused func(peer envelope.Key, addr, why string)
-	// Log takes events. Nil discards them.
+	// Log receives log messages. Nil discards them.
 	Log *slog.Logger
 }
 
-// Validate reports everything that is wrong with c.
+// Validate returns an error that lists all invalid fields of c.
 func (c Config) Validate() error {
 	var errs []error
 	if len(c.Key) != ed25519.PrivateKeySize {
@@ -162,7 +163,7 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// withDefaults returns c with every zero replaced by what it means.
+// withDefaults returns c with zero fields replaced by their defaults.
 func (c Config) withDefaults() Config {
 	if c.Dial == nil {
 		c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {

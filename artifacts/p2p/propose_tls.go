@@ -8,7 +8,7 @@ import (
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 )
 
-// errNoTLS is a peer that rejects the proposal of TLS.
+// errNoTLS means that the peer rejected the proposal to use TLS.
 var errNoTLS = errors.New("the peer does not support " + libp2ptls.ID)
 
 // proposeTLS selects TLS by multistream-select without waiting for the response, which saves a

@@ -2,26 +2,27 @@ package p2p
 
 import "encoding/binary"
 
-// recordHead is the length of a TLS record's head; its last two bytes are the length of
-// the rest (RFC 8446 §5.1).
-const recordHead = 5
+// recordHeaderBytes is the size of a TLS record header. Its last two bytes hold the length of the
+// record's body (RFC 8446 §5.1).
+const recordHeaderBytes = 5
 
-// recordTail is what TLS 1.3 adds to what a record holds, at least: its type and the seal.
-const recordTail = 1 + 16
+// recordOverhead is the minimum that TLS 1.3 adds to a record's plaintext: the content type and the
+// authentication tag.
+const recordOverhead = 1 + 16
 
-// recordMost is what one record holds at most.
-const recordMost = 16 << 10
+// maxRecordBytes is the maximum plaintext size of a TLS record.
+const maxRecordBytes = 16 << 10
 
-// A recordWalk follows the TLS records in a stream of bytes, to know how much of the last
-// one has not come yet: until it has, nobody can decrypt any of it.
-type recordWalk struct {
-	head [recordHead]byte
-	got  int // bytes of head; all of them have never come
-	rest int // bytes that the record lacks, once its head has come
+// A recordTracker follows the TLS record boundaries in a byte stream to determine how much of the
+// current record is missing. A record cannot be decrypted until it is complete.
+type recordTracker struct {
+	head [recordHeaderBytes]byte
+	got  int // bytes received of head; reset to zero when head is complete
+	rest int // bytes missing from the record's body, once head is complete
 }
 
-// pass follows the next bytes.
-func (w *recordWalk) pass(b []byte) {
+// advance processes the next bytes of the stream.
+func (w *recordTracker) advance(b []byte) {
 	for len(b) > 0 {
 		if w.rest > 0 {
 			n := min(w.rest, len(b))
@@ -32,21 +33,21 @@ func (w *recordWalk) pass(b []byte) {
 		n := copy(w.head[w.got:], b)
 		w.got += n
 		b = b[n:]
-		if w.got == recordHead {
+		if w.got == recordHeaderBytes {
 			w.got, w.rest = 0, int(binary.BigEndian.Uint16(w.head[3:]))
 		}
 	}
 }
 
-// until is how many bytes must come at least for the record that has begun to be whole, and for it
-// and those after it to hold so many when they are decrypted.
-func (w *recordWalk) until(plain int) int {
+// bytesNeeded returns the minimum number of bytes that must still arrive to complete the current
+// record and to yield plain bytes of plaintext, counted from the start of that record.
+func (w *recordTracker) bytesNeeded(plain int) int {
 	if w.rest > 0 {
-		plain -= max(0, int(binary.BigEndian.Uint16(w.head[3:]))-recordTail)
+		plain -= max(0, int(binary.BigEndian.Uint16(w.head[3:]))-recordOverhead)
 	}
 	if plain <= 0 {
 		return w.rest
 	}
-	records := (plain + recordMost - 1) / recordMost
-	return w.rest + plain + records*(recordHead+recordTail) - w.got
+	records := (plain + maxRecordBytes - 1) / maxRecordBytes
+	return w.rest + plain + records*(recordHeaderBytes+recordOverhead) - w.got
 }

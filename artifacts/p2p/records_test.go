@@ -14,7 +14,7 @@ func TestRecordWalk(t *testing.T) {
 	var all []byte
 	var missing []int // of the record, by how many bytes have come
 	for _, n := range []int{300, 0, 1, 17} {
-		head := make([]byte, recordHead)
+		head := make([]byte, recordHeaderBytes)
 		binary.BigEndian.PutUint16(head[3:], uint16(n))
 		all = append(append(all, head...), make([]byte, n)...)
 		missing = append(missing, 0, 0, 0, 0, 0) // nobody knows before the head is whole
@@ -24,10 +24,10 @@ func TestRecordWalk(t *testing.T) {
 	}
 	missing = append(missing, 0)
 	for part := 1; part <= len(all); part++ {
-		var w recordWalk
+		var w recordTracker
 		for at := 0; at < len(all); {
 			end := min(at+part, len(all))
-			w.pass(all[at:end])
+			w.advance(all[at:end])
 			at = end
 			require.Equal(t, missing[at], w.rest, "in parts of %d, after %d bytes", part, at)
 		}
@@ -37,21 +37,21 @@ func TestRecordWalk(t *testing.T) {
 // TestUntilIsWhatMustCome stops after each byte of a write as TLS cuts it. One byte too many, and the reader
 // would sleep for ever; too few, and it is woken in vain.
 func TestUntilIsWhatMustCome(t *testing.T) {
-	for _, plain := range []int{1, 300, recordMost, recordMost + 1, 3*recordMost + 700} {
+	for _, plain := range []int{1, 300, maxRecordBytes, maxRecordBytes + 1, 3*maxRecordBytes + 700} {
 		var all []byte
 		var whole []int // how many bytes of plain can be read, by how many have come
-		for done := 0; done < plain; done += recordMost {
-			n := min(plain-done, recordMost)
-			record := make([]byte, recordHead+n+recordTail)
-			binary.BigEndian.PutUint16(record[3:], uint16(n+recordTail))
+		for done := 0; done < plain; done += maxRecordBytes {
+			n := min(plain-done, maxRecordBytes)
+			record := make([]byte, recordHeaderBytes+n+recordOverhead)
+			binary.BigEndian.PutUint16(record[3:], uint16(n+recordOverhead))
 			all, whole = append(all, record...), append(whole, slices.Repeat([]int{done}, len(record))...)
 		}
-		var w recordWalk
+		var w recordTracker
 		for at := range all {
-			if got := w.until(plain - whole[at]); got != len(all)-at {
+			if got := w.bytesNeeded(plain - whole[at]); got != len(all)-at {
 				t.Fatalf("%d bytes for %d, after %d of %d", got, plain, at, len(all))
 			}
-			w.pass(all[at : at+1])
+			w.advance(all[at : at+1])
 		}
 	}
 }

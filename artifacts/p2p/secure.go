@@ -24,44 +24,47 @@ import (
 )
 
 const (
-	// windowBytes is what one stream may have in flight: 160 Mbit/s at 50 ms.
+	// windowBytes limits the data in flight on one stream. It allows 160 Mbit/s at a round-trip
+	// time of 50 ms.
 	windowBytes = 1 << 20
-	// keepAlive finds connections that died while a stream on them waits in silence;
-	// where an answer is due, Open watches. A swarm of a hundred has a thousand
-	// connections: asked four times a minute, as they once were, they alone fill a
-	// third of a radio mesh's capacity.
+	// keepAlive is the interval of the keep-alives that detect dead connections under idle streams.
+	// Open has its own, faster check. The interval is long because a swarm of a hundred robots has
+	// a thousand connections. At four keep-alives a minute, they would use a third of a radio
+	// mesh's capacity.
 	keepAlive = 2 * time.Minute
-	// stallTimeout is how long one write or an answer to a keep-alive may take;
-	// longer than 64 KiB take at 0.05 Mbit/s.
+	// stallTimeout is the timeout for one write or keep-alive response. It exceeds the time to send
+	// 64 KiB at 0.05 Mbit/s.
 	stallTimeout = 30 * time.Second
-	// waitingStreams bounds the streams of one connection that wait to be accepted: with as
-	// many that are, a member can make a Host hold 32 MiB. More are reset.
-	waitingStreams = DefaultMaxStreamsPerPeer
-	// rttInterval is how often yamux measures round trips to size its windows, after
-	// it has at the start.
+	// acceptBacklog limits the streams of one connection that are waiting to be accepted. Further
+	// streams are reset. Together with as many accepted streams, a member can make a Host buffer 32
+	// MiB.
+	acceptBacklog = DefaultMaxStreamsPerPeer
+	// rttInterval is how often yamux repeats its initial round-trip measurement, which it uses to
+	// size its windows.
 	rttInterval = 30 * time.Minute
 )
 
-// A security turns raw connections into authenticated ones that carry streams.
-// It is immutable and shared.
+// A security upgrades raw connections to authenticated connections that carry streams. It is
+// immutable and shared.
 type security struct {
-	// allow bounds what the peer of an incoming connection may send unread; nil is nothing.
+	// allow returns the budget for unread data on an incoming connection. Nil means no limit.
 	allow   func(peer envelope.Key, raw net.Conn) network.PeerScope
 	tls     *libp2ptls.Identity
 	muxer   *yamux.Transport
 	propose func(*meteredConn) (net.Conn, error) // selects TLS on a dialed connection
-	alpn    []string                             // what an incoming TLS connection may carry, best first
+	alpn    []string                             // ALPN names accepted on incoming connections, in order of preference
 	accept  *multistream.MultistreamMuxer[protocol.ID]
 }
 
-// newSecurity makes the identity of key. TLS by itself takes ChaCha20 where a processor has
-// no AES instructions. Members of older builds may ask for Noise first, and then for TLS.
+// newSecurity creates the TLS identity for key. crypto/tls selects ChaCha20 by itself on processors
+// without AES instructions. Older builds may propose Noise first, and fall back to TLS when it is
+// rejected.
 func newSecurity(key ed25519.PrivateKey) (*security, error) {
 	priv, err := crypto.UnmarshalEd25519PrivateKey(key)
 	if err != nil {
 		return nil, fmt.Errorf("p2p: key: %w", err)
 	}
-	id, err := libp2ptls.NewIdentity(priv, libp2ptls.WithCertTemplate(timelessCert()))
+	id, err := libp2ptls.NewIdentity(priv, libp2ptls.WithCertTemplate(nonExpiringCert()))
 	if err != nil {
 		return nil, fmt.Errorf("p2p: make a TLS certificate: %w", err)
 	}
@@ -70,7 +73,7 @@ func newSecurity(key ed25519.PrivateKey) (*security, error) {
 	config.KeepAliveInterval = keepAlive
 	config.ConnectionWriteTimeout = stallTimeout
 	config.MeasureRTTInterval = rttInterval
-	config.AcceptBacklog = waitingStreams
+	config.AcceptBacklog = acceptBacklog
 	muxer := (*yamux.Transport)(&config)
 	s := &security{tls: id, muxer: muxer, propose: proposeTLS, alpn: []string{directALPN, yamux.ID}}
 	s.accept = multistream.NewMultistreamMuxer[protocol.ID]()
@@ -78,9 +81,9 @@ func newSecurity(key ed25519.PrivateKey) (*security, error) {
 	return s, nil
 }
 
-// timelessCert is a certificate that holds at any time: a robot's clock may say
-// 1970 or 2099, and the key, not the certificate, is the identity.
-func timelessCert() *x509.Certificate {
+// nonExpiringCert returns a certificate template that is valid at any time. A robot's clock may
+// read 1970 or 2099, and the identity is the key rather than the certificate.
+func nonExpiringCert() *x509.Certificate {
 	return &x509.Certificate{
 		SerialNumber: big.NewInt(1),
 		NotBefore:    time.Unix(0, 0).UTC(),
@@ -88,9 +91,10 @@ func timelessCert() *x509.Certificate {
 	}
 }
 
-// upgrade proves keys over raw and starts the muxer. want is the peer that must
-// answer; nil is an incoming connection, from anybody. direct lists the ALPN names to offer for a
-// connection without a muxer; nil asks for yamux. It closes raw on error and when ctx ends.
+// upgrade authenticates both sides over raw and starts the muxer. want is the expected peer, or nil
+// for an incoming connection from any peer. direct lists the ALPN names to offer for a connection
+// without a muxer. If direct is nil, yamux is offered. upgrade closes raw if it fails or if ctx
+// ends first.
 func (s *security) upgrade(ctx context.Context, raw *meteredConn, want *envelope.Key, direct []string) (network.MuxedConn, envelope.Key, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -155,11 +159,11 @@ func (s *security) handshake(ctx context.Context, raw *meteredConn, want *envelo
 	return mux, key, nil
 }
 
-// errMuxer is a peer that does not choose yamux inside the handshake.
+// errMuxer means that the peer selected no ALPN protocol during the handshake.
 var errMuxer = errors.New("the peer does not speak " + yamux.ID)
 
-// declined reports whether err, of upgrade, is a peer's that answered, and would not have
-// what it was offered. Whoever does not answer will not have anything else either.
+// declined reports whether an error from upgrade means that the peer responded but rejected the
+// offered protocols. Only then is it worth offering another protocol.
 func declined(err error) bool {
 	var alert *net.OpError
 	return errors.Is(err, errNoTLS) || errors.Is(err, errMuxer) || errors.As(err, &alert) && alert.Op == "remote error"
@@ -193,7 +197,7 @@ func (s *security) overTLS(ctx context.Context, raw net.Conn, want peer.ID, dire
 	}
 }
 
-// peerID is the libp2p name of key.
+// peerID returns the libp2p peer ID of key.
 func peerID(key envelope.Key) (peer.ID, error) {
 	pub, err := crypto.UnmarshalEd25519PublicKey(key[:])
 	if err != nil {
@@ -202,7 +206,7 @@ func peerID(key envelope.Key) (peer.ID, error) {
 	return peer.IDFromPublicKey(pub)
 }
 
-// keyOf is the inverse for a key that was proved. Only ed25519 is a robot's.
+// keyOf converts an authenticated libp2p public key. It accepts only ed25519 keys.
 func keyOf(pub crypto.PubKey) (envelope.Key, error) {
 	raw, err := pub.Raw()
 	if err != nil || pub.Type() != crypto.Ed25519 || len(raw) != len(envelope.Key{}) {
@@ -211,7 +215,7 @@ func keyOf(pub crypto.PubKey) (envelope.Key, error) {
 	return envelope.Key(raw), nil
 }
 
-// PeerString is the libp2p peer id of key ("12D3Koo..."), for people.
+// PeerString returns the libp2p peer ID of key ("12D3Koo...") for display.
 func PeerString(key envelope.Key) string {
 	id, err := peerID(key)
 	if err != nil {

@@ -9,14 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sockets do not block, so the Go runtime need not hear of calls on them. Each that it hears of
-// wakes its monitor thread, which on a node that is woken a few hundred times a second costs more
-// than the call.
+// The sockets are non-blocking, so these functions use raw system calls that bypass the Go
+// scheduler. A regular system call wakes the runtime's monitor thread (sysmon). On a node that
+// wakes up a few hundred times a second, that costs more than the call itself.
 
-// readSocket is read(2) on a socket that does not block; b is not empty.
+// readSocket calls read(2) on a non-blocking socket. b must not be empty.
 func readSocket(fd int, b []byte) (int, error) { return socketCall(unix.SYS_READ, uintptr(fd), b) }
 
-// writeSocket is c.Write. sys is c's, or nil if c is not the kernel's.
+// writeSocket is equivalent to c.Write. sys is the raw connection of c, or nil if c is not an
+// operating system socket.
 func writeSocket(c net.Conn, sys syscall.RawConn, b []byte) (done int, err error) {
 	if sys == nil {
 		return c.Write(b)
@@ -50,7 +51,7 @@ func socketCall(call, fd uintptr, b []byte) (int, error) {
 	return int(n), nil
 }
 
-// setSocketOption is setsockopt(2) at the level of the socket.
+// setSocketOption calls setsockopt(2) at the level SOL_SOCKET.
 func setSocketOption(fd, option int, value int32) error {
 	_, _, errno := unix.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, uintptr(option), uintptr(unsafe.Pointer(&value)), unsafe.Sizeof(value), 0)
 	if errno != 0 {

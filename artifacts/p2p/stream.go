@@ -17,35 +17,34 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// A Stream is a net.Conn to one peer for one protocol. Reads and writes may run
-// at the same time, from one goroutine each. Whoever got it from Open or as a
-// handler closes it.
+// A Stream is a net.Conn to one peer for one protocol. One goroutine may read while another writes.
+// The caller of Open, or the handler that receives the stream, must close it.
 type Stream struct {
 	c        *conn
 	s        network.MuxedStream
 	protocol string
 	inbound  bool
-	done     atomic.Bool // closed or reset by us
+	done     atomic.Bool // closed or reset locally
 }
 
 var _ net.Conn = (*Stream)(nil)
 
-// Peer is who is at the other end; it has proved this key.
+// Peer returns the authenticated key of the other end.
 func (s *Stream) Peer() envelope.Key { return s.c.key }
 
-// Protocol is what was agreed when the stream was opened.
+// Protocol returns the protocol that was negotiated when the stream was opened.
 func (s *Stream) Protocol() string { return s.protocol }
 
-// Read reads what the peer wrote; io.EOF is its CloseWrite or Close. Errors are
-// ErrReset, net.ErrClosed and os.ErrDeadlineExceeded.
+// Read reads data from the peer. It returns io.EOF after the peer's CloseWrite or Close. Other
+// errors are ErrReset, net.ErrClosed and os.ErrDeadlineExceeded.
 func (s *Stream) Read(b []byte) (int, error) {
 	n, err := s.s.Read(b)
-	return n, s.explain(err)
+	return n, s.translateError(err)
 }
 
-// Expect says that whoever reads can do nothing before so many further bytes have come, all
-// of which the peer has promised. Reads may then sleep until many are there: to be woken for
-// each part costs more than the part. Only a stream of OpenDirect makes use of it.
+// Expect is a hint that the reader cannot make progress until the given number of further bytes has
+// arrived. The peer must have committed to sending them. Reads may then sleep until much of the
+// data is there, which saves costly wake-ups. The hint affects only direct streams.
 func (s *Stream) Expect(bytes int) {
 	if d, ok := s.s.(directStream); ok {
 		d.expect(bytes)
@@ -55,41 +54,42 @@ func (s *Stream) Expect(bytes int) {
 // Write writes b; it blocks while the peer does not read. Errors are as for Read.
 func (s *Stream) Write(b []byte) (int, error) {
 	n, err := s.s.Write(b)
-	return n, s.explain(err)
+	return n, s.translateError(err)
 }
 
-// Cork lets what is written wait for what follows, until Uncork or the stream's end: it leaves in
-// few system calls and full packets, and yet the peer can read each Write without the next. It
-// reports whether that is so, which it is for a stream of OpenDirect that has not failed.
+// Cork buffers writes until Uncork is called or the stream ends. The data is then sent with few
+// system calls and in full packets, but the peer can still decrypt each Write independently of the
+// next. Cork reports whether it took effect, which it does only on a direct stream that has not
+// failed.
 func (s *Stream) Cork() bool {
 	d, ok := s.s.(directStream)
 	return ok && d.cork(true) == nil // the next Write returns the error
 }
 
-// Uncork sends what waits. It blocks and fails as Write does.
+// Uncork sends the buffered data. It blocks and fails like Write.
 func (s *Stream) Uncork() error {
 	if d, ok := s.s.(directStream); ok {
-		return s.explain(d.cork(false))
+		return s.translateError(d.cork(false))
 	}
 	return nil
 }
 
-// CloseWrite tells the peer that nothing more will come.
-func (s *Stream) CloseWrite() error { return s.explain(s.s.CloseWrite()) }
+// CloseWrite closes the sending direction. The peer reads io.EOF after the remaining data.
+func (s *Stream) CloseWrite() error { return s.translateError(s.s.CloseWrite()) }
 
-// Close ends both directions and returns nil. What was written is still
-// delivered, if the connection lives; CloseWrite says so if not. A peer that is
-// still writing is not told and may block: Reset stops it.
+// Close closes both directions and always returns nil. Written data is still delivered if the
+// connection survives. Call CloseWrite first to detect a failure. A peer that is still writing is
+// not notified and may block. Use Reset to stop it.
 func (s *Stream) Close() error {
 	if s.done.Swap(true) {
 		return nil
 	}
 	defer s.c.host.release(s.c, s.inbound)
-	_ = s.s.Close() // an error only says that the stream has ended otherwise
+	_ = s.s.Close() // an error only means that the stream has already ended
 	return nil
 }
 
-// Reset gives the stream up: the peer gets ErrReset.
+// Reset aborts the stream. The peer's reads and writes return ErrReset.
 func (s *Stream) Reset() error { return s.reset(network.StreamNoError) }
 
 func (s *Stream) reset(why network.StreamErrorCode) error {
@@ -100,23 +100,23 @@ func (s *Stream) reset(why network.StreamErrorCode) error {
 	return s.s.ResetWithError(why)
 }
 
-// SetDeadline bounds reads and writes; a zero t ends the bound.
+// SetDeadline sets the read and write deadlines. A zero t clears them.
 func (s *Stream) SetDeadline(t time.Time) error { return s.s.SetDeadline(t) }
 
-// SetReadDeadline bounds reads.
+// SetReadDeadline sets the deadline for reads.
 func (s *Stream) SetReadDeadline(t time.Time) error { return s.s.SetReadDeadline(t) }
 
-// SetWriteDeadline bounds writes.
+// SetWriteDeadline sets the deadline for writes.
 func (s *Stream) SetWriteDeadline(t time.Time) error { return s.s.SetWriteDeadline(t) }
 
-// LocalAddr is this end of the raw connection.
+// LocalAddr returns the local address of the raw connection.
 func (s *Stream) LocalAddr() net.Addr { return s.c.raw.LocalAddr() }
 
-// RemoteAddr is the other end of the raw connection.
+// RemoteAddr returns the remote address of the raw connection.
 func (s *Stream) RemoteAddr() net.Addr { return s.c.raw.RemoteAddr() }
 
-// explain translates an error of the muxer into our words.
-func (s *Stream) explain(err error) error {
+// translateError converts an error of the muxer to one of the errors that Read documents.
+func (s *Stream) translateError(err error) error {
 	var timeout net.Error
 	switch {
 	case err == nil || err == io.EOF:
@@ -129,10 +129,10 @@ func (s *Stream) explain(err error) error {
 	return fmt.Errorf("%w: %v", ErrReset, err)
 }
 
-// header opens every negotiation of a protocol.
+// header is the first line of every protocol negotiation.
 const header = multistream.ProtocolID
 
-// hello is what both sides send to agree on protocol.
+// hello returns the message that each side sends to agree on protocol.
 func hello(protocol string) []byte { return lines(header, protocol) }
 
 func lines(all ...string) []byte {
@@ -144,7 +144,7 @@ func lines(all ...string) []byte {
 	return b
 }
 
-// readHello returns the protocol of the other side's hello.
+// readHello reads the peer's negotiation message and returns the protocol that it names.
 func readHello(r io.Reader) (string, error) {
 	first, err := multistream.ReadNextToken[string](r)
 	if err != nil {
@@ -164,8 +164,8 @@ func (s *Stream) preselected() string {
 	return ""
 }
 
-// propose requests protocol and waits for the peer's consent. early, unless it is nil, is all that
-// this side will write; it is sent with the proposal.
+// propose requests protocol and waits for the peer to accept it. If early is not nil, it is sent
+// with the proposal and the stream is closed for writing.
 func (s *Stream) propose(protocol string, early []byte) error {
 	if s.protocol = s.preselected(); s.protocol != "" {
 		return nil
@@ -180,7 +180,7 @@ func (s *Stream) propose(protocol string, early []byte) error {
 	}
 	var reset *network.StreamError
 	if early != nil && errors.As(err, &reset) && reset.Remote && reset.ErrorCode == network.StreamNoError {
-		return s.explain(err) // the handler failed, and its reset overtook the consent
+		return s.translateError(err) // the handler failed, and its reset overtook the acceptance
 	}
 	if err != nil {
 		return err
@@ -195,9 +195,9 @@ func (s *Stream) propose(protocol string, early []byte) error {
 	return nil
 }
 
-// answer hears what an incoming stream is for and runs its handler, if the peer
-// is admitted.
-func (s *Stream) answer(ctx context.Context) {
+// serve negotiates the protocol of an incoming stream, and runs its handler if the peer is
+// admitted.
+func (s *Stream) serve(ctx context.Context) {
 	h := s.c.host
 	if err := s.s.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		_ = s.Reset()

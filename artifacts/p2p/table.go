@@ -9,15 +9,15 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// simultaneous reports whether o and c may have been dialed by both sides at
-// the same time. Otherwise the newer one proves that the peer has lost the
-// older, for whoever has a connection does not dial.
+// simultaneous reports whether o and c may result from both sides dialing at the same time. If not,
+// the newer connection c shows that the older one is dead, because a host that has a connection
+// does not dial.
 func simultaneous(o, c *conn) bool {
 	return o.outbound != c.outbound && c.since.Sub(o.since) < 2*c.host.cfg.DialTimeout
 }
 
-// register enters c into the table. It closes what c replaces, and returns ErrBusy
-// or ErrClosed if there is no place; c is then still open.
+// register adds c to the table and closes the connections that c replaces. It returns ErrBusy or
+// ErrClosed if c cannot be added. The caller must then close c.
 func (h *Host) register(c *conn) error {
 	if c.key == h.key {
 		return fmt.Errorf("%w: it is this robot's own key; a cloned card?", ErrUnreachable)
@@ -29,7 +29,7 @@ func (h *Host) register(c *conn) error {
 	if stranger && !h.strangerLimiter.Allow() {
 		return fmt.Errorf("%w: strangers come too fast", ErrBusy)
 	}
-	c.rateLimited = stranger
+	c.firstStreamPaid = stranger
 	h.mu.Lock()
 	closes, err := h.registerLocked(c, stranger)
 	h.mu.Unlock()
@@ -40,7 +40,8 @@ func (h *Host) register(c *conn) error {
 	return err
 }
 
-// registerLocked is take under the lock. It returns connections to close.
+// registerLocked does the part of register that needs h.mu. It returns the connections that the
+// caller must close.
 func (h *Host) registerLocked(c *conn, stranger bool) (closes []*conn, err error) {
 	if h.ended {
 		return nil, ErrClosed
@@ -69,16 +70,16 @@ func (h *Host) registerLocked(c *conn, stranger bool) (closes []*conn, err error
 	return closes, nil
 }
 
-// longestIdle is the connection, the only one of its peer, that has been without
-// streams for longest, nil if there is none; of strangers only if so asked. Ties
-// break by key.
-func (h *Host) longestIdle(guests bool) (idle *conn) {
+// longestIdle returns the connection that has been without streams for the longest time, or nil. It
+// considers only peers with a single connection, and only strangers if strangersOnly is set. Ties
+// are broken by key.
+func (h *Host) longestIdle(strangersOnly bool) (idle *conn) {
 	for _, cs := range h.conns {
 		c := cs[0]
-		if len(cs) > 1 || c.open > 0 || guests && !c.strangerConn {
+		if len(cs) > 1 || c.open > 0 || strangersOnly && !c.strangerConn {
 			continue
 		}
-		if idle == nil || c.lastUse.Before(idle.lastUse) || c.lastUse.Equal(idle.lastUse) && byKey(c.key, idle.key) < 0 {
+		if idle == nil || c.lastUse.Before(idle.lastUse) || c.lastUse.Equal(idle.lastUse) && compareKeys(c.key, idle.key) < 0 {
 			idle = c
 		}
 	}
@@ -112,7 +113,7 @@ func (h *Host) drop(c *conn) {
 	c.close()
 }
 
-// best is the connection to use for a new stream to peer, nil if there is none.
+// best returns the connection to use for a new stream to peer, or nil if there is none.
 func (h *Host) best(peer envelope.Key) (best *conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -124,8 +125,8 @@ func (h *Host) best(peer envelope.Key) (best *conn) {
 	return best
 }
 
-// reserve counts an incoming stream of c's peer, if there is room for it. It
-// also notes when a stranger has become a member, or a member a stranger.
+// reserve counts an incoming stream on c. It returns false if the peer has reached its limit. It
+// also updates the count of strangers if the peer's membership has changed.
 func (h *Host) reserve(c *conn, known bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -133,9 +134,9 @@ func (h *Host) reserve(c *conn, known bool) bool {
 	if !known {
 		limit = min(limit, MaxStrangerStreams)
 	}
-	if guest := !known && !c.outbound; guest != c.strangerConn && slices.Contains(h.conns[c.key], c) {
-		c.strangerConn = guest
-		if guest {
+	if stranger := !known && !c.outbound; stranger != c.strangerConn && slices.Contains(h.conns[c.key], c) {
+		c.strangerConn = stranger
+		if stranger {
 			h.strangerConns++
 		} else {
 			h.strangerConns--
@@ -149,7 +150,7 @@ func (h *Host) reserve(c *conn, known bool) bool {
 	return true
 }
 
-// release counts a stream of c out.
+// release records that a stream on c has ended.
 func (h *Host) release(c *conn, inbound bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -164,7 +165,8 @@ func (h *Host) release(c *conn, inbound bool) {
 	}
 }
 
-// sweep closes connections that are idle, and strangers' that are old.
+// sweep periodically closes idle connections, strangers' connections older than StrangerAge, and
+// connections of former members.
 func (h *Host) sweep(ctx context.Context) {
 	tick := time.NewTicker(sweepInterval)
 	defer tick.Stop()
@@ -185,7 +187,7 @@ func (h *Host) sweep(ctx context.Context) {
 	}
 }
 
-// expired removes from the table what has outlived its use at now.
+// expired removes and returns the connections that are idle or too old at the time now.
 func (h *Host) expired(now time.Time) (old []*conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -197,15 +199,15 @@ func (h *Host) expired(now time.Time) (old []*conn) {
 		}
 	}
 	old = append(old, h.silentDirects(now)...)
-	slices.SortStableFunc(old, func(a, b *conn) int { return byKey(a.key, b.key) })
+	slices.SortStableFunc(old, func(a, b *conn) int { return compareKeys(a.key, b.key) })
 	for _, c := range old {
 		h.unregister(c)
 	}
 	return old
 }
 
-// formerMembers returns the connections over which somebody has opened streams who was a
-// member then, and is none any more: Admit was asked once, and streams may last for hours.
+// formerMembers returns the connections on which a peer opened streams as a member, if that peer is
+// no longer a member. Admit is checked only when a stream opens, and streams may last for hours.
 func (h *Host) formerMembers() []*conn {
 	return slices.DeleteFunc(h.allConns(), func(c *conn) bool { return !c.served.Load() || h.cfg.Known(c.key) })
 }

@@ -48,13 +48,13 @@ func (s *Stream) CongestionControl() string {
 // stream's connection for their first transmission. Errors are as for Write.
 func (s *Stream) AwaitSendable(bytes int) error {
 	if t := s.c.raw.tuner; t != nil {
-		return s.explain(t.socket.AwaitSendable(bytes))
+		return s.translateError(t.socket.AwaitSendable(bytes))
 	}
 	return nil
 }
 
-// wrap tunes an established connection for lossy links. Congestion control is selected only now,
-// because a route's algorithm replaces one that was selected before connecting.
+// wrap tunes an established connection for lossy links. Congestion control is selected after
+// connecting, because a route's algorithm overrides an earlier selection.
 func (h *Host) wrap(raw net.Conn) *meteredConn {
 	p := newMeteredConn(raw, h.cfg.Wrote)
 	socket := tcp.SocketOf(raw)
@@ -89,12 +89,14 @@ func selectCongestionControl(s Socket, want string) (c CongestionControl, ok boo
 }
 
 const (
-	// retransmitsPerDial is how many retransmissions fit into Config.DialTimeout at the capped rate.
+	// retransmitsPerDial is how many retransmissions fit into Config.DialTimeout when the
+	// retransmission timeout is at its lowest cap.
 	retransmitsPerDial = 3
-	// backoffRTTs is the cap in round trips, on links that are too slow for the floor. A lower one
-	// would retransmit packets that are only waiting in a queue.
+	// backoffRTTs is the cap on the retransmission timeout in round trips, on links that are too
+	// slow for tuner.floor. A lower cap would retransmit packets that are only waiting in a queue.
 	backoffRTTs = 3
-	// stallCaps is how many times the cap a connection may stall if the kernel cannot enforce the cap.
+	// stallCaps is how long a connection may stall, in multiples of the cap, if the kernel cannot
+	// cap the retransmission timeout.
 	stallCaps = 4
 	// retuneInterval is how often the cap follows the round-trip time while a connection sends.
 	retuneInterval = time.Second

@@ -11,26 +11,25 @@ import (
 )
 
 const (
-	// strangerBytes bounds what a stranger can send on one connection that nobody reads: each
-	// stream takes 256 KiB before it is accepted, and more are opened than are kept.
+	// strangerBytes limits the unread data on one connection of a stranger. Each stream reserves
+	// 256 KiB before it is accepted, and a stranger may open more streams than are admitted.
 	strangerBytes = 4 * MaxStrangerStreams * (256 << 10)
-	// strangersBytes bounds the same for all strangers together.
+	// strangersBytes limits the unread data of all strangers together.
 	strangersBytes = MaxStrangers * strangerBytes / 4
 )
 
-// errUnread ends a connection over which a stranger opens streams faster than it takes
-// the answers.
+// errUnread ends a connection on which a stranger opens streams faster than it reads the responses.
 var errUnread = errors.New("p2p: a stranger has more streams open than it may")
 
-// An unreadBudget counts the memory that strangers may fill. Its zero value is ready, and it is
-// safe for concurrent use.
+// An unreadBudget tracks the memory reserved for unread data from strangers. Its zero value is
+// ready to use, and it is safe for concurrent use.
 type unreadBudget struct {
 	mu   sync.Mutex
 	used int // bytes
 }
 
-// A connBudget is one incoming connection's part of an unreadBudget. Of a resource manager the
-// muxer asks for nothing but BeginSpan.
+// A connBudget is one incoming connection's share of an unreadBudget. It implements only BeginSpan,
+// the only method of network.PeerScope that the muxer calls.
 type connBudget struct {
 	network.PeerScope
 	budget  *unreadBudget
@@ -39,10 +38,10 @@ type connBudget struct {
 	held    int // bytes; guarded by budget.mu
 }
 
-// BeginSpan is called for each stream.
+// BeginSpan returns the budget for a new stream.
 func (a *connBudget) BeginSpan() (network.ResourceScopeSpan, error) { return &streamBudget{of: a}, nil }
 
-// allow makes the budget of a peer that has come over raw.
+// allow returns the budget for an incoming connection from the peer with the given key.
 func (h *Host) allow(key envelope.Key, raw net.Conn) network.PeerScope {
 	return &connBudget{
 		budget: &h.unread,
@@ -53,15 +52,15 @@ func (h *Host) allow(key envelope.Key, raw net.Conn) network.PeerScope {
 	}
 }
 
-// A streamBudget is what a stream may have received and not read. Its muxer calls all but
-// ReserveMemory, ReleaseMemory and Done never.
+// A streamBudget tracks the memory reserved for one stream's unread data. It implements only the
+// methods that the muxer calls: ReserveMemory, ReleaseMemory and Done.
 type streamBudget struct {
 	network.ResourceScopeSpan
 	of   *connBudget
 	held int // bytes; guarded by of.budget.mu
 }
 
-// ReserveMemory refuses a stranger what is above its bounds, and members nothing.
+// ReserveMemory fails if a stranger would exceed its limits. It always succeeds for members.
 func (w *streamBudget) ReserveMemory(size int, _ uint8) error {
 	if w.of.member() {
 		return nil
@@ -86,7 +85,8 @@ func (w *streamBudget) take(size int) bool {
 	return true
 }
 
-// ReleaseMemory gives back at most what was counted: a stranger may have become a member.
+// ReleaseMemory releases no more than was counted. Reservations are not counted while the peer is a
+// member, and a stranger may become one.
 func (w *streamBudget) ReleaseMemory(size int) {
 	s := w.of.budget
 	s.mu.Lock()
@@ -97,5 +97,5 @@ func (w *streamBudget) ReleaseMemory(size int) {
 	s.used -= size
 }
 
-// Done gives everything back.
+// Done releases all memory of the stream.
 func (w *streamBudget) Done() { w.ReleaseMemory(strangerBytes) }

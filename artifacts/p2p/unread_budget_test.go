@@ -122,7 +122,7 @@ func TestStrangersHoldLittleMemory(t *testing.T) {
 		for k := 0; k < 300 && member.open(window256); k++ {
 			time.Sleep(time.Millisecond)
 		}
-		require.Less(t, heapBytes()-before, (DefaultMaxStreamsPerPeer+waitingStreams)*window256+slack)
+		require.Less(t, heapBytes()-before, (DefaultMaxStreamsPerPeer+acceptBacklog)*window256+slack)
 		require.NoError(t, member.raw.Close())
 	})
 }

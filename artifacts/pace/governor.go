@@ -3,45 +3,47 @@ package pace
 import "time"
 
 const (
-	// probeSlack is how much longer than usual a probe must take before it counts. Bulk may
-	// keep two queues filled that it passes, one on its way and one on its answer's. On a lan
-	// it is lost after 500 ms.
+	// probeSlack is the extra round-trip time from which a gossip probe counts as late. It allows
+	// for two queues filled by bulk traffic, one in each direction. With the lan profile, a probe
+	// times out after 500 ms.
 	probeSlack = 200 * time.Millisecond
-	// loneSlack takes its place for a probe that follows one in time. Queues that are full for a
-	// moment, the other member's maybe, harm nobody, and a halving costs a seed's whole swarm 2.5 s.
-	loneSlack = 2 * probeSlack
-	// minCutInterval is the least time between two halvings: as long as until the next
-	// probe, which shows what the last one did.
+	// singleProbeSlack replaces probeSlack if the previous probe was on time. A briefly full queue,
+	// possibly at the other member, does no harm, while halving a seed's rate delays the whole
+	// swarm by 2.5 s.
+	singleProbeSlack = 2 * probeSlack
+	// minCutInterval is the minimum time between two halvings of the rate. It lasts until the next
+	// probe, which shows the effect of the previous halving.
 	minCutInterval = 2 * time.Second
-	// minBulkRate is the rate below which bulk is not slowed: it would never arrive, and
-	// harms nobody.
+	// minBulkRate is the lowest limit for bulk traffic, in bytes per second. A lower rate would
+	// hardly ever complete a transfer, and this rate is harmless.
 	minBulkRate = 16 << 10
-	// recovery of the rate before the first halving comes back each second.
+	// recovery is the fraction of the rate before the first halving that is restored each second.
 	recovery = 0.05
 )
 
-// Strain is how the members that probe each other fare, as one of them sees it.
+// Strain summarizes the health of the gossip probes as one member sees it.
 type Strain struct {
-	// Probes counts the answered ones: as long as it is the same, nothing is new.
+	// Probes counts the probes that got a response. If it is unchanged, there is no new sample.
 	Probes uint64
-	// Trip is how long the newest took there and back; Least is what that member
-	// takes without queues. Zero is unknown.
+	// Trip is the round-trip time of the latest probe. Least is the round-trip time to the same
+	// member without queueing delay. Zero means unknown.
 	Trip, Least time.Duration
-	// Score is memberlist's own health score: 0 is well, it rises when answers fail.
+	// Score is memberlist's health score. Zero is healthy, and it rises when probes fail.
 	Score int
 }
 
-// A Governor slows bulk down while probes suffer. Its zero value slows nothing.
+// A Governor throttles bulk traffic while gossip probes are late or fail. Its zero value imposes no
+// limit.
 type Governor struct {
-	limit, full float64 // bytes per second; limit 0 is none; full is what comes back in the end
+	limit, full float64 // bytes per second; limit 0 means none; the limit is lifted when it reaches full
 	at, lastCut time.Time
 	sent        int64
 	lastStrain  Strain
-	wasLate     bool // the last probe, by probeSlack
+	wasLate     bool // the previous probe was late by probeSlack
 }
 
-// Step takes how many bytes of bulk have been sent in all, and how the members fare,
-// and returns the limit for bulk in bytes per second; zero is none.
+// Step returns the limit for bulk traffic in bytes per second, or zero for no limit. sent is the
+// total number of bulk bytes sent so far, and s is the current health of the probes.
 func (g *Governor) Step(now time.Time, sent int64, s Strain) int64 {
 	past := now.Sub(g.at)
 	first := g.at.IsZero()
@@ -63,30 +65,31 @@ func (g *Governor) Step(now time.Time, sent int64, s Strain) int64 {
 	return int64(g.limit)
 }
 
-// congested takes the news, and reports whether it is bad: a probe was very late, a second one
-// in a row was late, or this node has become worse.
+// congested processes a new sample and reports whether it indicates congestion. It does if a probe
+// was very late, two consecutive probes were late, or this node's health score has risen.
 func (g *Governor) congested(s Strain) bool {
 	bad := s.Score > g.lastStrain.Score
 	if s.Probes != g.lastStrain.Probes && s.Least > 0 {
 		late := s.lateBy(probeSlack)
-		bad = bad || late && g.wasLate || s.lateBy(loneSlack)
+		bad = bad || late && g.wasLate || s.lateBy(singleProbeSlack)
 		g.wasLate = late
 	}
 	return bad
 }
 
-// lateBy reports whether the newest probe took more than twice its usual time, and slack more.
+// lateBy reports whether the latest probe took more than twice its usual time, and at least slack
+// longer than usual.
 func (s Strain) lateBy(slack time.Duration) bool {
 	return s.Trip > 2*s.Least && s.Trip-s.Least >= slack
 }
 
-// halve halves what is sent, not what might be.
+// halve sets the limit to half of the measured rate, which may be below the previous limit.
 func (g *Governor) halve(now time.Time, rate float64) {
 	if g.limit > 0 {
 		rate = min(rate, g.limit)
 	}
 	if rate < minBulkRate {
-		return // whatever hurts, it is not this
+		return // bulk traffic is too slow to be the cause
 	}
 	g.lastCut = now
 	g.full = max(g.full, rate)

@@ -1,84 +1,87 @@
-// Package pace decides when bytes may leave a node, so that images never harm what
-// holds the swarm together.
+// Package pace limits a node's outgoing traffic, so that image transfers do not disturb gossip and
+// Raft.
 //
-// A Shaper has a token bucket for the node, one for each peer, one for manifests, and one
-// for control. Gossip, Raft and the stop never wait, but are taken out of the node's
-// bucket, so that bulk waits for them, and out of that of control, so that talk waits:
-// requests between nodes, which come late without harm. Manifests and other documents wait
-// only for those before them, not for their own length: one that is long would come too
-// late for whoever asked, however often. Bulk waits for all. A Governor halves bulk when members answer
-// probes late, or memberlist finds this node itself late, and lets it recover slowly:
-// additive increase, multiplicative decrease, as TCP does.
+// A Shaper has one token bucket for the node, one for each peer, one for documents and one for
+// control traffic. It distinguishes four classes of traffic:
+//   - Control (gossip, Raft and freeze messages) never waits. It is charged to the node's bucket
+//     and to the control bucket, so it delays Bulk and Talk.
+//   - Talk (requests between nodes, which tolerate delay) waits for the control bucket.
+//   - Manifest (manifests and other documents) waits only for earlier documents, not for its own
+//     size. Otherwise a large document would time out on every attempt.
+//   - Bulk (images) waits for all other traffic.
+//
+// A Governor halves the bulk rate when gossip probes are late or memberlist's health score rises,
+// and then restores it slowly. This is additive increase and multiplicative decrease, as in TCP.
 //
 //	wait := s.Take(now, pace.Bulk, peer, len(part)) // then write part
 //
-// It is a machine: it reads no clock and does no I/O. One goroutine at a time may use it.
+// The types are state machines without a clock or I/O. They are not safe for concurrent use.
 package pace
 
 import "time"
 
-// A Class is what bytes are for. The lower goes first.
+// A Class is a traffic class. Lower values have higher priority.
 type Class uint8
 
-// The classes. Raft counts as control: both run on connections of their own, and
-// neither ever waits here.
+// The traffic classes. Raft counts as Control: like gossip, it does not share a connection with
+// images and is never delayed here.
 const (
-	Control  Class = iota // all that leaves as gossip, or by the connections of Raft and talk
-	Talk                  // requests: reports, certificates, acknowledgements, proposals; before they leave
+	Control  Class = iota // gossip, and everything on the connections used by Raft and Talk
+	Talk                  // requests before they are sent: reports, certificates, acknowledgements, proposals
 	Manifest              // documents: manifests, releases, rosters, trust metadata
 	Bulk                  // images
 )
 
-// String is "control", "talk", "manifest" or "bulk".
+// String returns "control", "talk", "manifest" or "bulk".
 func (c Class) String() string { return [...]string{"control", "talk", "manifest", "bulk"}[c] }
 
 const (
-	// Quantum and minQuantum bound how many bytes go at a time when a rate is limited:
-	// what else uses the link waits for so much.
+	// Quantum and minQuantum are the largest and smallest write sizes under a rate limit. Other
+	// traffic on the link waits for at most one such write.
 	Quantum, minQuantum = 32 << 10, 4 << 10
-	// floorShare of the node's rate is what bulk may have on a robot that must spare
-	// itself; floorRate, in bytes per second, is that of a node without a limit.
+	// floorShare limits bulk traffic to 1/floorShare of the node's rate while Look.Floor is set.
+	// floorRate, in bytes per second, is the limit instead if the node has no rate limit.
 	floorShare = 10
 	floorRate  = 64 << 10
-	// manifestShare of the node's rate is what documents may have.
+	// manifestShare limits documents to 1/manifestShare of the node's rate.
 	manifestShare = 2
-	// maxDebt is how long talk waits at most for what could not wait itself: were that
-	// more than control may have for good, talk would never go.
+	// maxDebt limits how long Talk waits for Control traffic, which cannot be delayed. Without it,
+	// Control traffic that persistently exceeds its limit would starve Talk.
 	maxDebt = 10 * time.Second
 )
 
-// Limits are in bytes per second; zero is none.
+// Limits holds rate limits in bytes per second. Zero means no limit.
 type Limits struct {
-	Node int64 // all that leaves the node
-	Peer int64 // bulk to any one peer
-	// Control is what talk, gossip and Raft may have together. Talk makes room for the
-	// others, but waits for them no longer than maxDebt at a time.
+	Node int64 // all outgoing traffic
+	Peer int64 // bulk traffic to each peer
+	// Control limits Talk, gossip and Raft together. Talk yields to the other two, but waits for
+	// them at most maxDebt at a time.
 	Control int64
 }
 
-// A Look is what a Shaper must know of the world, about once a second.
+// A Look is a sample of the node's condition. A Shaper needs one about once a second.
 type Look struct {
 	Strain Strain
-	// Floor says that the robot must spare itself: bulk goes on, at a tenth of the
-	// node's rate.
+	// Floor is true if the robot must conserve resources. Bulk traffic then continues at a tenth of
+	// the node's rate.
 	Floor bool
 }
 
-// A Shaper says when bytes may go. Make it with NewShaper.
+// A Shaper computes how long to wait before sending. Create it with NewShaper.
 type Shaper struct {
-	limits    Limits
-	node      bucket
-	control   bucket
-	talkPaid  int // bytes of talk that will leave as control
-	manifests bucket
-	peers     map[string]*bucket // of those that Forget was not called for
-	governor  Governor
-	bulk      int64 // bytes taken so far
-	floor     bool
-	slow      int64 // the governor's limit, 0 is none
+	limits        Limits
+	node          bucket
+	control       bucket
+	talkPaid      int // bytes already charged as Talk that will be sent as Control
+	manifests     bucket
+	peers         map[string]*bucket // kept until Forget
+	governor      Governor
+	bulk          int64 // bulk bytes taken so far
+	floor         bool
+	governorLimit int64 // bytes per second; 0 means none
 }
 
-// NewShaper returns a shaper that keeps to limits.
+// NewShaper returns a Shaper that enforces limits.
 func NewShaper(limits Limits) *Shaper {
 	s := &Shaper{limits: limits, peers: map[string]*bucket{}}
 	s.node.set(limits.Node)
@@ -87,8 +90,8 @@ func NewShaper(limits Limits) *Shaper {
 	return s
 }
 
-// SetLimits makes other limits count from now on. What was taken stays taken: whoever
-// waits for it may give it back and take it again.
+// SetLimits replaces the limits. Tokens that were already taken stay taken. A waiting caller can
+// return them with Give and call Take again.
 func (s *Shaper) SetLimits(limits Limits) {
 	s.limits = limits
 	s.node.set(s.rate())
@@ -99,9 +102,9 @@ func (s *Shaper) SetLimits(limits Limits) {
 	}
 }
 
-// Take takes n bytes out of the buckets that class and peer draw from, and returns how
-// long to wait before they go. What was taken as Talk leaves as Control, and is not taken
-// twice then.
+// Take charges n bytes to the buckets for class and peer, and returns how long to wait before
+// sending them. Bytes taken as Talk are later sent as Control, and are not charged to the control
+// bucket twice.
 func (s *Shaper) Take(now time.Time, class Class, peer string, n int) (wait time.Duration) {
 	if class == Talk {
 		wait = s.control.take(now, 0)
@@ -132,8 +135,9 @@ func (s *Shaper) Take(now time.Time, class Class, peer string, n int) (wait time
 	return max(wait, b.take(now, n))
 }
 
-// charge takes control out of its bucket, but for talk, which has paid. For what did not
-// wait there is no more debt than maxDebt, and talk that never left pays for no more.
+// charge charges n bytes of Control traffic to the control bucket, except those already paid for as
+// Talk. It caps the resulting debt at maxDebt. The credit from Talk that was never sent has the
+// same cap.
 func (s *Shaper) charge(now time.Time, n int) {
 	most := maxDebt.Seconds() * float64(s.limits.Control)
 	paid := min(s.talkPaid, n)
@@ -144,7 +148,7 @@ func (s *Shaper) charge(now time.Time, n int) {
 	}
 }
 
-// Give puts back what Take took for bytes that do not go after all.
+// Give refunds the tokens that Take charged for bytes that will not be sent.
 func (s *Shaper) Give(class Class, peer string, n int) {
 	if class == Talk {
 		s.control.refund(n)
@@ -163,8 +167,8 @@ func (s *Shaper) Give(class Class, peer string, n int) {
 	}
 }
 
-// Step is how many of n bytes of bulk to take at a time: an eighth of a second's worth,
-// or all if nothing is limited.
+// Step returns how many of n bulk bytes to take at a time. That is an eighth of a second at the
+// current limit, between minQuantum and Quantum, or all n if there is no limit.
 func (s *Shaper) Step(n int) int {
 	r := lowerLimit(s.node.rate, s.limits.Peer)
 	if r == 0 {
@@ -173,18 +177,18 @@ func (s *Shaper) Step(n int) int {
 	return min(n, max(minQuantum, int(min(r/8, Quantum))))
 }
 
-// Forget drops what is known of a peer that is no longer served.
+// Forget discards the bucket of a peer that is no longer served.
 func (s *Shaper) Forget(peer string) { delete(s.peers, peer) }
 
-// Look takes note of the world. Call it about once a second while bulk goes.
+// Look updates the limits from a new sample. Call it about once a second during bulk transfers.
 func (s *Shaper) Look(now time.Time, l Look) {
-	s.floor, s.slow = l.Floor, s.governor.Step(now, s.bulk, l.Strain)
+	s.floor, s.governorLimit = l.Floor, s.governor.Step(now, s.bulk, l.Strain)
 	s.node.set(s.rate())
 }
 
-// rate is what the node may send, by its limit and by what Look last said.
+// rate returns the node's effective limit, from the configured limit and the last Look.
 func (s *Shaper) rate() int64 {
-	rate := lowerLimit(s.limits.Node, s.slow)
+	rate := lowerLimit(s.limits.Node, s.governorLimit)
 	if s.floor {
 		rate = lowerLimit(rate, s.floorRate())
 	}
@@ -198,13 +202,13 @@ func (s *Shaper) floorRate() int64 {
 	return floorRate
 }
 
-// Rate is what bulk may have now, in bytes per second; zero is no limit. slowed says
-// that the governor keeps it down, floored that the robot spares itself.
+// Rate returns the current limit for bulk traffic in bytes per second. Zero means no limit. slowed
+// is true if the Governor is throttling, and floored is true if Look.Floor is set.
 func (s *Shaper) Rate() (bytesPerSec int64, slowed, floored bool) {
-	return s.node.rate, s.slow > 0, s.floor
+	return s.node.rate, s.governorLimit > 0, s.floor
 }
 
-// lowerLimit is the lower of two limits, zero being none.
+// lowerLimit returns the lower of two limits, where zero means no limit.
 func lowerLimit(a, b int64) int64 {
 	if a == 0 || (b != 0 && b < a) {
 		return b
@@ -212,18 +216,19 @@ func lowerLimit(a, b int64) int64 {
 	return a
 }
 
-// A bucket holds tokens for bytes. Whoever takes more than there are waits until they
-// have come; what others take meanwhile they wait for in turn.
+// A bucket is a token bucket with one token per byte. Taking more tokens than are available creates
+// a debt, and the caller waits until it is repaid. Later callers wait for the earlier debt too.
 type bucket struct {
 	rate   int64   // bytes per second; zero is no limit
-	tokens float64 // <= burst; below zero are those that somebody waits for
+	tokens float64 // <= burst; negative while callers are waiting
 	at     time.Time
 }
 
-// burst is what may go at once after a pause: a quarter of a second, or a quantum.
+// burst returns the capacity of the bucket: a quarter of a second at its rate, but at least
+// Quantum.
 func (b *bucket) burst() float64 { return float64(max(Quantum, b.rate/4)) }
 
-// set changes the rate. A bucket that was not limited before is full.
+// set changes the rate. A bucket that was unlimited starts full.
 func (b *bucket) set(rate int64) {
 	was := b.rate
 	b.rate = rate

@@ -1,25 +1,25 @@
-// Package planted breaks promises on purpose, so that the simulator can be shown to
-// notice. A build with the tag planted has one bug, the one that the environment
-// variable STARLING_PLANT names; any other build has none: Is is false there, and the
-// compiler leaves out whatever stands behind it.
+// Package planted injects deliberate bugs, to show that the simulator's invariant checks detect
+// them. A build with the tag "planted" enables the one bug that the environment variable
+// STARLING_PLANT names. In any other build, Is always returns false, and the compiler removes the
+// code that it guards.
 //
 //	if planted.Is("arm-alone") {
-//		return nil // nobody was asked
+//		return nil // skip the voter's acknowledgement
 //	}
 package planted
 
 // Env is the environment variable that names the bug.
 const Env = "STARLING_PLANT"
 
-// A Bug is one promise broken.
+// A Bug describes one deliberate bug.
 type Bug struct {
 	Name string
 	Does string
-	// Breaks is the invariant that notices.
+	// Breaks names the invariant that detects the bug.
 	Breaks string
 }
 
-// Bugs are all that can be planted, one at least for each invariant.
+// Bugs returns all bugs that can be injected. There is at least one for each invariant.
 func Bugs() []Bug {
 	return []Bug{
 		{"quorum-of-one", "a certificate needs one signature", "one-order"},

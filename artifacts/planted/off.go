@@ -2,5 +2,5 @@
 
 package planted
 
-// Is reports whether this bug is planted: it is not.
+// Is reports whether the named bug is enabled. It always returns false in this build.
 func Is(string) bool { return false }

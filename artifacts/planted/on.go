@@ -6,5 +6,5 @@ import "os"
 
 var name = os.Getenv(Env)
 
-// Is reports whether this bug is planted.
+// Is reports whether the named bug is enabled.
 func Is(bug string) bool { return bug == name }

@@ -45,7 +45,7 @@ func TestFallbackRequests(t *testing.T) {
 	}
 	require.Equal(t, []time.Duration{2 * Starve, 4 * Starve, 8 * Starve, 16 * Starve, 16 * Starve}, waited)
 
-	piece := f.rarest(f.askable(true))
+	piece := f.rarest(f.requestable(true))
 	f.Has("other", []uint32{uint32(piece)})
 	require.Equal(t, []Ask{{Peer: "other", Piece: piece}}, f.Next(now))
 	require.Equal(t, 2*Starve, f.fallbackDelay(), "they pass on what they get")
@@ -67,21 +67,21 @@ func TestPatienceIsLearned(t *testing.T) {
 		gone += toInt(a.Abandon)
 	}
 	require.Equal(t, 4, gone)
-	require.Equal(t, MinPatience, f.stallHistory.patience())
+	require.Equal(t, MinPatience, f.stallHistory.timeout())
 
 	now = now.Add(5 * time.Second)
 	f.Heard("a", now)
-	require.Equal(t, 2*(MinPatience+5*time.Second), f.stallHistory.patience())
+	require.Equal(t, 2*(MinPatience+5*time.Second), f.stallHistory.timeout())
 	f.Heard("a", now)
 	f.Heard("a", now.Add(time.Second))
-	require.Equal(t, 20*time.Second, f.stallHistory.patience(), "the longest counts")
+	require.Equal(t, 20*time.Second, f.stallHistory.timeout(), "the longest counts")
 
 	f.Next(now.Add(stallHalfLife))
-	require.Equal(t, 10*time.Second, f.stallHistory.patience())
+	require.Equal(t, 10*time.Second, f.stallHistory.timeout())
 	f.Next(now.Add(20 * stallHalfLife))
-	require.Equal(t, MinPatience, f.stallHistory.patience())
+	require.Equal(t, MinPatience, f.stallHistory.timeout())
 	f.stallHistory.record(time.Hour)
-	require.Equal(t, MaxPatience, f.stallHistory.patience())
+	require.Equal(t, MaxPatience, f.stallHistory.timeout())
 }
 
 // TestSilenceOfIdlePeers: a peer of which nothing is asked may be silent for ever.

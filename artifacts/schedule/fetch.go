@@ -1,15 +1,17 @@
-// Package schedule decides who sends which piece to whom.
+// Package schedule decides which peer sends which piece of an image to which other peer.
 //
-// A Fetch is the receiving side: which piece to ask of which peer next. A piece comes
-// whole from one source, the rarest first, and from a seed only what the seed offered.
-// A fetch to which enough flows leaves the slots of busy peers to others (queues.go).
-// Of what members of one partition lack, each fetches a share when the partition heals
-// (partition.go). Offers is the seed's side: each piece once before any repeats, and
-// none again that somebody else can pass on. With just these rules the seed sends the
-// file about once, and the swarm's time is near the lower bound.
+// Fetch is the downloading side. It chooses the next piece to request and the peer to request it
+// from. Each piece is requested whole from one source, rarest first. From a seed, it requests only
+// the pieces that the seed has offered. A fetch that already receives enough data does not queue at
+// busy peers (queues.go). When a network partition heals, the members on one side divide the
+// missing pieces among themselves (partition.go).
 //
-// Both are machines: no clock, no goroutine, no I/O. Equal calls in equal order
-// give equal answers; ties are broken by a generator from the configuration.
+// Offers is the seed's side. It offers each piece once before it repeats any, and does not repeat a
+// piece that another member can forward. With these rules, the seed uploads the image about once,
+// and the swarm's completion time is close to the lower bound.
+//
+// Both types are deterministic state machines without a clock, goroutines or I/O. The same sequence
+// of calls gives the same results. Ties are broken with a random source that the caller provides.
 package schedule
 
 import (
@@ -22,117 +24,119 @@ import (
 )
 
 const (
-	// PerPeer is how many pieces may be asked of one peer at a time: one on its
-	// way and the next, so that the link never idles. A piece that was given up
-	// counts until the peer has stopped sending it.
+	// PerPeer is how many pieces may be requested from one peer at a time: one in transfer and one
+	// queued, so that the link never idles. An abandoned piece counts until the peer has stopped
+	// sending it.
 	PerPeer = 2
-	// MaxPipeline bounds how many more may be asked of a peer to cover the latency of its link; see
+	// MaxPipeline limits the additional requests to a peer that cover the latency of its link; see
 	// SetPipeline.
 	MaxPipeline = 30
-	// plenty is from how many pieces in flight on the link is busy without that: a piece then does
-	// not queue behind another at one peer, but is asked of the first who is free.
-	plenty = 4
-	// MaxInFlightBytes bounds what is asked for and not yet here. One piece may
-	// exceed it.
+	// manyInFlight is the number of pieces in flight that keeps the link busy without a second
+	// request per peer. From that number on, a piece is requested from the first peer that becomes
+	// free, instead of being queued behind another piece.
+	manyInFlight = 4
+	// MaxInFlightBytes limits the total size of the outstanding requests. A single piece may exceed
+	// it.
 	MaxInFlightBytes = 16 << 20
-	// Strikes is how many wrong chunks end the dealings with a peer.
+	// Strikes is the number of corrupt chunks or protocol violations after which a peer is banned.
 	Strikes = 2
-	// Starve is how long a fetch may have nothing to ask of anybody before it asks
-	// a seed for what the seed did not offer, unless SetStarve says otherwise. Among
-	// others who fetch it is twice that, and twice as long after each piece that it
-	// had so, maxBackoff times at most.
+	// Starve is how long a fetch may have nothing to request before it sends a fallback request,
+	// which is a request to a seed for a piece that the seed has not offered. SetStarve overrides
+	// it. While other peers are downloading, the delay is twice as long. It then doubles after each
+	// fallback request, at most maxBackoff times.
 	Starve     = time.Second
 	maxBackoff = 3
-	// MinPatience and MaxPatience bound how long a peer that was asked may be
-	// silent before its pieces are asked of others. It doubles each time, for on a
-	// slow link, or in a long queue, a healthy peer is silent too; and it is twice
-	// the longest silence that ended lately, whoever's: see stallHistory.
+	// MinPatience and MaxPatience are the bounds of the request timeout: how long a peer may send
+	// nothing before its pieces are requested from other peers. A peer's timeout doubles each time
+	// it expires, because a healthy peer is also silent on a slow link or with a long queue. The
+	// base timeout is twice the longest recent stall that any peer has recovered from; see
+	// stallHistory.
 	MinPatience = 5 * time.Second
 	MaxPatience = time.Minute
-	// handoverFactor is how many times over an idle peer could have sent a piece before
-	// it gets the piece from the one that is still at it; minHandover is the least
-	// time before that, for a chunk is sent twice then.
+	// handoverFactor determines when a piece is reassigned from a slow peer to an idle one: after
+	// the time in which the idle peer could have sent it handoverFactor times. minHandover is the
+	// minimum of that time, because a handover transfers one chunk twice.
 	handoverFactor = 4
 	minHandover    = 3 * time.Second
-	// minRecall is the least time before a piece that still waits in its peer's queue
-	// is recalled, because an idle peer could have sent it by now.
+	// minRecall is the minimum time before a request that is still queued at its peer is recalled
+	// in favor of an idle peer.
 	minRecall = 100 * time.Millisecond
 )
 
-// A Peer names the other side of a transfer; any string but the empty one will do.
+// A Peer identifies the other side of a transfer. It may be any non-empty string.
 type Peer string
 
-// An Ask is the machine's wish: ask Peer for Piece. Abandon means: no longer wait
-// for it from that peer, and tell it to stop. Recall means: tell the peer to stop if
-// it has not begun.
+// An Ask is an action that the caller must perform. By default, the caller requests Piece from
+// Peer. If Abandon is set, the caller cancels the request and stops waiting for it. If Recall is
+// set, the caller cancels the request only if the peer has not started to send the piece.
 type Ask struct {
 	Peer            Peer
 	Piece           int
 	Abandon, Recall bool
 }
 
-// A Fetch chooses pieces for one image. It is not safe for concurrent use. It
-// remembers every peer that ever joined, for their strikes: the caller admits
-// only members of the swarm.
+// A Fetch schedules the download of one image. It is not safe for concurrent use. It remembers
+// every peer that ever joined, in order to keep its strikes, so the caller must admit only members
+// of the swarm.
 type Fetch struct {
 	sizes         []int64 // bytes of each piece
-	copies        []int   // peers that are known to hold each piece
+	copies        []int   // by piece: the number of peers known to hold it
 	have          manifest.Bitmap
 	missing       int
 	inFlight      map[int]request // by piece
 	bytes         int64           // sum of the sizes in inFlight
 	peers         map[Peer]*source
-	order         []Peer          // keys of peers, sorted: maps have no order
-	deferred      manifest.Bitmap // left to partition peers, as of the last Next
-	self          Peer            // what others call us, if known
-	rank          []int           // by piece: how many partition peers come before us; nil if we have none
+	order         []Peer          // sorted keys of peers, for deterministic iteration
+	deferred      manifest.Bitmap // pieces left to partition peers, as of the last Next
+	self          Peer            // this node's name; empty if unknown
+	rank          []int           // by piece: how many partition peers outrank this node; nil if there are none
 	rand          *rand.Rand
 	fallbackAfter time.Duration
-	dropped       []Ask     // abandoned between two calls of Next
-	idleSince     time.Time // since when only fallback requests were possible, if any; zero while others are
-	deferredSince time.Time // since when there were only deferred pieces, if it is so
-	now           time.Time // of the last Next
-	backoff       int       // fallback requests since others were possible; <= maxBackoff
-	flowing       int       // pieces that had begun lately at the last Next; see queues.go
-	flowingUntil  time.Time // when they are fewer
+	dropped       []Ask     // requests abandoned since the last Next
+	idleSince     time.Time // since when no request other than a fallback is possible; zero otherwise
+	deferredSince time.Time // since when only deferred pieces are available; zero otherwise
+	now           time.Time // time of the last Next
+	backoff       int       // fallback requests since the last regular request; <= maxBackoff
+	flowing       int       // recently started pieces, as of the last Next; see queues.go
+	flowingUntil  time.Time // when flowing next decreases
 	stallHistory  stallHistory
 }
 
-// A request is a piece that is asked for.
+// A request is an outstanding request for a piece.
 type request struct {
 	peer     Peer
 	since    time.Time
-	begun    time.Time // when its first bytes came; zero before
+	begun    time.Time // when its first bytes arrived; zero until then
 	recalled bool
 }
 
-// A source is what is known of a peer.
+// A source holds the state of one peer.
 type source struct {
 	name          Peer
 	have          manifest.Bitmap
-	offered       manifest.Bitmap // by a seed, to us
-	abandoned     manifest.Bitmap // given up, but the peer has not stopped yet
-	recalled      manifest.Bitmap // recalled before it had begun: others come first
-	incoming      manifest.Bitmap // a partition peer fetches them from another partition
+	offered       manifest.Bitmap // offered to this node, if the peer is a seed
+	abandoned     manifest.Bitmap // abandoned, but the peer has not stopped sending yet
+	recalled      manifest.Bitmap // recalled before they started; other peers are preferred for them
+	incoming      manifest.Bitmap // being downloaded by the peer from another partition
 	seed          bool
 	joined        bool // between Join and Leave
-	partitionPeer bool // in our partition
-	queues        bool // others were before us when it was asked last
+	partitionPeer bool // on this node's side of a network partition
+	hasQueue      bool // the last request had to wait in the peer's queue
 	banned        bool // after too many strikes
 	pending       int  // pieces in flight or abandoned
-	pipeline      int  // requests that only cover the latency
-	mostPipeline  int  // the highest that has been set, for check
+	pipeline      int  // additional requests allowed to cover the latency
+	peakPipeline  int  // highest value of pipeline so far; tests check invariants against it
 	strikes       int
-	stalls        int           // how often it kept silent; forgiven one by one
+	stalls        int           // timeouts; each delivered piece subtracts one
 	rate          float64       // bytes per second, smoothed; 0 is unknown
-	lastHeard     time.Time     // when bytes last came from it
-	silentSince   time.Time     // since when it is silent, while it is busy
-	lastPiece     time.Time     // when a piece last came from it
-	leastWait     time.Duration // from asking to the first bytes; 0 is unknown
+	lastReceived  time.Time     // when bytes last arrived from the peer
+	silentSince   time.Time     // start of the current silence, while requests are pending
+	lastPiece     time.Time     // when the peer last completed a piece
+	minLatency    time.Duration // shortest time from a request to its first bytes; 0 is unknown
 }
 
-// NewFetch starts with the pieces that are there. sizes has the bytes of each
-// piece, indexed as Manifest.Pieces.
+// NewFetch returns a Fetch for an image of which the pieces in have are already held. sizes holds
+// the size of each piece in bytes, indexed like Manifest.Pieces.
 func NewFetch(sizes []int64, have manifest.Bitmap, r *rand.Rand) *Fetch {
 	f := &Fetch{
 		sizes: sizes, copies: make([]int, len(sizes)), have: manifest.NewBitmap(len(sizes)),
@@ -147,29 +151,29 @@ func NewFetch(sizes []int64, have manifest.Bitmap, r *rand.Rand) *Fetch {
 	return f
 }
 
-// SetStarve replaces Starve: on slow links pieces take longer to come round by others.
+// SetStarve overrides Starve. On slow links, pieces take longer to arrive through other peers.
 func (f *Fetch) SetStarve(d time.Duration) { f.fallbackAfter = d }
 
-// SetSelf says what the others call this member: the members of a healed partition
-// share out their work by names.
+// SetSelf sets the name by which other peers know this node. After a partition heals, its members
+// use their names to divide the missing pieces.
 func (f *Fetch) SetSelf(p Peer) { f.self = p }
 
 // Done reports whether no piece is missing.
 func (f *Fetch) Done() bool { return f.missing == 0 }
 
-// Missing is how many pieces are missing.
+// Missing returns the number of missing pieces.
 func (f *Fetch) Missing() int { return f.missing }
 
-// Holds reports whether a piece is there.
+// Holds reports whether this node has the piece.
 func (f *Fetch) Holds(piece int) bool { return f.have.Has(piece) }
 
-// Idle reports whether nothing is in flight, though pieces are missing and the
-// caller has called Next for 2 * Starve: nobody who joined can help.
+// Idle reports whether pieces are missing, but nothing is in flight and Next has had nothing to
+// request for twice Starve. It means that no connected peer can help.
 func (f *Fetch) Idle(now time.Time) bool {
 	return len(f.inFlight) == 0 && !f.idleSince.IsZero() && now.Sub(f.idleSince) >= 2*f.fallbackAfter
 }
 
-// Next returns what to ask now, and what to stop waiting for.
+// Next returns the requests to send and to cancel now.
 func (f *Fetch) Next(now time.Time) []Ask {
 	f.now = now
 	f.stallHistory.decay(now)
@@ -192,7 +196,7 @@ func (f *Fetch) Next(now time.Time) []Ask {
 	}
 	asks = append(asks, f.handOver(now)...)
 	asks = append(asks, f.recallDuplicates()...)
-	asks = append(asks, f.leaveQueues(now)...)
+	asks = append(asks, f.recallQueued(now)...)
 	asks = append(f.dropped, asks...)
 	f.dropped = nil
 	return asks
@@ -202,10 +206,10 @@ func (f *Fetch) fallbackDue(now time.Time) bool {
 	return !f.idleSince.IsZero() && now.Sub(f.idleSince) >= f.fallbackDelay()
 }
 
-// fallbackDelay is how long nothing may be possible before a fallback request. Others
-// who fetch will pass on what they get: if a hundred who share a radio channel did it
-// at once, the seed would send everything a hundred times, and nobody else could send
-// at all.
+// fallbackDelay returns how long the fetch must be idle before it sends a fallback request. The
+// delay is longer while other peers are downloading, because they will forward what they receive.
+// If a hundred robots on one radio channel sent fallback requests together, the seed would send
+// everything a hundred times and leave no airtime for the others.
 func (f *Fetch) fallbackDelay() time.Duration {
 	if !f.othersFetch() {
 		return f.fallbackAfter
@@ -213,7 +217,7 @@ func (f *Fetch) fallbackDelay() time.Duration {
 	return f.fallbackAfter << (1 + f.backoff)
 }
 
-// othersFetch reports whether somebody else is here who still fetches.
+// othersFetch reports whether any connected peer is still downloading.
 func (f *Fetch) othersFetch() bool {
 	return slices.ContainsFunc(f.order, func(p Peer) bool {
 		s := f.peers[p]
@@ -221,14 +225,14 @@ func (f *Fetch) othersFetch() bool {
 	})
 }
 
-// fallbackRequests asks seeds for what they did not offer: among others who fetch for
-// one piece, and for the next one after a longer time, for now there is something to
-// pass on.
+// fallbackRequests requests pieces that the seeds have not offered. While other peers are
+// downloading, it requests only one piece and increases the backoff, because the swarm then has a
+// new piece to forward.
 func (f *Fetch) fallbackRequests(now time.Time) []Ask {
 	if !f.othersFetch() {
 		return f.choose(now, true)
 	}
-	piece := f.rarest(f.askable(true))
+	piece := f.rarest(f.requestable(true))
 	if piece < 0 {
 		return nil
 	}
@@ -236,12 +240,12 @@ func (f *Fetch) fallbackRequests(now time.Time) []Ask {
 	return []Ask{f.startRequest(f.source(piece, true), piece, now)}
 }
 
-// choose asks for the rarest piece that somebody can be asked for, of the best of
-// those who can, again and again until there is none.
+// choose repeatedly requests the rarest requestable piece from its best source, until no more
+// requests are possible.
 func (f *Fetch) choose(now time.Time, fallback bool) []Ask {
 	var out []Ask
 	for {
-		piece := f.rarest(f.askable(fallback))
+		piece := f.rarest(f.requestable(fallback))
 		if piece < 0 {
 			return out
 		}
@@ -249,7 +253,7 @@ func (f *Fetch) choose(now time.Time, fallback bool) []Ask {
 	}
 }
 
-// startRequest notes that a piece is asked of a peer.
+// startRequest records a request for a piece from peer p.
 func (f *Fetch) startRequest(p Peer, piece int, now time.Time) Ask {
 	f.inFlight[piece] = request{peer: p, since: now}
 	f.bytes += f.sizes[piece]
@@ -261,20 +265,21 @@ func (f *Fetch) startRequest(p Peer, piece int, now time.Time) Ask {
 	return Ask{Peer: p, Piece: piece}
 }
 
-// mayAsk reports whether a peer may be asked for one more piece. What a seed offers nobody else has.
-func (f *Fetch) mayAsk(s *source) bool {
+// canRequest reports whether one more piece may be requested from a peer. Seeds are exempt from
+// manyInFlight, because no other peer has the pieces they offer.
+func (f *Fetch) canRequest(s *source) bool {
 	if s.pending > 0 && s.pending <= s.pipeline {
 		return true
 	}
 	busy := s.pending - s.pipeline
-	return f.mayQueue(s) && (busy <= 0 || busy < PerPeer && (s.seed || len(f.inFlight) < plenty))
+	return f.mayQueue(s) && (busy <= 0 || busy < PerPeer && (s.seed || len(f.inFlight) < manyInFlight))
 }
 
-// askable is the set of missing pieces that somebody can be asked for.
-func (f *Fetch) askable(fallback bool) manifest.Bitmap {
+// requestable returns the missing pieces that can be requested from some peer now.
+func (f *Fetch) requestable(fallback bool) manifest.Bitmap {
 	var all manifest.Bitmap
 	for _, p := range f.order {
-		if s := f.peers[p]; f.mayAsk(s) && len(s.have) > 0 {
+		if s := f.peers[p]; f.canRequest(s) && len(s.have) > 0 {
 			all = all.Union(f.allowedPieces(s, fallback))
 		}
 	}
@@ -285,7 +290,7 @@ func (f *Fetch) askable(fallback bool) manifest.Bitmap {
 	return all
 }
 
-// allowedPieces is the set of pieces that the peer may be asked for.
+// allowedPieces returns the pieces that may be requested from the peer.
 func (f *Fetch) allowedPieces(s *source, fallback bool) manifest.Bitmap {
 	b := s.have.Minus(s.abandoned)
 	if s.seed && !fallback {
@@ -297,17 +302,18 @@ func (f *Fetch) allowedPieces(s *source, fallback bool) manifest.Bitmap {
 	return b
 }
 
-// allowed reports whether allowedPieces has the piece.
+// allowed reports whether the piece is in allowedPieces.
 func (f *Fetch) allowed(s *source, piece int, fallback bool) bool {
 	return s.available(piece) && (!s.seed || fallback || s.offered.Has(piece)) &&
 		(s.partitionPeer || !f.deferred.Has(piece) || s.offered.Has(piece))
 }
 
-// available reports whether the peer holds the piece, and is not still at it from before.
+// available reports whether the peer holds the piece and is not still sending it for an abandoned
+// request.
 func (s *source) available(piece int) bool { return s.have.Has(piece) && !s.abandoned.Has(piece) }
 
-// rarest picks one of the pieces with the fewest copies, our own share first, or -1 if
-// none may be asked for.
+// rarest returns a random piece among those with the fewest copies, preferring this node's share
+// after a partition. It returns -1 if no piece may be requested.
 func (f *Fetch) rarest(pieces manifest.Bitmap) int {
 	best, ties := -1, 0
 	for _, i := range pieces.All() {
@@ -328,14 +334,15 @@ func (f *Fetch) rarest(pieces manifest.Bitmap) int {
 	return best
 }
 
-// source is the peer to ask for the piece: not a seed if others can, one that
-// answers, the least busy, the fastest.
+// source returns the best peer to request the piece from. In order of priority, it prefers peers
+// that are not seeds, have fewer timeouts, have not had the piece recalled, are less busy, and are
+// faster.
 func (f *Fetch) source(piece int, fallback bool) Peer {
 	var best Peer
 	ties := 0
 	for _, p := range f.order {
 		s := f.peers[p]
-		if !f.mayAsk(s) || !f.allowed(s, piece, fallback) {
+		if !f.canRequest(s) || !f.allowed(s, piece, fallback) {
 			continue
 		}
 		order := -1
@@ -354,8 +361,8 @@ func (f *Fetch) source(piece int, fallback bool) Peer {
 	return best
 }
 
-// compare is negative if s is the better source of the two for a piece, zero if both
-// are as good.
+// compare returns a negative number if s is a better source for the piece than t, and zero if they
+// are equally good.
 func (s *source) compare(t *source, piece int) int {
 	switch {
 	case s.seed != t.seed:

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// check states what must always hold; tests call it after each step.
+// check verifies the invariants. Tests call it after each step.
 func (f *Fetch) check() error {
 	var bytes int64
 	busy := map[Peer]int{}
@@ -27,7 +27,7 @@ func (f *Fetch) check() error {
 		if s.incoming.Count() > 0 && !s.joined {
 			return fmt.Errorf("peer %s fetches, but has left", p)
 		}
-		if n := busy[p] + s.abandoned.Count(); n != s.pending || n > PerPeer+s.mostPipeline || (s.banned && (n > 0 || s.have.Count() > 0)) {
+		if n := busy[p] + s.abandoned.Count(); n != s.pending || n > PerPeer+s.peakPipeline || (s.banned && (n > 0 || s.have.Count() > 0)) {
 			return fmt.Errorf("peer %s is busy with %d pieces, counted %d, out %v", p, n, s.pending, s.banned)
 		}
 		for _, i := range s.have.All() {

@@ -10,36 +10,38 @@ import (
 )
 
 const (
-	// MaxOffers is how many pieces are offered to one peer at a time.
+	// MaxOffers is how many pieces may be offered to one peer at a time.
 	MaxOffers = 2
-	// MaxOpenOffers is how many are offered to all of them together before somebody has one:
-	// enough to keep the seed's link busy. Were more asked for at once, all of them would
-	// arrive late, and nobody would have anything to pass on for seconds.
+	// MaxOpenOffers limits the outstanding offers to all peers together. It is enough to keep the
+	// seed's link busy. With more concurrent transfers, all pieces would arrive late, and no peer
+	// would have anything to forward for seconds.
 	MaxOpenOffers = 16
-	// freshOffers is how many of these may be with peers that others have not overtaken by as many
-	// pieces: while all keep pace, more would only wait for the seed's send slots. It holds until
-	// the first Again.
+	// freshOffers limits the outstanding offers to peers that are fewer than freshOffers pieces
+	// behind the others. While all peers keep pace, more offers would only wait for the seed's send
+	// slots. The limit applies until the first call to Again.
 	freshOffers = 7
-	// offerPatience is how many pieces others take before what is offered to a peer that takes
-	// none counts no more: it is off, slow or hostile, and holds nobody up.
-	offerPatience = 2 * MaxOpenOffers
+	// staleOfferAge is how many offers other peers must complete before the offers to a peer that
+	// completes none stop counting towards MaxOpenOffers. Such a peer is offline, slow or
+	// malicious, and must not block the others.
+	staleOfferAge = 2 * MaxOpenOffers
 )
 
-// SafeCopies is how many members besides the seed must hold each piece before
-// the seed may leave; fewer if fewer want the image.
+// SafeCopies is how many members other than the seed must hold each piece before the seed may
+// disconnect. If fewer members want the image, all of them must hold it.
 const SafeCopies = 2
 
-// Offers is a seed's choice of what to offer to whom. Each piece is offered once
-// before any is offered again; a piece that somebody else holds by now, or is
-// about to, is not offered again, for they can pass it on, unless Again is called.
-// It is not safe for concurrent use. It remembers every member that ever fetched,
-// for what they hold counts; see Forget.
+// Offers decides which pieces a seed offers to which peers. Each piece is offered once before any
+// is repeated. A piece that another member holds or is about to receive is not repeated unless
+// Again is called, because that member can forward it.
+//
+// Offers is not safe for concurrent use. It remembers every member that ever downloaded, because
+// its pieces count as copies; see Forget.
 type Offers struct {
-	mine         manifest.Bitmap // what the seed itself holds
-	timesOffered []int           // how often each piece was offered and not taken back
-	copies       []int           // downloaders that hold each piece, joined or not
-	outstanding  []int           // downloaders that each piece is offered to now
-	taken        int             // offers that were taken, by all
+	held         manifest.Bitmap // pieces that the seed holds
+	timesOffered []int           // by piece: offers made and not withdrawn
+	copies       []int           // by piece: downloaders that hold it, connected or not
+	outstanding  []int           // by piece: downloaders to which it is currently offered
+	completed    int             // offers completed by all downloaders
 	stalled      bool            // Again was called
 	peers        map[Peer]*downloader
 	order        []Peer
@@ -49,39 +51,40 @@ type Offers struct {
 type downloader struct {
 	have         manifest.Bitmap
 	offered      manifest.Bitmap // outstanding; empty unless joined
-	waiting      int             // Offers.taken when it took one last, or had none before these
+	lastProgress int             // Offers.completed when it last completed an offer, or got one after having none
 	joined       bool
-	pipeline     int // offers that only cover the latency of its link
-	mostPipeline int // the highest that has been set, for check
+	pipeline     int // additional offers allowed to cover the latency of its link
+	peakPipeline int // highest value of pipeline so far; tests check invariants against it
 }
 
-// An Offer is the machine's wish: offer Piece to Peer.
+// An Offer is an action that the caller must perform: offer Piece to Peer.
 type Offer struct {
 	Peer  Peer
 	Piece int
 }
 
-// NewOffers is for an image of n pieces, none of which the seed holds yet; see Mine.
+// NewOffers returns the Offers for an image of n pieces. The seed holds none of them until Mine is
+// called.
 func NewOffers(n int, r *rand.Rand) *Offers {
 	return &Offers{
-		mine: manifest.NewBitmap(n), timesOffered: make([]int, n), copies: make([]int, n), outstanding: make([]int, n),
+		held: manifest.NewBitmap(n), timesOffered: make([]int, n), copies: make([]int, n), outstanding: make([]int, n),
 		peers: map[Peer]*downloader{}, rand: r,
 	}
 }
 
-// Mine says what the seed itself holds now. Offers of anything else are taken back.
+// Mine sets the pieces that the seed holds. Offers of other pieces are withdrawn.
 func (o *Offers) Mine(have manifest.Bitmap) {
-	o.mine = have.Clone()
+	o.held = have.Clone()
 	for _, p := range o.order {
 		t := o.peers[p]
-		for _, i := range t.offered.Minus(o.mine).All() {
+		for _, i := range t.offered.Minus(o.held).All() {
 			o.withdraw(t, i)
 		}
 	}
 }
 
-// Join adds a peer that fetches, with what it has. If it was here already, its
-// offers are taken back: they went with its old stream.
+// Join adds a downloader and the pieces it holds. If the peer was already connected, its offers are
+// withdrawn, because they were lost with its old stream.
 func (o *Offers) Join(p Peer, have manifest.Bitmap) {
 	o.Leave(p)
 	t := o.peers[p]
@@ -100,9 +103,9 @@ func (o *Offers) Join(p Peer, have manifest.Bitmap) {
 	}
 }
 
-// Leave is called when the stream to a peer ends. What it was offered and did not
-// take is taken back; what it has still counts as copies, for a member that has
-// all it wants leaves the seed and serves others.
+// Leave must be called when the stream to a peer ends. It withdraws the peer's outstanding offers.
+// The peer's pieces still count as copies, because a member that has finished disconnects from the
+// seed and keeps serving others.
 func (o *Offers) Leave(p Peer) {
 	if t := o.peers[p]; t != nil {
 		for _, i := range t.offered.All() {
@@ -112,19 +115,20 @@ func (o *Offers) Leave(p Peer) {
 	}
 }
 
-// SetPipeline lets a peer have that many more offers at a time; see Fetch.SetPipeline. They do not
-// count towards MaxOpenOffers.
+// SetPipeline allows the given number of additional outstanding offers to a peer; see
+// Fetch.SetPipeline. They do not count towards MaxOpenOffers.
 func (o *Offers) SetPipeline(p Peer, pieces int) {
 	if t := o.peers[p]; t != nil && t.joined {
 		t.pipeline = min(max(pieces, 0), MaxPipeline)
-		t.mostPipeline = max(t.mostPipeline, t.pipeline)
+		t.peakPipeline = max(t.peakPipeline, t.pipeline)
 	}
 }
 
-// open is how many offers the peer has besides its pipeline. It is negative if that is not full.
+// open returns the peer's outstanding offers beyond its pipeline. The result is negative if the
+// pipeline is not full.
 func (t *downloader) open() int { return t.offered.Count() - t.pipeline }
 
-// Forget is called when a member is gone for good: its copies count no more.
+// Forget removes a member that has left permanently. Its pieces no longer count as copies.
 func (o *Offers) Forget(p Peer) {
 	o.Leave(p)
 	if i, ok := slices.BinarySearch(o.order, p); ok {
@@ -136,7 +140,7 @@ func (o *Offers) Forget(p Peer) {
 	}
 }
 
-// Has records pieces that a peer has now, from whomever.
+// Has records that a peer has received these pieces, from any source.
 func (o *Offers) Has(p Peer, pieces []uint32) {
 	if t := o.peers[p]; t != nil {
 		for _, i := range pieces {
@@ -154,14 +158,14 @@ func (o *Offers) Lacks(p Peer, pieces []uint32) {
 	}
 }
 
-// Asked records that a piece was asked for, maybe without having been offered.
+// Asked records that a peer has requested a piece, whether or not it was offered.
 func (o *Offers) Asked(p Peer, piece int) {
 	if t := o.peers[p]; t != nil && piece >= 0 && piece < len(o.timesOffered) && !t.offered.Has(piece) {
 		o.timesOffered[piece]++
 	}
 }
 
-// Outstanding is what a peer is offered now and has not taken.
+// Outstanding returns the pieces that are offered to a peer and that it has not received yet.
 func (o *Offers) Outstanding(p Peer) manifest.Bitmap {
 	if t := o.peers[p]; t != nil {
 		return t.offered.Clone()
@@ -178,8 +182,8 @@ func (o *Offers) addPiece(t *downloader, piece int) {
 	if t.offered.Has(piece) {
 		t.offered = t.offered.Without(piece)
 		o.outstanding[piece]--
-		o.taken++
-		t.waiting = o.taken
+		o.completed++
+		t.lastProgress = o.completed
 	}
 }
 
@@ -196,17 +200,17 @@ func (o *Offers) withdraw(t *downloader, piece int) {
 	o.timesOffered[piece]--
 }
 
-// Next returns what to offer now.
+// Next returns the offers to send now.
 func (o *Offers) Next() []Offer { return o.offer(o.due) }
 
-// Again returns what to offer when nobody has said anything for a while, though some
-// who are here lack pieces. Those that have offers may be slow, or gone, and count no more. If
-// there is nothing left for others, whoever holds the missing pieces does not pass them on: the
-// others may have left it out for its lies, or cannot reach it.
+// Again returns the offers to send after a period without activity, while connected peers still
+// lack pieces. Peers with outstanding offers may be slow or offline, so their offers stop counting
+// towards the limits. If that allows no new offer, Again repeats pieces that other members hold.
+// Those members are evidently not forwarding them, perhaps because they are banned or unreachable.
 func (o *Offers) Again() []Offer {
 	o.stalled = true
 	for _, t := range o.peers {
-		t.waiting = o.taken - offerPatience
+		t.lastProgress = o.completed - staleOfferAge
 	}
 	if out := o.Next(); len(out) > 0 {
 		return out
@@ -214,35 +218,37 @@ func (o *Offers) Again() []Offer {
 	return o.offer(o.lacking)
 }
 
-// open is how many offers are outstanding with those whom others have overtaken by fewer pieces than patience.
-func (o *Offers) open(patience int) (n int) {
+// open counts the outstanding offers to peers that are fewer than maxLag completed offers behind
+// the others.
+func (o *Offers) open(maxLag int) (n int) {
 	for _, t := range o.peers {
-		if o.taken-t.waiting < patience {
+		if o.completed-t.lastProgress < maxLag {
 			n += t.open()
 		}
 	}
 	return n
 }
 
-// Lacking reports whether somebody who is here lacks anything.
+// Lacking reports whether any connected peer lacks a piece that the seed holds.
 func (o *Offers) Lacking() bool {
 	return slices.ContainsFunc(o.order, func(p Peer) bool {
 		t := o.peers[p]
-		return t.joined && o.mine.Minus(t.have).Count() > 0
+		return t.joined && o.held.Minus(t.have).Count() > 0
 	})
 }
 
-// offer offers pieces out of those that make sense, one after the other.
-func (o *Offers) offer(sense func() manifest.Bitmap) []Offer {
+// offer makes offers from the set that candidates returns, until a limit is reached or no offer is
+// possible.
+func (o *Offers) offer(candidates func() manifest.Bitmap) []Offer {
 	var out []Offer
-	for o.open(offerPatience) < MaxOpenOffers && (o.stalled || o.open(freshOffers) < freshOffers) {
-		of, ok := o.choose(sense())
+	for o.open(staleOfferAge) < MaxOpenOffers && (o.stalled || o.open(freshOffers) < freshOffers) {
+		of, ok := o.choose(candidates())
 		if !ok {
 			break
 		}
 		t := o.peers[of.Peer]
 		if t.offered.Count() == 0 {
-			t.waiting = o.taken
+			t.lastProgress = o.completed
 		}
 		t.offered = t.offered.With(of.Piece)
 		o.outstanding[of.Piece]++
@@ -252,8 +258,8 @@ func (o *Offers) offer(sense func() manifest.Bitmap) []Offer {
 	return out
 }
 
-// choose takes the peer with the fewest outstanding offers and, for it, the piece of
-// those due that was offered least, then is held least.
+// choose selects the peer with the fewest outstanding offers, and for it the piece in due that was
+// offered least often. Ties go to the piece with the fewest copies.
 func (o *Offers) choose(due manifest.Bitmap) (best Offer, ok bool) {
 	if due.Count() == 0 {
 		return Offer{}, false
@@ -279,22 +285,22 @@ func (o *Offers) choose(due manifest.Bitmap) (best Offer, ok bool) {
 	return best, ok
 }
 
-// due is the set of pieces that it makes sense to offer to somebody: never sent, or
-// with nobody who holds them or will.
+// due returns the pieces that are worth offering: those never offered, and those that no peer holds
+// or is about to receive.
 func (o *Offers) due() manifest.Bitmap {
 	due := manifest.NewBitmap(len(o.timesOffered))
 	for i := range o.timesOffered {
-		if o.mine.Has(i) && (o.timesOffered[i] == 0 || o.copies[i]+o.outstanding[i] == 0) {
+		if o.held.Has(i) && (o.timesOffered[i] == 0 || o.copies[i]+o.outstanding[i] == 0) {
 			due = due.With(i)
 		}
 	}
 	return due
 }
 
-// lacking is the set of pieces that are on their way to nobody from here. Whoever has
-// one of them is not offered it.
+// lacking returns the pieces that have no outstanding offer. choose excludes the pieces that a
+// given peer already holds.
 func (o *Offers) lacking() manifest.Bitmap {
-	due := o.mine.Clone()
+	due := o.held.Clone()
 	for i, n := range o.outstanding {
 		if n > 0 {
 			due = due.Without(i)
@@ -303,7 +309,8 @@ func (o *Offers) lacking() manifest.Bitmap {
 	return due
 }
 
-// rarest picks one of the pieces offered least, then held least; -1 if there is none.
+// rarest returns the piece that was offered least often, preferring pieces with fewer copies. It
+// breaks ties at random and returns -1 for an empty set.
 func (o *Offers) rarest(pieces manifest.Bitmap) int {
 	best, ties := -1, 0
 	for _, i := range pieces.All() {
@@ -323,11 +330,11 @@ func (o *Offers) rarest(pieces manifest.Bitmap) int {
 	return best
 }
 
-// Copies counts the members besides the seed that hold the piece.
+// Copies returns how many members other than the seed hold the piece.
 func (o *Offers) Copies(piece int) int { return o.copies[piece] }
 
-// Safe reports whether the seed may leave: some member fetched, and each piece is
-// held by SafeCopies of them, or by all that there are.
+// Safe reports whether the seed may disconnect. That requires at least one downloader, and each
+// piece to be held by SafeCopies downloaders, or by all of them if there are fewer.
 func (o *Offers) Safe() bool {
 	need := min(SafeCopies, len(o.order))
 	if need == 0 {
@@ -336,15 +343,15 @@ func (o *Offers) Safe() bool {
 	return !slices.ContainsFunc(o.copies, func(n int) bool { return n < need })
 }
 
-// check states what must always hold; tests call it after each step.
+// check verifies the invariants. Tests call it after each step.
 func (o *Offers) check() error {
 	copies, open := make([]int, len(o.timesOffered)), make([]int, len(o.timesOffered))
 	for p, t := range o.peers {
-		if n := t.offered.Count(); n > MaxOffers+t.mostPipeline || (!t.joined && n > 0) {
+		if n := t.offered.Count(); n > MaxOffers+t.peakPipeline || (!t.joined && n > 0) {
 			return fmt.Errorf("peer %s has %d offers, here %v", p, n, t.joined)
 		}
 		for _, i := range t.offered.All() {
-			if t.have.Has(i) || !o.mine.Has(i) || o.timesOffered[i] < 1 {
+			if t.have.Has(i) || !o.held.Has(i) || o.timesOffered[i] < 1 {
 				return fmt.Errorf("piece %d is offered to %s, who has it, or is not ours, or was sent %d times", i, p, o.timesOffered[i])
 			}
 			open[i]++

@@ -8,21 +8,22 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// While a network partition lasts, the fetches of one part come to have all that the
-// part holds, and idle together. So a fetch knows its partition peers without being told
-// of any partition: those who had joined when it idled. Who joins later and brings
-// something comes from another partition, after the network has healed, and one copy of
-// each piece should cross: what a partition peer holds, or says that it fetches from
-// there already, is deferred, that is, left to partition peers.
+// During a network partition, the fetches on one side eventually hold all pieces available on that
+// side, and become idle together. A fetch therefore needs no notification of a partition. Its
+// partition peers are the peers that were connected when it became idle. A peer that joins later
+// with new pieces must be from the other side, after the network has healed. Only one copy of each
+// piece should cross between the sides. A piece is therefore deferred, meaning that it is requested
+// only from partition peers, if a partition peer holds it or has announced that it is downloading
+// it.
 //
-// A partition peer that lies costs a bounded time. One that does not send what it holds
-// is none any more when its pieces are given up. One that only says what it fetches is
-// waited for when nothing else is to be had, and then for 2 * Starve: the fetch idles
-// again, and whoever has joined by then is a partition peer.
+// A dishonest partition peer causes only a bounded delay. If it does not send the pieces it holds,
+// it stops being a partition peer when the requests time out. If it only announces downloads, the
+// fetch waits for twice Starve once nothing else is available. The fetch is then idle again, and
+// all connected peers become partition peers.
 
-// formPartition makes all who have joined partition peers, and ranks us among them for
-// each piece: peers that do not choose alike do not fetch the same piece before they have
-// heard of each other.
+// formPartition makes all connected peers partition peers, and ranks this node among them for each
+// piece. Different rankings keep the peers from requesting the same piece before they have received
+// each other's announcements.
 func (f *Fetch) formPartition() {
 	var side []Peer
 	same := true
@@ -46,19 +47,19 @@ func (f *Fetch) formPartition() {
 	}
 }
 
-// exhausted reports whether the fetch idles, has no seed for a fallback request, and has
-// waited for deferred pieces for as long as it does at most.
+// exhausted reports whether the fetch is idle, has no seed for a fallback request, and has waited
+// the maximum time for deferred pieces.
 func (f *Fetch) exhausted(now time.Time) bool {
 	if len(f.inFlight) > 0 || !f.deferredElsewhere() {
 		f.deferredSince = time.Time{}
 	} else if f.deferredSince.IsZero() {
 		f.deferredSince = now
 	}
-	return f.Idle(now) && f.askable(true).Count() == 0 && (f.deferredSince.IsZero() || now.Sub(f.deferredSince) >= 2*f.fallbackAfter)
+	return f.Idle(now) && f.requestable(true).Count() == 0 && (f.deferredSince.IsZero() || now.Sub(f.deferredSince) >= 2*f.fallbackAfter)
 }
 
-// deferredElsewhere reports whether anybody in another partition holds a deferred piece
-// that is missing.
+// deferredElsewhere reports whether a peer in another partition holds a missing piece that is
+// deferred.
 func (f *Fetch) deferredElsewhere() bool {
 	near := f.deferred.Minus(f.have)
 	return slices.ContainsFunc(f.order, func(p Peer) bool {
@@ -67,8 +68,8 @@ func (f *Fetch) deferredElsewhere() bool {
 	})
 }
 
-// compareRank is negative if the fetch should rather choose piece i than k, which have as
-// many copies: we begin with our own share, and help with others' when it is done.
+// compareRank returns a negative number if piece i is preferable to piece k, which has equally many
+// copies. A node downloads its own share first, and then helps with the shares of others.
 func (f *Fetch) compareRank(i, k int) int {
 	if f.rank == nil {
 		return 0
@@ -76,15 +77,16 @@ func (f *Fetch) compareRank(i, k int) int {
 	return f.rank[i] - f.rank[k]
 }
 
-// rendezvousWeight is a member's claim to a piece: of any members, the one with the
-// highest comes first, whoever else there is (Thaler and Ravishankar 1998).
+// rendezvousWeight returns a member's priority for a piece by rendezvous hashing (Thaler and
+// Ravishankar 1998). The highest weight comes first. The order of two members does not depend on
+// which other members exist.
 func rendezvousWeight(p Peer, piece int) string {
 	sum := manifest.Sum(binary.BigEndian.AppendUint32([]byte(p), uint32(piece)))
 	return string(sum[:])
 }
 
-// recallDuplicates recalls pieces that partition peers who come before us fetch from
-// another partition as well.
+// recallDuplicates recalls requests for pieces that a higher-ranked partition peer is also
+// downloading from another partition.
 func (f *Fetch) recallDuplicates() []Ask {
 	var out []Ask
 	if f.rank == nil {
@@ -102,7 +104,7 @@ func (f *Fetch) recallDuplicates() []Ask {
 	return out
 }
 
-// outranked reports whether a partition peer that comes before us fetches the piece.
+// outranked reports whether a higher-ranked partition peer is downloading the piece.
 func (f *Fetch) outranked(piece int) bool {
 	return slices.ContainsFunc(f.order, func(p Peer) bool {
 		s := f.peers[p]
@@ -110,8 +112,8 @@ func (f *Fetch) outranked(piece int) bool {
 	})
 }
 
-// Soon records that a peer fetches these pieces from another partition. Has and Lacks
-// end that.
+// Soon records that a peer is downloading these pieces from another partition. Has and Lacks clear
+// that state.
 func (f *Fetch) Soon(p Peer, pieces []uint32) {
 	s := f.peers[p]
 	if s == nil || !s.joined || s.banned {
@@ -124,8 +126,8 @@ func (f *Fetch) Soon(p Peer, pieces []uint32) {
 	}
 }
 
-// deferredPieces is the set of pieces that are left to partition peers: those they hold
-// and have not failed to send, and those that are on their way to them.
+// deferredPieces returns the pieces that are left to partition peers. These are the pieces that a
+// partition peer holds or is downloading, unless a request for them to that peer was abandoned.
 func (f *Fetch) deferredPieces() manifest.Bitmap {
 	var all manifest.Bitmap
 	for _, p := range f.order {
@@ -136,8 +138,8 @@ func (f *Fetch) deferredPieces() manifest.Bitmap {
 	return all
 }
 
-// Crossing is the set of pieces that are on their way from another partition: what to
-// tell the partition peers with Soon.
+// Crossing returns the pieces that are being downloaded from another partition. The caller
+// announces them to the partition peers, which pass them to Soon.
 func (f *Fetch) Crossing() manifest.Bitmap {
 	partitionPeers := false
 	for _, p := range f.order {

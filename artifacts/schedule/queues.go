@@ -2,47 +2,51 @@ package schedule
 
 import "time"
 
-// A peer sends a few pieces at a time, and whoever else asks waits in its queue. A fetch to which
-// enough is flowing does not stand in queues: the peer's slot is worth more to somebody to whom
-// little flows, and one more piece would only make the others here arrive later. Peers that begin
-// at once have room, and are asked however much flows: their links may be the narrow ones.
+// A peer uploads a few pieces at a time and queues further requests. A fetch that already receives
+// enough pieces avoids peers with a queue. Their send slots are more useful to a node that receives
+// little, and one more concurrent piece would only delay the others. Peers that start sending
+// immediately have spare capacity. They receive requests regardless of how many pieces are
+// arriving, because their links may be the bottleneck.
 const (
-	// enoughFlowing is from how many pieces on no queue is joined, tooManyFlowing from how many on
-	// those are left in which the fetch stands.
+	// enoughFlowing is the number of arriving pieces from which no request is sent to a peer with a
+	// queue. From tooManyFlowing on, requests that are already queued are recalled.
 	enoughFlowing  = 4
 	tooManyFlowing = 5
-	// flowTime is for how long a piece that has begun counts: a peer that is slow, or gone, does not
-	// keep the fetch from others.
+	// flowTime is how long a piece counts as arriving after it starts. The limit keeps a slow or
+	// offline peer from blocking requests to others.
 	flowTime = 2 * time.Second
-	// queueSlack is by how much a peer may begin later than it can without having a queue.
+	// queueSlack is how much later than expected a peer may start a piece before it is assumed to
+	// have a queue.
 	queueSlack = 25 * time.Millisecond
 )
 
-// Begun records that the first bytes of a piece have come from a peer.
+// Begun records that the first bytes of a piece have arrived from a peer.
 func (f *Fetch) Begun(p Peer, piece int, now time.Time) {
 	req, ok := f.inFlight[piece]
 	if !ok || req.peer != p || !req.begun.IsZero() {
 		return
 	}
 	s := f.peers[p]
-	s.queues = now.After(s.dueAt(req))
-	if wait := now.Sub(req.since); s.pending == 1 && (s.leastWait == 0 || wait < s.leastWait) {
-		s.leastWait = max(wait, 1)
+	s.hasQueue = now.After(s.dueAt(req))
+	if wait := now.Sub(req.since); s.pending == 1 && (s.minLatency == 0 || wait < s.minLatency) {
+		s.minLatency = max(wait, 1)
 	}
 	req.begun = now
 	f.inFlight[piece] = req
 }
 
-// dueAt is when a piece has begun unless the peer has a queue. The second of two is due after the first.
+// dueAt returns the time by which a piece should start if the peer has no queue. For the second of
+// two requests, the wait begins when the first completes.
 func (s *source) dueAt(req request) time.Time {
 	since := req.since
 	if s.lastPiece.After(since) {
 		since = s.lastPiece
 	}
-	return since.Add(2*s.leastWait + queueSlack)
+	return since.Add(2*s.minLatency + queueSlack)
 }
 
-// countFlowing is how many pieces have begun lately, and when the first of them counts no more.
+// countFlowing returns how many pieces started within flowTime, and when the oldest of them stops
+// counting.
 func (f *Fetch) countFlowing(now time.Time) (n int, until time.Time) {
 	for _, req := range f.inFlight {
 		if end := req.begun.Add(flowTime); !req.begun.IsZero() && now.Before(end) {
@@ -54,31 +58,32 @@ func (f *Fetch) countFlowing(now time.Time) (n int, until time.Time) {
 	return n, until
 }
 
-// mayQueue reports whether the peer may be asked, for all that is known of its queue. What a seed
-// offers nobody else has.
-func (f *Fetch) mayQueue(s *source) bool { return s.seed || !s.queues || f.flowing < enoughFlowing }
+// mayQueue reports whether the peer's queue permits a new request. Seeds are exempt, because no
+// other peer has the pieces they offer.
+func (f *Fetch) mayQueue(s *source) bool { return s.seed || !s.hasQueue || f.flowing < enoughFlowing }
 
-// leaveAt is when a request is recalled if it has not begun by then; zero is never.
-func (f *Fetch) leaveAt(req request) time.Time {
+// recallAt returns when a request is recalled if it has not started by then. The zero time means
+// never.
+func (f *Fetch) recallAt(req request) time.Time {
 	s := f.peers[req.peer]
 	switch {
-	case f.flowing < tooManyFlowing || s.seed || s.pending > 1 || s.leastWait == 0 || req.recalled || !req.begun.IsZero():
+	case f.flowing < tooManyFlowing || s.seed || s.pending > 1 || s.minLatency == 0 || req.recalled || !req.begun.IsZero():
 		return time.Time{}
-	case s.queues:
+	case s.hasQueue:
 		return req.since
 	}
 	return s.dueAt(req)
 }
 
-// leaveQueues recalls what waits at peers while too much flows.
-func (f *Fetch) leaveQueues(now time.Time) (out []Ask) {
+// recallQueued recalls queued requests while at least tooManyFlowing pieces are arriving.
+func (f *Fetch) recallQueued(now time.Time) (out []Ask) {
 	if f.flowing < tooManyFlowing {
 		return nil
 	}
 	for _, piece := range f.inFlightPieces() {
 		req := f.inFlight[piece]
-		if at := f.leaveAt(req); !at.IsZero() && !now.Before(at) {
-			req.recalled, f.peers[req.peer].queues = true, true
+		if at := f.recallAt(req); !at.IsZero() && !now.Before(at) {
+			req.recalled, f.peers[req.peer].hasQueue = true, true
 			f.inFlight[piece] = req
 			out = append(out, Ask{Peer: req.peer, Piece: piece, Recall: true})
 		}

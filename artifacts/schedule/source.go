@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Join adds a peer with what it has; seed says that it offers. A peer that was
-// banned stays so.
+// Join adds a peer and the pieces it holds. seed is true if the peer is a seed. A banned peer stays
+// banned.
 func (f *Fetch) Join(p Peer, have manifest.Bitmap, seed bool) {
 	f.Leave(p)
 	s := f.peers[p]
@@ -24,8 +24,8 @@ func (f *Fetch) Join(p Peer, have manifest.Bitmap, seed bool) {
 	}
 }
 
-// Leave is called when the stream to a peer ends. What was asked of it is free
-// again; its strikes, rate and stalls are remembered, and whether it is a partition peer.
+// Leave must be called when the stream to a peer ends. Its outstanding pieces can then be requested
+// from other peers. Its strikes, rate, timeouts and partition status are kept.
 func (f *Fetch) Leave(p Peer) {
 	s := f.peers[p]
 	if s == nil {
@@ -43,16 +43,16 @@ func (f *Fetch) Leave(p Peer) {
 	s.joined, s.pending, s.pipeline = false, 0, 0
 }
 
-// SetPipeline lets a peer be asked for that many more pieces at a time, because their requests and
-// data spend that long on the way. It holds until the peer leaves.
+// SetPipeline allows the given number of additional outstanding requests to a peer, to cover the
+// latency of its link. The setting lasts until the peer leaves.
 func (f *Fetch) SetPipeline(p Peer, pieces int) {
 	if s := f.peers[p]; s != nil {
 		s.pipeline = min(max(pieces, 0), MaxPipeline)
-		s.mostPipeline = max(s.mostPipeline, s.pipeline)
+		s.peakPipeline = max(s.peakPipeline, s.pipeline)
 	}
 }
 
-// Has records further pieces of a peer.
+// Has records that a peer holds these additional pieces.
 func (f *Fetch) Has(p Peer, pieces []uint32) {
 	if s := f.peers[p]; s != nil {
 		for _, i := range pieces {
@@ -61,8 +61,9 @@ func (f *Fetch) Has(p Peer, pieces []uint32) {
 	}
 }
 
-// Lacks records that a peer no longer holds these pieces. One that it was asked for is given up, and
-// not asked of it again before it has answered: it may have the piece again by then.
+// Lacks records that a peer no longer holds these pieces. An outstanding request for such a piece
+// is abandoned. The piece is not requested from that peer again until the peer has ended the
+// request, even if the peer regains the piece.
 func (f *Fetch) Lacks(p Peer, pieces []uint32) {
 	for _, i := range pieces {
 		if req, ok := f.inFlight[int(i)]; ok && req.peer == p {
@@ -75,7 +76,7 @@ func (f *Fetch) Lacks(p Peer, pieces []uint32) {
 	}
 }
 
-// Offered records that a seed means this piece for us.
+// Offered records that a seed has offered the piece to this node.
 func (f *Fetch) Offered(p Peer, piece int) {
 	if s := f.peers[p]; s != nil {
 		f.addPiece(s, piece)
@@ -85,20 +86,20 @@ func (f *Fetch) Offered(p Peer, piece int) {
 	}
 }
 
-// Heard records that bytes came from a peer: it is at work, though maybe slowly.
+// Heard records that bytes have arrived from a peer, which shows that it is making progress.
 func (f *Fetch) Heard(p Peer, now time.Time) {
 	s := f.peers[p]
-	if s == nil || !now.After(s.lastHeard) {
+	if s == nil || !now.After(s.lastReceived) {
 		return
 	}
-	if s.lastHeard = now; s.pending > 0 {
+	if s.lastReceived = now; s.pending > 0 {
 		f.stallHistory.record(now.Sub(s.silentSince))
 	}
 	s.silentSince = now
 }
 
-// Got records that a peer has sent the whole of a piece, and that it is verified
-// and written. Whoever else was asked for it is told to stop.
+// Got records that a peer has sent a complete piece, and that the piece is verified and written. A
+// request for the same piece to another peer is abandoned.
 func (f *Fetch) Got(p Peer, piece int, now time.Time) {
 	if piece < 0 || piece >= len(f.sizes) {
 		return
@@ -116,8 +117,8 @@ func (f *Fetch) Got(p Peer, piece int, now time.Time) {
 	}
 }
 
-// Ended records that a peer has said the last of a piece, which is not whole here
-// all the same; it may be asked of the peer again.
+// Ended records that a peer has ended a request although the piece is still incomplete. The piece
+// may be requested from that peer again.
 func (f *Fetch) Ended(p Peer, piece int) {
 	if req, ok := f.inFlight[piece]; ok && req.peer == p {
 		f.endRequest(piece)
@@ -125,13 +126,13 @@ func (f *Fetch) Ended(p Peer, piece int) {
 	f.stopped(p, piece)
 }
 
-// measure takes one piece into the peer's rate. The second of two pieces starts
-// when the first is here.
+// measure updates the peer's rate with one completed piece. The second of two pipelined pieces is
+// timed from the completion of the first.
 func (s *source) measure(bytes int64, since, now time.Time) {
 	if s.lastPiece.After(since) {
 		since = s.lastPiece
 	}
-	s.lastPiece, s.lastHeard = now, now
+	s.lastPiece, s.lastReceived = now, now
 	s.stalls = max(0, s.stalls-1)
 	if took := now.Sub(since).Seconds(); took > 0 {
 		r := float64(bytes) / took
@@ -142,7 +143,7 @@ func (s *source) measure(bytes int64, since, now time.Time) {
 	}
 }
 
-// Lost records that a piece which was there turned out damaged.
+// Lost records that a held piece turned out to be corrupt.
 func (f *Fetch) Lost(piece int) {
 	if f.have.Has(piece) {
 		f.have = f.have.Without(piece)
@@ -150,8 +151,8 @@ func (f *Fetch) Lost(piece int) {
 	}
 }
 
-// Refused records that a peer will not send the piece (further): it does not have
-// it, or has obeyed an Ask with Abandon or Recall.
+// Refused records that a peer will send no more of the piece. Either it does not have the piece, or
+// it has honored an Ask with Abandon or Recall.
 func (f *Fetch) Refused(p Peer, piece int) {
 	req, ok := f.inFlight[piece]
 	switch {
@@ -165,11 +166,11 @@ func (f *Fetch) Refused(p Peer, piece int) {
 	}
 }
 
-// Strike records that a peer sent wrong bytes or broke the protocol, and reports
-// whether that was the last time.
+// Strike records that a peer sent corrupt data or violated the protocol. It reports whether the
+// peer is banned as a result.
 func (f *Fetch) Strike(p Peer) (out bool) {
 	s := f.peers[p]
-	if s == nil { // it has not even said hello
+	if s == nil { // it failed before its Hello
 		f.Join(p, nil, false)
 		s = f.peers[p]
 	}
@@ -180,7 +181,8 @@ func (f *Fetch) Strike(p Peer) (out bool) {
 	return s.banned
 }
 
-// Rate is what a peer was seen to send, in bytes per second; zero is not known.
+// Rate returns the measured download rate from a peer in bytes per second, or zero if it is
+// unknown.
 func (f *Fetch) Rate(p Peer) float64 {
 	if s := f.peers[p]; s != nil {
 		return s.rate
@@ -188,10 +190,10 @@ func (f *Fetch) Rate(p Peer) float64 {
 	return 0
 }
 
-// Out reports whether a peer is banned for sending wrong bytes.
+// Out reports whether a peer is banned; see Strike.
 func (f *Fetch) Out(p Peer) bool { return f.peers[p] != nil && f.peers[p].banned }
 
-// Nowhere is how many pieces are missing that nobody has who is there.
+// Nowhere returns how many missing pieces no connected peer holds.
 func (f *Fetch) Nowhere() (n int) {
 	for i, copies := range f.copies {
 		if copies == 0 && !f.have.Has(i) {
@@ -201,7 +203,7 @@ func (f *Fetch) Nowhere() (n int) {
 	return n
 }
 
-// addPiece notes that s holds a piece.
+// addPiece records that s holds a piece.
 func (f *Fetch) addPiece(s *source, piece int) {
 	if piece >= 0 && piece < len(f.sizes) && !s.banned && !s.have.Has(piece) {
 		s.have, s.incoming = s.have.With(piece), s.incoming.Without(piece)
@@ -209,7 +211,7 @@ func (f *Fetch) addPiece(s *source, piece int) {
 	}
 }
 
-// removePiece notes that p does not hold a piece.
+// removePiece records that p does not hold a piece.
 func (f *Fetch) removePiece(p Peer, piece int) {
 	s := f.peers[p]
 	if s == nil || !s.have.Has(piece) {
@@ -229,7 +231,8 @@ func (f *Fetch) endRequest(piece int) {
 	delete(f.inFlight, piece)
 }
 
-// abandon gives a piece in flight up; its peer stays busy until it has stopped.
+// abandon cancels the request for a piece. The request counts as pending until the peer has stopped
+// sending.
 func (f *Fetch) abandon(piece int) {
 	p := f.inFlight[piece].peer
 	f.endRequest(piece)
@@ -239,8 +242,8 @@ func (f *Fetch) abandon(piece int) {
 	f.dropped = append(f.dropped, Ask{Peer: p, Piece: piece, Abandon: true})
 }
 
-// stopped notes that a peer no longer sends a piece that was given up, and reports
-// whether there was such a piece.
+// stopped records that a peer has stopped sending an abandoned piece. It returns false if the piece
+// was not abandoned.
 func (f *Fetch) stopped(p Peer, piece int) bool {
 	s := f.peers[p]
 	if s == nil || !s.abandoned.Has(piece) {

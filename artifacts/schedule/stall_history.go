@@ -3,25 +3,25 @@ package schedule
 import "time"
 
 const (
-	// stallFactor is how many times the longest stall a peer may be silent.
+	// stallFactor is the ratio of the request timeout to the longest recent stall.
 	stallFactor = 2
-	// stallHalfLife is how long it takes until half of a stall is forgotten.
+	// stallHalfLife is the half-life of the recorded longest stall.
 	stallHalfLife = 30 * time.Second
 )
 
-// stallHistory remembers for how long peers were silent that sent on after all. Where
-// the channel is full, all healthy peers are: who gives them up at a fixed time asks
-// for everything twice, and fills the channel the more. Silence that ends is the only
-// kind that tells how long to wait, so peers that never answer teach nothing.
+// stallHistory tracks the longest recent silence after which a peer resumed sending. On a saturated
+// channel, all healthy peers stall. A fixed timeout would then request everything twice and add to
+// the congestion. Only stalls that end are recorded, so peers that never respond do not affect the
+// timeout.
 type stallHistory struct {
-	longest time.Duration // less half of it for each stallHalfLife since
-	at      time.Time     // when it was last halved, or was zero
+	longest time.Duration // halved every stallHalfLife
+	at      time.Time     // when longest was last halved, or was zero
 }
 
-// record takes a silence that has ended.
+// record adds a stall that has ended.
 func (l *stallHistory) record(d time.Duration) { l.longest = max(l.longest, d) }
 
-// decay forgets.
+// decay halves the longest stall once for each stallHalfLife that has passed.
 func (l *stallHistory) decay(now time.Time) {
 	if l.longest == 0 || l.at.IsZero() {
 		l.at = now
@@ -31,7 +31,7 @@ func (l *stallHistory) decay(now time.Time) {
 	}
 }
 
-// patience is how long a peer that never kept us waiting may be silent.
-func (l *stallHistory) patience() time.Duration {
+// timeout returns the request timeout for a peer that has not timed out before.
+func (l *stallHistory) timeout() time.Duration {
 	return min(max(MinPatience, stallFactor*l.longest), MaxPatience)
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// abandonStalled gives up what was asked of peers that have been silent for too long.
+// abandonStalled abandons the requests that have timed out.
 func (f *Fetch) abandonStalled(now time.Time) {
 	late := map[Peer]bool{}
 	var pieces []int
@@ -27,21 +27,22 @@ func (f *Fetch) abandonStalled(now time.Time) {
 	}
 }
 
-// timeoutAt is when the peer of a request will have been silent for too long.
+// timeoutAt returns when a request times out if its peer sends nothing more.
 func (f *Fetch) timeoutAt(req request) time.Time {
 	s := f.peers[req.peer]
 	since := req.since
-	if s.lastHeard.After(since) {
-		since = s.lastHeard
+	if s.lastReceived.After(since) {
+		since = s.lastReceived
 	}
-	return since.Add(min(f.stallHistory.patience()<<min(s.stalls, 10), MaxPatience))
+	return since.Add(min(f.stallHistory.timeout()<<min(s.stalls, 10), MaxPatience))
 }
 
-// handOver takes pieces from slow peers and asks faster ones, who have nothing
-// else to do, instead. Only here may a seed be asked for what it did not offer
-// though no fallback request is due. Pieces that only wait for their turn at a busy
-// peer are recalled sooner: when the last pieces are spread, all wait at the few
-// who have them, while those who have just got them are idle.
+// handOver reassigns pieces from slow peers to faster, idle peers. Apart from fallback requests,
+// this is the only way to request a piece that a seed has not offered.
+//
+// Requests that are only waiting in a busy peer's queue are recalled earlier. Otherwise, while the
+// last pieces spread, all nodes would queue at the few peers that had them first, and the peers
+// that have just received them would stay idle.
 func (f *Fetch) handOver(now time.Time) []Ask {
 	var out []Ask
 	idle := f.idlePeers()
@@ -73,7 +74,7 @@ func (f *Fetch) inFlightPieces() []int {
 	return pieces
 }
 
-// idlePeers are those who send nothing now, and have sent well.
+// idlePeers returns the peers that have no pending requests, a known rate and no recent timeouts.
 func (f *Fetch) idlePeers() (idle []*source) {
 	for _, p := range f.order {
 		if s := f.peers[p]; s.pending == 0 && s.rate > 0 && s.stalls == 0 {
@@ -83,12 +84,12 @@ func (f *Fetch) idlePeers() (idle []*source) {
 	return idle
 }
 
-// takeoverPeer is the idle peer that could take a piece in flight over the soonest: at
-// is when it could have sent the piece handoverFactor times, recall when it could have
-// sent it once. A seed waits longer, and so does a peer of another partition for
-// deferred pieces; nothing is recalled for them.
+// takeoverPeer returns the idle peer that can take over an in-flight piece soonest. at is the time
+// by which that peer could have sent the piece handoverFactor times, and recall is the time by
+// which it could have sent it once. For a seed, or for a deferred piece held in another partition,
+// the wait is at least MinPatience and there is no earlier recall.
 func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at time.Time) {
-	for _, s := range idle { // whoever is asked for the piece is not idle
+	for _, s := range idle { // never includes the peer that has the request
 		if !s.available(piece) {
 			continue
 		}
@@ -106,7 +107,7 @@ func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at t
 	return best, recall, at
 }
 
-// Deadline is when Next wants to be called though nothing happens; zero is never.
+// Deadline returns when Next must be called even if no event occurs. The zero time means never.
 func (f *Fetch) Deadline() time.Time {
 	var at time.Time
 	earlier := func(t time.Time) {
@@ -117,7 +118,7 @@ func (f *Fetch) Deadline() time.Time {
 	idle := f.idlePeers()
 	for piece, req := range f.inFlight {
 		earlier(f.timeoutAt(req))
-		earlier(f.leaveAt(req))
+		earlier(f.recallAt(req))
 		if p, recall, t := f.takeoverPeer(piece, idle); p != "" {
 			earlier(t)
 			if !req.recalled {

@@ -12,14 +12,15 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Altered returns the names of files that somebody has changed since the image was sealed, or since
-// it found some the last time. It looks at lengths and times, and reads only what those are odd of;
-// chunks that are damaged are no longer held.
+// Altered returns the paths of files that were modified since the journal was last written, which
+// is when the image was sealed or when damage was last found. It checks sizes and modification
+// times, and reads only the files for which these are suspicious. Corrupt chunks are marked as
+// missing.
 func (i *Image) Altered(ctx context.Context) ([]string, error) {
-	if err := i.enter(); err != nil {
+	if err := i.acquire(); err != nil {
 		return nil, err
 	}
-	defer i.leave()
+	defer i.release()
 	var sealed time.Time
 	if i.journal != "" {
 		st, err := os.Stat(i.journal)
@@ -29,7 +30,7 @@ func (i *Image) Altered(ctx context.Context) ([]string, error) {
 		sealed = st.ModTime()
 	}
 	var out []string
-	t, done := i.t.pass()
+	t, done := i.t.withDirCache()
 	defer done()
 	for e := range i.m.Entries {
 		if ctx.Err() != nil {
@@ -53,8 +54,8 @@ func (i *Image) Altered(ctx context.Context) ([]string, error) {
 	return out, nil
 }
 
-// readEntry reads the chunks that have bytes in entry e, and reports whether all are what the
-// manifest says.
+// readEntry reads the chunks that overlap entry e, and reports whether all of them match the
+// manifest.
 func (i *Image) readEntry(e int) (whole bool, err error) {
 	whole = true
 	buf := make([]byte, manifest.MaxChunkBytes)
@@ -68,19 +69,20 @@ func (i *Image) readEntry(e int) (whole bool, err error) {
 	return whole, nil
 }
 
-// maxAdded bounds what Added returns: beyond it, names are of no use.
+// maxAdded limits the number of paths that Added returns. A longer list would not be useful.
 const maxAdded = 100
 
-// bytecodeFolder is where Python keeps what it can make again.
+// bytecodeFolder is Python's bytecode cache directory, whose contents Python can regenerate.
 const bytecodeFolder = "__pycache__"
 
-// Added returns the names of files and folders in the image's directory that are not the image's.
+// Added returns the paths of files and directories in the image's directory that the manifest does
+// not list.
 func (i *Image) Added(ctx context.Context) ([]string, error) {
-	if err := i.enter(); err != nil {
+	if err := i.acquire(); err != nil {
 		return nil, err
 	}
-	defer i.leave()
-	t, done := i.t.pass()
+	defer i.release()
+	t, done := i.t.withDirCache()
 	defer done()
 	var out []string
 	look := func(dir string) error {

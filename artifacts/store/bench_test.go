@@ -35,7 +35,7 @@ func BenchmarkWriteChunk(b *testing.B) {
 		n := k % benchChunks
 		img.mu.Lock()
 		img.heldChunks.drop(n) // so that it is written again
-		img.vouched = nil
+		img.journaled = nil
 		img.mu.Unlock()
 		if err := img.WriteChunk(n, data[n]); err != nil {
 			b.Fatal(err)

@@ -13,9 +13,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// The steps that change a tree's names, modes and durability.
+// This file holds the operations that create, remove, change and sync the entries of a tree.
 
-// create makes the plain file p, of size zero bytes and for its owner alone.
+// create creates the regular file p with mode 0600, filled with size zero bytes.
 func (t *tree) create(p string, size int64) error {
 	return t.change("create", p, func(dir int, base string) error {
 		flags := unix.O_WRONLY | unix.O_CREAT | unix.O_EXCL | unix.O_NOFOLLOW | unix.O_CLOEXEC
@@ -27,7 +27,7 @@ func (t *tree) create(p string, size int64) error {
 	})
 }
 
-// resize gives the plain file p another size; bytes that it gains are zero.
+// resize changes the size of the regular file p. Added bytes are zero.
 func (t *tree) resize(p string, size int64) error {
 	if err := t.faultHook.step("resize", p); err != nil {
 		return err
@@ -55,8 +55,8 @@ func (t *tree) chmod(p string, mode uint32) error {
 	return t.change("chmod", p, func(dir int, base string) error { return chmodAt(dir, base, mode) })
 }
 
-// chmodAt opens the file to be sure it is no link. One that its owner may not
-// even read is changed by name, after a look.
+// chmodAt changes a mode through a file descriptor, so that it cannot follow a symbolic link. If
+// the owner may not open the file, chmodAt checks its type and changes it by name.
 func chmodAt(dir int, base string, mode uint32) error {
 	fd, err := openat(dir, base, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err == nil {
@@ -75,17 +75,17 @@ func chmodAt(dir int, base string, mode uint32) error {
 	return unix.Fchmodat(dir, base, mode, 0)
 }
 
-// remove removes whatever stands at p, and what is below it.
+// remove removes p recursively, whatever its type.
 func (t *tree) remove(p string) error {
 	dev, err := t.device()
 	if err != nil {
 		return err
 	}
-	r := remover{dev: dev, helpers: make(chan struct{}, maxRemovers-1)}
+	r := remover{dev: dev, workers: make(chan struct{}, maxRemovers-1)}
 	return t.change("remove", p, func(dir int, base string) error { return r.remove(dir, base) })
 }
 
-// wipe removes everything below the tree's own directory.
+// wipe removes the contents of the tree's root directory.
 func (t *tree) wipe() error {
 	if err := t.chmod(".", 0o755); err != nil {
 		return err
@@ -102,28 +102,28 @@ func (t *tree) wipe() error {
 	return nil
 }
 
-// device is the file system that the tree lies on.
+// device returns the device number of the tree's file system.
 func (t *tree) device() (uint64, error) {
 	s, err := t.stat(".")
 	return s.dev, err
 }
 
 const (
-	// maxRemovers bounds the goroutines that remove a tree: some disks are told of the
-	// space of each file, one by one, and that is what removing waits for.
+	// maxRemovers limits the goroutines that remove a tree. Parallelism helps because some disks
+	// receive a separate discard command for each file, and removal waits for it.
 	maxRemovers = 8
-	// namesAtOnce is how many names of a directory are worth a goroutine.
-	namesAtOnce = 32
+	// namesPerWorker is how many directory entries are worth a goroutine of their own.
+	namesPerWorker = 32
 )
 
 // A remover removes trees on one file system.
 type remover struct {
 	dev     uint64
-	helpers chan struct{} // holds a token for each goroutine but the caller's
+	workers chan struct{} // semaphore for the goroutines other than the caller's
 }
 
-// remove removes base in dir. A directory on another file system is a mount
-// that somebody made, and is left with an error.
+// remove removes base in dir recursively. It returns an error for a directory on another file
+// system, which is a mount point, and leaves it untouched.
 func (r *remover) remove(dir int, base string) error {
 	var st unix.Stat_t
 	if err := unix.Fstatat(dir, base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
@@ -153,7 +153,7 @@ func (r *remover) remove(dir int, base string) error {
 	return unix.Unlinkat(dir, base, unix.AT_REMOVEDIR)
 }
 
-// removeAll removes these names in dir, with helpers if there are many.
+// removeAll removes the named entries of dir, in parallel if there are many.
 func (r *remover) removeAll(dir int, names []string) error {
 	some := func(names []string) error {
 		for _, name := range names {
@@ -164,13 +164,13 @@ func (r *remover) removeAll(dir int, names []string) error {
 		return nil
 	}
 	var g errgroup.Group
-	for len(names) > namesAtOnce {
-		part := names[:namesAtOnce]
-		names = names[namesAtOnce:]
+	for len(names) > namesPerWorker {
+		part := names[:namesPerWorker]
+		names = names[namesPerWorker:]
 		select {
-		case r.helpers <- struct{}{}:
+		case r.workers <- struct{}{}:
 			g.Go(func() error {
-				defer func() { <-r.helpers }()
+				defer func() { <-r.workers }()
 				return some(part)
 			})
 		default:
@@ -182,7 +182,7 @@ func (r *remover) removeAll(dir int, names []string) error {
 	return errors.Join(some(names), g.Wait())
 }
 
-// syncFile makes the bytes of the plain file p survive a power cut.
+// syncFile makes the contents of the regular file p durable.
 func (t *tree) syncFile(p string) error {
 	if err := t.faultHook.step("fsync", p); err != nil {
 		return &os.PathError{Op: "fsync", Path: path.Join(t.dir, p), Err: err}
@@ -198,7 +198,7 @@ func (t *tree) syncFile(p string) error {
 	return nil
 }
 
-// syncDir makes the names in the directory p survive a power cut.
+// syncDir makes the entries of the directory p durable.
 func (t *tree) syncDir(p string) error {
 	return t.change("fsyncdir", p, func(dir int, base string) error {
 		fd, err := openat(dir, base, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
@@ -209,11 +209,11 @@ func (t *tree) syncDir(p string) error {
 	})
 }
 
-// syncAll makes the whole file system survive a power cut; it returns
-// errors.ErrUnsupported where that cannot be asked for.
+// syncAll syncs the whole file system. It returns errors.ErrUnsupported on platforms that cannot do
+// that.
 func (t *tree) syncAll() error {
 	if err := t.faultHook.step("syncfs", "."); err != nil {
 		return &os.PathError{Op: "syncfs", Path: t.dir, Err: err}
 	}
-	return durable.SyncFS(t.fd) // what it missed is found when Seal reads the image back
+	return durable.SyncFS(t.fd) // Seal's read-back detects any write error that this misses
 }

@@ -10,12 +10,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// cloneFiles makes files that stand in old at the same path and with the same length
-// share old's blocks: neither space nor time is spent on what stays the same. It is
-// for files of which nothing is held here, on a file system that can (btrfs, XFS);
-// the result, indexed as Manifest.Entries, says which were cloned, and is nil if none
-// can be. Nothing is held by it: chunks are proven where they stand (adopt), and what
-// differs is written over.
+// cloneFiles makes reflink copies of the files that have the same path and size in old, so that
+// unchanged data costs neither space nor time. It clones only files with no held chunks, and needs
+// a file system that supports it (btrfs, XFS). It returns the cloned entries, indexed like
+// Manifest.Entries, or nil if there are none.
+//
+// Cloning marks no chunk as held. adopt verifies the chunks in place, and chunks that differ are
+// overwritten.
 func (i *Image) cloneFiles(old *Image) manifest.Bitmap {
 	if i == old || i.readOnly {
 		return nil
@@ -29,7 +30,7 @@ func (i *Image) cloneFiles(old *Image) manifest.Bitmap {
 		}
 		if err := i.t.clone(entry.Path, old.t); err != nil {
 			if len(cloned) == 0 {
-				return nil // most likely none can be: copying says what is wrong, if anything is
+				return nil // cloning is probably unsupported; copying reports any real error
 			}
 			continue
 		}
@@ -38,7 +39,7 @@ func (i *Image) cloneFiles(old *Image) manifest.Bitmap {
 	return cloned
 }
 
-// holdsSome reports whether a chunk is held that has bytes in entry e.
+// holdsSome reports whether any held chunk overlaps entry e.
 func (i *Image) holdsSome(e int) bool {
 	first, end := i.chunksOf(e)
 	for n := first; n < end; n++ {
@@ -49,7 +50,8 @@ func (i *Image) holdsSome(e int) bool {
 	return false
 }
 
-// adopt holds chunk n if all its places are in cloned files and its bytes are right.
+// adopt marks chunk n as held if it lies entirely in cloned files and matches its digest. It
+// reports whether it did.
 func (i *Image) adopt(n int, cloned manifest.Bitmap, buf []byte) bool {
 	for _, x := range i.layout.Extents(n) {
 		if !cloned.Has(x.Entry) {
@@ -57,14 +59,14 @@ func (i *Image) adopt(n int, cloned manifest.Bitmap, buf []byte) bool {
 		}
 	}
 	if _, err := i.load(n, buf); err != nil {
-		return false // it is copied, and that says what is wrong
+		return false // the caller copies the chunk, which reports any real error
 	}
 	i.markWritten(n)
 	return true
 }
 
-// clone makes the plain file p share all blocks of the file at p in from. Both have
-// the same length before.
+// clone makes the regular file p share all blocks of the file p in from. Both files must already
+// have the same size.
 func (t *tree) clone(p string, from *tree) error {
 	if err := t.faultHook.step("clone", p); err != nil {
 		return err
@@ -73,9 +75,9 @@ func (t *tree) clone(p string, from *tree) error {
 	if err != nil {
 		return err
 	}
-	defer unix.Close(src) // open for reading only
+	defer unix.Close(src) // read-only, so a close error loses nothing
 	dst, is, err := t.open(p, unix.O_WRONLY)
-	if errors.Is(err, unix.ENOENT) { // it would be made when it is written
+	if errors.Is(err, unix.ENOENT) { // small files are not created until they are written
 		if err = t.create(p, was.size); err == nil {
 			dst, is, err = t.open(p, unix.O_WRONLY)
 		}

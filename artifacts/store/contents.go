@@ -13,11 +13,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/planted"
 )
 
-// Contents are a manifest laid over a tree.
+// contents maps a manifest onto a directory tree.
 type contents struct {
 	m      *manifest.Manifest
 	layout *manifest.Layout
-	starts []int64 // indexed as m.Entries: where its bytes start in the stream
+	starts []int64 // indexed like m.Entries: the entry's offset in the image's byte stream
 	t      *tree
 }
 
@@ -40,7 +40,7 @@ func (b *contents) find(path string) int {
 	return e
 }
 
-// chunksOf returns the chunks that have bytes in entry e: first to end-1.
+// chunksOf returns the range of chunks, first to end-1, that overlap entry e.
 func (b *contents) chunksOf(e int) (first, end int) {
 	if b.m.Entries[e].Bytes == 0 {
 		return 0, 0
@@ -51,17 +51,17 @@ func (b *contents) chunksOf(e int) (first, end int) {
 	return first, end
 }
 
-// inOneChunk reports whether the file entry e lies within one chunk, and so is always
-// written as a whole.
+// inOneChunk reports whether the file entry e lies within one chunk. Such a file is always written
+// as a whole.
 func (b *contents) inOneChunk(e int) bool {
 	first, end := b.chunksOf(e)
 	return end-first == 1
 }
 
-// load reads chunk n into buf, or into a new slice if buf is too small, and
-// hashes it. The error is ErrDamaged unless trying again could help.
+// load reads and verifies chunk n. It uses buf if buf is large enough. The error wraps ErrDamaged
+// unless it is transient.
 func (b *contents) load(n int, buf []byte) ([]byte, error) {
-	t, done := b.t.pass()
+	t, done := b.t.withDirCache()
 	defer done()
 	size := int(b.m.Chunks[n].Bytes)
 	if cap(buf) < size {
@@ -77,8 +77,8 @@ func (b *contents) load(n int, buf []byte) ([]byte, error) {
 	return buf, nil
 }
 
-// readChunk fills buf with what lies in the place of chunk n; the error is as that of load. With
-// fromDisk, small files are read from the disk though the kernel has them in memory.
+// readChunk reads the bytes at the position of chunk n into buf, without verifying them. Errors are
+// as for load. If fromDisk is set, small files are read from the disk instead of the page cache.
 func (b *contents) readChunk(t *tree, n int, buf []byte, fromDisk bool) error {
 	switch err := b.read(t, b.layout.Extents(n), buf, fromDisk); {
 	case err == nil:
@@ -90,18 +90,18 @@ func (b *contents) readChunk(t *tree, n int, buf []byte, fromDisk bool) error {
 	}
 }
 
-// differs reports whether bytes with this digest are not chunk n.
+// differs reports whether got differs from the digest of chunk n.
 func (b *contents) differs(n int, got manifest.Digest) bool {
 	return got != b.m.Chunks[n].Digest && !planted.Is("wrong-bytes")
 }
 
-// transient reports whether err speaks of the process or the machine, not of the
-// file: trying again later may help.
+// transient reports whether err is caused by a shortage of process or system resources rather than
+// by the file. A later retry may succeed.
 func transient(err error) bool {
 	return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) || errors.Is(err, unix.ENOMEM) || errors.Is(err, unix.EAGAIN)
 }
 
-// noSpace marks an error that says there is no space.
+// noSpace wraps err with ErrFull if it is caused by a full disk or quota.
 func noSpace(err error) error {
 	if (errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)) && !errors.Is(err, ErrFull) {
 		return fmt.Errorf("%w: %w", ErrFull, err)
@@ -109,8 +109,8 @@ func noSpace(err error) error {
 	return err
 }
 
-// unwritten reports whether some of chunk n was certainly never written: a file is not
-// there, or it lies in a hole of a sparse one.
+// unwritten reports whether part of chunk n was certainly never written, because a file is missing
+// or the part lies in a hole of a sparse file.
 func (b *contents) unwritten(t *tree, n int) bool {
 	for _, x := range b.layout.Extents(n) {
 		fd, err := t.openToRead(b.m.Entries[x.Entry].Path)
@@ -118,10 +118,10 @@ func (b *contents) unwritten(t *tree, n int) bool {
 			return true
 		}
 		if err != nil {
-			return false // load says what is wrong with it
+			return false // load reports the error
 		}
 		hole := isHole(fd, x.Offset, x.Bytes)
-		unix.Close(fd) // open for reading only
+		unix.Close(fd) // read-only, so a close error loses nothing
 		if hole {
 			return true
 		}

@@ -14,15 +14,16 @@ import (
 	"github.com/starling-swarm/starling/artifacts/sums"
 )
 
-// maxReaders bounds the goroutines that hash an image. A storage card is busy
-// with one; an NVMe drive is not.
+// maxReaders limits the goroutines that hash an image. One saturates an SD card, but not an NVMe
+// drive.
 const maxReaders = 4
 
-// chunksAtOnce is how many chunks one of them takes, to hash them side by side: a MiB mostly, four at most.
-const chunksAtOnce = 16
+// hashBatchChunks is how many chunks a reader hashes together. That is typically 1 MiB and at most
+// 4 MiB.
+const hashBatchChunks = 16
 
-// findDamaged hashes these chunks and returns those that are damaged. It stops at the
-// first error of another kind, or when ctx ends. fromDisk is as in readChunk.
+// findDamaged hashes the given chunks and returns the corrupt ones. It stops at the first error of
+// another kind, or when ctx ends. readChunk describes fromDisk.
 func (b *contents) findDamaged(ctx context.Context, chunks []int, fromDisk bool) (bad manifest.Bitmap, err error) {
 	var next atomic.Int64
 	var mu sync.Mutex // guards bad
@@ -34,15 +35,15 @@ func (b *contents) findDamaged(ctx context.Context, chunks []int, fromDisk bool)
 	g, each := errgroup.WithContext(ctx)
 	for range min(maxReaders, processors.All, len(chunks)) {
 		g.Go(func() (err error) {
-			t, done := b.t.pass()
+			t, done := b.t.withDirCache()
 			defer done()
 			c := checker{contents: b, in: t, fromDisk: fromDisk, found: found}
 			for err == nil {
-				end := int(next.Add(chunksAtOnce))
-				if end-chunksAtOnce >= len(chunks) {
+				end := int(next.Add(hashBatchChunks))
+				if end-hashBatchChunks >= len(chunks) {
 					break
 				}
-				err = c.check(each, chunks[end-chunksAtOnce:min(end, len(chunks))])
+				err = c.check(each, chunks[end-hashBatchChunks:min(end, len(chunks))])
 			}
 			return err
 		})
@@ -53,16 +54,16 @@ func (b *contents) findDamaged(ctx context.Context, chunks []int, fromDisk bool)
 	return bad, ctx.Err()
 }
 
-// A checker is one of the readers of findDamaged.
+// A checker is the state of one goroutine of findDamaged.
 type checker struct {
 	contents *contents
-	in       *tree // its pass
+	in       *tree // with the goroutine's own directory cache
 	fromDisk bool
 	found    func(damaged int)
 	buf      []byte
 }
 
-// check reads some chunks and hashes them together.
+// check reads the given chunks, hashes them together, and calls c.found for each corrupt chunk.
 func (c *checker) check(ctx context.Context, chunks []int) error {
 	all, bytes := c.contents.m.Chunks, 0
 	for _, n := range chunks {

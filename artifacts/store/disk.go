@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Disk is how large the file system of dir is, and what it has left for our user, in
-// bytes. A dir that does not exist yet is judged by the nearest one above.
+// Disk returns the space available to the current user, and the total size, of the file system that
+// holds dir, in bytes. If dir does not exist, its nearest existing ancestor is used.
 func Disk(dir string) (free, total int64, err error) {
 	if free, err = freeBytes(dir); err != nil {
 		return 0, 0, err
@@ -34,8 +34,8 @@ func Disk(dir string) (free, total int64, err error) {
 	}
 }
 
-// Size is how many bytes the files below dir take on their disk; holes and what is
-// not there take none.
+// Size returns the disk usage of the files below dir, in bytes. Holes and missing files count as
+// zero.
 func Size(dir string) (bytes int64, err error) {
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {

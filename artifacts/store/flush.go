@@ -11,33 +11,33 @@ import (
 )
 
 const (
-	// FlushBytes is how much is written before WriteChunk flushes by itself:
-	// what a power cut may cost, a second or so of a good link.
+	// FlushBytes is how much WriteChunk writes before it flushes automatically. It limits what a
+	// power failure can lose to about a second of data on a good link.
 	FlushBytes = 8 << 20
-	// FlushApart is how far apart flushes are at least on a link that brings FlushBytes
-	// sooner, up to FlushMost: each costs three syncs however little there is to sync.
+	// FlushApart is the minimum time between automatic flushes on a fast link, unless FlushMost
+	// bytes are pending. Each flush costs three syncs, however little data it covers.
 	FlushApart = 250 * time.Millisecond
 	FlushMost  = 4 * FlushBytes
-	// FlushAfter is how old the last flush may be before WriteChunk flushes
-	// by itself, if anything was written: the same for a slow link.
+	// FlushAfter is the time since the last flush after which WriteChunk flushes any pending data.
+	// It limits what a power failure can lose on a slow link.
 	FlushAfter = time.Second
 
-	// maxFileSyncs bounds how many files are synced one by one. Each costs a
-	// commit of the file system's own journal, so beyond a few it is
-	// cheaper to sync the file system in one go.
+	// maxFileSyncs limits how many files are synced individually. Each fsync commits the file
+	// system's journal, so for more files it is cheaper to sync the whole file system once.
 	maxFileSyncs = 16
 )
 
-// Flush makes everything written so far survive a power cut: first the bytes,
-// then the journal that vouches for them. If bytes cannot be synced, the chunks
-// written since the last flush are dropped from what is held, for the
-// kernel may have dropped them too; if only the journal cannot be written,
-// nothing is dropped. Either way the error says so.
+// Flush makes all previous writes durable. It syncs the data first, and then writes the journal
+// that lists it.
+//
+// If syncing the data fails, the chunks written since the last flush are marked as missing, because
+// the kernel may have discarded them. If only writing the journal fails, all chunks stay held.
+// Flush returns an error in both cases.
 func (i *Image) Flush() error {
-	if err := i.enter(); err != nil {
+	if err := i.acquire(); err != nil {
 		return err
 	}
-	defer i.leave()
+	defer i.release()
 	if i.readOnly {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (i *Image) flushDue() bool {
 	}
 }
 
-// A batch is what one flush is about.
+// A batch holds the changes that one flush covers.
 type batch struct {
 	record   record
 	dirty    map[int]struct{}
@@ -68,8 +68,8 @@ type batch struct {
 
 func (i *Image) flush() error { return i.flushAs(false) }
 
-// flushAs flushes, and seals the image if seal is set and it is complete: it
-// counts as sealed once the journal says so.
+// flushAs flushes the image. If seal is set and the image is complete, it also records the seal.
+// The image counts as sealed only after the journal is written.
 func (i *Image) flushAs(seal bool) error {
 	i.flushing <- struct{}{}
 	defer func() { <-i.flushing }()
@@ -86,10 +86,10 @@ func (i *Image) flushAs(seal bool) error {
 	defer i.mu.Unlock()
 	if err != nil {
 		i.unsaved = true
-		i.vouched = i.vouched.Union(b.record.held)
+		i.journaled = i.journaled.Union(b.record.held)
 		return noSpace(fmt.Errorf("flush image: %w", err))
 	}
-	i.vouched = b.record.held
+	i.journaled = b.record.held
 	if b.record.sealed {
 		i.sealed = i.heldChunks.chunks == 0
 		i.unsaved = i.unsaved || !i.sealed
@@ -97,8 +97,8 @@ func (i *Image) flushAs(seal bool) error {
 	return nil
 }
 
-// takeBatch takes what is not flushed yet; what is written from now on belongs
-// to the next flush.
+// takeBatch removes and returns the unflushed changes, and reports whether there are any. Later
+// writes belong to the next flush.
 func (i *Image) takeBatch(seal bool) (batch, bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -118,7 +118,7 @@ func (i *Image) takeBatch(seal bool) (batch, bool) {
 	return b, true
 }
 
-// drop takes the chunks first to end-1 out of what the record will vouch for.
+// drop removes the chunks first to end-1 from the journal record.
 func (b *batch) drop(first, end int) {
 	for n := first; n < end; n++ {
 		b.record.held = b.record.held.Without(n)
@@ -126,7 +126,7 @@ func (b *batch) drop(first, end int) {
 	}
 }
 
-// revert takes back what b promised.
+// revert marks the chunks of b as missing after a failed sync.
 func (i *Image) revert(b batch) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -136,19 +136,19 @@ func (i *Image) revert(b batch) {
 	i.unsaved = true
 	i.reshaped = i.reshaped || b.reshaped
 	i.sealed = false
-	// Bytes of chunks written since may share these files.
+	// Chunks written in the meantime may lie in the same files.
 	maps.Copy(i.dirty, b.dirty)
 }
 
-// syncBatch makes the bytes, and if need be the names, of b durable.
-// A file that is gone or replaced takes its chunks with it and nothing else.
+// syncBatch makes the data of b durable, and its directory entries if necessary. If a file was
+// removed or replaced, only the chunks in that file are dropped.
 func (i *Image) syncBatch(b *batch) error {
 	if b.reshaped || len(b.dirty) > maxFileSyncs {
 		if err := i.t.syncAll(); !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
 	}
-	made := map[string]bool{} // directories in which files were made when they were written
+	made := map[string]bool{} // directories in which a write may have created a file
 	for e := range b.dirty {
 		if i.inOneChunk(e) {
 			made[path.Dir(i.m.Entries[e].Path)] = true
@@ -168,7 +168,7 @@ func (i *Image) syncBatch(b *batch) error {
 		return i.syncNames()
 	}
 	for dir := range made {
-		if err := i.t.syncDir(dir); err != nil && !isConflict(err) { // of one that is gone, syncFile has dropped all
+		if err := i.t.syncDir(dir); err != nil && !isConflict(err) { // if it is gone, its chunks were dropped above
 			return err
 		}
 	}

@@ -2,16 +2,16 @@ package store
 
 import "github.com/starling-swarm/starling/artifacts/manifest"
 
-// A heldChunks says which chunks are held, and keeps the sums that follow from it.
-// Its owner guards it.
+// A heldChunks tracks which chunks are held, and the totals derived from that. Its owner must
+// synchronize access.
 type heldChunks struct {
 	m       *manifest.Manifest
-	pieceOf []int32         // indexed as m.Chunks: the piece of each chunk
-	left    []int32         // indexed as m.Pieces(): chunks of the piece not held
-	held    manifest.Bitmap // of m.Chunks
-	have    manifest.Bitmap // of m.Pieces(): those with left == 0
-	chunks  int             // not held
-	bytes   int64           // not held
+	pieceOf []int32         // by chunk: the piece that contains it
+	left    []int32         // by piece: the number of missing chunks
+	held    manifest.Bitmap // held chunks
+	have    manifest.Bitmap // complete pieces
+	chunks  int             // missing
+	bytes   int64           // missing
 }
 
 func newHeldChunks(m *manifest.Manifest) *heldChunks {
@@ -36,7 +36,7 @@ func newHeldChunks(m *manifest.Manifest) *heldChunks {
 
 func (l *heldChunks) has(n int) bool { return l.held.Has(n) }
 
-// add notes that chunk n is held.
+// add marks chunk n as held.
 func (l *heldChunks) add(n int) {
 	if l.held.Has(n) {
 		return
@@ -50,7 +50,7 @@ func (l *heldChunks) add(n int) {
 	}
 }
 
-// drop notes that chunk n is not held, and reports whether it was.
+// drop marks chunk n as missing, and reports whether it was held.
 func (l *heldChunks) drop(n int) bool {
 	if !l.held.Has(n) {
 		return false

@@ -7,13 +7,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Manifest is what the image is to hold. It must not be changed.
+// Manifest returns the image's manifest. The caller must not modify it.
 func (i *Image) Manifest() *manifest.Manifest { return i.m }
 
-// Digest names the image: it is Manifest().Digest(), computed once.
+// Digest returns the digest of the manifest, which identifies the image. It is computed once.
 func (i *Image) Digest() manifest.Digest { return i.digest }
 
-// Dir is where the tree lies, as Config named it.
+// Dir returns Config.Dir.
 func (i *Image) Dir() string { return i.t.dir }
 
 // HasChunk reports whether chunk n of Manifest.Chunks is held.
@@ -23,46 +23,46 @@ func (i *Image) HasChunk(n int) bool {
 	return i.heldChunks.has(n)
 }
 
-// Have returns the pieces of which every chunk is held, indexed as
-// Manifest.Pieces(). The caller owns the result.
+// Have returns the complete pieces, indexed like Manifest.Pieces. The caller owns the result.
 func (i *Image) Have() manifest.Bitmap {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.heldChunks.have.Clone()
 }
 
-// Missing returns how many chunks are not held, and their length together.
+// Missing returns the number and the total size of the missing chunks.
 func (i *Image) Missing() (chunks int, bytes int64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.heldChunks.chunks, i.heldChunks.bytes
 }
 
-// Complete reports whether every chunk is held. Links, modes and empty files are
-// Seal's.
+// Complete reports whether every chunk is held. Symbolic links, empty files and final modes may
+// still be missing until Seal.
 func (i *Image) Complete() bool {
 	chunks, _ := i.Missing()
 	return chunks == 0
 }
 
-// Sealed reports whether Seal has succeeded, in this process or an earlier one,
-// and nothing damaged was found since.
+// Sealed reports whether Seal has succeeded, in this process or an earlier one, and no corruption
+// was found since.
 func (i *Image) Sealed() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.sealed
 }
 
-// ReadChunk reads chunk n and proves it. The result is buf's memory if buf has
-// the capacity. Without the chunk it returns ErrNotHeld. Damaged bytes are
-// never returned: the chunk is dropped from what is held, the image counts as
-// not sealed, and the error is ErrDamaged. Other errors (no free file
-// descriptor, say) change nothing.
+// ReadChunk reads and verifies chunk n. It uses buf if buf is large enough. It returns ErrNotHeld
+// if the chunk is missing.
+//
+// ReadChunk never returns corrupt data. If verification fails, it marks the chunk as missing and
+// the image as unsealed, and returns ErrDamaged. Other errors, such as running out of file
+// descriptors, change no state.
 func (i *Image) ReadChunk(n int, buf []byte) ([]byte, error) {
-	if err := i.enter(); err != nil {
+	if err := i.acquire(); err != nil {
 		return nil, err
 	}
-	defer i.leave()
+	defer i.release()
 	if !i.HasChunk(n) {
 		return nil, fmt.Errorf("%w: chunk %d", ErrNotHeld, n)
 	}
@@ -73,8 +73,8 @@ func (i *Image) ReadChunk(n int, buf []byte) ([]byte, error) {
 	return data, err
 }
 
-// dropChunk drops a chunk found damaged. A seal that breaks is journaled at once,
-// for it would be believed after a restart.
+// dropChunk marks a corrupt chunk as missing. If that breaks the seal, it writes the journal
+// immediately, because the seal would otherwise be trusted after a restart.
 func (i *Image) dropChunk(n int, cause error) {
 	i.mu.Lock()
 	dropped := i.heldChunks.drop(n)
@@ -92,17 +92,18 @@ func (i *Image) dropChunk(n int, cause error) {
 	}
 }
 
-// CopyFrom copies the chunks that are missing here and held by old, an installed
-// image say, wherever they stand in either. Each is proven on the way; those
-// that are damaged in old are passed over. It returns how many were copied, and
-// their length together, also with an error. An image may copy from itself:
-// that fills places whose bytes it already holds at others. On a file system that can,
-// files that stay are not copied but share their blocks with old's. Close ends it.
+// CopyFrom copies the missing chunks that old holds, at any position. old is typically the
+// installed image. Each chunk is verified, and chunks that are corrupt in old are skipped. CopyFrom
+// returns the number and the total size of the copied chunks, even if it fails.
+//
+// An image may copy from itself, which fills in chunks that occur more than once. If the file
+// system supports reflinks, unchanged files share their blocks with old instead of being copied.
+// Close aborts the copy.
 func (i *Image) CopyFrom(old *Image) (chunks int, bytes int64, err error) {
-	if err := i.enter(); err != nil {
+	if err := i.acquire(); err != nil {
 		return 0, 0, err
 	}
-	defer i.leave()
+	defer i.release()
 	places := map[manifest.Digest][]int{}
 	for n := range i.m.Chunks {
 		if !i.HasChunk(n) {
@@ -144,7 +145,7 @@ func (i *Image) CopyFrom(old *Image) (chunks int, bytes int64, err error) {
 	return chunks, bytes, nil
 }
 
-// readAny returns the first of these equal chunks that is whole.
+// readAny returns the content of the first intact chunk in equal, a list of identical chunks.
 func readAny(old *Image, equal []int, buf []byte) (data []byte, err error) {
 	for _, k := range equal {
 		data, err = old.ReadChunk(k, buf)

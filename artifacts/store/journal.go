@@ -14,33 +14,33 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// The journal is one record, rewritten whole by temporary file, fsync and
-// rename: at 2 KiB per GiB of image that is less than a flush costs anyway, and
-// there is no half of it to reason about.
+// The journal is a single record. It is replaced atomically, using a temporary file, fsync and
+// rename. At 2 KiB per GiB of image, rewriting it costs less than the rest of a flush, and partial
+// updates cannot occur. The fields and their sizes in bytes are:
 //
 //	magic   8  "starjrn1"
 //	image  32  digest of the manifest
 //	sealed  1  0 or 1
-//	chunks  4  big endian, how many bits follow
+//	chunks  4  number of bits in held, big-endian
 //	held    (chunks+7)/8, bit i of byte i/8, lowest first; spare bits are zero
-//	sum    32  SHA-256 of all before it
+//	sum    32  SHA-256 of all preceding bytes
 const (
 	journalMagic = "starjrn1"
 	journalHead  = len(journalMagic) + manifest.DigestBytes + 1 + 4
 )
 
-// errJournal is wrapped by every complaint about a journal's bytes.
+// errJournal is the error for a malformed journal.
 var errJournal = errors.New("journal is torn or not a journal")
 
-// A record is what a journal says.
+// A record is the content of a journal.
 type record struct {
 	image  manifest.Digest
-	chunks int             // of the manifest
+	chunks int             // number of chunks in the manifest
 	held   manifest.Bitmap // (chunks+7)/8 bytes
-	sealed bool            // then all are held
+	sealed bool            // implies that all chunks are held
 }
 
-// isFor reports whether r speaks of the image with this digest.
+// isFor reports whether r describes the image with this digest and number of chunks.
 func (r *record) isFor(image manifest.Digest, chunks int) bool {
 	return r.image == image && r.chunks == chunks
 }
@@ -60,7 +60,7 @@ func (r *record) encode() []byte {
 	return append(b, sum[:]...)
 }
 
-// decodeRecord is the inverse of encode and takes nothing else.
+// decodeRecord is the inverse of encode. It rejects any input that encode would not produce.
 func decodeRecord(b []byte) (record, error) {
 	if len(b) < journalHead+manifest.DigestBytes || !bytes.HasPrefix(b, []byte(journalMagic)) {
 		return record{}, errJournal
@@ -84,8 +84,8 @@ func decodeRecord(b []byte) (record, error) {
 	return r, nil
 }
 
-// loadJournal reads the journal. The error is fs.ErrNotExist if there is none;
-// any other means that it cannot be trusted.
+// loadJournal reads the journal. It returns fs.ErrNotExist if there is none. Any other error means
+// that the journal cannot be trusted.
 func loadJournal(path string) (record, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -94,7 +94,7 @@ func loadJournal(path string) (record, error) {
 	return decodeRecord(b)
 }
 
-// saveJournal replaces the journal; on error the old one is still there.
+// saveJournal replaces the journal. If it fails, the old journal remains.
 func (i *Image) saveJournal(r record) error {
 	r.chunks = len(i.m.Chunks)
 	if err := i.faultHook.step("journal", i.journal); err != nil {
@@ -103,7 +103,7 @@ func (i *Image) saveJournal(r record) error {
 	return durable.WriteFile(i.journal, r.encode(), 0o600)
 }
 
-// removeJournal removes the journal and what is left of unfinished ones.
+// removeJournal removes the journal and its leftover temporary files.
 func (i *Image) removeJournal() error {
 	if err := i.faultHook.step("unjournal", i.journal); err != nil {
 		return err
@@ -117,8 +117,8 @@ func (i *Image) removeJournal() error {
 	return durable.SyncDir(filepath.Dir(i.journal))
 }
 
-// sweepJournals removes temporary files of this journal, which a process that
-// died while writing leaves behind: its name between dots, and digits.
+// sweepJournals removes the temporary files that a crash during saveJournal leaves behind. They are
+// named ".NAME.DIGITS", where NAME is the journal's file name.
 func (i *Image) sweepJournals() error {
 	dir, name := filepath.Split(i.journal)
 	entries, err := os.ReadDir(filepath.Clean(dir))

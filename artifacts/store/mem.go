@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Mem is an image in memory, with the manners of an Image: for tests and
-// simulations. It is safe for concurrent use. Nothing survives it.
+// Mem is an in-memory image that behaves like an Image, for tests and simulations. It is safe for
+// concurrent use.
 type Mem struct {
 	m      *manifest.Manifest
 	digest manifest.Digest
@@ -21,53 +21,52 @@ type Mem struct {
 	closed     bool
 }
 
-// NewMem returns an image that holds nothing of m yet. m must pass Check and must
-// not change.
+// NewMem returns an empty in-memory image for m. m must pass Check and must not be modified.
 func NewMem(m *manifest.Manifest) *Mem {
 	return &Mem{m: m, digest: m.Digest(), heldChunks: newHeldChunks(m), data: map[int][]byte{}}
 }
 
-// Manifest is what the image is to hold.
+// Manifest returns the image's manifest.
 func (s *Mem) Manifest() *manifest.Manifest { return s.m }
 
-// Digest names the image.
+// Digest returns the digest of the manifest.
 func (s *Mem) Digest() manifest.Digest { return s.digest }
 
-// HasChunk is as Image.HasChunk.
+// HasChunk is like [Image.HasChunk].
 func (s *Mem) HasChunk(n int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.heldChunks.has(n)
 }
 
-// Have is as Image.Have.
+// Have is like [Image.Have].
 func (s *Mem) Have() manifest.Bitmap {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.heldChunks.have.Clone()
 }
 
-// Missing is as Image.Missing.
+// Missing is like [Image.Missing].
 func (s *Mem) Missing() (chunks int, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.heldChunks.chunks, s.heldChunks.bytes
 }
 
-// Complete is as Image.Complete.
+// Complete is like [Image.Complete].
 func (s *Mem) Complete() bool {
 	chunks, _ := s.Missing()
 	return chunks == 0
 }
 
-// Sealed is as Image.Sealed.
+// Sealed is like [Image.Sealed].
 func (s *Mem) Sealed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.sealed
 }
 
-// WriteChunk is as Image.WriteChunk; data is copied.
+// WriteChunk is like [Image.WriteChunk]. It copies data.
 func (s *Mem) WriteChunk(n int, data []byte) error {
 	if n < 0 || n >= len(s.m.Chunks) {
 		return fmt.Errorf("%w: chunk %d of %d", ErrNoChunk, n, len(s.m.Chunks))
@@ -87,7 +86,7 @@ func (s *Mem) WriteChunk(n int, data []byte) error {
 	return nil
 }
 
-// WriteRun is as Image.WriteRun.
+// WriteRun is like [Image.WriteRun].
 func (s *Mem) WriteRun(first int, data []byte) (held int, err error) {
 	for _, part := range split(s.m, first, data) {
 		if err := s.WriteChunk(first+held, part); err != nil {
@@ -98,7 +97,7 @@ func (s *Mem) WriteRun(first int, data []byte) (held int, err error) {
 	return held, nil
 }
 
-// ReadChunk is as Image.ReadChunk.
+// ReadChunk is like [Image.ReadChunk].
 func (s *Mem) ReadChunk(n int, buf []byte) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +115,7 @@ func (s *Mem) ReadChunk(n int, buf []byte) ([]byte, error) {
 	return append(buf[:0], s.data[n]...), nil
 }
 
-// ReadRun is as Image.ReadRun.
+// ReadRun is like [Image.ReadRun].
 func (s *Mem) ReadRun(first, end int, buf []byte) ([]byte, error) {
 	buf = buf[:0]
 	for n := first; n < end; n++ {
@@ -129,8 +128,8 @@ func (s *Mem) ReadRun(first, end int, buf []byte) ([]byte, error) {
 	return buf, nil
 }
 
-// Damage flips a bit of chunk n, as a failing disk would. It returns ErrNotHeld
-// if there is nothing to damage.
+// Damage flips a bit in chunk n to simulate a failing disk. It returns ErrNotHeld if the chunk is
+// missing.
 func (s *Mem) Damage(n int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,7 +140,7 @@ func (s *Mem) Damage(n int) error {
 	return nil
 }
 
-// Flush does nothing: there is nothing to outlive.
+// Flush does nothing, except that it returns ErrClosed after Close.
 func (s *Mem) Flush() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,7 +150,7 @@ func (s *Mem) Flush() error {
 	return nil
 }
 
-// Seal is as Image.Seal.
+// Seal is like [Image.Seal].
 func (s *Mem) Seal(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -178,7 +177,7 @@ func (s *Mem) Seal(ctx context.Context) error {
 	return nil
 }
 
-// Close ends all use; a second Close does nothing.
+// Close makes later reads and writes fail with ErrClosed. It may be called more than once.
 func (s *Mem) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,15 +13,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 )
 
-// Open opens the image. If the journal is for this manifest it goes on where
-// it was; otherwise Dir, and only Dir, is emptied and made again.
+// Open opens an image. If the journal belongs to this manifest, Open resumes from the recorded
+// state. Otherwise it empties Dir and starts over. It changes nothing outside Dir and the journal.
 //
-// Chunks that the journal vouches for are held without being read. All others
-// whose place in the tree holds data (holes of sparse files do not) are hashed,
-// and are held if they match: so what Open hashes is bounded by what was
-// written since the last flush, or by the image if the journal is torn. A torn
-// journal is not an error. A sealed image is only compared by names, kinds, sizes
-// and modes; Verify reads it whole.
+// Chunks that the journal lists count as held without being read. Other chunks are hashed if their
+// position in the tree holds data rather than a hole, and count as held if they match. Open
+// therefore hashes only the data written since the last flush, or the whole image if the journal is
+// corrupt. A corrupt journal is not an error. For a sealed image, Open checks only names, file
+// types, sizes and modes. Use Verify to check its contents.
 func Open(cfg Config) (*Image, error) { return open(cfg, nil) }
 
 func open(cfg Config, s faultHook) (*Image, error) {
@@ -61,8 +60,9 @@ func open(cfg Config, s faultHook) (*Image, error) {
 	return i, nil
 }
 
-// attach takes a tree as it is. What was cut off while it was written or removed is not
-// taken for whole: a peer that was promised what is not here leaves us out.
+// attach opens an existing tree read-only. If the tree was only partly written or partly removed,
+// the absent chunks are marked as missing. Peers would ban this node for announcing pieces that it
+// cannot send.
 func (i *Image) attach() error {
 	i.holdAll()
 	if i.journal == "" {
@@ -88,7 +88,7 @@ func (i *Image) holdAll() {
 	}
 }
 
-// resume brings tree and heldChunks to what the journal and the files allow.
+// resume restores the tree and heldChunks from the journal and the files on disk.
 func (i *Image) resume() error {
 	saved, err := loadJournal(i.journal)
 	switch {
@@ -103,7 +103,7 @@ func (i *Image) resume() error {
 		if err == nil {
 			i.sealed = true
 			i.holdAll()
-			i.vouched = saved.held
+			i.journaled = saved.held
 			return nil
 		}
 		i.log.Warn("sealed image was changed", "path", i.t.dir, "err", err)
@@ -117,23 +117,23 @@ func (i *Image) resume() error {
 			i.heldChunks.add(n)
 		}
 	}
-	// Files are made again at their full lengths, so that a later Open would
-	// not see that their bytes are gone: the journal must say so first.
+	// prepare recreates files at their full size, so a later Open could not detect that their data
+	// is gone. The journal must record the loss first.
 	now := record{image: i.digest, held: i.heldChunks.held.Clone()}
 	if saved.sealed || saved.image != now.image || !bytes.Equal(saved.held, now.held) {
 		if err := i.saveJournal(now); err != nil {
 			return err
 		}
 	}
-	i.vouched = now.held
+	i.journaled = now.held
 	if err := i.prepare(); err != nil {
 		return err
 	}
 	return i.rehash()
 }
 
-// reset empties the directory and starts a journal. The old journal goes
-// first: without one, the next Open empties again.
+// reset empties the directory and starts a new journal. It removes the old journal first, so that
+// after a crash the next Open resets again.
 func (i *Image) reset() error {
 	if err := i.removeJournal(); err != nil {
 		return err
@@ -150,10 +150,10 @@ func (i *Image) reset() error {
 	return i.prepare()
 }
 
-// rehash hashes the chunks that are not held though their place holds data,
-// and takes those that match. They may not be synced yet.
+// rehash hashes the missing chunks whose position holds data, and marks those that match as
+// written. They may not be synced yet.
 func (i *Image) rehash() error {
-	t, done := i.t.pass()
+	t, done := i.t.withDirCache()
 	defer done()
 	var doubtful []int
 	for n := range i.m.Chunks {
@@ -161,8 +161,8 @@ func (i *Image) rehash() error {
 			doubtful = append(doubtful, n)
 		}
 	}
-	// Open takes no context: the work is bounded by the image, and nothing
-	// can be served before it is done.
+	// Open takes no context. The work is bounded by the size of the image, and nothing can be
+	// served until it is done.
 	bad, err := i.findDamaged(context.Background(), doubtful, false)
 	if err != nil {
 		return err

@@ -9,14 +9,15 @@ import (
 	"github.com/starling-swarm/starling/artifacts/sums"
 )
 
-// ReadRun is ReadChunk for the chunks first to end-1, all of them or none: the result is
-// their bytes one after the other. With ErrDamaged at least one of them is dropped if
-// their hashes say which; if a file cannot be read, ReadChunk finds out which.
+// ReadRun is like ReadChunk for the chunks first to end-1. It returns their concatenated content,
+// or an error if any of them fails. Chunks with a wrong digest are marked as missing. If a file
+// cannot be read, ReadRun returns ErrDamaged without marking any chunk. Use ReadChunk to find the
+// affected one.
 func (i *Image) ReadRun(first, end int, buf []byte) ([]byte, error) {
-	if err := i.enter(); err != nil {
+	if err := i.acquire(); err != nil {
 		return nil, err
 	}
-	defer i.leave()
+	defer i.release()
 	size := 0
 	for n := first; n < end; n++ {
 		if !i.HasChunk(n) {
@@ -31,9 +32,9 @@ func (i *Image) ReadRun(first, end int, buf []byte) ([]byte, error) {
 		buf = make([]byte, size)
 	}
 	buf = buf[:size]
-	t, done := i.t.pass()
+	t, done := i.t.withDirCache()
 	defer done()
-	if err := i.read(t, i.places(first, end), buf, false); err != nil {
+	if err := i.read(t, i.extents(first, end), buf, false); err != nil {
 		if transient(err) {
 			return nil, fmt.Errorf("read chunks %d to %d: %w", first, end-1, err)
 		}
@@ -45,8 +46,7 @@ func (i *Image) ReadRun(first, end int, buf []byte) ([]byte, error) {
 	return buf, nil
 }
 
-// read fills buf with the bytes at these places, one after the other. fromDisk is as in
-// readChunk.
+// read fills buf with the concatenated contents of the given extents. readChunk describes fromDisk.
 func (b *contents) read(t *tree, places []manifest.Extent, buf []byte, fromDisk bool) error {
 	for len(places) > 0 {
 		if fromDisk && b.inOneChunk(places[0].Entry) {
@@ -66,17 +66,17 @@ func (b *contents) read(t *tree, places []manifest.Extent, buf []byte, fromDisk 
 	return nil
 }
 
-// maxOpenFiles bounds the files that one reader has open at a time.
+// maxOpenFiles limits the files that one reader keeps open.
 const maxOpenFiles = 32
 
-// readAhead reads the small files with which places begin, as many as may be open: what the
-// kernel has of them in memory is dropped, and the disk is asked for all of them before the
-// first is waited for. It returns how many they were, and their length together.
+// readAhead reads the leading small files of places, at most maxOpenFiles of them. It drops them
+// from the page cache and starts the disk reads for all of them before it waits for the first. It
+// returns their number and total size.
 func (b *contents) readAhead(t *tree, places []manifest.Extent, buf []byte) (count int, bytes int64, err error) {
 	var opened [maxOpenFiles]int
 	defer func() {
 		for _, fd := range opened[:count] {
-			unix.Close(fd) // open for reading only
+			unix.Close(fd) // read-only, so a close error loses nothing
 		}
 	}()
 	for count < min(len(places), maxOpenFiles) && b.inOneChunk(places[count].Entry) {
@@ -98,7 +98,7 @@ func (b *contents) readAhead(t *tree, places []manifest.Extent, buf []byte) (cou
 	return count, bytes, nil
 }
 
-// compare drops those of the chunks from first on of which parts are not the bytes.
+// compare verifies parts as the chunks starting at first, and marks the corrupt ones as missing.
 func (i *Image) compare(first int, parts [][]byte) (err error) {
 	for k, sum := range sums.Of(parts) {
 		n, got := first+k, manifest.Digest(sum)

@@ -10,18 +10,20 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Seal makes a complete image ready to run: it makes empty files and links,
-// removes what the manifest does not list, sets the modes without write bits,
-// syncs everything, and then reads the image back from the disk and
-// hashes it. It returns ErrIncomplete while chunks are missing, and ErrDamaged if
-// the read found wrong bytes: those chunks are no longer held, so fetch them and
-// call Seal again. Of an image that is sealed already only names, kinds, lengths,
-// links and modes are compared; if they are right, Seal returns nil at once.
+// Seal makes a complete image ready to run. It creates empty files and symbolic links, removes
+// entries that the manifest does not list, and sets the final read-only modes. It then syncs
+// everything, reads the image back from the disk, and verifies it.
+//
+// Seal returns ErrIncomplete while chunks are missing. It returns ErrDamaged if verification finds
+// corrupt chunks, and marks them as missing. Download them and call Seal again.
+//
+// If the image is already sealed, Seal checks only names, file types, sizes, link targets and
+// modes. It returns nil immediately if they match.
 func (i *Image) Seal(ctx context.Context) error {
-	if err := i.enter(); err != nil {
+	if err := i.acquire(); err != nil {
 		return err
 	}
-	defer i.leave()
+	defer i.release()
 	if i.readOnly {
 		return ErrReadOnly
 	}
@@ -45,7 +47,7 @@ func (i *Image) Seal(ctx context.Context) error {
 	return nil
 }
 
-// finalize brings the tree to its final form and proves it.
+// finalize brings the tree into its final state and verifies it.
 func (i *Image) finalize(ctx context.Context) error {
 	if err := i.complete(); err != nil {
 		return err
@@ -89,10 +91,10 @@ func (i *Image) syncTree() error {
 	return i.syncNames()
 }
 
-// dropCaches makes the coming reads of files that lie in several chunks go to the disk,
-// where possible. Those of others do so by themselves: see readChunk.
+// dropCaches evicts the files that span several chunks from the page cache, where possible, so that
+// they are next read from the disk. readChunk does the same for smaller files.
 func (i *Image) dropCaches(ctx context.Context) error {
-	t, done := i.t.pass()
+	t, done := i.t.withDirCache()
 	defer done()
 	for e := range i.m.Entries {
 		if err := ctx.Err(); err != nil {
@@ -103,7 +105,7 @@ func (i *Image) dropCaches(ctx context.Context) error {
 		}
 		if fd, err := t.openToRead(i.m.Entries[e].Path); err == nil {
 			dropPageCache(fd)
-			unix.Close(fd) // open for reading only
+			unix.Close(fd) // read-only, so a close error loses nothing
 		}
 	}
 	return nil
@@ -119,10 +121,10 @@ func (i *Image) dropAll(bad manifest.Bitmap) {
 	i.log.Warn("image damaged on disk", "path", i.t.dir, "chunks", bad.Count())
 }
 
-// Verify reads the whole tree at dir and compares it with m: exactly the entries
-// that m lists, their kinds, link targets, modes modulo write bits (and the
-// owner's permission to read), and every byte. It changes nothing. The error is
-// ErrDamaged, with the first difference, if the tree is not the image.
+// Verify reads the whole tree at dir and compares it with m. It checks the set of entries, their
+// types, link targets, modes and contents. Write permissions and the owner's read permission are
+// ignored. Verify changes nothing. If the tree differs, the error wraps ErrDamaged and describes
+// the first difference.
 func Verify(ctx context.Context, dir string, m *manifest.Manifest) error {
 	if err := m.Check(); err != nil {
 		return fmt.Errorf("verify %s: %w", dir, err)

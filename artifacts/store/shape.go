@@ -11,13 +11,13 @@ import (
 
 const (
 	writeBits = 0o222
-	// ownerFile and ownerDir are what the owner needs while an image is
+	// ownerFile and ownerDir are the permissions that the owner needs while an image is being
 	// written.
 	ownerFile, ownerDir = 0o600, 0o700
 )
 
-// sealedMode is the mode of an entry in a sealed image: as listed, without
-// write bits, and readable to its owner, or it could not be served.
+// sealedMode returns the mode of an entry in a sealed image. That is the manifest's mode without
+// write permissions. The owner always keeps read access, which is needed to serve the image.
 func sealedMode(e *manifest.Entry) uint32 {
 	if e.Kind == manifest.Dir {
 		return uint32(e.Mode)&^writeBits | 0o500
@@ -25,13 +25,13 @@ func sealedMode(e *manifest.Entry) uint32 {
 	return uint32(e.Mode)&^writeBits | 0o400
 }
 
-// prepare gives the tree its directories, and the files that are written chunk by
-// chunk at their full lengths though sparse, all writable. A file that lies within a
-// chunk is made when that is written; links, empty files and strays are left to Seal.
+// prepare creates the directories, and creates the files that span several chunks as sparse files
+// of full size. All of them are writable. A file within a single chunk is created when that chunk
+// is written. Seal handles symbolic links, empty files and unlisted entries.
 func (i *Image) prepare() error {
 	i.shaping <- struct{}{}
 	defer func() { <-i.shaping }()
-	t, done := i.t.pass()
+	t, done := i.t.withDirCache()
 	defer done()
 	if err := t.chmod(".", 0o755); err != nil {
 		return err
@@ -48,10 +48,9 @@ func (i *Image) prepare() error {
 	return nil
 }
 
-// inspect returns the chunks that lie in files which ensure would make or
-// resize.
+// inspect returns the chunks that overlap files which ensure would create or resize.
 func (i *Image) inspect() (lost manifest.Bitmap) {
-	t, done := i.t.pass()
+	t, done := i.t.withDirCache()
 	defer done()
 	for e := range i.m.Entries {
 		if i.m.Entries[e].Bytes == 0 || i.intact(t, e) {
@@ -64,14 +63,14 @@ func (i *Image) inspect() (lost manifest.Bitmap) {
 	return lost
 }
 
-// intact reports whether ensure would keep the bytes of the file entry e.
+// intact reports whether ensure would keep the contents of the file entry e.
 func (i *Image) intact(t *tree, e int) bool {
 	s, err := t.stat(i.m.Entries[e].Path)
 	return err == nil && s.kind == manifest.File && s.links == 1 && s.size == int64(i.m.Entries[e].Bytes)
 }
 
-// repairEntry puts right the file entry e and the directories above it while the
-// image is in use. Chunks in it are no longer held if it had to be made again.
+// repairEntry repairs the file entry e and its parent directories while the image is in use. If the
+// file must be recreated, its chunks are marked as missing.
 func (i *Image) repairEntry(e int) error {
 	i.shaping <- struct{}{}
 	defer func() { <-i.shaping }()
@@ -95,8 +94,8 @@ func (i *Image) repairEntry(e int) error {
 	return i.ensure(i.t, e)
 }
 
-// dropEntry drops the chunks that lie in the file entry e, and reports whether
-// there were any.
+// dropEntry marks the chunks that overlap the file entry e as missing, and reports whether any were
+// held.
 func (i *Image) dropEntry(e int) (any bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -109,9 +108,9 @@ func (i *Image) dropEntry(e int) (any bool) {
 	return any
 }
 
-// ensure makes entry e what the manifest says, and writable, provided the
-// directories above it are right. Whatever else stands there is removed. The
-// caller holds the shaping token.
+// ensure makes entry e writable and gives it the type and size in the manifest. It removes any
+// conflicting entry at that path. The parent directories must already be correct. The caller holds
+// the shaping semaphore.
 func (i *Image) ensure(t *tree, e int) error {
 	entry := &i.m.Entries[e]
 	s, err := t.stat(entry.Path)
@@ -142,8 +141,8 @@ func (i *Image) ensure(t *tree, e int) error {
 	return t.create(entry.Path, int64(entry.Bytes))
 }
 
-// reusable reports whether what stands at entry's path can stay. A file with a
-// second name cannot: that name may lie outside the tree.
+// reusable reports whether the existing entry at entry's path can be kept. A file with a second
+// hard link cannot, because that link may be outside the tree.
 func reusable(t *tree, entry *manifest.Entry, s status) (bool, error) {
 	if s.kind != entry.Kind {
 		return false, nil
@@ -158,7 +157,7 @@ func reusable(t *tree, entry *manifest.Entry, s status) (bool, error) {
 	return true, nil
 }
 
-// adjust gives an entry of the right kind its length and its owner's permissions.
+// adjust corrects the size and the owner's permissions of an entry that has the right type.
 func adjust(t *tree, entry *manifest.Entry, s status) error {
 	var need uint32
 	switch entry.Kind {
@@ -178,16 +177,16 @@ func adjust(t *tree, entry *manifest.Entry, s status) error {
 	return nil
 }
 
-// complete makes every entry, links too, gives it its final mode, and removes what the
-// manifest does not list. The caller holds the shaping token.
+// complete creates all entries, including symbolic links, and sets their final modes. It removes
+// entries that the manifest does not list. The caller holds the shaping semaphore.
 func (i *Image) complete() error {
-	t, done := i.t.pass()
+	t, done := i.t.withDirCache()
 	defer done()
 	if err := t.chmod(".", 0o755); err != nil {
 		return err
 	}
 	for e := range i.m.Entries {
-		if err := i.settle(t, e); err != nil {
+		if err := i.finalizeEntry(t, e); err != nil {
 			return err
 		}
 	}
@@ -198,7 +197,7 @@ func (i *Image) complete() error {
 	if err != nil {
 		return err
 	}
-	for e := len(i.m.Entries) - 1; e >= 0; e-- { // what is in a directory before the directory
+	for e := len(i.m.Entries) - 1; e >= 0; e-- { // children before their parent
 		if entry := &i.m.Entries[e]; entry.Kind == manifest.Dir {
 			if err := t.chmod(entry.Path, sealedMode(entry)); err != nil {
 				return err
@@ -208,8 +207,9 @@ func (i *Image) complete() error {
 	return t.chmod(".", 0o555)
 }
 
-// settle is ensure, but gives a file its final mode, which most have from the start.
-func (i *Image) settle(t *tree, e int) error {
+// finalizeEntry is like ensure, but gives a file its final mode. Most files are created with that
+// mode.
+func (i *Image) finalizeEntry(t *tree, e int) error {
 	entry := &i.m.Entries[e]
 	if entry.Kind != manifest.File {
 		return i.ensure(t, e)
@@ -227,8 +227,7 @@ func (i *Image) settle(t *tree, e int) error {
 	return t.chmod(entry.Path, sealedMode(entry))
 }
 
-// strays calls f for each name in the tree's directories that the manifest does
-// not list.
+// strays calls f for each entry in the tree's directories that the manifest does not list.
 func (b *contents) strays(t *tree, f func(p string) error) error {
 	check := func(dir string) error {
 		names, err := t.names(dir)
@@ -254,10 +253,10 @@ func (b *contents) strays(t *tree, f func(p string) error) error {
 	return check(".")
 }
 
-// compareShape reports the first difference between the tree and the manifest
-// in names, kinds, lengths, link targets, and modes modulo write bits.
+// compareShape returns an error for the first difference between the tree and the manifest. It
+// compares names, file types, sizes, link targets, and modes without write permissions.
 func (b *contents) compareShape() error {
-	t, done := b.t.pass()
+	t, done := b.t.withDirCache()
 	defer done()
 	for e := range b.m.Entries {
 		if err := compareEntry(t, &b.m.Entries[e]); err != nil {

@@ -11,33 +11,33 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// headroomDivisor adds 1/20 to what admission asks for: file systems round each
-// file up to a block and keep counts of their own.
+// headroomDivisor adds 1/20 to the disk space required for an image. File systems round each file
+// up to whole blocks and need space for metadata.
 const headroomDivisor = 20
 
-// A SpaceError says that an image was refused because the disk has no room for
-// it. It is an ErrFull. Free Lack bytes, or more.
+// A SpaceError reports that there is not enough disk space for an image. It wraps ErrFull. At least
+// Lack bytes must be freed.
 type SpaceError struct {
-	Need    int64 // bytes that the image still takes, with headroom
-	Free    int64 // bytes that the file system has for us
-	Reserve int64 // bytes that stay free for records, log and halt file
+	Need    int64 // bytes that the image still needs, including headroom
+	Free    int64 // bytes available to the current user
+	Reserve int64 // bytes kept free for records, the log and the freeze file
 }
 
 func (e *SpaceError) Error() string {
 	return fmt.Sprintf("store: no space: free %d MiB more; %d MiB stay in reserve", mebibytes(e.Lack()), mebibytes(e.Reserve))
 }
 
-// Lack is how many bytes must be freed.
+// Lack returns how many bytes must be freed.
 func (e *SpaceError) Lack() int64 { return e.Need + e.Reserve - e.Free }
 
-// mebibytes rounds up.
+// mebibytes converts bytes to MiB, rounding up.
 func mebibytes(n int64) int64 { return (n + 1<<20 - 1) >> 20 }
 
-// Unwrap lets errors.Is find ErrFull.
+// Unwrap returns ErrFull.
 func (e *SpaceError) Unwrap() error { return ErrFull }
 
-// Need is how many bytes admission must find for the image m: what is missing in
-// img, and 5 % of it. A nil img holds nothing.
+// Need returns the disk space required to complete the image m: the bytes missing from img, plus 5
+// %. A nil img counts as empty.
 func Need(m *manifest.Manifest, img *Image) int64 {
 	var missing int64
 	if img == nil {
@@ -48,16 +48,17 @@ func Need(m *manifest.Manifest, img *Image) int64 {
 	return WithHeadroom(missing)
 }
 
-// WithHeadroom is what admission must find for so many bytes of an image.
+// WithHeadroom returns the disk space required for the given number of missing bytes.
 func WithHeadroom(missing int64) int64 { return missing + missing/headroomDivisor }
 
-// Admit reports, before the first byte is fetched, whether the file system of
-// dir has room for need bytes and reserve more. If not, the error is a
-// *SpaceError. A dir that does not exist yet is judged by the nearest one above.
+// Admit checks that the file system of dir has need plus reserve bytes free, and returns a
+// *SpaceError if not. Call it before a download starts. If dir does not exist, its nearest existing
+// ancestor is used.
 func Admit(dir string, need, reserve int64) error { return AdmitAfter(dir, nil, need, reserve) }
 
-// AdmitAfter is Admit as it will answer when the folders gone have been removed. Files that share
-// their blocks with others (see Image.CopyFrom) count whole, though they free less.
+// AdmitAfter is like Admit, but assumes that the directories in gone have been removed. Files that
+// share blocks with other files (see Image.CopyFrom) count in full, although removing them frees
+// less.
 func AdmitAfter(dir string, gone []string, need, reserve int64) error {
 	free, err := freeBytes(dir)
 	if err == nil {
@@ -74,8 +75,8 @@ func AdmitAfter(dir string, gone []string, need, reserve int64) error {
 	return &SpaceError{Need: need, Free: free, Reserve: reserve}
 }
 
-// freedBy is what the file system of dir gets back when the folders gone are removed: nothing of those
-// on another one.
+// freedBy returns how many bytes the file system of dir gains if the directories in gone are
+// removed. Directories on other file systems count as zero.
 func freedBy(dir string, gone []string) (sum int64, err error) {
 	if len(gone) == 0 {
 		return 0, nil
@@ -99,8 +100,8 @@ func freedBy(dir string, gone []string) (sum int64, err error) {
 	return sum, nil
 }
 
-// device names the file system of dir. A dir that does not exist yet is on that of the nearest one
-// above.
+// device returns the device number of the file system that holds dir. If dir does not exist, its
+// nearest existing ancestor is used.
 func device(dir string) (uint64, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -120,7 +121,7 @@ func device(dir string) (uint64, error) {
 	}
 }
 
-// freeBytes is what the file system of dir has left for our user.
+// freeBytes returns the space available to the current user on the file system of dir.
 func freeBytes(dir string) (int64, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -1,27 +1,27 @@
-// Package store keeps images on disk and knows which of their chunks are there
+// Package store keeps images on disk and tracks which of their chunks are held, that is, present
 // and verified.
 //
-// An Image is one copy of one manifest's tree in a directory, usually an
-// inactive slot. Chunks are hashed, written at their final places in that tree,
-// and served from there: nothing is unpacked later and nothing is stored
-// twice. What is held is remembered in a journal beside the directory:
+// An Image is a copy of one manifest's file tree in a directory, usually an inactive slot. Chunks
+// are verified, written to their final position in the tree, and served from there. Nothing is
+// unpacked later or stored twice. A journal file outside the directory records which chunks are
+// held:
 //
 //	img, err := store.Open(store.Config{Dir: slot, Journal: slot + ".journal", Manifest: m})
 //	…
-//	err = img.WriteChunk(n, data)    // wrong bytes are refused
-//	data, err = img.ReadChunk(n, buf) // wrong bytes are never returned
+//	err = img.WriteChunk(n, data)     // rejects corrupt data
+//	data, err = img.ReadChunk(n, buf) // never returns corrupt data
 //	…
-//	err = img.Seal(ctx)              // whole, read-only, synced, read back
+//	err = img.Seal(ctx)               // complete, read-only, synced and verified
 //
-// The guarantees: a chunk counts as held only after its bytes were hashed; after
-// Flush it stays held through a power cut, and the journal never vouches for
-// bytes that were not synced before it. After the death of the process alone,
-// chunks that were written but not yet journaled are found again by hashing
-// what the files hold. Files are opened without following symbolic links at
-// any level below the directory, so a payload that scribbled there cannot
-// lead the store out of it.
+// The package guarantees that:
+//   - A chunk counts as held only after its digest was verified.
+//   - After Flush, a held chunk survives a power failure. The journal lists only synced data.
+//   - After a process crash, chunks that were written but not journaled are recovered by hashing
+//     the files.
+//   - No symbolic link below the directory is followed, so a program that tampers with the tree
+//     cannot make the store access files outside it.
 //
-// The robot's node owns each Image and sees to it that a directory has one.
+// The robot's node owns each Image and ensures that there is only one per directory.
 package store
 
 import (
@@ -39,28 +39,27 @@ import (
 )
 
 var (
-	// ErrNotHeld is returned by ReadChunk for a chunk that is not held. Fetch it.
+	// ErrNotHeld is returned by ReadChunk for a missing chunk. Download the chunk first.
 	ErrNotHeld = errors.New("store: chunk not held")
-	// ErrDamaged says that bytes on disk are not what the manifest promises.
-	// The chunks concerned are no longer held: fetch them again.
+	// ErrDamaged means that data on disk does not match the manifest. The affected chunks are
+	// marked as missing and must be downloaded again.
 	ErrDamaged = errors.New("store: damaged on disk")
-	// ErrIncomplete is returned by Seal while chunks are missing. Fetch them first.
+	// ErrIncomplete is returned by Seal while chunks are missing. Download them first.
 	ErrIncomplete = errors.New("store: image is incomplete")
-	// ErrFull says that the disk, or the user's quota, has no room. Make room
-	// and repeat the call; what was held is still held.
+	// ErrFull means that the disk or the user's quota is full. Free some disk space and repeat the
+	// call. No held chunk is lost.
 	ErrFull = errors.New("store: no space left")
-	// ErrReadOnly is returned by calls that would change an image opened with
-	// Config.ReadOnly. Open it without.
+	// ErrReadOnly is returned by calls that would modify an image opened with Config.ReadOnly.
 	ErrReadOnly = errors.New("store: image is open read-only")
-	// ErrNoChunk is returned by WriteChunk for an index that the manifest does
-	// not have: the caller mixed up two manifests.
+	// ErrNoChunk is returned by WriteChunk for a chunk index that is out of range. It usually means
+	// that the caller confused two manifests.
 	ErrNoChunk = errors.New("store: no such chunk in the manifest")
 	// ErrClosed is returned by calls after Close. Open the image again.
 	ErrClosed = errors.New("store: image is closed")
 )
 
-// A DigestError reports bytes that are not what the manifest promised. Nothing
-// was written. Ask another source.
+// A DigestError reports a chunk whose data does not match the manifest. The chunk was not written.
+// Download it from another source.
 type DigestError struct {
 	Chunk     int // index in Manifest.Chunks
 	Want, Got manifest.Digest
@@ -71,27 +70,28 @@ func (e *DigestError) Error() string {
 		e.Chunk, e.Got.Short(), e.Want.Short())
 }
 
-// Unwrap is manifest.ErrDigest, for those who do not know this package.
+// Unwrap returns manifest.ErrDigest, so that callers can detect the error without importing this
+// package.
 func (e *DigestError) Unwrap() error { return manifest.ErrDigest }
 
-// Config says where an image lies.
+// Config specifies an image and its location.
 type Config struct {
-	// Dir is where the tree goes. It is created if absent, and emptied if the
-	// journal is not for Manifest. It must not be a symbolic link unless
-	// ReadOnly is set: what is behind a link is never emptied.
+	// Dir is the root of the image's tree. It is created if it is missing, and emptied if the
+	// journal does not belong to Manifest. It must not be a symbolic link unless ReadOnly is set,
+	// because the target of a link is never emptied.
 	Dir string
-	// Journal is the file that remembers what is held. It lies outside Dir, in
-	// a directory that exists, on storage that survives a restart. An image
-	// opened ReadOnly may do without.
+	// Journal is the file that records which chunks are held. It must be outside Dir, in an
+	// existing directory on persistent storage. It is optional if ReadOnly is set.
 	Journal string
-	// Manifest is the image to hold. It must pass Check and must not change.
+	// Manifest describes the image. It must pass Check and must not be modified.
 	Manifest *manifest.Manifest
-	// Log takes what healed by itself: damaged chunks, a torn journal. Nil discards.
+	// Log receives messages about recoverable problems, such as corrupt chunks or a corrupt
+	// journal. Nil discards them.
 	Log *slog.Logger
-	// ReadOnly promises that nothing is ever written: for a sealed slot that
-	// runs, or an operator's image that is only served. Every chunk counts as
-	// held until a read proves otherwise, but for those that Journal, if it is set,
-	// says are missing, and those of files that are not there.
+	// ReadOnly prevents all writes. Use it for a sealed slot that is running, or for an image that
+	// an operator only serves. Every chunk counts as held until a read shows otherwise. If Journal
+	// is set and the image is not sealed, chunks are missing if the journal does not list them or
+	// their files are absent.
 	ReadOnly bool
 }
 
@@ -122,8 +122,8 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// An Image is one image on disk. It is safe for concurrent use: chunks may be
-// read while others are written. Close it when done.
+// An Image is one image on disk. It is safe for concurrent use, so chunks may be read while others
+// are written. The caller must close it.
 type Image struct {
 	contents
 	digest    manifest.Digest
@@ -132,28 +132,28 @@ type Image struct {
 	log       *slog.Logger
 	faultHook faultHook
 
-	// flushing and shaping hold one token each, taken by whoever syncs and
-	// journals, and by whoever makes or removes entries of the tree.
+	// flushing and shaping are semaphores of capacity 1. flushing serializes syncs and journal
+	// writes. shaping serializes creating and removing entries of the tree.
 	flushing, shaping chan struct{}
 
 	mu         sync.Mutex // guards the fields below; never held across I/O
 	heldChunks *heldChunks
 	sealed     bool
-	unsaved    bool             // the journal does not say what heldChunks and sealed say
-	vouched    manifest.Bitmap  // chunks that the journal says are held, or may say so
-	reshaped   bool             // entries were made since the last sync
-	dirty      map[int]struct{} // file entries with bytes that are not synced
-	pending    map[int]struct{} // chunks whose bytes are not synced
+	unsaved    bool             // the journal differs from heldChunks or sealed
+	journaled  manifest.Bitmap  // chunks that the journal on disk lists, or may list
+	reshaped   bool             // entries were created since the last sync
+	dirty      map[int]struct{} // file entries with unsynced data
+	pending    map[int]struct{} // chunks with unsynced data
 	unflushed  int64            // bytes in pending
 	flushed    time.Time        // start of the last flush
 	users      int              // calls that are using the directory
-	closed     bool             // no call may start
+	closed     bool             // new calls are rejected
 	idle       chan struct{}    // closed by the last user once closed is set
 }
 
-// enter must precede, and leave follow, all use of the directory, so that Close
-// does not pull it away.
-func (i *Image) enter() error {
+// acquire registers a use of the directory, so that Close waits for it. Each successful call must
+// be paired with release.
+func (i *Image) acquire() error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.closed {
@@ -163,7 +163,7 @@ func (i *Image) enter() error {
 	return nil
 }
 
-func (i *Image) leave() {
+func (i *Image) release() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.users--
@@ -172,8 +172,8 @@ func (i *Image) leave() {
 	}
 }
 
-// Close flushes, waits for calls that are under way and frees the directory.
-// Calls that start later return ErrClosed. A second Close does nothing.
+// Close flushes the image, waits for calls in progress, and closes the directory. Later calls
+// return ErrClosed. A second Close does nothing.
 func (i *Image) Close() error {
 	err := i.Flush()
 	if errors.Is(err, ErrClosed) {
@@ -193,8 +193,8 @@ func (i *Image) Close() error {
 	return errors.Join(err, i.t.close())
 }
 
-// Remove deletes the tree at dir, and dir itself, read-only directories
-// included. It follows no link. A dir that does not exist is fine.
+// Remove removes dir and its contents, including read-only directories. It does not follow symbolic
+// links. It returns nil if dir does not exist.
 func Remove(dir string) error {
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -6,22 +6,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dropPageCache asks the kernel to drop its copy of the file fd, so that the next read
-// comes from the disk. It is advice: an error changes nothing.
+// dropPageCache advises the kernel to evict the file fd from the page cache, so that the next read
+// comes from the disk. Errors are ignored.
 func dropPageCache(fd int) { _ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) }
 
-// readAhead asks the kernel to start reading the file fd. It is advice.
+// readAhead advises the kernel to start reading the file fd. Errors are ignored.
 func readAhead(fd int) { _ = unix.Fadvise(fd, 0, 0, unix.FADV_WILLNEED) }
 
-// cloneFile makes the file dst share the blocks of src, where the file system can.
+// cloneFile makes the file dst share the blocks of src, if the file system supports reflinks.
 func cloneFile(dst, src int) error { return unix.IoctlFileClone(dst, src) }
 
-// reserve asks for the blocks of n bytes at off of fd. It is advice: if it fails, so
-// does the write, or can do without.
-func reserve(fd int, off, n int64) { _ = unix.Fallocate(fd, 0, off, n) }
+// preallocate allocates the blocks for n bytes at offset off of fd. Errors are ignored, because the
+// following write either reports them or succeeds anyway.
+func preallocate(fd int, off, n int64) { _ = unix.Fallocate(fd, 0, off, n) }
 
-// isHole reports whether the n bytes at off of fd were never written. When in
-// doubt they were.
+// isHole reports whether the n bytes at offset off of fd were never written. It returns false if
+// that is unknown.
 func isHole(fd int, off, n int64) bool {
 	data, err := unix.Seek(fd, off, unix.SEEK_DATA)
 	return errors.Is(err, unix.ENXIO) || (err == nil && data >= off+n)

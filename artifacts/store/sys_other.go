@@ -10,6 +10,6 @@ func readAhead(int) {}
 
 func cloneFile(int, int) error { return errors.ErrUnsupported }
 
-func reserve(int, int64, int64) {}
+func preallocate(int, int64, int64) {}
 
 func isHole(int, int64, int64) bool { return false }

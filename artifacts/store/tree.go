@@ -15,17 +15,17 @@ import (
 )
 
 var (
-	// errKind is returned where something else than a plain file, a directory
-	// or a link of our own stands at a path.
+	// errKind means that a path has an unexpected file type, or that a file to be written has
+	// several hard links.
 	errKind = errors.New("not the kind of file the manifest lists")
-	// errShort is returned where a file ends before the bytes asked for.
+	// errShort means that a file is shorter than expected.
 	errShort = errors.New("file ends too early")
 )
 
-// A faultHook lets tests fail or cut short every step that changes the disk. It is
-// asked before the step: op and path say which, bytes how many a write has. With
-// an error the step is not taken, but for the first n bytes of a write. A nil
-// faultHook lets everything pass.
+// A faultHook lets tests inject a failure into any operation that changes the disk. It is called
+// before the operation op on path. bytes is the size of a write. If the hook returns an error, the
+// operation is skipped, except that a write still writes its first n bytes. A nil faultHook injects
+// nothing.
 type faultHook func(op, path string, bytes int) (n int, err error)
 
 func (s faultHook) step(op, path string) error {
@@ -36,17 +36,17 @@ func (s faultHook) step(op, path string) error {
 	return err
 }
 
-// A tree is an open directory. Paths below it are relative and slash-separated,
-// and none of its methods follows a symbolic link in any part of them: each
-// directory on the way is opened by itself, and no file outside can be reached.
+// A tree is an open directory. Its methods take relative, slash-separated paths. They open each
+// path component separately and never follow a symbolic link, so they cannot reach a file outside
+// the tree.
 type tree struct {
-	dir       string // for messages
+	dir       string // for error messages
 	fd        int
 	faultHook faultHook
-	way       *way // of a pass; nil otherwise
+	dirs      *dirCache // set by withDirCache; nil otherwise
 }
 
-// openTree opens dir; if it is to be written, dir is created and must be no link.
+// openTree opens dir. If write is set, dir is created if necessary and must not be a symbolic link.
 func openTree(dir string, write bool, s faultHook) (*tree, error) {
 	flags := unix.O_RDONLY | unix.O_DIRECTORY | unix.O_CLOEXEC
 	if write {
@@ -81,12 +81,12 @@ func openat(dir int, name string, flags int, mode uint32) (fd int, err error) {
 	return fd, err
 }
 
-// parent opens the directory that holds p; give it back to release. The
-// directory "." holds itself.
+// parent opens the directory that contains p. The caller must pass fd to release. The parent of "."
+// is the root of the tree.
 func (t *tree) parent(p string) (fd int, base string, err error) {
-	if t.way != nil {
+	if t.dirs != nil {
 		dir, base := path.Split(p)
-		fd, err := t.way.to(t.fd, strings.TrimSuffix(dir, "/"))
+		fd, err := t.dirs.open(t.fd, strings.TrimSuffix(dir, "/"))
 		return fd, base, err
 	}
 	fd = t.fd
@@ -109,12 +109,12 @@ func openDir(dir int, name string) (fd int, err error) {
 }
 
 func (t *tree) release(fd int) {
-	if fd != t.fd && t.way == nil {
-		unix.Close(fd) // open for reading only: nothing can be lost
+	if fd != t.fd && t.dirs == nil {
+		unix.Close(fd) // read-only, so a close error loses nothing
 	}
 }
 
-// at runs f on the directory that holds p and the last part of p.
+// at calls f with the parent directory of p and the last element of p.
 func (t *tree) at(op, p string, f func(dir int, base string) error) error {
 	dir, base, err := t.parent(p)
 	if err == nil {
@@ -127,7 +127,7 @@ func (t *tree) at(op, p string, f func(dir int, base string) error) error {
 	return nil
 }
 
-// change is at for steps that change the disk.
+// change is like at, for operations that change the disk. It calls the fault hook first.
 func (t *tree) change(op, p string, f func(dir int, base string) error) error {
 	if err := t.faultHook.step(op, p); err != nil {
 		return &os.PathError{Op: op, Path: path.Join(t.dir, p), Err: err}
@@ -135,9 +135,9 @@ func (t *tree) change(op, p string, f func(dir int, base string) error) error {
 	return t.at(op, p, f)
 }
 
-// A status is what stands at a path.
+// A status holds the result of stat for a path.
 type status struct {
-	kind  manifest.Kind // zero: none that a manifest can list
+	kind  manifest.Kind // zero for a file type that a manifest cannot list
 	mode  uint32        // permission bits, set-id and sticky bits
 	size  int64
 	links uint64
@@ -171,9 +171,9 @@ func (t *tree) stat(p string) (s status, err error) {
 	return s, err
 }
 
-// open opens the plain file p. O_NONBLOCK keeps a pipe that somebody put there
-// from holding us up. Files to be written have one name only: a second could
-// lie outside the tree.
+// open opens the regular file p. O_NONBLOCK prevents blocking if p has been replaced by a FIFO. A
+// file opened for writing must have a single hard link, because another link could be outside the
+// tree.
 func (t *tree) open(p string, flags int) (fd int, s status, err error) {
 	fd = -1
 	err = t.at("open", p, func(dir int, base string) (err error) {
@@ -197,17 +197,17 @@ func (t *tree) open(p string, flags int) (fd int, s status, err error) {
 	return fd, s, err
 }
 
-// readAt fills b from offset off of the plain file p.
+// readAt fills b from offset off of the regular file p.
 func (t *tree) readAt(p string, b []byte, off int64) error {
 	fd, err := t.openToRead(p)
 	if err != nil {
 		return err
 	}
-	defer unix.Close(fd) // open for reading only
+	defer unix.Close(fd) // read-only, so a close error loses nothing
 	return t.readFrom(fd, p, b, off)
 }
 
-// openToRead opens p, which may be of any kind: whoever reads it compares the bytes.
+// openToRead opens p without checking its file type. The caller verifies the content anyway.
 func (t *tree) openToRead(p string) (fd int, err error) {
 	err = t.at("open", p, func(dir int, base string) (err error) {
 		fd, err = openat(dir, base, unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
@@ -216,7 +216,7 @@ func (t *tree) openToRead(p string) (fd int, err error) {
 	return fd, err
 }
 
-// readFrom fills b from offset off of fd, which is p.
+// readFrom fills b from offset off of fd. p is the file's path, for error messages.
 func (t *tree) readFrom(fd int, p string, b []byte, off int64) error {
 	for len(b) > 0 {
 		var n int
@@ -232,11 +232,11 @@ func (t *tree) readFrom(fd int, p string, b []byte, off int64) error {
 	return nil
 }
 
-// worthReserving is from how many bytes on it costs less to ask for all their blocks at
-// once than to let the write ask for each.
-const worthReserving = 128 << 10
+// minPreallocateBytes is the write size from which allocating all blocks in advance is cheaper than
+// letting the write allocate them one by one.
+const minPreallocateBytes = 128 << 10
 
-// writeAt writes b at offset off of the plain file p, which has size bytes.
+// writeAt writes b at offset off of the regular file p, which must have the given size.
 func (t *tree) writeAt(p string, size int64, b []byte, off int64) error {
 	fd, s, err := t.open(p, unix.O_WRONLY)
 	if err != nil {
@@ -248,8 +248,9 @@ func (t *tree) writeAt(p string, size int64, b []byte, off int64) error {
 	return t.writeTo(fd, p, b, off, err)
 }
 
-// put makes b the whole of the plain file p, which gets mode if it has to be made. One
-// that is there is written where it is: somebody else may be writing the same to it.
+// put writes b as the whole content of the regular file p, and creates the file with mode if
+// necessary. An existing file is overwritten in place, because another goroutine may be writing the
+// same content to it.
 func (t *tree) put(p string, mode uint32, b []byte) error {
 	fd := -1
 	err := t.change("create", p, func(dir int, base string) (err error) {
@@ -263,7 +264,7 @@ func (t *tree) put(p string, mode uint32, b []byte) error {
 		return t.writeTo(fd, p, b, 0, nil)
 	}
 	fd, s, err := t.open(p, unix.O_WRONLY)
-	if errors.Is(err, unix.EACCES) { // it has its final mode
+	if errors.Is(err, unix.EACCES) { // it already has its final, read-only mode
 		if err = t.chmod(p, ownerFile); err == nil {
 			fd, s, err = t.open(p, unix.O_WRONLY)
 		}
@@ -277,8 +278,8 @@ func (t *tree) put(p string, mode uint32, b []byte) error {
 	return t.writeTo(fd, p, b, 0, err)
 }
 
-// writeTo writes b at offset off of fd, which is p, unless there is an error already, and
-// closes it.
+// writeTo writes b at offset off of fd, the open file p, and closes fd. If err is not nil, it skips
+// the write and returns err.
 func (t *tree) writeTo(fd int, p string, b []byte, off int64, err error) error {
 	var cut error
 	if t.faultHook != nil && err == nil {
@@ -287,8 +288,8 @@ func (t *tree) writeTo(fd int, p string, b []byte, off int64, err error) error {
 			b = b[:n]
 		}
 	}
-	if len(b) >= worthReserving && err == nil {
-		reserve(fd, off, int64(len(b)))
+	if len(b) >= minPreallocateBytes && err == nil {
+		preallocate(fd, off, int64(len(b)))
 	}
 	for len(b) > 0 && err == nil {
 		var n int
@@ -304,7 +305,7 @@ func (t *tree) writeTo(fd int, p string, b []byte, off int64, err error) error {
 	return nil
 }
 
-// readlink returns where the link p points.
+// readlink returns the target of the symbolic link p.
 func (t *tree) readlink(p string) (target string, err error) {
 	err = t.at("readlink", p, func(dir int, base string) error {
 		b := make([]byte, manifest.MaxPathBytes+1)

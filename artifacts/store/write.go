@@ -11,26 +11,27 @@ import (
 	"github.com/starling-swarm/starling/artifacts/sums"
 )
 
-// WriteChunk hashes data, and if it is chunk n, writes it at its places in the
-// tree; data is not kept. Wrong bytes are a *DigestError and nothing is written.
-// A chunk that is held already is not written again. ErrFull means that the disk
-// is full. A flush that is due happens first, and its error is returned: then
-// the chunk is not written.
+// WriteChunk verifies data as chunk n and writes it to its position in the tree. It does not retain
+// data. If verification fails, it writes nothing and returns a *DigestError. A chunk that is
+// already held is not written again. ErrFull means that the disk is full.
+//
+// If an automatic flush is due, it runs first. If that flush fails, WriteChunk returns its error
+// without writing the chunk.
 func (i *Image) WriteChunk(n int, data []byte) error {
 	_, err := i.write(n, [][]byte{data}, data)
 	return err
 }
 
-// WriteRun is WriteChunk for chunks that follow each other, which costs less than one
-// after the other: data is the bytes of chunk first, of the next, and so on. It returns
-// how many of them are held now. A *DigestError speaks of the one after these; if the
-// disk fails, those before may not be held either.
+// WriteRun is like WriteChunk for consecutive chunks, and is cheaper than separate calls. data is
+// the concatenated content of the chunks starting at first. WriteRun returns how many leading
+// chunks are held afterwards. A *DigestError refers to the chunk after those. After a disk error,
+// even the leading chunks may be missing.
 func (i *Image) WriteRun(first int, data []byte) (held int, err error) {
 	return i.write(first, split(i.m, first, data), data)
 }
 
-// split cuts the bytes of a run into chunks. What is left over at the end is a part of
-// its own, and so are no bytes.
+// split splits the data of a run into chunks. The remainder always forms the last part, even if it
+// is empty or has the wrong size.
 func split(m *manifest.Manifest, first int, data []byte) (parts [][]byte) {
 	for n := first; n >= 0 && n < len(m.Chunks) && len(data) > int(m.Chunks[n].Bytes); n++ {
 		parts, data = append(parts, data[:m.Chunks[n].Bytes]), data[m.Chunks[n].Bytes:]
@@ -38,12 +39,12 @@ func split(m *manifest.Manifest, first int, data []byte) (parts [][]byte) {
 	return append(parts, data)
 }
 
-// write writes parts, which together are data, as the chunks from first on.
+// write writes parts as the chunks starting at first. data is the concatenation of parts.
 func (i *Image) write(first int, parts [][]byte, data []byte) (held int, err error) {
-	if err := i.enter(); err != nil {
+	if err := i.acquire(); err != nil {
 		return 0, err
 	}
-	defer i.leave()
+	defer i.release()
 	switch {
 	case i.readOnly:
 		return 0, ErrReadOnly
@@ -51,7 +52,7 @@ func (i *Image) write(first int, parts [][]byte, data []byte) (held int, err err
 		return 0, fmt.Errorf("%w: chunks %d to %d of %d", ErrNoChunk, first, first+len(parts)-1, len(i.m.Chunks))
 	}
 	right, wrong := i.verify(first, parts)
-	if right > 0 && (i.flushDue() || i.vouchedInVain(first, first+right)) {
+	if right > 0 && (i.flushDue() || i.journalIsStale(first, first+right)) {
 		if err := i.flush(); err != nil {
 			return 0, err
 		}
@@ -61,7 +62,7 @@ func (i *Image) write(first int, parts [][]byte, data []byte) (held int, err err
 		for ; end < right && !i.HasChunk(first+end); end++ {
 			bytes += len(parts[end])
 		}
-		if end == k { // held
+		if end == k { // already held
 			k, data = k+1, data[len(parts[k]):]
 			continue
 		}
@@ -73,22 +74,22 @@ func (i *Image) write(first int, parts [][]byte, data []byte) (held int, err err
 	return right, wrong
 }
 
-// vouchedInVain reports whether the journal says of a chunk from first to end-1 that it is
-// held, though it is not. It must say otherwise before the chunk is written again: else it
-// would vouch for whatever a power cut leaves of that.
-func (i *Image) vouchedInVain(first, end int) bool {
+// journalIsStale reports whether the journal lists a chunk from first to end-1 that is no longer
+// held. The journal must be updated before such a chunk is rewritten. Otherwise a power failure
+// could leave a partly written chunk that the journal lists as held.
+func (i *Image) journalIsStale(first, end int) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for n := first; n < end; n++ {
-		if i.vouched.Has(n) && !i.heldChunks.has(n) {
+		if i.journaled.Has(n) && !i.heldChunks.has(n) {
 			return true
 		}
 	}
 	return false
 }
 
-// verify returns how many of the parts are the chunks from first on, and why the next
-// one is not.
+// verify checks parts against the chunks starting at first. It returns the number of leading parts
+// that match, and an error for the first that does not.
 func (i *Image) verify(first int, parts [][]byte) (right int, err error) {
 	for k, got := range sums.Of(parts) {
 		want := i.m.Chunks[first+k]
@@ -99,11 +100,11 @@ func (i *Image) verify(first int, parts [][]byte) (right int, err error) {
 	return len(parts), nil
 }
 
-// writeChunks writes the chunks first to end-1, of which data is the bytes.
+// writeChunks writes data as the chunks first to end-1.
 func (i *Image) writeChunks(first, end int, data []byte) error {
-	t, done := i.t.pass()
+	t, done := i.t.withDirCache()
 	defer done()
-	for _, x := range i.places(first, end) {
+	for _, x := range i.extents(first, end) {
 		if err := i.writeExtent(t, x, data[:x.Bytes]); err != nil {
 			return noSpace(fmt.Errorf("write chunks %d to %d: %w", first, end-1, err))
 		}
@@ -115,9 +116,9 @@ func (i *Image) writeChunks(first, end int, data []byte) error {
 	return nil
 }
 
-// places is where the bytes of the chunks first to end-1 lie, in order: one extent for a
-// file, for a chunk goes on where the one before ended.
-func (i *Image) places(first, end int) (out []manifest.Extent) {
+// extents returns the file ranges that the chunks first to end-1 cover, in order. Adjacent ranges
+// in the same file are merged.
+func (i *Image) extents(first, end int) (out []manifest.Extent) {
 	for n := first; n < end; n++ {
 		for _, x := range i.layout.Extents(n) {
 			if k := len(out) - 1; k >= 0 && out[k].Entry == x.Entry {
@@ -130,8 +131,8 @@ func (i *Image) places(first, end int) (out []manifest.Extent) {
 	return out
 }
 
-// writeExtent writes data at x. If something is in the way, or write permission
-// was taken off by an earlier Seal, it puts the entry right and tries once more.
+// writeExtent writes data to the file range x. If the file was tampered with, or an earlier Seal
+// made it read-only, writeExtent repairs the entry and retries once.
 func (i *Image) writeExtent(t *tree, x manifest.Extent, data []byte) error {
 	entry := &i.m.Entries[x.Entry]
 	var err error
@@ -150,7 +151,7 @@ func (i *Image) writeExtent(t *tree, x manifest.Extent, data []byte) error {
 	return i.t.writeAt(entry.Path, int64(entry.Bytes), data, x.Offset)
 }
 
-// isConflict reports whether err comes from a tree that is not as prepared.
+// isConflict reports whether err means that the tree differs from what prepare created.
 func isConflict(err error) bool {
 	for _, e := range []error{errKind, errShort, unix.ENOENT, unix.ENOTDIR, unix.ELOOP, unix.EISDIR, unix.EACCES, unix.EPERM, unix.ENXIO} {
 		if errors.Is(err, e) {
@@ -160,7 +161,7 @@ func isConflict(err error) bool {
 	return false
 }
 
-// markWritten notes that the bytes of chunk n are in the files, though not synced.
+// markWritten marks chunk n as held but not yet synced.
 func (i *Image) markWritten(n int) {
 	extents := i.layout.Extents(n)
 	i.mu.Lock()

@@ -1,6 +1,6 @@
 #include "textflag.h"
 
-// k is FIPS 180-4 §4.2.2.
+// k holds the SHA-256 round constants (FIPS 180-4 §4.2.2).
 DATA ·k+0(SB)/8, $0x71374491428a2f98
 DATA ·k+8(SB)/8, $0xe9b5dba5b5c0fbcf
 DATA ·k+16(SB)/8, $0x59f111f13956c25b

@@ -1,10 +1,11 @@
 #include "textflag.h"
 #include "eight_amd64.h"
 
-// The steps of eight lanes with AVX-512, which rotates, and joins three words in any way, in one instruction.
-// Registers stay 256 bits wide: more than eight chunks are seldom at hand.
+// The eight-lane steps for AVX-512, which has single instructions for rotation and for any logic
+// function of three inputs. Registers stay 256 bits wide, because more than eight chunks are rarely
+// available at once.
 
-// The schedule stays in the sixteen further registers.
+// The message schedule stays in the sixteen additional registers.
 #define W0 Y16
 #define W1 Y17
 #define W2 Y18
@@ -24,19 +25,19 @@
 
 #define PUT(y, w) VPSHUFB swap<>(SB), y, w
 
-// Tables of truth for VPTERNLOGD; Ch and Maj are those of §4.1.2.
+// Truth tables for VPTERNLOGD. Ch and Maj are defined in FIPS 180-4 §4.1.2.
 #define XOR $0x96
 #define CH  $0xca
 #define MAJ $0xe8
 
-// BIG is Σ of x, in sum.
+// BIG sets sum to Σ(x).
 #define BIG(n1, n2, n3, x, sum) \
 	VPRORD     $(n1), x, sum \
 	VPRORD     $(n2), x, Y14 \
 	VPRORD     $(n3), x, Y15 \
 	VPTERNLOGD XOR, Y15, Y14, sum
 
-// SMALL adds σ of x to sum.
+// SMALL adds σ(x) to sum.
 #define SMALL(n1, n2, shift, x, sum) \
 	VPSRLD     $(shift), x, Y8   \
 	VPRORD     $(n1), x, Y12     \

@@ -1,13 +1,17 @@
-// Eight SHA-256 at a time, for processors without SHA instructions: FIPS 180-4 §6.2.2 as it stands, with a
-// register of eight lanes for each word. Whoever includes this says where the last sixteen words of the schedule
-// lie, W0 to W15, and defines three steps with the instructions it has: PUT(y, w) makes y big-endian, in w;
-// MAKE(w16, w15, w7, w2) makes the next word from those so many before it, in the place of the oldest; and
-// ROUND(i, w, a, b, c, d, e, f, g, h) leaves the new a in h and the new e in d.
+// Eight parallel SHA-256 computations, for processors without the SHA extensions. The code follows
+// FIPS 180-4 §6.2.2, with one eight-lane register for each word.
 //
-// Y0-Y7 are the working variables, Y8-Y15 scratch. The lanes' data is at AX BX DX SI R8-R11, plus
-// R12; R13 points to the constants of the next sixteen rounds.
+// The including file defines W0 to W15, the locations of the last sixteen words of the message
+// schedule, and three macros for its instruction set:
+//   - PUT(y, w) stores y in w, converted from big-endian.
+//   - MAKE(w16, w15, w7, w2) computes the next schedule word from the words 16, 15, 7 and 2
+//     positions before it, and overwrites w16.
+//   - ROUND(i, w, a, b, c, d, e, f, g, h) leaves the new a in h and the new e in d.
+//
+// Y0-Y7 are the working variables, and Y8-Y15 are scratch. AX, BX, DX, SI and R8-R11 point to the
+// data of the lanes, and R12 is the offset into it. R13 points to the next sixteen round constants.
 
-// SIXTEEN is so many rounds.
+// SIXTEEN runs sixteen rounds.
 #define SIXTEEN \
 	ROUND(0, W0, Y0, Y1, Y2, Y3, Y4, Y5, Y6, Y7)   \
 	ROUND(1, W1, Y7, Y0, Y1, Y2, Y3, Y4, Y5, Y6)   \
@@ -26,8 +30,8 @@
 	ROUND(14, W14, Y2, Y3, Y4, Y5, Y6, Y7, Y0, Y1) \
 	ROUND(15, W15, Y1, Y2, Y3, Y4, Y5, Y6, Y7, Y0)
 
-// SCHEDULE makes the words of the next sixteen. Apart from the rounds, these stand once, and the loop
-// fits the cache of decoded instructions better.
+// SCHEDULE computes the next sixteen words of the message schedule. Separating it from the rounds
+// avoids duplicated code, so the loop fits the micro-op cache better.
 #define SCHEDULE \
 	MAKE(W0, W1, W9, W14)   \
 	MAKE(W1, W2, W10, W15)  \
@@ -46,12 +50,12 @@
 	MAKE(W14, W15, W7, W12) \
 	MAKE(W15, W0, W8, W13)
 
-// HALVES takes words i to i+3 of two lanes.
+// HALVES loads words i to i+3 of two lanes.
 #define HALVES(i, low, high, x, y) \
 	VMOVDQU     (4*i)(low)(R12*1), x \
 	VINSERTI128 $1, (4*i)(high)(R12*1), y, y
 
-// LOAD takes words i to i+3 of all lanes, and sorts them by word.
+// LOAD loads words i to i+3 of all lanes and transposes them to one register per word.
 #define LOAD(i, w0, w1, w2, w3) \
 	HALVES(i, AX, R8, X8, Y8)    \
 	HALVES(i, BX, R9, X9, Y9)    \
@@ -70,7 +74,7 @@
 	PUT(Y10, w2)                 \
 	PUT(Y11, w3)
 
-// EACH does something for each word of the state.
+// EACH applies a macro to each word of the state.
 #define EACH(DO) DO(0, Y0); DO(1, Y1); DO(2, Y2); DO(3, Y3); DO(4, Y4); DO(5, Y5); DO(6, Y6); DO(7, Y7)
 #define ENTER(i, y) VMOVDQU (32*i)(DI), y
 #define ADD(i, y) VPADDD (32*i)(DI), y, y; VMOVDQU y, (32*i)(DI)
@@ -111,7 +115,7 @@ last:                            \
 	VZEROUPPER                   \
 	RET
 
-// swap makes words big-endian.
+// swap is the shuffle mask that reverses the byte order of each word.
 DATA swap<>+0(SB)/8, $0x0405060700010203
 DATA swap<>+8(SB)/8, $0x0c0d0e0f08090a0b
 DATA swap<>+16(SB)/8, $0x0405060700010203

@@ -1,9 +1,9 @@
 #include "textflag.h"
 #include "eight_amd64.h"
 
-// The steps of eight lanes with AVX2.
+// The eight-lane steps for AVX2.
 
-// The schedule lies on the stack.
+// The message schedule is kept on the stack.
 #define W0 0(SP)
 #define W1 32(SP)
 #define W2 64(SP)
@@ -25,14 +25,14 @@
 	VPSHUFB swap<>(SB), y, y \
 	VMOVDQU y, w
 
-// XORROT adds x, rotated right by n bits, to sum, without carries.
+// XORROT XORs x, rotated right by n bits, into sum.
 #define XORROT(n, x, sum) \
 	VPSRLD $(n), x, Y14    \
 	VPSLLD $(32-n), x, Y15 \
 	VPXOR  Y14, sum, sum   \
 	VPXOR  Y15, sum, sum
 
-// BIG is Σ (§4.1.2) of x, in sum.
+// BIG sets sum to Σ(x), as defined in FIPS 180-4 §4.1.2.
 #define BIG(n1, n2, n3, x, sum) \
 	VPSRLD $(n1), x, sum    \
 	VPSLLD $(32-n1), x, Y15 \
@@ -40,7 +40,7 @@
 	XORROT(n2, x, sum)      \
 	XORROT(n3, x, sum)
 
-// SMALL is σ of w, in sum.
+// SMALL sets sum to σ(w).
 #define SMALL(n1, n2, shift, w, sum) \
 	VMOVDQU w, Y13             \
 	VPSRLD  $(shift), Y13, sum \

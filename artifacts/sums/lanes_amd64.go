@@ -2,19 +2,19 @@ package sums
 
 import "golang.org/x/sys/cpu"
 
-// hasSHA is the bit of features that says that there are SHA instructions.
+// hasSHA is the bit in the result of features that indicates the SHA extensions.
 const hasSHA = 1 << 29
 
-// kernels are those that this processor can run, the fastest first.
+// kernels lists the implementations that this processor supports, fastest first.
 var kernels = func() (all []kernel) {
 	if cpu.X86.HasSSSE3 && cpu.X86.HasSSE41 && features()&hasSHA != 0 {
-		all = append(all, kernel{lanes: 2, least: 2, blocks: two})
+		all = append(all, kernel{lanes: 2, minLanes: 2, blocks: two})
 	}
 	if cpu.X86.HasAVX2 && cpu.X86.HasAVX512F && cpu.X86.HasAVX512VL {
-		all = append(all, kernel{lanes: 8, least: 2, blocks: func(l []lane, n int) { eight(l, n, true) }})
+		all = append(all, kernel{lanes: 8, minLanes: 2, blocks: func(l []lane, n int) { eight(l, n, true) }})
 	}
 	if cpu.X86.HasAVX2 {
-		all = append(all, kernel{lanes: 8, least: 3, blocks: func(l []lane, n int) { eight(l, n, false) }})
+		all = append(all, kernel{lanes: 8, minLanes: 3, blocks: func(l []lane, n int) { eight(l, n, false) }})
 	}
 	return all
 }()
@@ -25,7 +25,7 @@ func eight(l []lane, n int, avx512 bool) {
 	var states [8][8]uint32
 	var data [8]*byte
 	for i := range data {
-		from := &l[min(i, len(l)-1)] // a lane that is not needed does what the last one does
+		from := &l[min(i, len(l)-1)] // unused lanes duplicate the last lane
 		data[i] = &from.rest[0]
 		for word, v := range from.state {
 			states[word][i] = v
@@ -43,20 +43,21 @@ func eight(l []lane, n int, avx512 bool) {
 	}
 }
 
-// blocksOfTwo takes n blocks of a into the state s, and as many of b into t.
+// blocksOfTwo hashes n blocks of a into the state s, and n blocks of b into the state t.
 //
 //go:noescape
 func blocksOfTwo(s, t *[8]uint32, a, b *byte, n int)
 
-// blocksOfEight takes n blocks, one at least, of each data into its state: states are by word, then by lane.
+// blocksOfEight hashes n blocks of each of the eight inputs into its state. n must be at least 1.
+// states is indexed by word, then by lane.
 //
 //go:noescape
 func blocksOfEight(states *[8][8]uint32, data *[8]*byte, n int)
 
-// blocksOfEight512 does the same with AVX-512.
+// blocksOfEight512 is like blocksOfEight, but uses AVX-512.
 //
 //go:noescape
 func blocksOfEight512(states *[8][8]uint32, data *[8]*byte, n int)
 
-// features is EBX of CPUID leaf 7, or zero if there is none.
+// features returns EBX of CPUID leaf 7, or zero if the processor lacks that leaf.
 func features() uint32

@@ -2,5 +2,5 @@
 
 package sums
 
-// kernels are those that this processor can run: none.
+// kernels is empty, because there is no multi-buffer implementation for this architecture.
 var kernels []kernel

@@ -1,14 +1,14 @@
 #include "textflag.h"
 
-// Two SHA-256 at a time with the SHA instructions. One alone leaves the processor
-// waiting: each pair of rounds needs the result of the one before. The rounds are those
-// of FIPS 180-4 §6.2.2 in the order of Intel's "New Instructions Supporting the Secure
-// Hash Algorithm" (2013); what is done for lane A is then done for lane B.
+// Two interleaved SHA-256 computations with the SHA extensions. A single computation stalls the
+// processor, because each pair of rounds depends on the previous pair. The rounds are those of
+// FIPS 180-4 §6.2.2, ordered as in Intel's "New Instructions Supporting the Secure Hash Algorithm"
+// (2013). Each step is done for lane A and then for lane B.
 //
 // Lane A: state X1 X2, message X3-X6, data SI. Lane B: state X7 X8, message X9-X12,
 // data BX. Both: X0 message + constant, X13 scratch, X14 byte order, AX constants.
 
-// LOAD takes 16 bytes of the message.
+// LOAD loads 16 bytes of the message.
 #define LOAD(off, data, m) \
 	MOVOU  off(data), m \
 	PSHUFB X14, m
@@ -21,15 +21,16 @@
 	PSHUFD      $0x0e, X0, X0  \
 	SHA256RNDS2 X0, t, s
 
-// NEXT finishes message words next, of which MSG1 was done, from the two before.
+// NEXT completes the message words in next from the two preceding registers. SHA256MSG1 must
+// already have been applied to next.
 #define NEXT(before, last, next) \
 	MOVO       last, X13       \
 	PALIGNR    $4, before, X13 \
 	PADDD      X13, next       \
 	SHA256MSG2 last, next
 
-// STEP is four rounds of both lanes, and the message words that follow from them: the
-// m are the lane's message registers, oldest first.
+// STEP runs four rounds of both lanes and advances their message schedules. The arguments list each
+// lane's message registers, oldest first.
 #define STEP(i, a0, a1, a2, a3, b0, b1, b2, b3) \
 	ROUNDS(i, a3, X1, X2) \
 	NEXT(a2, a3, a0)      \
@@ -38,7 +39,7 @@
 	NEXT(b2, b3, b0)      \
 	SHA256MSG1 b3, b2
 
-// ENTER loads a state from p in the order that the instructions want, LEAVE is its
+// ENTER loads a state from p in the word order that the SHA instructions expect. LEAVE is its
 // inverse.
 #define ENTER(p, s, t) \
 	MOVOU   (p), s       \
@@ -152,7 +153,7 @@ none:
 	MOVL $0, ret+0(FP)
 	RET
 
-// swap makes words big-endian.
+// swap is the shuffle mask that reverses the byte order of each word.
 DATA swap<>+0(SB)/8, $0x0405060700010203
 DATA swap<>+8(SB)/8, $0x0c0d0e0f08090a0b
 GLOBL swap<>(SB), RODATA|NOPTR, $16

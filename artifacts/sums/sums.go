@@ -1,10 +1,11 @@
-// Package sums hashes many chunks in less time than one after the other would take.
+// Package sums computes the SHA-256 digests of many chunks faster than hashing them one by one.
 //
-// A robot hashes every byte that it takes in, and again when it passes it on: on a fast
-// link that is what it does most. SHA-256 leaves a processor half idle, for each step
-// needs the one before. So on amd64 parts are hashed side by side: two where there are
-// instructions for SHA, which takes about 0.6 x the time, else eight with AVX-512 or AVX2.
-// Elsewhere it is the standard library, part by part.
+// A robot hashes every byte that it downloads, and again when it uploads it. On a fast link,
+// hashing dominates its CPU time. A single SHA-256 computation leaves the processor half idle,
+// because each step depends on the previous one. On amd64, this package therefore interleaves
+// several inputs (multi-buffer hashing). With the SHA extensions it hashes two at a time, in about
+// 0.6 times the time. Otherwise it hashes eight at a time with AVX-512 or AVX2. On other
+// architectures it uses the standard library.
 package sums
 
 import (
@@ -16,9 +17,10 @@ import (
 	"slices"
 )
 
-// Of returns the SHA-256 of each part. Sixteen at a time are enough to keep all lanes busy.
+// Of returns the SHA-256 digest of each part. Sixteen parts per call are enough to keep all lanes
+// busy.
 func Of(parts [][]byte) [][sha256.Size]byte {
-	if len(kernels) > 0 && len(parts) >= kernels[0].least {
+	if len(kernels) > 0 && len(parts) >= kernels[0].minLanes {
 		return kernels[0].of(parts)
 	}
 	out := make([][sha256.Size]byte, len(parts))
@@ -28,32 +30,34 @@ func Of(parts [][]byte) [][sha256.Size]byte {
 	return out
 }
 
-// A kernel hashes parts side by side.
+// A kernel is an implementation that hashes several parts in parallel, one per lane.
 type kernel struct {
-	lanes int // so many at most
-	least int // fewer take less time one after the other
-	// blocks takes n blocks of each lane's rest, which it has, into its state.
+	lanes    int // the most parts that it hashes at a time
+	minLanes int // fewer parts are faster to hash sequentially
+	// blocks hashes the first n blocks of each lane's rest into its state. Each rest must be long
+	// enough.
 	blocks func(busy []lane, n int)
 }
 
 // A lane is a part that is being hashed.
 type lane struct {
 	part  int
-	state [8]uint32 // of what is gone of rest
+	state [8]uint32 // hash state after the bytes that precede rest
 	rest  []byte
 }
 
-// start is the state before the first block, FIPS 180-4 §5.3.3.
-var start = [8]uint32{
+// initialState is the initial hash value of SHA-256 (FIPS 180-4 §5.3.3).
+var initialState = [8]uint32{
 	0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a,
 	0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19,
 }
 
-// of takes the longest parts first, so that the lanes end together.
+// of returns the digest of each part. It starts with the longest parts, so that the lanes finish at
+// about the same time.
 func (k kernel) of(parts [][]byte) [][sha256.Size]byte {
 	lanes := make([]lane, len(parts))
 	for i, p := range parts {
-		lanes[i] = lane{i, start, p}
+		lanes[i] = lane{i, initialState, p}
 	}
 	slices.SortFunc(lanes, func(a, b lane) int { return len(b.rest) - len(a.rest) })
 	out := make([][sha256.Size]byte, len(parts))
@@ -64,7 +68,7 @@ func (k kernel) of(parts [][]byte) [][sha256.Size]byte {
 				shortest = i
 			}
 		}
-		if n := len(busy[shortest].rest) / sha256.BlockSize; n > 0 && len(busy) >= k.least {
+		if n := len(busy[shortest].rest) / sha256.BlockSize; n > 0 && len(busy) >= k.minLanes {
 			k.blocks(busy, n)
 			for i := range busy {
 				busy[i].rest = busy[i].rest[n*sha256.BlockSize:]
@@ -79,8 +83,8 @@ func (k kernel) of(parts [][]byte) [][sha256.Size]byte {
 	return out
 }
 
-// resume is the standard library's hash after so many bytes, whole blocks, that led to
-// a state. The form is that of its MarshalBinary.
+// resume returns a standard library hash that continues from state, after the given number of bytes
+// in whole blocks. It relies on the format of the hash's MarshalBinary.
 func resume(state [8]uint32, bytes int) hash.Hash {
 	var b [4 + sha256.Size + sha256.BlockSize + 8]byte
 	copy(b[:], "sha\x03")
@@ -90,7 +94,7 @@ func resume(state [8]uint32, bytes int) hash.Hash {
 	binary.BigEndian.PutUint64(b[len(b)-8:], uint64(bytes))
 	h := sha256.New()
 	if err := h.(encoding.BinaryUnmarshaler).UnmarshalBinary(b[:]); err != nil {
-		panic(fmt.Sprintf("sums: the standard library does not take its own state: %v", err)) // a test sees it first
+		panic(fmt.Sprintf("sums: the standard library does not take its own state: %v", err)) // the tests detect a format change first
 	}
 	return h
 }

@@ -5,17 +5,19 @@ import (
 	"math"
 )
 
-// Have, Ask and Sent are said for every piece, by every peer, and are a few numbers each. They are
-// written and read here without reflection, which costs a robot that was asleep more than the
-// packet does. The bytes are those of package canonical, which takes all that is not plainly right.
+// Every peer sends Have, Ask and Sent for every piece, and each of these frames holds only a few
+// numbers. This file encodes and decodes them without reflection, which on an otherwise idle robot
+// costs more than the packet itself. The encoding is identical to that of package canonical, which
+// handles all other frames and all invalid input.
 
-// Major types of CBOR (RFC 8949 §3.1), and what its first byte says of how long the number is.
+// The CBOR major types (RFC 8949 §3.1), and the values in an item's first byte that indicate an
+// argument of one, two or four bytes.
 const (
 	cborNumber, cborBytes, cborArray = 0 << 5, 2 << 5, 4 << 5
 	cborOneByte, cborTwo, cborFour   = 24, 25, 26
 )
 
-// appendShort appends the body of f, if that is one of the short frames.
+// appendShort appends the body of f to b. ok is false if f has no fast path.
 func appendShort(b []byte, f Frame) (_ []byte, ok bool) {
 	switch f := f.(type) {
 	case Sent:
@@ -45,7 +47,8 @@ func appendHead(b []byte, major byte, n uint32) []byte {
 	return binary.BigEndian.AppendUint32(append(b, major|cborFour), n)
 }
 
-// parseShort returns the short frame of type t of which body is the one encoding, or nil.
+// parseShort decodes the body of a Have, Ask or Sent frame of type t. It returns nil for other
+// types, and if body is not the canonical encoding.
 func parseShort(t byte, body []byte) (f Frame) {
 	if len(body) < 2 {
 		return nil
@@ -72,8 +75,8 @@ func parseShort(t byte, body []byte) (f Frame) {
 	return f
 }
 
-// cutHead takes the number off the head of an item. What it makes of anything else does not matter:
-// parseShort writes it again and compares.
+// cutHead parses the argument in the head of a CBOR item and returns the remaining bytes. Its
+// result for invalid input does not matter, because parseShort re-encodes the frame and compares.
 func cutHead(b []byte) (n uint32, rest []byte) {
 	if len(b) == 0 {
 		return 0, nil

@@ -1,19 +1,22 @@
-// Package wire is the transfer protocol's frames.
+// Package wire defines the frames of the image transfer protocol.
 //
-// A stream of Protocol carries one image one way. The robot that fetches opens it
-// and says Hello: which image, which pieces it has. The robot that serves answers
-// with its own Hello, and tells of further pieces with Have, and with Lost of pieces
-// that turned out damaged. A server may tell of a piece whose last chunks are still on their
-// way to it, and sends them as they come. The fetcher tells the same to a seed, which counts
-// copies; others hear from it only what they have sent it, for then it is the turn of the
-// next. The fetcher sends Ask for a piece and gets its
-// missing chunks as Data. Each Ask is ended by exactly one Sent or Refuse; Cancel
-// asks for the end to come soon. A piece is not asked for again before its end. A
-// seed sends Offer: "this piece is yours to ask for". Who fetches from another partition
-// that has healed says so to its own side with Soon: "wait, and ask me".
+// A stream of Protocol transfers one image in one direction. The downloader opens the stream and
+// sends a Hello with the image's digest and the pieces it has. The server responds with its own
+// Hello. The server then announces new pieces with Have, and retracts corrupt pieces with Lost. It
+// may announce a piece that it is still downloading, and then forwards the chunks as they arrive.
 //
-// A frame is a length (4 bytes, big-endian, of what follows), a type (1 byte) and
-// a body: deterministic CBOR, or for Data a short header and the chunk's bytes.
+// The downloader requests the missing chunks of a piece with Ask, and receives them as Data. The
+// server ends each Ask with exactly one Sent or Refuse. Cancel requests an early end. A piece must
+// not be requested again before its previous Ask has ended.
+//
+// The downloader acknowledges each received piece with Have, which frees the server's send slot. A
+// seed counts copies, so it also receives Have and Lost for all other pieces. A seed sends Offer to
+// assign a piece to the downloader. After a network partition heals, a server sends Soon for the
+// pieces that it is downloading from the other side, so that its own side can wait for them.
+//
+// A frame consists of a length (4 bytes, big-endian, excluding itself), a type (1 byte) and a body.
+// The body is deterministic CBOR, except for Data, which has a short header followed by the chunk's
+// bytes.
 package wire
 
 import (
@@ -27,92 +30,95 @@ import (
 )
 
 const (
-	// Protocol is the stream protocol; the number rises when frames change.
+	// Protocol is the name of the stream protocol. Its number increases when the frames change.
 	Protocol = "/starling/exchange/1"
-	// Format is the format of Hello.
+	// Format is the format version in Hello.
 	Format = 1
 
 	dataHead = 5 // chunk (4 bytes) and encoding (1 byte)
-	// MaxFrameBytes bounds a frame's type and body: a chunk that did not compress.
+	// MaxFrameBytes limits the size of a frame's type and body. It fits the largest uncompressed
+	// chunk.
 	MaxFrameBytes = 1 + dataHead + manifest.MaxChunkBytes
-	// MaxBitmapBytes bounds a bitmap of pieces or of a piece's chunks: what the
-	// largest image needs.
+	// MaxBitmapBytes limits the size of a bitmap of pieces, or of a piece's chunks. It fits the
+	// largest image.
 	MaxBitmapBytes = max(manifest.MaxPieces, manifest.MaxPieceChunks) / 8
 	maxSmallBytes  = MaxBitmapBytes + 128
 	// MaxHave bounds the pieces in one Have, Soon or Lost.
 	MaxHave = 256
 )
 
-// ErrFrame is wrapped by every complaint about a frame: the other side does not
-// speak the protocol; close the stream.
+// ErrFrame is wrapped by all errors for malformed frames. The peer violates the protocol, so the
+// caller should close the stream.
 var ErrFrame = errors.New("wire: bad frame")
 
 // A Frame is one of Hello, Have, Soon, Offer, Ask, Data, Sent, Refuse, Lost and Cancel.
 type Frame interface{ frameType() byte }
 
-// Hello opens each direction of a stream.
+// Hello is the first frame in each direction of a stream.
 type Hello struct {
 	Format   uint            `cbor:"0,keyasint"`
 	Manifest manifest.Digest `cbor:"1,keyasint"`
-	Have     manifest.Bitmap `cbor:"2,keyasint"` // pieces verified
-	Seed     bool            `cbor:"3,keyasint"` // offers: ask only for what is offered, unless a fallback request is due
+	Have     manifest.Bitmap `cbor:"2,keyasint"` // the sender's verified pieces
+	Seed     bool            `cbor:"3,keyasint"` // the sender is a seed: request only offered pieces, except as a fallback
 }
 
-// Have announces further pieces, verified and written; from a server, perhaps their first chunks only.
+// Have announces additional pieces that are verified and written. A server may send it when it has
+// only the first chunks of a piece.
 type Have struct {
 	_      struct{} `cbor:",toarray"`
 	Pieces []uint32
 }
 
-// Soon announces pieces that are on their way here from another partition. Have or Lost
-// follows.
+// Soon announces pieces that the sender is downloading from another partition. A Have or Lost
+// follows for each of them.
 type Soon struct {
 	_      struct{} `cbor:",toarray"`
 	Pieces []uint32
 }
 
-// Lost takes back what Hello, Have, Soon or Offer said: these pieces are not here.
+// Lost retracts pieces that were announced by Hello, Have, Soon or Offer. The sender does not have
+// them.
 type Lost struct {
 	_      struct{} `cbor:",toarray"`
 	Pieces []uint32
 }
 
-// Offer tells the fetcher that the seed means it to ask for the piece.
+// Offer is sent by a seed to invite the downloader to request the piece.
 type Offer struct {
 	_     struct{} `cbor:",toarray"`
 	Piece uint32
 }
 
-// Ask wants the chunks of a piece that are in Chunks (bit i is the piece's i-th).
+// Ask requests chunks of a piece. Bit i of Chunks selects the piece's i-th chunk.
 type Ask struct {
 	_      struct{} `cbor:",toarray"`
 	Piece  uint32
 	Chunks manifest.Bitmap
 }
 
-// Cancel ends the wish for a piece that was asked for: the server stops soon, with
-// Refuse, or with Sent if all was on its way already. A Cancel that comes after
-// the end is ignored; so is one with Waiting if some of the piece is on its way.
+// Cancel cancels an Ask. The server responds with Refuse, or with Sent if it has already sent all
+// chunks. It ignores a Cancel for a request that has ended. It also ignores a Cancel with Waiting
+// set if it has started to send the piece.
 type Cancel struct {
 	_       struct{} `cbor:",toarray"`
 	Piece   uint32
-	Waiting bool // only if the piece still waits for its turn
+	Waiting bool // cancel only if the request is still queued
 }
 
-// Sent ends the data of an asked piece: all chunks that were asked for came.
+// Sent ends an Ask after all requested chunks were sent.
 type Sent struct {
 	_     struct{} `cbor:",toarray"`
 	Piece uint32
 }
 
-// Refuse ends an Ask too: no (more) chunks of the piece will come, for it is not
-// here, or it was canceled.
+// Refuse ends an Ask early, because the server does not have the piece or the request was canceled.
+// No more chunks of the piece follow.
 type Refuse struct {
 	_     struct{} `cbor:",toarray"`
 	Piece uint32
 }
 
-// Encoding says how the bytes of a Data frame are encoded.
+// Encoding specifies how the bytes of a Data frame are encoded.
 type Encoding byte
 
 // The encodings.
@@ -155,8 +161,8 @@ func Write(w io.Writer, f Frame) error {
 	return err
 }
 
-// writeData sends the head and the bytes in two writes, which spares a copy of the
-// chunk; a buffered writer joins them.
+// writeData writes the header and the chunk separately, to avoid copying the chunk. A buffered
+// writer coalesces the two writes.
 func writeData(w io.Writer, d Data) error {
 	var head [5 + dataHead]byte
 	binary.BigEndian.PutUint32(head[:], uint32(1+dataHead+len(d.Bytes)))
@@ -170,24 +176,25 @@ func writeData(w io.Writer, d Data) error {
 	return err
 }
 
-// An Expecter is a reader that wants to know when so many bytes are needed before any of them
-// is of use: it can sleep meanwhile.
+// An Expecter is a reader that accepts a hint: the caller needs the given number of bytes before it
+// can use any of them. The reader may sleep until they have all arrived.
 type Expecter interface{ Expect(bytes int) }
 
-// A Reader reads frames. The bytes of a Data are valid until the next Read.
+// A Reader reads frames. The Bytes of a Data frame are valid until the next Read.
 type Reader struct {
-	// Place, unless it is nil, is called when a Data begins, and returns the so many bytes that it is read into.
+	// Place, if not nil, is called at the start of each Data frame. It returns the buffer, of
+	// length bytes, into which the chunk is read.
 	Place func(chunk uint32, bytes int) []byte
 
 	r   io.Reader
 	buf []byte
 }
 
-// NewReader reads from r, which should be buffered. It may be an Expecter.
+// NewReader returns a Reader that reads from r. r should be buffered, and may implement Expecter.
 func NewReader(r io.Reader) *Reader { return &Reader{r: r} }
 
-// Read returns the next frame. Errors are those of the underlying reader, io.EOF
-// only between frames, or wrap ErrFrame.
+// Read returns the next frame. An error either comes from the underlying reader or wraps ErrFrame.
+// Read returns io.EOF only between frames.
 func (r *Reader) Read() (Frame, error) {
 	var head [5]byte
 	if _, err := io.ReadFull(r.r, head[:]); err != nil {
@@ -218,7 +225,7 @@ func (r *Reader) Read() (Frame, error) {
 	return parse(head[4], body)
 }
 
-// readData reads the body of a Data, which has so many bytes.
+// readData reads the body of a Data frame, which has the given size.
 func (r *Reader) readData(bytes int) (Frame, error) {
 	head := r.buffer(min(bytes, dataHead))
 	if err := r.readRest(head); err != nil {
@@ -246,7 +253,7 @@ func (r *Reader) buffer(bytes int) []byte {
 	return r.buf[:bytes]
 }
 
-// readRest fills b with more of a frame that has begun.
+// readRest fills b from the middle of a frame, where io.EOF is unexpected.
 func (r *Reader) readRest(b []byte) error {
 	_, err := io.ReadFull(r.r, b)
 	if err == io.EOF {
@@ -255,7 +262,7 @@ func (r *Reader) readRest(b []byte) error {
 	return err
 }
 
-// parse decodes the body of a frame of type t, which is not Data's.
+// parse decodes the body of a frame of type t. It does not handle Data.
 func parse(t byte, body []byte) (Frame, error) {
 	switch t {
 	case 1:
@@ -298,7 +305,8 @@ func parse(t byte, body []byte) (Frame, error) {
 	return nil, fmt.Errorf("%w: unknown type %d", ErrFrame, t)
 }
 
-// checked returns f if it decoded and is within its bounds.
+// checked returns f if err is nil and ok is true. Otherwise it returns an error that wraps
+// ErrFrame.
 func checked(f Frame, err error, ok bool) (Frame, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrFrame, err)

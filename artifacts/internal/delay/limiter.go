@@ -29,15 +29,17 @@ const (
 	// sharedTarget applies while several streams send. Each is then slow enough for its receiver to
 	// delay acknowledgements, which also wait in the receiver's own queue.
 	sharedTarget = 45 * time.Millisecond
-	// strictTrigger replaces trigger for a Strict limiter on a path shorter
-	// than nearRTT. There BBR overestimates the link, and sends bursts that each fill a queue.
+	// strictTrigger replaces trigger for a Strict limiter on a path whose round-trip time is below
+	// nearRTT. On such a path, BBR overestimates the bandwidth and sends bursts that each fill a
+	// queue.
 	strictTrigger = 25 * time.Millisecond
 	nearRTT       = 5 * time.Millisecond
-	// From noisyLoss on, lost acknowledgements raise the round trip by more than strictTrigger.
+	// noisyLoss is the loss rate above which lost acknowledgements raise the round-trip time by
+	// more than strictTrigger.
 	noisyLoss = 0.02
-	// filterTime is how long a sample counts beside newer ones of its stream. Delayed
-	// acknowledgements and queues on the way back only add to the round trip, so the lowest recent
-	// sample of any stream shows the uplink's queue best.
+	// filterTime is how long a sample is kept after newer samples of its stream arrive. Delayed
+	// acknowledgements and queues on the return path only increase the round-trip time. The lowest
+	// recent sample of any stream is therefore the best estimate of the uplink's queue.
 	filterTime = 3 * Interval
 	// The controller corrects an error within about its horizon. It oscillates if that is less
 	// than horizonRTTs round trips.
@@ -45,7 +47,8 @@ const (
 	horizonRTTs = 3
 	// minRate, in bytes per second, is the lowest limit: an update must still arrive.
 	minRate = 16 << 10
-	// releaseHorizons is how long the delay must stay below the target before the limit is lifted.
+	// releaseHorizons is how many horizons the delay must stay below the target before the limit is
+	// lifted.
 	releaseHorizons = 25
 	// The delay becomes the baseline when it has stayed above the target for at least
 	// baselineHorizons, and the limit has meanwhile fallen by baselineFactor.
@@ -55,7 +58,8 @@ const (
 	drainedBytes = 32 << 10
 	// baselineTime is the time constant with which the baseline follows a lower delay.
 	baselineTime = 3 * time.Second
-	// stepTime is how much of the limit is sent at once, and so the queue that a burst builds.
+	// stepTime sets the size of one write, as a duration at the limit. It bounds the queue that a
+	// burst builds.
 	stepTime = 20 * time.Millisecond
 	minStep  = 4 << 10
 	// idleTime is how long after the last report the limit and the delay count as current.
@@ -64,10 +68,10 @@ const (
 
 // A Limiter computes the limit and paces writes to it. Its zero value limits nothing.
 type Limiter struct {
-	// Strict prefers a short queue to the last tenth of the throughput.
+	// Strict keeps the queue shorter, at the cost of about a tenth of the throughput.
 	Strict bool
 
-	samples []sample // recent ones
+	samples []sample // recent samples of all streams
 
 	limit   float64   // bytes per second; 0 is none
 	free    time.Time // when the bytes taken so far have been sent at the limit
@@ -76,7 +80,7 @@ type Limiter struct {
 	waited  bool    // the limit has delayed a write since updated
 	rate    float64 // bytes per second, smoothed over the horizon
 
-	target   time.Duration // in force
+	target   time.Duration // the current target delay
 	queue    time.Duration // round trip above its minimum, as of updated
 	baseline time.Duration // the part of queue that sending less does not remove
 	late     time.Time     // when the delay was last above the target
@@ -92,8 +96,8 @@ type sample struct {
 
 // An episode is a period in which the delay stays above the target and the limit is in use.
 type episode struct {
-	since time.Time // zero outside of one
-	limit float64   // at its start
+	since time.Time // zero outside an episode
+	limit float64   // the limit at the start of the episode
 }
 
 // Observe records the statistics of a stream that is sending.
@@ -167,7 +171,8 @@ func (l *Limiter) update(now time.Time, s tcp.Stats) {
 	l.updated, l.taken, l.waited = now, 0, false
 }
 
-// weight is that of a new sample in an exponential moving average with time constant tau.
+// weight returns the weight of a new sample in an exponential moving average with time constant
+// tau.
 func weight(elapsed, tau time.Duration) float64 { return -math.Expm1(-float64(elapsed) / float64(tau)) }
 
 // checkBaseline stops yielding to delay that does not respond to the limit. Otherwise jitter, or a
@@ -212,7 +217,7 @@ func (l *Limiter) Take(now time.Time, n int) time.Duration {
 	return wait
 }
 
-// Step is how many of n bytes to take at a time.
+// Step returns how many of n bytes to take at a time.
 func (l *Limiter) Step(n int) int {
 	if l.limit == 0 {
 		return n
@@ -220,7 +225,7 @@ func (l *Limiter) Step(n int) int {
 	return int(min(float64(n), max(minStep, l.limit*stepTime.Seconds())))
 }
 
-// Limit is the limit in bytes per second, or 0 if there is none.
+// Limit returns the limit in bytes per second, or 0 if there is none.
 func (l *Limiter) Limit(now time.Time) int64 {
 	if now.Sub(l.updated) >= idleTime {
 		return 0
@@ -228,7 +233,8 @@ func (l *Limiter) Limit(now time.Time) int64 {
 	return int64(l.limit)
 }
 
-// Queue is the round trip above its minimum. known is false if no stream has reported lately.
+// Queue returns the queueing delay, which is the round-trip time above its minimum. known is false
+// if no stream has reported recently.
 func (l *Limiter) Queue(now time.Time) (delay time.Duration, known bool) {
 	return l.queue, now.Sub(l.updated) < idleTime
 }

@@ -1,19 +1,20 @@
-// Package noise tells bytes that are not worth compressing, such as what is packed or encrypted
-// already, from a sample: a compressor copies them twice before it gives up.
+// Package noise detects incompressible data, such as compressed or encrypted files, from a small
+// sample. That is cheaper than trying a compressor, which copies the data twice before it gives up.
 package noise
 
 const (
-	// The sample is so many runs of so many bytes, evenly spread.
+	// The sample consists of evenly spaced runs of runBytes bytes.
 	runs, runBytes = 64, 32
 	sampleBytes    = runs * runBytes
 
-	// Pearson's chi-squared of random bytes over 256 values has the mean 255 and the standard
-	// deviation 22.6. The bounds are four of these away: bytes that are too even are a pattern.
-	leastChiSquared, mostChiSquared = 165, 345
+	// For random bytes, Pearson's chi-squared statistic over 256 values has a mean of 255 and a
+	// standard deviation of 22.6. The bounds are four standard deviations from the mean. The lower
+	// bound exists because a distribution that is too even indicates a pattern.
+	minChiSquared, maxChiSquared = 165, 345
 )
 
-// Is reports whether data looks like random bytes. What is too short for a sample does not. It
-// does not see that a long run of random bytes stands twice in data.
+// Is reports whether data looks like random bytes. It returns false if data is too short to sample.
+// It does not detect a long random sequence that occurs twice in data.
 func Is(data []byte) bool {
 	if len(data) < 2*sampleBytes {
 		return false
@@ -29,5 +30,5 @@ func Is(data []byte) bool {
 	for _, n := range counts {
 		squares += (n - expected) * (n - expected)
 	}
-	return leastChiSquared*expected <= squares && squares <= mostChiSquared*expected
+	return minChiSquared*expected <= squares && squares <= maxChiSquared*expected
 }

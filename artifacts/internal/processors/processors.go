@@ -1,8 +1,9 @@
-// Package processors says by how many work can be divided.
+// Package processors reports how many processors are available for parallel work.
 package processors
 
 import "runtime"
 
-// All is how many processors Go code could use when this process began: as many as there are, or as
-// a container or the environment allows. runtime.GOMAXPROCS is less while a node has little to do.
+// All is the value of GOMAXPROCS at process start, which reflects the machine, container limits and
+// the environment. Use it instead of runtime.GOMAXPROCS, which a node lowers while it is mostly
+// idle.
 var All = runtime.GOMAXPROCS(0)

@@ -34,7 +34,7 @@ const (
 	maxUnsent = 3 * maxBody
 	// maxUnread is the backlog at which the lanes are no longer read, so that TCP slows the sender.
 	maxUnread = 512 << 10
-	// smallWrite is the size up to which a write is taken for a request or a header.
+	// smallWrite is the largest write that is assumed to be a request or a header.
 	smallWrite = 512
 	// lingerTime bounds how long Close spends on handing the remaining data to the lanes.
 	lingerTime = 5 * time.Second
@@ -58,7 +58,7 @@ type Conn struct {
 
 	lastBulk atomic.Int64 // when a large segment was last sent, or the stream began; Unix nanoseconds
 
-	// Each has depth 1. work wakes one of the lanes that can take a segment.
+	// Each channel has capacity 1. work wakes one of the lanes that can send a segment.
 	readable, writable, work chan struct{}
 
 	mu            sync.Mutex // guards the fields below and those of the lanes; not held over I/O
@@ -108,7 +108,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 			n := c.in.read(b)
 			if c.resume != nil && c.in.unread() < maxUnread/2 {
 				close(c.resume)
-				c.resume, c.redial.heard = nil, time.Now()
+				c.resume, c.redial.lastActivity = nil, time.Now()
 			}
 			return n, nil
 		case c.in.complete():
@@ -171,7 +171,7 @@ func (c *Conn) wait(wake <-chan struct{}, deadline time.Time) error {
 	return nil
 }
 
-// Cork lets writes wait for Uncork, or until they fill a frame. It always returns true.
+// Cork buffers writes until Uncork is called or they fill a frame. It always returns true.
 func (c *Conn) Cork() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -179,7 +179,7 @@ func (c *Conn) Cork() bool {
 	return true
 }
 
-// Uncork sends what is waiting.
+// Uncork sends the buffered data.
 func (c *Conn) Uncork() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -195,7 +195,7 @@ func (c *Conn) offerWork() {
 	}
 }
 
-// SetReadDeadline bounds reads; zero removes the bound.
+// SetReadDeadline sets the deadline for reads. A zero t clears it.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -204,7 +204,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	return nil
 }
 
-// SetWriteDeadline bounds writes; zero removes the bound.
+// SetWriteDeadline sets the deadline for writes. A zero t clears it.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -213,7 +213,8 @@ func (c *Conn) SetWriteDeadline(t time.Time) error {
 	return nil
 }
 
-// Close returns at once. The lanes send what was written, then the end of the stream, and close.
+// Close returns immediately. In the background, the lanes send the remaining data and an end frame,
+// and then close.
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -240,7 +241,7 @@ func (c *Conn) Reset() error {
 	return nil
 }
 
-// markClosed reports whether the stream was still open. c.mu is held.
+// markClosed marks the stream as closed and reports whether it was still open. c.mu is held.
 func (c *Conn) markClosed() bool {
 	was := c.closed
 	c.closed = true
@@ -271,7 +272,7 @@ func (c *Conn) fail(err error) {
 	c.endpoint.forget(c)
 }
 
-// signal wakes the receiver of a channel of depth 1.
+// signal signals a channel of capacity 1 without blocking.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 )
 
-// A Lane is a connection of its own to the peer; see p2p.Stream.
+// A Lane is a dedicated connection to the peer; see p2p.Stream.
 type Lane interface {
 	io.ReadWriteCloser
 	Reset() error
@@ -117,14 +117,14 @@ func (e *Endpoint) countLanes(delta int) {
 	e.lanes += delta
 }
 
-// spareLanes is how many more lanes there may be.
+// spareLanes returns how many more lanes the endpoint may open.
 func (e *Endpoint) spareLanes() int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return max(0, maxEndpointLanes-e.lanes)
 }
 
-// senders counts c and the other streams that have lately sent bulk data.
+// senders counts c and the other streams that have recently sent bulk data.
 func (e *Endpoint) senders(c *Conn) int {
 	since, n := time.Now().Add(-peakTime).UnixNano(), 1
 	e.mu.Lock()

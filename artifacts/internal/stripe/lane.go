@@ -11,7 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 )
 
-// maxLanes bounds the lanes of one stream: maxLossBasedLanes and some that replace stalled ones.
+// maxLanes limits the lanes of one stream. It allows maxLossBasedLanes, plus replacements for
+// stalled lanes.
 const maxLanes = 40
 
 // A lane is a Lane with the state of its two goroutines. Conn.mu guards the fields after done.
@@ -32,7 +33,7 @@ type lane struct {
 	stats    tcp.Stats // as of the last tick
 }
 
-// A flight is a segment on its way.
+// A flight is a segment that was sent and is not acknowledged yet.
 type flight struct {
 	span
 	sent     time.Time
@@ -42,7 +43,8 @@ type flight struct {
 // bodies holds the buffers for frames in transit, so that idle lanes need none.
 var bodies = sync.Pool{New: func() any { return new([maxBody]byte) }}
 
-// attach starts to use a lane. It reports false if the stream has ended or has no room for it.
+// attach adds a lane to the stream and starts its goroutines. It returns false if the stream has
+// ended or cannot take the lane.
 func (c *Conn) attach(with Lane, number uint16) bool {
 	l := &lane{Lane: with, endpoint: c.endpoint, number: number, kick: make(chan struct{}, 1), done: make(chan struct{}), stats: with.Link()}
 	c.mu.Lock()
@@ -56,7 +58,7 @@ func (c *Conn) attach(with Lane, number uint16) bool {
 	}
 	c.lanes = append(c.lanes, l)
 	c.endpoint.countLanes(1)
-	c.redial.heard = time.Now()
+	c.redial.lastActivity = time.Now()
 	c.findStalls(time.Now())
 	c.armTimer()
 	go func() { c.detach(l, c.readLane(l)) }()
@@ -78,7 +80,8 @@ func (c *Conn) lane(number uint16) *lane {
 	return nil
 }
 
-// detach drops a lane that has ended. The others take over its segments; without any the stream fails.
+// detach removes a lane that has ended. The other lanes resend its segments. If no lane is left,
+// the stream fails.
 func (c *Conn) detach(l *lane, err error) {
 	c.mu.Lock()
 	i := slices.Index(c.lanes, l)
@@ -103,7 +106,7 @@ func (c *Conn) detach(l *lane, err error) {
 	}
 }
 
-// end is called once, by whoever removes l from its stream.
+// end closes the lane. The goroutine that removes l from its stream calls it, exactly once.
 func (l *lane) end() {
 	close(l.done)
 	_ = l.Reset() // an error means that the connection has already ended

@@ -8,11 +8,12 @@ import (
 )
 
 const (
-	// segmentTime is how much of a lane's throughput goes into one segment while there are several
-	// lanes. About as much waits in its socket, where no other lane can take it.
+	// segmentTime sets the segment size while there are several lanes, as a duration at the lane's
+	// throughput. About the same amount waits in the lane's socket, where no other lane can take it
+	// over.
 	segmentTime = 100 * time.Millisecond
-	// frameTime is the same for a single lane. The peer sees nothing of a frame until it is complete,
-	// so on a slow link a longer one would look like silence.
+	// frameTime replaces segmentTime while there is a single lane. The peer sees a frame only when
+	// it is complete, so on a slow link a longer frame would look like a stall.
 	frameTime = 400 * time.Millisecond
 	// minSegment is large enough to keep the overhead of a frame below 2 %.
 	minSegment = 4 << 10
@@ -64,7 +65,7 @@ func (l *lane) takesSegments() bool { return !l.stalled && len(l.flights) < maxF
 // striping reports whether the stream has several lanes or is about to. c.mu is held.
 func (c *Conn) striping() bool { return len(c.lanes) > 1 || c.width.want > 1 }
 
-// segmentSize is the most that l takes at a time. c.mu is held.
+// segmentSize returns the size limit for the next segment on l. c.mu is held.
 func (c *Conn) segmentSize(l *lane) int {
 	if !c.striping() {
 		return min(max(int(l.rate.peakIn(time.Now(), frameTime)), 2*minSegment), maxBody)
@@ -72,7 +73,7 @@ func (c *Conn) segmentSize(l *lane) int {
 	return min(max(int(l.rate.bytesIn(time.Now(), segmentTime)), minSegment), maxBody)
 }
 
-// writeFrames sends what is due on l. last reports that this was the end of the stream.
+// writeFrames sends the pending frames on l. last is true if they included the end of the stream.
 func (c *Conn) writeFrames(l *lane) (last bool, err error) {
 	buf := bodies.Get().(*[maxBody]byte)
 	defer bodies.Put(buf)

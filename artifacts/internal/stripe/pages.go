@@ -11,7 +11,8 @@ type page [pageBytes]byte
 
 var freePages = sync.Pool{New: func() any { return new(page) }}
 
-// pages holds bytes by their offset in a stream. It needs memory only where bytes were put.
+// pages is a sparse buffer, addressed by stream offset. It allocates memory only for pages that
+// were written.
 type pages struct {
 	first int64 // page number of list[0]
 	list  []*page
@@ -32,7 +33,7 @@ func (p *pages) put(offset int64, b []byte) {
 	}
 }
 
-// get fills b with bytes that were put.
+// get fills b with the data stored at offset.
 func (p *pages) get(offset int64, b []byte) {
 	for len(b) > 0 {
 		n := copy(b, p.list[offset/pageBytes-p.first][offset%pageBytes:])
@@ -40,7 +41,8 @@ func (p *pages) get(offset int64, b []byte) {
 	}
 }
 
-// discard frees the pages before an offset, up to which bytes were put.
+// discard frees the whole pages before the given offset. All data before that offset must have been
+// stored.
 func (p *pages) discard(before int64) {
 	n := int(before/pageBytes - p.first)
 	for _, free := range p.list[:n] {

@@ -13,12 +13,12 @@ const (
 	lossPackets = 2000
 	// minLoss is the share of retransmissions from which a link counts as lossy.
 	minLoss = 0.005
-	// heavyLoss is more than a few connections cause by overflowing a queue.
+	// heavyLoss is a loss rate higher than a few connections can cause by overflowing a queue.
 	heavyLoss = 0.08
 	// minRetransmits keeps a single lost packet at the start from counting as a lossy link.
 	minRetransmits = 3
-	// steadyTicks of the last eight must have seen a retransmission for loss to count as steady.
-	// A queue overflows less often.
+	// steadyTicks is how many of the last eight ticks must have seen a retransmission for loss to
+	// count as steady. Queue overflows happen less often than that.
 	steadyTicks = 3
 	// initialRate, in bytes per second, is assumed for the uplink until streams have measured it.
 	initialRate = 512 << 10
@@ -38,7 +38,7 @@ type path struct {
 	rtt, minRTT            time.Duration
 	packets, retransmitted int64
 	lossTicks              uint8 // one bit for each recent tick: whether it saw a retransmission
-	sent, acked, received  meter // of the stream's bytes, without repetitions
+	sent, acked, received  meter // rates of stream bytes, excluding resent segments
 }
 
 func (p *path) losesHeavily() bool { return float64(p.retransmitted) >= heavyLoss*float64(p.packets) }
@@ -49,7 +49,7 @@ func (p *path) lossy() bool {
 
 func (p *path) losesSteadily() bool { return bits.OnesCount8(p.lossTicks) >= steadyTicks }
 
-// measure takes new statistics of the lanes. c.mu is held.
+// measure updates the path from new statistics of the lanes. c.mu is held.
 func (c *Conn) measure(lanes []*lane, stats []tcp.Stats) {
 	p := &c.path
 	var most int64
@@ -120,7 +120,7 @@ const (
 // A meter is an exponential moving average of throughput.
 type meter struct {
 	bytes float64 // decayed; equals the throughput times meterTime
-	peak  float64 // of bytes, as of at
+	peak  float64 // decaying maximum of bytes, at the time at
 	at    time.Time
 }
 
@@ -137,12 +137,12 @@ func (m *meter) add(now time.Time, bytes int) {
 	m.peak, m.at = max(m.decayedPeak(now), m.bytes), now
 }
 
-// peakIn is how many bytes pass in d at the highest recent throughput.
+// peakIn returns how many bytes are transferred in d at the highest recent throughput.
 func (m *meter) peakIn(now time.Time, d time.Duration) int64 {
 	return int64(m.decayedPeak(now) * float64(d) / float64(meterTime))
 }
 
-// bytesIn is how many bytes pass in d at the present throughput.
+// bytesIn returns how many bytes are transferred in d at the current throughput.
 func (m *meter) bytesIn(now time.Time, d time.Duration) int64 {
 	return int64(m.decayed(now) * float64(d) / float64(meterTime))
 }

@@ -12,26 +12,26 @@ const (
 	// and again after each such period.
 	redialAfter = time.Second
 	redialRTTs  = 4
-	// giveUpPeriods of these end the stream.
+	// giveUpPeriods is the number of such periods without a response after which the stream fails.
 	giveUpPeriods = 30
 	// maxDialing bounds concurrent dials, well below what a host accepts from one address.
 	maxDialing = 8
-	// dialPause is how long no lanes are added for width after a lane has failed.
+	// dialPause is how long widen opens no lanes after a lane has failed.
 	dialPause = 2 * time.Second
 )
 
 // A redialer holds the dialing side's state for opening lanes.
 type redialer struct {
-	heard    time.Time // when a frame last arrived or a lane was added
-	unprobed int       // bytes received since the last probe
-	dialed   time.Time // when a lane was last dialed because of silence
-	failed   time.Time // when a lane last failed, or could not be opened
-	dialing  int
-	numbered uint16 // the last lane number
+	lastActivity time.Time // when a frame last arrived or a lane was added
+	unprobed     int       // bytes received since the last probe
+	dialed       time.Time // when a lane was last dialed because of silence
+	failed       time.Time // when a lane last failed, or could not be opened
+	dialing      int
+	numbered     uint16 // the last lane number
 }
 
 func (r *redialer) received(now time.Time, bytes int) {
-	if r.heard = now; bytes > smallWrite {
+	if r.lastActivity = now; bytes > smallWrite {
 		r.unprobed = min(r.unprobed+bytes, maxBody)
 	}
 }
@@ -48,13 +48,13 @@ func (c *Conn) watchSilence(now time.Time) bool {
 	if c.resume != nil { // the silence is caused by this side
 		return true
 	}
-	if r.probeDue() && now.Sub(r.heard) >= probeAfter+c.path.rtt {
+	if r.probeDue() && now.Sub(r.lastActivity) >= probeAfter+c.path.rtt {
 		r.unprobed, c.ackLane().probe, c.ackPending, c.ackWaited = 0, true, true, true
 	}
 	var silence time.Duration
 	for _, l := range c.lanes {
 		if len(l.flights) > 0 {
-			silence = max(silence, min(now.Sub(l.progress), now.Sub(r.heard)))
+			silence = max(silence, min(now.Sub(l.progress), now.Sub(r.lastActivity)))
 		}
 	}
 	period := redialAfter + redialRTTs*c.path.rtt
@@ -84,7 +84,8 @@ func (c *Conn) startDial() {
 	go c.addLane(c.ctx, c.redial.numbered)
 }
 
-// addLane ignores why a dial failed: the stream works without the lane, and fails if it has none.
+// addLane dials and attaches a lane. It discards dial errors, because the stream works without the
+// new lane and fails by itself when no lane is left.
 func (c *Conn) addLane(ctx context.Context, number uint16) {
 	l, err := c.dial(ctx)
 	if err == nil && !c.attach(l, number) {

@@ -2,7 +2,7 @@ package stripe
 
 import "fmt"
 
-// A span is the stream's bytes from one offset up to another.
+// A span is a range of stream offsets, from inclusive and to exclusive.
 type span struct{ from, to int64 }
 
 func (s span) len() int { return int(s.to - s.from) }
@@ -13,7 +13,7 @@ type sender struct {
 	buf    pages
 	// acked <= sent <= written <= acked+window
 	acked, sent, written int64
-	resend               []span // go before new bytes
+	resend               []span // sent before new data
 }
 
 // write buffers as much of b as there is room for.

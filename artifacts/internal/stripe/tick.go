@@ -20,7 +20,7 @@ const (
 	overdueStalls = 3
 )
 
-// armTimer makes sure that tick runs. c.mu is held.
+// armTimer schedules tick unless it is already scheduled. c.mu is held.
 func (c *Conn) armTimer() {
 	if c.timer != nil || c.err != nil {
 		return
@@ -46,7 +46,8 @@ func (c *Conn) tick() {
 	}
 }
 
-// maintain reports false if the stream must be given up.
+// maintain updates the measurements, handles stalls and schedules acknowledgements. It returns
+// false if the stream must fail.
 func (c *Conn) maintain(now time.Time, lanes []*lane, stats []tcp.Stats) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,7 +74,8 @@ func (c *Conn) maintain(now time.Time, lanes []*lane, stats []tcp.Stats) bool {
 	return true
 }
 
-// ackLane is the lane that is most likely to work. c.mu is held, and there is a lane.
+// ackLane returns the lane that is most likely to work. c.mu is held, and there is at least one
+// lane.
 func (c *Conn) ackLane() *lane {
 	if l := c.lastReceived; l != nil && c.lane(l.number) == l {
 		return l

@@ -9,27 +9,30 @@ const (
 	// maxLossBasedLanes applies to cubic and similar algorithms, whose throughput is proportional
 	// to the number of connections until the link is full.
 	maxLossBasedLanes = 32
-	// The streams to other peers use the same uplink and cover each other's stalls, so all that are
-	// sending share these totals.
+	// Streams to different peers use the same uplink and cover each other's stalls. All sending
+	// streams of a node therefore share these numbers of lanes.
 	nodeBBRLanes       = 8
 	nodeLossBasedLanes = 48
-	// A round trip up to a third and queueSlack above its minimum shows that the link is not full.
+	// A round-trip time of at most 4/3 of its minimum plus queueSlack shows that the link is not
+	// saturated.
 	queueSlack = 10 * time.Millisecond
-	// Up to half and jitterSlack above it may be jitter, on a path of at least jitterRTT.
+	// A round-trip time of at most 3/2 of its minimum plus jitterSlack may be due to jitter, if the
+	// minimum is at least jitterRTT.
 	jitterSlack = 100 * time.Millisecond
 	jitterRTT   = 10 * time.Millisecond
 	// minGain is the factor by which the last increase must have raised the throughput if it is
 	// not clear that the link has room. Under heavy loss the throughput is too erratic to tell.
 	minGain = 1.3
-	// growthPause is the least time between two increases, besides two round trips.
+	// growthPause plus two round trips is the minimum time between two increases.
 	growthPause = 200 * time.Millisecond
 )
 
-// A width decides how many lanes a stream needs. It never asks for fewer: idle lanes cost nothing.
+// A width decides how many lanes a stream needs. It never lowers the number, because idle lanes
+// cost nothing.
 type width struct {
 	want      int
 	lossBased bool      // the congestion control takes loss for congestion
-	grown     time.Time // when the lanes were last incomplete
+	grown     time.Time // when at most half of the wanted lanes were last open, or want was last raised
 	rate      int64     // bytes per second at the last increase
 	queued    time.Time // when the round trip last suggested a queue
 }

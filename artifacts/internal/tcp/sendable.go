@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lowWaterFactor accounts for Linux reporting a socket as writable only below half of its mark.
+// lowWaterFactor compensates for Linux, which reports a socket as writable only when the unsent
+// data is below half of TCP_NOTSENT_LOWAT.
 const lowWaterFactor = 2
 
 func (s osSocket) AwaitSendable(bytes int) error {

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// runOf is the bytes of the chunks first to end-1.
+// runOf returns the concatenated content of the chunks first to end-1.
 func (s *Sample) runOf(first, end int) (data []byte) {
 	for n := first; n < end; n++ {
 		data = append(data, s.Chunk(n)...)
@@ -16,7 +16,7 @@ func (s *Sample) runOf(first, end int) (data []byte) {
 	return data
 }
 
-// runs writes all chunks, in runs of every length, some of them held already.
+// runs writes all chunks in runs of increasing length. Some chunks are already held.
 func runs(t *testing.T, sample *Sample, s Store) {
 	count := len(sample.Manifest.Chunks)
 	for n := 2; n < count; n += 5 {
@@ -28,14 +28,14 @@ func runs(t *testing.T, sample *Sample, s Store) {
 		held, err := s.WriteRun(first, data)
 		require.NoError(t, err)
 		require.Equal(t, end-first, held)
-		clear(data) // the store does not keep it
+		clear(data) // the store must not retain data
 	}
 	require.True(t, s.Complete())
 	RequireChunks(t, sample, s)
 }
 
-// wrongInRun writes a run of which the third chunk is wrong, one that is cut off, and
-// ones beyond the end.
+// wrongInRun writes a run whose third chunk is corrupt, a truncated run, and runs that are out of
+// range.
 func wrongInRun(t *testing.T, sample *Sample, s Store) {
 	data := sample.runOf(1, 5)
 	at := len(sample.runOf(1, 3))
@@ -60,7 +60,8 @@ func wrongInRun(t *testing.T, sample *Sample, s Store) {
 	require.ErrorIs(t, err, manifest.ErrDigest)
 }
 
-// readsRuns reads runs of every length, one that is not all there, and one with damage.
+// readsRuns reads runs of increasing length, a run with a missing chunk, and a run with a corrupt
+// chunk.
 func readsRuns(t *testing.T, sample *Sample, s Store) {
 	count := len(sample.Manifest.Chunks)
 	_, err := s.WriteRun(0, sample.runOf(0, count-1))

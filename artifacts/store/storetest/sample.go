@@ -9,17 +9,17 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A Sample is an image with its bytes, as a test needs it.
+// A Sample is a test image: a manifest and its content.
 type Sample struct {
 	Manifest *manifest.Manifest
 	Stream   []byte // the contents of the files, in the order of the entries
 	layout   *manifest.Layout
 }
 
-// NewSample returns an image of about 1.4 MB that has one of everything: nested
-// directories, modes, links, empty files, chunks that span many small
-// files, files of many chunks, equal chunks at two places, a file of zeros.
-// Equal seeds give equal samples, other seeds share the library and nothing else.
+// NewSample returns an image of about 1.4 MB that covers all features. It has nested directories,
+// various modes, symbolic links, empty files, chunks that span many small files, files of many
+// chunks, duplicate chunks and a file of zeros. Equal seeds give equal samples. Samples with
+// different seeds share the library files, but no other random data.
 func NewSample(seed uint64) *Sample {
 	r := rand.New(rand.NewPCG(seed, 1))
 	library := random(rand.New(rand.NewPCG(1, 2)), 200<<10)
@@ -58,8 +58,8 @@ func NewSample(seed uint64) *Sample {
 	return cut(entries, files)
 }
 
-// cut lays the files out as a stream and cuts it: small files share chunks, and
-// each file of the library starts a new chunk.
+// cut concatenates the files and splits them into chunks. Small files share chunks, and each
+// library file starts a new chunk.
 func cut(entries []manifest.Entry, files map[string][]byte) *Sample {
 	s := &Sample{Manifest: &manifest.Manifest{Format: manifest.Format, PieceBytes: manifest.MinPieceBytes, Entries: entries}}
 	var chunk []byte
@@ -110,11 +110,10 @@ func (s *Sample) Chunk(n int) []byte {
 	return s.Stream[from : from+int64(s.Manifest.Chunks[n].Bytes)]
 }
 
-// Extents returns where chunk n lies in the tree.
+// Extents returns the file ranges that chunk n covers.
 func (s *Sample) Extents(n int) []manifest.Extent { return s.layout.Extents(n) }
 
-// Path returns the path of the file that holds the first byte of chunk n, and
-// where in it the chunk starts.
+// Path returns the file and the offset at which chunk n starts.
 func (s *Sample) Path(n int) (path string, offset int64) {
 	x := s.layout.Extents(n)[0]
 	return s.Manifest.Entries[x.Entry].Path, x.Offset

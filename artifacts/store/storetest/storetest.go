@@ -1,5 +1,4 @@
-// Package storetest is the contract of a store: what every implementation must
-// do that holds one image chunk by chunk, whatever it is made of. An
+// Package storetest provides a conformance test for stores, which hold one image chunk by chunk. An
 // implementation calls Run from one of its tests:
 //
 //	func TestContract(t *testing.T) {
@@ -39,13 +38,14 @@ type Store interface {
 	Close() error
 }
 
-// A Damager is a Store that can be damaged. Run tests what follows.
+// A Damager is a Store in which tests can corrupt data. Run tests the handling of corruption only
+// for such stores.
 type Damager interface {
-	// Damage changes a byte of chunk n behind the store's back.
+	// Damage changes a byte of chunk n without the store noticing.
 	Damage(n int) error
 }
 
-// Run tests the stores that open makes, each empty, for the manifest given.
+// Run runs the conformance tests. open must return an empty store for the given manifest.
 func Run(t *testing.T, open func(t *testing.T, m *manifest.Manifest) Store) {
 	tests := []struct {
 		name string
@@ -80,8 +80,8 @@ func Run(t *testing.T, open func(t *testing.T, m *manifest.Manifest) Store) {
 	t.Run("refuses a chunk of another length than its manifest says", func(t *testing.T) { refusesLength(t, open) })
 }
 
-// refusesLength has manifests whose digest is right and whose length is not: whoever wrote
-// such bytes would write into what stands beside them, or leave a gap.
+// refusesLength uses manifests in which a chunk has the right digest but the wrong length. Writing
+// such a chunk would overwrite adjacent data or leave a gap.
 func refusesLength(t *testing.T, open func(t *testing.T, m *manifest.Manifest) Store) {
 	const says = 3000
 	for _, has := range []int{says + 1, says + 5000, says - 1} {
@@ -111,7 +111,7 @@ func Fill(t testing.TB, sample *Sample, s Store) {
 	}
 }
 
-// RequireChunks reads every chunk that s says it holds and compares it.
+// RequireChunks reads every chunk that s holds and compares it with sample.
 func RequireChunks(t testing.TB, sample *Sample, s Store) {
 	t.Helper()
 	buf := make([]byte, manifest.MaxChunkBytes)
@@ -240,7 +240,7 @@ func seals(t *testing.T, sample *Sample, s Store) {
 	require.True(t, s.Sealed())
 }
 
-// damage damages chunk n, or skips the test.
+// damage corrupts chunk n, or skips the test if s is not a Damager.
 func damage(t *testing.T, s Store, n int) {
 	d, ok := s.(Damager)
 	if !ok {
@@ -305,7 +305,7 @@ func sealCancelled(t *testing.T, sample *Sample, s Store) {
 
 func concurrent(t *testing.T, sample *Sample, s Store) {
 	var writers, readers sync.WaitGroup
-	errs := make(chan error, 8)    // one place for each goroutine below
+	errs := make(chan error, 8)    // one slot for each goroutine below
 	written := make(chan struct{}) // closed when the writers have ended
 	for w := range 4 {
 		writers.Go(func() {

@@ -26,7 +26,7 @@ func TestReaderExpectsTheRestOfAFrame(t *testing.T) {
 	require.NoError(t, wire.Write(&sent, data))
 	require.NoError(t, wire.Write(&sent, wire.Sent{Piece: 3}))
 	var s notingStream
-	r := wire.NewReader(expecting{bufio.NewReaderSize(&sent, buffered), &s})
+	r := wire.NewReader(expectReader{bufio.NewReaderSize(&sent, buffered), &s})
 	got, err := r.Read()
 	require.NoError(t, err)
 	require.Equal(t, data, got)
