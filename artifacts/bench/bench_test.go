@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
 )
 
-// TestSmoke runs a small race and a small story from the command line to the table,
-// with limits that need no root. It builds the members, which takes its time once.
+// TestSmoke runs small comparison and fault cases from the command line to the result table, with
+// rate limits that do not need root. Building the member programs makes the first run slow.
 func TestSmoke(t *testing.T) {
 	var out bytes.Buffer
 	args := []string{"-n", "1", "-scale", "64", "-own", "-systems", "starling,torrent", "-dir", t.TempDir(), "unlimited", "uplinks-4", "killed"}
@@ -27,7 +27,8 @@ func TestSmoke(t *testing.T) {
 	}
 }
 
-// TestRollout has whole nodes bring a small release to four robots, from the command on.
+// TestRollout rolls out a small release to four robots that run whole nodes, timed from the
+// operator's command.
 func TestRollout(t *testing.T) {
 	if err := canUseNetns(); err != nil {
 		t.Skip(err)
@@ -45,7 +46,7 @@ func TestRollout(t *testing.T) {
 	}
 }
 
-// TestLarge is the case of a large image, at a hundredth of its size.
+// TestLarge runs the case "large" at a hundredth of its size.
 func TestLarge(t *testing.T) {
 	if err := canUseNetns(); err != nil {
 		t.Skip(err)
@@ -55,7 +56,7 @@ func TestLarge(t *testing.T) {
 	require.Regexp(t, `new +\d+\.\d\d s +[1-9]\d* +none\n *changed +\d+\.\d\d s +[1-9]\d* `, out.String())
 }
 
-// TestCPUSecondsOf compares what the kernel says of this process in two ways.
+// TestCPUSecondsOf checks that /proc and getrusage report the same CPU time for this process.
 func TestCPUSecondsOf(t *testing.T) {
 	for peer.CPUSeconds() < 0.2 {
 	}
@@ -63,8 +64,7 @@ func TestCPUSecondsOf(t *testing.T) {
 	require.Zero(t, peer.CPUSecondsOf(-1))
 }
 
-// TestDelta updates a small tree every way that is installed: each compares what came
-// with what was wanted.
+// TestDelta updates a small tree with every installed method. Each method verifies its own result.
 func TestDelta(t *testing.T) {
 	older, newer := filepath.Join(t.TempDir(), "tree"), filepath.Join(t.TempDir(), "tree")
 	source, err := goSource(t.Context())

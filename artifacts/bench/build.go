@@ -19,8 +19,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 )
 
-// building compares `starling release build` of a tree of 1 GiB with hashing the
-// same tree by all processors, the tree in the page cache.
+// building compares `starling release build` on a tree of 1 GiB with hashing the same tree on all
+// processors. The tree is in the page cache.
 func (b *bench) building(ctx context.Context) error {
 	tree := filepath.Join(b.dir, "tree-1024")
 	total, err := writeTree(tree, 1024*mib/b.scale)
@@ -59,7 +59,7 @@ func (b *bench) building(ctx context.Context) error {
 	return t.print(b.out)
 }
 
-// buildRelease builds a release of the tree; plain stores chunks as they are.
+// buildRelease builds a release of the tree. If plain is set, chunks are not compressed.
 func (b *bench) buildRelease(ctx context.Context, tree string, key ed25519.PrivateKey, plain bool) error {
 	out := filepath.Join(b.dir, "release.star")
 	spec := bundle.Spec{
@@ -70,8 +70,8 @@ func (b *bench) buildRelease(ctx context.Context, tree string, key ed25519.Priva
 	return errors.Join(err, os.Remove(out))
 }
 
-// writeTree makes a tree: files of 64 KiB to 64 MiB, half of them random bytes, half
-// text.
+// writeTree creates a tree of files from 64 KiB to 64 MiB. Half of them hold random bytes and half
+// hold text.
 func writeTree(dir string, bytes int) (total int64, err error) {
 	r := rand.New(rand.NewPCG(1, 2))
 	noise := rand.NewChaCha8([32]byte{})
@@ -93,8 +93,8 @@ func writeTree(dir string, bytes int) (total int64, err error) {
 	return total, nil
 }
 
-// hashTree hashes every file of a tree in parts of 4 MiB, by as many goroutines as
-// there are processors: the least work that a proof of every byte needs.
+// hashTree hashes every file of a tree in parts of 4 MiB, with one goroutine per processor. That is
+// the minimum work for any tool that must authenticate every byte.
 func hashTree(dir string) error {
 	var g errgroup.Group
 	g.SetLimit(runtime.GOMAXPROCS(0))

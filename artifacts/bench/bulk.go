@@ -12,12 +12,12 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// The case "bulk" runs whole nodes: does a transfer at the full rate of every link
-// disturb those who talk over the same link about who is there and who leads?
+// The case "bulk" runs whole nodes. It checks whether a transfer that saturates every link disturbs
+// gossip and Raft, which share those links.
 
 const (
 	bulkRobots = 6
-	bulkUplink = 2 * mib // bytes per second: a good mesh; 128 MiB take a minute
+	bulkUplink = 2 * mib // bytes per second, like a good mesh; 128 MiB take a minute
 	passphrase = "bench-only"
 )
 
@@ -65,7 +65,7 @@ func (b *bench) bulk(ctx context.Context) (err error) {
 	return t.print(b.out)
 }
 
-// fetched reports whether every robot has got this release, or has gone further.
+// fetched returns a condition that holds once every robot has finished downloading this release.
 func fetched(version string) func([]*node.Status, time.Duration) bool {
 	return func(all []*node.Status, _ time.Duration) bool {
 		return !slices.ContainsFunc(all[1:], func(s *node.Status) bool {
@@ -77,17 +77,17 @@ func fetched(version string) func([]*node.Status, time.Duration) bool {
 	}
 }
 
-// observed is what was seen in a while.
+// observed summarizes the node statuses that watch has polled.
 type observed struct {
 	took    time.Duration
-	looks   int // how often everybody was asked
-	worst   int // members that one node suspected or took for dead at a time
+	looks   int // number of polling rounds
+	worst   int // most members that one node considered suspect or dead at once
 	leaders map[string]bool
 	terms   map[uint64]bool
 }
 
-// watch asks every node for its status again and again until the condition holds.
-// The statuses are indexed as the members; nil is no answer.
+// watch polls the status of every node until the condition holds. The statuses are indexed by
+// member, and are nil for nodes that did not respond.
 func (f *fleet) watch(ctx context.Context, until func(all []*node.Status, since time.Duration) bool) (*observed, error) {
 	w := &observed{leaders: map[string]bool{}, terms: map[uint64]bool{}}
 	clients := make([]*api.Client, f.robots+1)
@@ -101,7 +101,7 @@ func (f *fleet) watch(ctx context.Context, until func(all []*node.Status, since 
 		for i, c := range clients {
 			s, err := c.Status(ctx)
 			if err != nil {
-				continue // its node is not up yet, or busy
+				continue // the node is busy or has not started yet
 			}
 			all[i] = s
 			w.worst = max(w.worst, s.Members.Suspect+s.Members.Dead)

@@ -9,23 +9,23 @@ import (
 	"time"
 )
 
-// A benchCase is one question, with its answer printed as a table.
+// A benchCase is one experiment, which prints its results as a table.
 type benchCase struct {
 	name, about string
 	run         func(b *bench, ctx context.Context) error
 }
 
-// errSkip is wrapped by the reason why a case cannot run here.
+// errSkip is wrapped by errors that explain why a case cannot run on this machine.
 var errSkip = errors.New("not possible here")
 
-// runLimit ends a run that hangs.
+// runLimit is the timeout for one run.
 const runLimit = 5 * time.Minute
 
 const mib = 1 << 20
 
 var cases []benchCase
 
-func init() { // a literal would refer to itself
+func init() { // a package-level initializer would cause an initialization cycle
 	cases = []benchCase{
 		{"uplinks-4", "128 MiB from one seed to 4 robots, every uplink 16 MiB/s", race(128, 4, 16*mib)},
 		{"uplinks-12", "64 MiB from one seed to 12 robots, every uplink 8 MiB/s", race(64, 12, 8*mib)},
@@ -48,7 +48,7 @@ func init() { // a literal would refer to itself
 	cases = append(cases, badLinkCases()...)
 }
 
-// race compares the systems: they take turns, round by round.
+// race returns a case that compares the systems, running each of them once per round.
 func race(sizeMiB, fetchers int, uplink int64) func(*bench, context.Context) error {
 	return func(b *bench, ctx context.Context) error {
 		im, err := b.image(max(1, sizeMiB/b.scale))
@@ -84,7 +84,7 @@ func (b *bench) takeTurns(ctx context.Context, setups []setup) error {
 	return b.printRace(setups, runs, loads)
 }
 
-// once is measure within runLimit.
+// once measures one setup, with runLimit as the timeout.
 func (b *bench) once(ctx context.Context, s setup) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
@@ -94,8 +94,8 @@ func (b *bench) once(ctx context.Context, s setup) (result, error) {
 	return b.measure(ctx, s)
 }
 
-// systems returns the picked systems (none is all) that are installed, and prints why the others
-// are left out.
+// systems returns the picked systems that are installed, and prints why the others are skipped. An
+// empty picked selects all systems.
 func (b *bench) systems(picked []string, limited bool) []system {
 	var out []system
 	for _, s := range systems {

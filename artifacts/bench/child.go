@@ -17,21 +17,21 @@ type child struct {
 	spec    peer.Spec
 	cmd     *exec.Cmd
 	in      *json.Encoder
-	notices chan heard // from read to the swarm's owner; deep enough for a run; closed when the process says no more
+	notices chan heard // the process's notices; buffered for a whole run; closed when its output ends
 	stderr  bytes.Buffer
 	addr    peer.Address
 	ended   bool
-	seen    []heard // every notice that was looked at
+	seen    []heard // every notice consumed so far
 }
 
-// heard is a notice and when it came.
+// heard is a notice with its arrival time.
 type heard struct {
 	peer.Notice
 	at time.Time
 }
 
-// startChild starts argv, with the spec as its last argument, and waits until it is
-// open. prefix is a command that runs the command, in a name space say.
+// startChild starts argv with the spec as its last argument, and waits for the notice "open".
+// prefix is a wrapper command, for example one that enters a network namespace.
 func startChild(ctx context.Context, prefix, argv []string, spec peer.Spec) (*child, error) {
 	arg, err := json.Marshal(spec)
 	if err != nil {
@@ -39,7 +39,7 @@ func startChild(ctx context.Context, prefix, argv []string, spec peer.Spec) (*ch
 	}
 	line := append(append(append([]string{}, prefix...), argv...), string(arg))
 	c := &child{spec: spec, cmd: exec.Command(line[0], line[1:]...), notices: make(chan heard, 1<<14)}
-	c.cmd.Stderr, c.cmd.WaitDelay = &c.stderr, time.Second // what it started may outlive it
+	c.cmd.Stderr, c.cmd.WaitDelay = &c.stderr, time.Second // its child processes may outlive it
 	in, err := c.cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func startChild(ctx context.Context, prefix, argv []string, spec peer.Spec) (*ch
 	return c, nil
 }
 
-// tell gives an order.
+// tell sends an order to the process.
 func (c *child) tell(do string, peers ...peer.Address) error {
 	if err := c.in.Encode(peer.Order{Do: do, Peers: peers}); err != nil {
 		return fmt.Errorf("member %d, %s: %w", c.spec.Index, do, err)
@@ -79,7 +79,7 @@ func (c *child) tell(do string, peers ...peer.Address) error {
 	return nil
 }
 
-// await returns the next notice of a kind and passes over others.
+// await returns the next notice of the given kind, and skips all others.
 func (c *child) await(ctx context.Context, at string) (heard, error) {
 	for {
 		select {
@@ -99,7 +99,7 @@ func (c *child) await(ctx context.Context, at string) (heard, error) {
 	}
 }
 
-// ask gives an order and returns its answer.
+// ask sends an order and returns the notice that responds to it.
 func (c *child) ask(ctx context.Context, do, answer string, peers ...peer.Address) (heard, error) {
 	if err := c.tell(do, peers...); err != nil {
 		return heard{}, err
@@ -107,19 +107,19 @@ func (c *child) ask(ctx context.Context, do, answer string, peers ...peer.Addres
 	return c.await(ctx, answer)
 }
 
-// kill ends the process as a power switch would.
+// kill kills the process without warning, to simulate a power failure.
 func (c *child) kill() {
 	if c.ended {
 		return
 	}
 	c.ended = true
-	_ = c.cmd.Process.Kill() // it may have ended
+	_ = c.cmd.Process.Kill() // it may have exited already
 	for range c.notices {
 	}
-	_ = c.cmd.Wait() // says that it was killed
+	_ = c.cmd.Wait() // only reports that it was killed
 }
 
-// leave lets the process go, and kills it if it does not.
+// leave orders the process to exit, and kills it after leaveTimeout.
 func (c *child) leave() {
 	if c.ended || c.tell("leave") != nil {
 		c.kill()
@@ -130,13 +130,13 @@ func (c *child) leave() {
 	c.ended = true
 	for range c.notices {
 	}
-	_ = c.cmd.Wait() // its figures are told already
+	_ = c.cmd.Wait() // its statistics were already collected
 }
 
 // leaveTimeout is how long a member may take to close its files.
 const leaveTimeout = 10 * time.Second
 
-// heard returns the next notice if there is one already.
+// heard returns the next notice without blocking. ok is false if there is none.
 func (c *child) heard() (n heard, ok bool) {
 	select {
 	case n, ok = <-c.notices:

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// deltas compares what a robot that has the old version needs for the new one.
+// deltas compares how much each method transfers to update a robot from an old version to a new
+// one.
 func (b *bench) deltas(ctx context.Context) error {
 	pairs, err := b.pairs(ctx)
 	if err != nil {
@@ -27,7 +28,7 @@ func (b *bench) deltas(ctx context.Context) error {
 	return nil
 }
 
-// packBoth makes one file of each version.
+// packBoth creates a tar file of each version.
 func (b *bench) packBoth(ctx context.Context, p *pair) error {
 	own, err := os.MkdirTemp(b.dir, "pair-")
 	if err != nil {
@@ -47,11 +48,11 @@ func (b *bench) packBoth(ctx context.Context, p *pair) error {
 	return err
 }
 
-// A delta is what one way of updating took.
+// A delta holds the cost of one update method.
 type delta struct {
-	wire        int64 // bytes to the robot
-	list        int64 // of them, what only lists the new version: manifests, blocks; zero is nothing
-	make, apply usage // zero is not measured
+	wire        int64 // bytes sent to the robot
+	list        int64 // the part of wire that is metadata, such as manifests or block lists
+	make, apply usage // zero if not measured
 }
 
 func (b *bench) compareDeltas(ctx context.Context, p *pair) error {
@@ -88,10 +89,11 @@ func (b *bench) compareDeltas(ctx context.Context, p *pair) error {
 	return t.print(b.out)
 }
 
-// updateLimit ends a way that hangs. zstd needs minutes for its best on a large tree.
+// updateLimit is the timeout for one method. At its highest level, zstd needs minutes for a large
+// tree.
 const updateLimit = 15 * time.Minute
 
-// update goes one way within updateLimit.
+// update runs one method, with updateLimit as the timeout.
 func (b *bench) update(ctx context.Context, way deltaMethod, p *pair) (delta, error) {
 	ctx, cancel := context.WithTimeout(ctx, updateLimit)
 	defer cancel()

@@ -17,13 +17,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
 )
 
-// A deltaMethod is a way to update.
+// A deltaMethod is a tool and its options for updating an old version to a new one.
 type deltaMethod struct {
 	name string
 	run  func(ctx context.Context, b *bench, p *pair) (delta, error)
 }
 
-// deltaMethods are all, ours first.
+// deltaMethods lists all methods, starting with Starling's.
 var deltaMethods = []deltaMethod{
 	{"starling, pack", starlingPack},
 	{"starling, chunks", starlingChunks},
@@ -36,10 +36,10 @@ var deltaMethods = []deltaMethod{
 	{"bsdiff", bsdiffPatch},
 }
 
-// usage is what a process took.
+// usage is the resource usage of a process.
 type usage struct {
 	cpuSeconds float64
-	peakRSS    int64 // bytes; if less than the harness has, as seen every few milliseconds
+	peakRSS    int64 // bytes; sampled every few milliseconds if below the harness's own peak
 }
 
 // measureCommand runs a command and measures it.
@@ -63,7 +63,7 @@ func measureCommand(ctx context.Context, argv ...string) (out string, u usage, e
 			}
 			if r, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
 				u.cpuSeconds = peer.Seconds(r.Utime) + peer.Seconds(r.Stime)
-				// It counts the harness too, from which the process was forked.
+				// Maxrss also covers the harness, from which the process was forked.
 				if peak := r.Maxrss << 10; peak > peer.PeakRSS("self") {
 					u.peakRSS = peak
 				}
@@ -89,7 +89,8 @@ func desyncChunks(ctx context.Context, b *bench, p *pair) (d delta, err error) {
 	return d, err
 }
 
-// rsyncDelta lets rsync bring a copy of the old file up to date, as over a network.
+// rsyncDelta updates a copy of the old file with rsync, using the delta algorithm as it would over
+// a network.
 func rsyncDelta(ctx context.Context, b *bench, p *pair) (d delta, err error) {
 	target := filepath.Join(b.dir, "rsync-target")
 	if err := copyFile(p.olderOne, target); err != nil {
@@ -114,7 +115,8 @@ func rsyncDelta(ctx context.Context, b *bench, p *pair) (d delta, err error) {
 	return d, same(p.newOne, target)
 }
 
-// zstdPatch makes a patch of the whole file at one level.
+// zstdPatch returns a method that creates a patch for the whole file at the given compression
+// level.
 func zstdPatch(level string) func(context.Context, *bench, *pair) (delta, error) {
 	return func(ctx context.Context, b *bench, p *pair) (d delta, err error) {
 		patch, target := filepath.Join(b.dir, "patch.zst"), filepath.Join(b.dir, "zstd-target")
@@ -129,8 +131,8 @@ func zstdPatch(level string) func(context.Context, *bench, *pair) (delta, error)
 	}
 }
 
-// maxBsdiffBytes is what bsdiff is asked to do: it needs 17 times the memory, and
-// minutes.
+// maxBsdiffBytes is the largest input for bsdiff, which needs 17 times the input size in memory and
+// runs for minutes.
 const maxBsdiffBytes = 64 * mib
 
 func bsdiffPatch(ctx context.Context, b *bench, p *pair) (d delta, err error) {
@@ -147,7 +149,7 @@ func bsdiffPatch(ctx context.Context, b *bench, p *pair) (d delta, err error) {
 	return d, errors.Join(d.setPatchSize(patch), same(p.newOne, target))
 }
 
-// setPatchSize takes the size of a patch as what goes to the robot.
+// setPatchSize records the size of the patch file as the bytes sent to the robot.
 func (d *delta) setPatchSize(patch string) error {
 	info, err := os.Stat(patch)
 	if err == nil {
@@ -172,7 +174,7 @@ func copyFile(from, to string) error {
 	return out.Close()
 }
 
-// same reports whether two files are equal.
+// same returns an error unless the two files are equal.
 func same(one, two string) error {
 	if err := exec.Command("cmp", "-s", one, two).Run(); err != nil {
 		return fmt.Errorf("%s and %s differ: %w", one, two, err)

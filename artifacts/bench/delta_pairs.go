@@ -11,16 +11,16 @@ import (
 	"strings"
 )
 
-// A pair is two versions of one thing, each as a tree and as one file. For a single
-// file they are the same; a tree's file is a tar without times and owners.
+// A pair is an old and a new version of the same software, each as a directory tree and as a single
+// file. The file is a tar archive of the tree without timestamps and owners.
 type pair struct {
 	name             string
 	older, newer     string // directories
-	olderOne, newOne string // files
-	bytes            int64  // of newOne
+	olderOne, newOne string // tar files
+	bytes            int64  // size of newOne
 }
 
-// pairs are those to compare: that of the command line, or those that are made here.
+// pairs returns the pair given on the command line, or else generates the standard pairs.
 func (b *bench) pairs(ctx context.Context) ([]*pair, error) {
 	if b.older != "" && b.newer != "" {
 		return []*pair{{name: "yours", older: b.older, newer: b.newer}}, nil
@@ -40,8 +40,8 @@ func (b *bench) pairs(ctx context.Context) ([]*pair, error) {
 	return out, nil
 }
 
-// relinked is this project's operator command, built as it is and with three more
-// packages of the standard library, so that most addresses in it shift.
+// relinked builds the starling command twice: unchanged, and with three more standard library
+// packages, which shift most addresses in the binary.
 func (b *bench) relinked(ctx context.Context) (*pair, error) {
 	p := &pair{name: "relinked Go binary", older: filepath.Join(b.dir, "binary-old"), newer: filepath.Join(b.dir, "binary-new")}
 	main, err := filepath.Abs("../../cmd/starling")
@@ -66,8 +66,8 @@ func (b *bench) relinked(ctx context.Context) (*pair, error) {
 	return p, nil
 }
 
-// patched is the source tree of Go's standard library, and the same after a patch
-// release: in every hundredth file a line is new.
+// patched returns the source of Go's standard library, and a copy with one line added to every
+// hundredth file to simulate a patch release.
 func (b *bench) patched(ctx context.Context) (*pair, error) {
 	source, err := goSource(ctx)
 	if err != nil {
@@ -97,22 +97,22 @@ func (b *bench) patched(ctx context.Context) (*pair, error) {
 	})
 }
 
-// goSource is the source of Go's standard library.
+// goSource returns the source directory of Go's standard library.
 func goSource(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 	return filepath.Join(strings.TrimSpace(string(out)), "src"), err
 }
 
-// toolchainVersions are two neighbouring patch releases of Go.
+// toolchainVersions are two consecutive patch releases of Go.
 var toolchainVersions = [2]string{"1.26.6", "1.26.7"}
 
-// toolchains are two patch releases of Go as the go command downloads them.
+// toolchains downloads two patch releases of Go with the go command.
 func (b *bench) toolchains(ctx context.Context) (*pair, error) {
 	p := &pair{name: "Go toolchain, " + toolchainVersions[0] + " to " + toolchainVersions[1]}
 	for i, dir := range []*string{&p.older, &p.newer} {
 		module := "golang.org/toolchain@v0.0.1-go" + toolchainVersions[i] + ".linux-amd64"
 		cmd := exec.CommandContext(ctx, "go", "mod", "download", "-json", module)
-		cmd.Dir = b.dir // in no module
+		cmd.Dir = b.dir // outside any module
 		out, err := cmd.Output()
 		var told struct{ Dir, Error string }
 		if jsonErr := json.Unmarshal(out, &told); jsonErr != nil || told.Error != "" || err != nil {

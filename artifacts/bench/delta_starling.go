@@ -13,14 +13,14 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// starlingChunks fetches the new tree by the exchange into a robot that has the old
-// one installed: what both have is copied on the robot.
+// starlingChunks downloads the new tree through the exchange to a robot that has the old one
+// installed. The robot copies shared chunks locally.
 func starlingChunks(ctx context.Context, b *bench, p *pair) (delta, error) {
 	return starlingUpdate(ctx, b, p, map[string]string{"old": p.older, "tree": "1"})
 }
 
-// starlingPack makes the pack that leads from one version to the other. The robot
-// fetches it by the exchange, applies it, and fetches the chunks that are not in it.
+// starlingPack builds the delta pack from the old version to the new one. The robot downloads the
+// pack through the exchange, applies it, and downloads the remaining chunks.
 func starlingPack(ctx context.Context, b *bench, p *pair) (d delta, err error) {
 	argv, err := b.argv(ctx, system{name: "pack", pkg: "pack"})
 	if err != nil {
@@ -46,7 +46,7 @@ func starlingPack(ctx context.Context, b *bench, p *pair) (d delta, err error) {
 	return d, err
 }
 
-// starlingUpdate brings the new tree to one robot.
+// starlingUpdate transfers the new tree to one robot.
 func starlingUpdate(ctx context.Context, b *bench, p *pair, options map[string]string) (d delta, err error) {
 	s, err := find("starling")
 	if err != nil {
@@ -78,7 +78,7 @@ func starlingUpdate(ctx context.Context, b *bench, p *pair, options map[string]s
 		if err != nil {
 			return d, err
 		}
-		sent, err := new(join.Packer).Pack(data) // as nodes hand out documents
+		sent, err := new(join.Packer).Pack(data) // compressed, as when nodes serve documents
 		if err != nil {
 			return d, err
 		}
@@ -88,7 +88,7 @@ func starlingUpdate(ctx context.Context, b *bench, p *pair, options map[string]s
 	return d, sameTree(ctx, p.newer, filepath.Join(w.children[1].spec.Dir, "slot"))
 }
 
-// sameTree reports whether two trees hold the same.
+// sameTree returns an error unless the two trees have the same contents.
 func sameTree(ctx context.Context, one, two string) error {
 	out, err := exec.CommandContext(ctx, "diff", "-rq", "--no-dereference", one, two).CombinedOutput()
 	if err != nil {

@@ -13,14 +13,14 @@ import (
 	"sync/atomic"
 )
 
-// zsyncPlain lets zsync fetch what the old file lacks from a web server that only has
-// the file and its list of blocks.
+// zsyncPlain updates the old file with zsync, from a web server that holds only the new file and
+// its block list.
 func zsyncPlain(ctx context.Context, b *bench, p *pair) (delta, error) {
 	return zsyncDelta(ctx, b, p)
 }
 
-// zsyncPacked is the same from a file that zsync packed so that it can be fetched in
-// parts.
+// zsyncPacked is like zsyncPlain, but serves a gzip file that zsync has prepared for range
+// requests.
 func zsyncPacked(ctx context.Context, b *bench, p *pair) (delta, error) {
 	return zsyncDelta(ctx, b, p, "-z")
 }
@@ -31,7 +31,7 @@ func zsyncDelta(ctx context.Context, b *bench, p *pair, flags ...string) (d delt
 		return d, err
 	}
 	file, list := filepath.Join(dir, "new"), filepath.Join(dir, "new.zsync")
-	if err := os.Link(p.newOne, file); err != nil { // zsync -z writes beside it
+	if err := os.Link(p.newOne, file); err != nil { // zsyncmake -z writes into the same directory
 		return d, err
 	}
 	url := "new"
@@ -47,7 +47,8 @@ func zsyncDelta(ctx context.Context, b *bench, p *pair, flags ...string) (d delt
 		return d, err
 	}
 	defer func() { err = errors.Join(err, web.close()) }()
-	// Through a proxy it would not reach loopback; and what it makes begins where it runs.
+	// zsync cannot reach loopback through a proxy, and it creates its temporary file in the working
+	// directory.
 	_, d.apply, err = measureCommand(ctx, "env", "-u", "http_proxy", "-C", dir, "zsync", "-q", "-i", p.olderOne, "-o", "target", web.url+"/new.zsync")
 	if err != nil {
 		return d, err
@@ -60,12 +61,13 @@ func zsyncDelta(ctx context.Context, b *bench, p *pair, flags ...string) (d delt
 	return d, same(p.newOne, filepath.Join(dir, "target"))
 }
 
-// A web serves a directory on loopback and counts what it sends, headers included.
+// A web is an HTTP server that serves a directory on loopback and counts the bytes it sends,
+// including headers.
 type web struct {
 	url    string
 	sent   atomic.Int64
 	server *http.Server
-	ended  chan error // from Serve; depth 1
+	ended  chan error // receives the result of Serve; capacity 1
 }
 
 func newWeb(dir string) (*web, error) {
@@ -90,9 +92,9 @@ func (w *web) close() error {
 	return err
 }
 
-// asApache begins the body of an answer of several ranges with an empty line, as Apache
-// does. zsync 0.6.2 passes over the first line whatever it is: without the empty one
-// that is the mark of the first part, and it asks for the same ranges for ever.
+// asApache starts the body of a multi-range response with an empty line, as Apache does. zsync
+// 0.6.2 always skips the first line. Without the empty line it would skip the first part's
+// boundary, and request the same ranges forever.
 type asApache struct{ http.ResponseWriter }
 
 // WriteHeader implements http.ResponseWriter.
@@ -104,7 +106,7 @@ func (a *asApache) WriteHeader(status int) {
 	}
 	a.ResponseWriter.WriteHeader(status)
 	if parts {
-		_, _ = a.Write([]byte("\r\n")) // if it does not arrive, what follows does not either
+		_, _ = a.Write([]byte("\r\n")) // if this fails, the following writes fail too
 	}
 }
 

@@ -13,8 +13,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// readBackRate is a device's "hash" for the robots of f: the bytes that each reads back from the disk and hashes
-// in a second, when all do so at once. No node takes part. The copies go with the fleet: to free them disturbs the disk.
+// readBackRate measures netsim's device parameter "hash" for the robots of f. That is the rate, in
+// bytes per second, at which each robot reads and hashes an image while all do so at once. No node
+// is involved. The copies are removed only with the fleet, because removing them would disturb the
+// disk.
 func (f *fleet) readBackRate(ctx context.Context, im *image) (rate float64, err error) {
 	dir := filepath.Dir(im.path)
 	m, err := bundle.BuildImage(ctx, dir, nil)

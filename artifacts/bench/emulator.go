@@ -12,20 +12,20 @@ import (
 	"time"
 )
 
-// A link is linkemu.Link, which this module cannot import: see cmd/internal/linkemu.
+// A link mirrors linkemu.Link, which this module cannot import; see cmd/internal/linkemu.
 type link struct {
 	Delay, Jitter      time.Duration // one way
-	Loss, Burst        float64       // share of the packets; mean number lost in a row
+	Loss, Burst        float64       // fraction of packets lost; mean length of a loss burst
 	FadeEvery, FadeFor time.Duration
 	ChannelRate        float64 // bits per second
 }
 
-// calm is the link without loss and fades.
+// calm returns the link without loss and fades.
 func (l link) calm() link {
 	return link{Delay: l.Delay, Jitter: l.Jitter, ChannelRate: l.ChannelRate}
 }
 
-// delivered is the long-run share of the packets that arrive.
+// delivered returns the long-run fraction of packets that arrive.
 func (l link) delivered() float64 {
 	share := 1 - l.Loss
 	if l.FadeEvery > 0 {
@@ -34,7 +34,8 @@ func (l link) delivered() float64 {
 	return share
 }
 
-// radioUplink is an uplink of so many Mbit/s that allows only short bursts above its rate.
+// radioUplink returns an uplink with the given rate in Mbit/s that allows only short bursts above
+// that rate.
 func radioUplink(mbits int) uplink {
 	return uplink{bitsPerSec: int64(mbits) * 1e6, bucketBytes: 16 << 10, queue: defaultQueue}
 }
@@ -93,7 +94,7 @@ func startEmulator(program, namespace string, ports int, seed uint64) (*emulator
 	return e, nil
 }
 
-// set returns when the link is in force.
+// set configures the link and returns when the change has taken effect.
 func (e *emulator) set(l link) error {
 	err := json.NewEncoder(e.in).Encode(l)
 	if err == nil {

@@ -9,10 +9,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
 )
 
-// These cases have no rival: they ask what becomes of Starling's own exchange when
-// things go wrong. Uplinks are limited, so that there is time for it.
+// The cases in this file test how Starling's exchange handles faults, without comparing it to other
+// systems. Uplinks are rate-limited, so that transfers last long enough to inject the faults.
 
-// ours is what the cases below start from: so many MiB, robots, and uplink.
+// ours returns the base setup for the fault cases, with the given image size, number of robots and
+// uplink rate.
 func (b *bench) ours(sizeMiB, fetchers int, uplink int64) (setup, error) {
 	if !b.own {
 		if err := canUseNetns(); err != nil {
@@ -27,7 +28,8 @@ func (b *bench) ours(sizeMiB, fetchers int, uplink int64) (setup, error) {
 	return setup{system: s, image: im, fetchers: fetchers, uplink: uplink, own: b.own}, err
 }
 
-// story starts a swarm, lets everybody go and tells what happens then.
+// story starts a swarm and its transfer, and then calls tell to inject faults and report the
+// result.
 func (b *bench) story(ctx context.Context, s setup, tell func(ctx context.Context, w *swarm) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
@@ -42,7 +44,7 @@ func (b *bench) story(ctx context.Context, s setup, tell func(ctx context.Contex
 	return tell(ctx, w)
 }
 
-// liar: one of ten robots passes every tenth piece on with wrong bytes.
+// liar runs the case in which one of ten robots corrupts every tenth piece that it forwards.
 func (b *bench) liar(ctx context.Context) error {
 	s, err := b.ours(64, 10, 8*mib)
 	if err != nil {
@@ -93,7 +95,7 @@ func (b *bench) liar(ctx context.Context) error {
 	})
 }
 
-// leave: the seed goes as soon as it says that it may.
+// leave runs the case in which the seed is killed as soon as it reports that it is safe to leave.
 func (b *bench) leave(ctx context.Context) error {
 	s, err := b.ours(64, 6, 8*mib)
 	if err != nil {
@@ -115,7 +117,7 @@ func (b *bench) leave(ctx context.Context) error {
 	})
 }
 
-// killed: the power fails at 50 %, everywhere at once, and comes back.
+// killed runs the case in which all members are killed at 50 % and then restarted.
 func (b *bench) killed(ctx context.Context) error {
 	s, err := b.ours(64, 4, 8*mib)
 	if err != nil {
@@ -167,8 +169,8 @@ func (b *bench) killed(ctx context.Context) error {
 	})
 }
 
-// progress waits until the mean progress of the fetchers is so many per mille, and
-// returns each one's.
+// progress waits until the downloaders' mean progress reaches permille, and returns the progress of
+// each member.
 func (w *swarm) progress(ctx context.Context, permille int) ([]int, error) {
 	at := make([]int, len(w.children))
 	for {
@@ -192,14 +194,14 @@ func (w *swarm) progress(ctx context.Context, permille int) ([]int, error) {
 	}
 }
 
-// partition, case split: after 40 % of seeding the swarm falls into two halves, of which
-// one has the seed; after a while it heals.
+// partition runs the case "split". At 40 % progress, the swarm is partitioned into two halves, one
+// of which has the seed. The partition heals when both halves have stopped making progress.
 func (b *bench) partition(ctx context.Context) error {
 	s, err := b.ours(64, 8, 8*mib)
 	if err != nil {
 		return err
 	}
-	const half = 4 // members 0 to 4 keep the seed
+	const half = 4 // members 0 to 4 stay with the seed
 	return b.story(ctx, s, func(ctx context.Context, w *swarm) error {
 		if _, err := w.progress(ctx, 400); err != nil {
 			return err
@@ -259,10 +261,9 @@ func (b *bench) partition(ctx context.Context) error {
 	})
 }
 
-// settle waits until these members make no more progress, and returns how far each
-// has come.
+// settle waits until the given members stop making progress, and returns the progress of each.
 func (w *swarm) settle(ctx context.Context, members []*child) ([]int, error) {
-	const still = 4 * time.Second // longer than the exchange takes to look for others
+	const still = 4 * time.Second // longer than the exchange's retry interval
 	at, last := make([]int, len(members)), time.Now()
 	for time.Since(last) < still {
 		for i, c := range members {
@@ -281,7 +282,8 @@ func (w *swarm) settle(ctx context.Context, members []*child) ([]int, error) {
 	return at, nil
 }
 
-// crossed is how many bytes members above half have read from those below, so far.
+// crossed returns how many bytes the members above half have received so far from the members up to
+// half.
 func (w *swarm) crossed(ctx context.Context, half int) (sum int64, err error) {
 	stats, err := w.stats(ctx)
 	for i, s := range stats {

@@ -47,11 +47,12 @@ func (b *bench) firstStart(ctx context.Context) error {
 	return t.print(b.out)
 }
 
-// A firstStartResult is what the operator's node saw of the first release. The times count from
-// the robots' start until the last robot; they are +Inf if the time limit came first.
+// A firstStartResult is what the operator's node observed of the first release. The times run from
+// the robots' start until the last robot reached that state. They are +Inf if the time limit came
+// first.
 type firstStartResult struct {
 	runningSeconds, committedSeconds float64
-	committed                        int // robots
+	committed                        int // number of robots
 }
 
 func (r *firstStartResult) update(members []node.NodeView, elapsed time.Duration) {

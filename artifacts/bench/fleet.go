@@ -16,23 +16,23 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// fleet is an operator's node and robots, each in a name space of its own.
+// fleet is an operator's node and its robots, each in its own network namespace.
 type fleet struct {
 	b      *bench
 	dir    string
-	self   string // the starling command
+	self   string // path of the starling command
 	robots int
 	netns  *netnsNetwork
 	nodes  []*exec.Cmd // by member; 0 is the operator's
 }
 
-// starling returns the starling command of this tree.
+// starling returns the path of the starling command built from this source tree.
 func (b *bench) starling(ctx context.Context) (string, error) {
 	return b.program(ctx, "starling", repository, "./cmd/starling")
 }
 
-// newFleet makes a swarm in which every robot runs release 1.0, by the command self. Uplinks
-// carry so many bytes per second.
+// newFleet creates a swarm in which every robot runs release 1.0. self is the starling command to
+// use, and uplink is each member's rate in bytes per second.
 func (b *bench) newFleet(ctx context.Context, self string, robots int, uplink int64) (*fleet, error) {
 	network, err := newNetnsNetwork(robots+1, uplink)
 	if err != nil {
@@ -41,7 +41,7 @@ func (b *bench) newFleet(ctx context.Context, self string, robots int, uplink in
 	return b.newFleetOn(ctx, self, network)
 }
 
-// newFleetOn is newFleet on a network, which the fleet then owns.
+// newFleetOn is like newFleet, but uses the given network. The fleet takes ownership of it.
 func (b *bench) newFleetOn(ctx context.Context, self string, network *netnsNetwork) (*fleet, error) {
 	f, err := b.newOperator(ctx, self, network)
 	if err != nil {
@@ -69,8 +69,8 @@ func (b *bench) newOperator(ctx context.Context, self string, network *netnsNetw
 	return f, nil
 }
 
-// rolloutStart is the command that brings a release to all robots at once, and has them run it in
-// two waves.
+// rolloutStart returns the arguments of the command that downloads a release to all robots at once
+// and activates it in two stages.
 func rolloutStart(version string) []string {
 	return []string{
 		"rollout", "start", version, "--yes", "--canary", "5%", "--canary-min", "1", "--waves", "100%", "--soak", "1s", "--exposure", "2s",
@@ -82,7 +82,7 @@ func (f *fleet) home() string { return filepath.Join(f.dir, "home") }
 
 func (f *fleet) robot(i int) string { return filepath.Join(f.dir, fmt.Sprintf("r%d", i)) }
 
-// socket of member i; 0 is the operator's node.
+// socket returns the path of the API socket of member i. Member 0 is the operator's node.
 func (f *fleet) socket(i int) string {
 	if i == 0 {
 		return filepath.Join(f.home(), "node", "api.sock")
@@ -141,7 +141,8 @@ func settled(all []*node.Status, _ time.Duration) bool {
 	})
 }
 
-// source writes the directory of a release: a program that sleeps, and the image unless it is nil.
+// source creates the source directory of a release. It holds a program that sleeps, and the image
+// if im is not nil.
 func (f *fleet) source(version string, im *image) (string, error) {
 	src := filepath.Join(f.dir, "src-"+version)
 	err := errors.Join(os.MkdirAll(src, 0o755), os.WriteFile(filepath.Join(src, "run"), []byte("#!/bin/sh\nexec sleep 3600\n"), 0o755))
@@ -173,13 +174,13 @@ func (f *fleet) env() []string {
 	return append(os.Environ(), "STARLING_PASSPHRASE="+passphrase, "STARLING_HOME="+f.home(), "XDG_CONFIG_HOME="+filepath.Join(f.dir, "config"))
 }
 
-// run runs one command at the operator's place, and returns what it said.
+// run runs a starling command in the operator's namespace and returns its output.
 func (f *fleet) run(ctx context.Context, args ...string) (string, error) {
 	text, _, err := f.measured(ctx, args...)
 	return text, err
 }
 
-// measured is run, with the processor time that the command took.
+// measured is like run, but also returns the command's CPU time.
 func (f *fleet) measured(ctx context.Context, args ...string) (text string, cpu time.Duration, err error) {
 	line := append(f.netns.prefix(0), append([]string{f.self}, args...)...)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
@@ -210,7 +211,7 @@ func (f *fleet) start(i int, args ...string) error {
 	return nil
 }
 
-// answers waits until the node of member i says that it takes part.
+// answers waits until the node of member i reports that it has joined the swarm.
 func (f *fleet) answers(ctx context.Context, i int) error {
 	c := api.Dial(f.socket(i))
 	defer c.Close()
@@ -226,7 +227,7 @@ func (f *fleet) answers(ctx context.Context, i int) error {
 	}
 }
 
-// logs is the end of every node's log.
+// logs returns the tail of every node's log.
 func (f *fleet) logs() string {
 	var out strings.Builder
 	for i := range f.nodes {
@@ -238,14 +239,15 @@ func (f *fleet) logs() string {
 	return out.String()
 }
 
-// close ends all nodes, then their payloads with their name spaces.
+// close stops all nodes. It then removes the namespaces, which kills the programs that the nodes
+// started.
 func (f *fleet) close() error {
 	for _, cmd := range f.nodes {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
 	}
 	for _, cmd := range f.nodes {
 		stop := time.AfterFunc(leaveTimeout, func() { _ = cmd.Process.Kill() })
-		_ = cmd.Wait() // how it ended is of no interest now
+		_ = cmd.Wait() // the exit status does not matter
 		stop.Stop()
 	}
 	return errors.Join(f.netns.close(), removeAll(f.dir))

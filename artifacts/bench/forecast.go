@@ -18,14 +18,15 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// A forecast is a rollout that is both done and simulated.
+// A forecast describes a rollout that is both run for real and simulated.
 type forecast struct{ robots, mbits, sizeMiB, lossPercent int }
 
 func (c forecast) name() string {
 	return fmt.Sprintf("%d-robots-%dmbit-%dmib-loss%d", c.robots, c.mbits, c.sizeMiB, c.lossPercent)
 }
 
-// latency is the one-way delay of the case's switch: a bridge, or the emulator if there is loss.
+// latency returns the one-way delay of the case's switch, which is a bridge, or the emulator if
+// there is loss.
 func (c forecast) latency() time.Duration {
 	if c.lossPercent > 0 {
 		return 250 * time.Microsecond
@@ -47,7 +48,7 @@ func (c forecast) network(ctx context.Context, b *bench, round int) (*netnsNetwo
 	return w, nil
 }
 
-// lose sets the share of packets that every member loses. A bridge loses none.
+// lose sets the packet loss rate of every member. A network with a bridge supports only zero.
 func (w *netnsNetwork) lose(percent int) error {
 	if w.emulator == nil && percent == 0 {
 		return nil
@@ -55,7 +56,8 @@ func (w *netnsNetwork) lose(percent int) error {
 	return w.emulator.set(link{Loss: float64(percent) / 100})
 }
 
-// forecastScenario is the fleet of newFleet, with the plan of rolloutStart.
+// forecastScenario is the netsim scenario that matches the fleet of newFleet and the plan of
+// rolloutStart.
 const forecastScenario = `name: %[8]s
 about: Robots on a switch, with limited uplinks.
 world: {links: [{from: all, to: all, rate: %[2]dMbit/s, loss: %[4]d%%, latency: %[9]dus}]}
@@ -68,7 +70,7 @@ story:
     ship: {version: "1.1", waves: [100%%], soak: 1s, exposure: 2s, wave_soak: 0s, final_soak: 0s, min_healthy: 1s, batch: 50%%, prefetch: all}
 `
 
-// A phase is a robot that came to one, as netsim beside reads it.
+// A phase records when a robot entered a phase, in the format that `netsim beside` reads.
 type phase struct {
 	Seconds float64 `json:"seconds"`
 	Robot   string  `json:"robot"`
@@ -101,8 +103,9 @@ func (b *bench) forecasts(ctx context.Context) error {
 	return nil
 }
 
-// forecast has netsim compare. All that it is told of this machine is how long it takes to decide on other
-// releases, and how fast it reads an image back.
+// forecast measures real rollouts and has netsim compare them with its prediction. netsim is
+// calibrated with only two measurements of this machine: the time to start rollouts of other
+// releases, and the rate of reading an image back.
 func (b *bench) forecast(ctx context.Context, c forecast) error {
 	var runs [][]phase
 	var starts startTimes
@@ -125,7 +128,8 @@ func (b *bench) forecast(ctx context.Context, c forecast) error {
 	return b.beside(ctx, scenario, runs, starts.fetching)
 }
 
-// beside has netsim print its prediction for a scenario next to the measured runs.
+// beside runs `netsim beside`, which prints its prediction for a scenario next to the measured
+// runs.
 func (b *bench) beside(ctx context.Context, scenario string, runs [][]phase, starts []float64) error {
 	netsim, unbuilt := b.program(ctx, "netsim", repository, "./cmd/netsim")
 	data, err := json.Marshal(map[string]any{"schema": "starling.measured/v1", "runs": runs, "starts": starts})
@@ -138,8 +142,9 @@ func (b *bench) beside(ctx context.Context, scenario string, runs [][]phase, sta
 	return cmd.Run()
 }
 
-// trimmedMean leaves out the shortest and the longest tenth, as netsim beside does with the starts that it checks.
-// Those of a busy machine have a long tail, so their median is less.
+// trimmedMean returns the mean without the lowest and the highest tenth, as `netsim beside`
+// computes it for start times. The median would be too low, because start times on a busy machine
+// have a long tail.
 func trimmedMean(times []float64) (mean float64) {
 	tenth := len(times) / 10
 	kept := slices.Sorted(slices.Values(times))[tenth : len(times)-tenth]
@@ -149,24 +154,27 @@ func trimmedMean(times []float64) (mean float64) {
 	return mean / float64(len(kept))
 }
 
-// startsPerRound is how many starts of each kind are timed beside a rollout: one differs from the next by a fifth.
+// startsPerRound is how many rollout starts of each kind are timed in a round. Individual starts
+// vary by a fifth.
 const startsPerRound = 8
 
-// beforeStart is the time between a release and its start, on both sides: sooner, a start would wait for
-// what was lost of the release.
+// beforeStart is the delay between publishing a release and starting its rollout, both in reality
+// and in the simulation. An earlier start would wait for retransmissions from publishing the
+// release.
 const beforeStart = 1500 * time.Millisecond
 
-// startTimes are what timeStarts has measured, in seconds.
+// startTimes holds the results of timeStarts, in seconds.
 type startTimes struct{ decided, fetching []float64 }
 
-// A forecastRound is what one fleet has shown.
+// A forecastRound holds the measurements from one fleet.
 type forecastRound struct {
 	phases   []phase
 	readBack float64 // see readBackRate
 	startTimes
 }
 
-// round has a new fleet roll a release out, and then times the disk and starts.
+// round rolls out a release on a new fleet, and then measures the disk's read-back rate and the
+// start times.
 func (b *bench) round(ctx context.Context, c forecast, round int) (r forecastRound, err error) {
 	self, unbuilt := b.starling(ctx)
 	im, err := b.image(c.sizeMiB)
@@ -218,9 +226,10 @@ func (b *bench) round(ctx context.Context, c forecast, round int) (r forecastRou
 	return r, err
 }
 
-// timeStarts begins rollouts and takes them back, in turns without loss, to learn what the operator's start takes
-// on this machine, and with it, to time starts that netsim is not told of. The turns go A B B A, so that neither kind
-// is always the later one.
+// timeStarts repeatedly starts a rollout and rolls it back. Starts without packet loss (A) measure
+// how long the operator's command takes on this machine, to calibrate netsim. Starts with loss (B)
+// are not given to netsim, and serve to check its prediction. The order is A B B A, so that neither
+// kind always runs later.
 func (f *fleet) timeStarts(ctx context.Context, lossPercent int) (t startTimes, err error) {
 	for i := range 2 * startsPerRound {
 		version := fmt.Sprintf("2.%d", i)
@@ -241,8 +250,9 @@ func (f *fleet) timeStarts(ctx context.Context, lossPercent int) (t startTimes, 
 	return t, nil
 }
 
-// timeStart returns the seconds from the command until a robot had the swarm's decision, and until one
-// began to fetch. None gets further, for none charges.
+// timeStart starts a rollout. It returns the seconds from the command until the first robot
+// received the swarm's decision, and until the first robot began to download. The rollout gets no
+// further, because it requires robots to be charging and none is.
 func (f *fleet) timeStart(ctx context.Context, version string, lossPercent int) (decided, fetching float64, err error) {
 	note := &image{path: filepath.Join(f.dir, "note-"+version)}
 	if err := errors.Join(os.WriteFile(note.path, []byte(version), 0o644), f.netns.lose(lossPercent), f.publish(ctx, version, note)); err != nil {

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// forecastLinkCases have a scenario of the same name in the directory swarms.
+// forecastLinkCases lists the link cases that have a scenario of the same name in the directory
+// swarms.
 var forecastLinkCases = []linkCase{delayCase, lossCase, burstsCase, canaryCase}
 
 // forecast prints netsim's prediction for the case next to measured rollouts.

@@ -13,20 +13,19 @@ import (
 	"github.com/anacrolix/torrent/metainfo"
 )
 
-// torrentPieceBytes is the piece size of torrents: the one at which anacrolix/torrent
-// was fastest of 256 KiB, 1 and 4 MiB.
+// torrentPieceBytes is the piece size of torrents. Of 256 KiB, 1 MiB and 4 MiB, anacrolix/torrent
+// was fastest with this size.
 const torrentPieceBytes = 256 << 10
 
-// An image is the file that a swarm distributes: random bytes, which nobody can
-// compress.
+// An image is the file that a swarm distributes. It holds random, incompressible bytes.
 type image struct {
-	path string // its name is "image", in a directory of its own
+	path string // a file named "image", alone in its directory
 	meta string // see peer.Spec.Meta
 	size int64
 	sum  [sha256.Size]byte
 }
 
-// image makes the file of so many MiB, or returns the one made before.
+// image returns an image of the given size in MiB. It creates the file on first use.
 func (b *bench) image(mib int) (*image, error) {
 	if im := b.images[mib]; im != nil {
 		return im, nil
@@ -74,7 +73,7 @@ func (im *image) writeTorrent() error {
 	return f.Close()
 }
 
-// check compares what a member has fetched: the one file named image below dir.
+// check verifies a member's download, which is the file named "image" in dir or in dir/slot.
 func (im *image) check(dir string) error {
 	for _, path := range []string{filepath.Join(dir, "image"), filepath.Join(dir, "slot", "image")} {
 		f, err := os.Open(path)

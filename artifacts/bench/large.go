@@ -17,8 +17,8 @@ const (
 	largeChanges = 40
 )
 
-// large measures how soon robots fetch a large image, a new one and one that has changed a little, and what
-// that takes of the operator's laptop.
+// large measures how soon robots start to download a large image, and how much memory the
+// operator's node needs. It does so for a new image and for a slightly changed one.
 func (b *bench) large(ctx context.Context) (err error) {
 	if err := canUseNetns(); err != nil {
 		return fmt.Errorf("%w: %w", errSkip, err)
@@ -28,7 +28,7 @@ func (b *bench) large(ctx context.Context) (err error) {
 	if err := errors.Join(unbuilt, err); err != nil {
 		return err
 	}
-	delete(b.images, int(im.size/mib)) // it is changed below
+	delete(b.images, int(im.size/mib)) // the file is modified below
 	f, err := b.newFleet(ctx, self, 4, 0)
 	if err != nil {
 		return err
@@ -45,7 +45,7 @@ func (b *bench) large(ctx context.Context) (err error) {
 	return t.print(b.out)
 }
 
-// rollOutLarge brings a release to all robots, and adds a row.
+// rollOutLarge rolls out a release to all robots and adds a row with the results to t.
 func (f *fleet) rollOutLarge(ctx context.Context, t *table, what, version string, im *image) error {
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
@@ -77,7 +77,7 @@ func (f *fleet) rollOutLarge(ctx context.Context, t *table, what, version string
 	return nil
 }
 
-// scatter changes some bytes of the file in so many places.
+// scatter overwrites a few bytes of the file at the given number of random places.
 func (im *image) scatter(places int) (err error) {
 	f, err := os.OpenFile(im.path, os.O_WRONLY, 0)
 	if err != nil {

@@ -15,12 +15,13 @@ type linkCase struct {
 	uplink      uplink
 	link        link
 	sizeMiB     int
-	// canary ends the transfer at the first robot, which downloads alone.
+	// canary limits the transfer to the first robot, which downloads alone.
 	canary bool
-	// aim is the target time as a multiple of the best possible; zero is none.
+	// aim is the target time as a multiple of the best possible time. Zero means no target.
 	aim    float64
 	rivals []string
-	// neighbour sends a UDP stream before and during the transfer; nil is none.
+	// neighbour is the direction of a UDP stream that runs before and during the transfer. Nil
+	// means no stream.
 	neighbour *direction
 	// stability polls all nodes for suspected members and leader changes during the transfer.
 	stability bool
@@ -30,7 +31,8 @@ const (
 	linkRobots = 4
 	// leadIn is how long the impairments are in force before a transfer starts.
 	leadIn = 5 * time.Second
-	// A rival that needs more than slowRival times the best possible time gets only one round.
+	// A competing system that needs more than slowRival times the best possible time runs for only
+	// one round.
 	slowRival = 4
 )
 
@@ -81,14 +83,15 @@ func badLinkCases() (all []benchCase) {
 	return all
 }
 
-// withoutBBR is the case on hosts that refuse BBR. The rivals use cubic anyway, so they are left out.
+// withoutBBR returns the case for hosts that do not allow BBR. The competing systems use cubic
+// anyway, so they are skipped.
 func (c linkCase) withoutBBR(aim float64) linkCase {
 	c.about, c.name = c.name+" with BBR refused", c.name+"-nobbr"
 	c.uplink.refuseBBR, c.aim, c.rivals = true, aim, nil
 	return c
 }
 
-// receivers is how many robots must have the image.
+// receivers returns how many robots must receive the image.
 func (c linkCase) receivers() int {
 	if c.canary {
 		return 1
@@ -96,8 +99,9 @@ func (c linkCase) receivers() int {
 	return linkRobots
 }
 
-// best is the best possible time in seconds: the image once over one uplink, counting headers and
-// lost packets. A shared channel must carry the image once for each receiver.
+// best returns the best possible time in seconds, which is the time to send the image once over one
+// uplink, including headers and lost packets. A shared channel must carry the image once for each
+// receiver.
 func (c linkCase) best(sizeBytes int64) float64 {
 	bits := 8 * float64(sizeBytes) * (segment + headers) / segment / c.link.delivered()
 	seconds := bits / float64(c.uplink.bitsPerSec)
@@ -233,7 +237,7 @@ func printStability(b *bench, systems []system, runs [][]linkResult) error {
 	return t.print(b.out)
 }
 
-// duration prints a time in seconds. +Inf stands for a time beyond the limit.
+// duration formats a time in seconds. +Inf stands for a time beyond the limit.
 func (b *bench) duration(seconds float64) string {
 	if math.IsInf(seconds, 1) {
 		return fmt.Sprintf("> %.0f s", b.limit.Seconds())

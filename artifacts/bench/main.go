@@ -1,5 +1,5 @@
-// Command bench measures Starling's exchange side by side with what one would pick
-// instead: the same file, the same links, the same disk, taking turns in one run.
+// Command bench compares Starling's image exchange with alternative tools. All systems transfer the
+// same file over the same links to the same disk, alternating within one run.
 //
 //	go run .                        every case, with the systems that are installed
 //	go run . -n 5 uplinks-4         one case, medians of five rounds
@@ -7,8 +7,8 @@
 //	go run . 'link-*'               whole nodes on links with delay, loss and fades
 //	go run . -list
 //
-// Each member of a swarm is a process of its own, so that its processor time and its
-// memory are its own. README.md says what the figures mean.
+// Each member of a swarm is a separate process, so that its CPU time and memory can be measured.
+// README.md explains the results.
 package main
 
 import (
@@ -31,28 +31,29 @@ import (
 // A bench runs cases.
 type bench struct {
 	stripes []byte // see settle
-	dir     string // everything is below
+	dir     string // root directory of all temporary files
 	out     io.Writer
 	rounds  int
-	scale   int // sizes are divided by it
+	scale   int // divisor for all image sizes
 	own     bool
-	picked  []string // names of systems; none is all
-	// profiles is where members that are Go programs leave profiles of their processor
-	// time; none if empty.
+	picked  []string // names of the selected systems; empty selects all
+	// profiles is the directory to which members written in Go write CPU profiles. Empty disables
+	// profiling.
 	profiles string
 	images   map[int]*image
-	// older and newer are two versions of a tree for the case "delta"; both empty: pairs
-	// that the harness makes.
+	// older and newer are two versions of a tree for the case "delta". If they are empty, the
+	// harness generates its own pairs.
 	older, newer string
-	// command is another build of the starling command, to compare whole nodes; empty is none.
+	// command is the path of another build of the starling command, for comparing whole nodes. It
+	// may be empty.
 	command string
 	// bin holds the programs that the cases run. Missing programs are built.
 	bin string
-	// limit ends a transfer on a bad link.
+	// limit is the timeout for a transfer on a bad link.
 	limit time.Duration
 	// seed is the emulator's seed in the first round; each further round adds one.
 	seed uint64
-	// only is the name of the one rollout that the case "forecast" does; empty is all.
+	// only restricts the case "forecast" to the rollout with this name. Empty runs all of them.
 	only string
 }
 
@@ -119,7 +120,7 @@ func (b *bench) run(ctx context.Context, dir string, names []string) (err error)
 	if b.dir, err = os.MkdirTemp(dir, "starling-bench-"); err != nil {
 		return err
 	}
-	if b.dir, err = filepath.Abs(b.dir); err != nil { // some of what is measured runs elsewhere
+	if b.dir, err = filepath.Abs(b.dir); err != nil { // some measured commands run in another directory
 		return err
 	}
 	defer func() { err = errors.Join(err, removeAll(b.dir)) }()

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The aims for a stream that shares a robot's uplink with a transfer.
+// The targets for a stream that shares a robot's uplink with a transfer.
 const (
 	maxAddedDelayMillis = 50 // at the 95th percentile
 	maxAddedLossPercent = 1
@@ -16,8 +16,9 @@ const (
 // A direction is a pair of members; 0 is the laptop.
 type direction struct{ from, to int }
 
-// neighbourCases measure what a transfer does to a video stream behind the same deep queue. A robot
-// fills its uplink only at times. The laptop, as the only seed, fills its uplink all the time.
+// neighbourCases returns the cases that measure how a transfer affects a video stream behind the
+// same deep queue. A robot saturates its uplink only at times. The laptop is the only seed and
+// saturates its uplink continuously.
 func neighbourCases() []linkCase {
 	newCase := func(name, sender string, stream direction, delay time.Duration) linkCase {
 		c := linkCase{name: name, sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: delay}, neighbour: &stream}
@@ -34,7 +35,7 @@ func neighbourCases() []linkCase {
 
 // streamQuality describes the packets that were sent in a period. Without packets it is NaN.
 type streamQuality struct {
-	p95Millis   float64 // one-way delay of those that arrived
+	p95Millis   float64 // 95th percentile of the one-way delay of the packets that arrived
 	lossPercent float64
 }
 

@@ -16,9 +16,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A netnsNetwork gives each member a network namespace, joins them by a switch, and limits each
-// uplink with the kernel's token bucket (tc tbf). All systems are limited in this one way, without
-// their knowledge, and the kernel counts what a member sends. The switch is a bridge or an emulator.
+// A netnsNetwork gives each member a network namespace, connects the namespaces with a switch, and
+// limits each uplink with the kernel's token bucket (tc tbf). The limit is therefore identical and
+// transparent for all systems, and the kernel counts the bytes that each member sends. The switch
+// is a bridge or the link emulator.
 type netnsNetwork struct {
 	bridge   string    // the namespace of the switch
 	members  []string  // namespaces
@@ -26,9 +27,10 @@ type netnsNetwork struct {
 }
 
 const (
-	// headers is what Ethernet, IP and TCP with time stamps add to segment bytes.
+	// headers is the overhead of Ethernet, IP and TCP with timestamps for a payload of segment
+	// bytes.
 	headers, segment = 66, 1448
-	// bucketBytes is the token bucket's depth: one offloaded packet and a half.
+	// bucketBytes is the depth of the token bucket: one and a half offloaded (GSO) packets.
 	bucketBytes = 96 << 10
 	// defaultQueue is how long a packet may wait in the bucket before it is dropped.
 	defaultQueue = 50 * time.Millisecond
@@ -36,7 +38,7 @@ const (
 	subnet = "10.231.0."
 )
 
-// errNoNetns says why there cannot be name spaces here.
+// errNoNetns means that network namespaces are not available on this machine.
 var errNoNetns = errors.New("limited links need root, ip and tc (iproute2)")
 
 func canUseNetns() error {
@@ -131,8 +133,9 @@ func (w *netnsNetwork) configure(u uplink) error {
 	return nil
 }
 
-// onePacketEach has every packet leave and arrive by itself, as on a radio. Virtual cables else
-// carry up to 64 KiB in one, and a reader is woken as rarely.
+// onePacketEach disables segmentation offload, so that packets are sent and received individually,
+// as on a radio. Otherwise virtual Ethernet devices carry up to 64 KiB at once, and readers wake up
+// unrealistically rarely.
 func (w *netnsNetwork) onePacketEach() error {
 	for _, ns := range w.members {
 		if err := run("ip -n " + ns + " link set eth0 gso_max_segs 1"); err != nil {
@@ -144,7 +147,7 @@ func (w *netnsNetwork) onePacketEach() error {
 
 func (w *netnsNetwork) addr(i int) string { return subnet + strconv.Itoa(i+1) }
 
-// prefix is the command that runs a command at member i.
+// prefix returns the wrapper command that runs a command in the namespace of member i.
 func (w *netnsNetwork) prefix(i int) []string { return []string{"ip", "netns", "exec", w.members[i]} }
 
 // inside calls f on a thread in the namespace of member i. Sockets that f opens stay there.
@@ -176,7 +179,7 @@ func (w *netnsNetwork) inside(i int, f func() error) error {
 	return g.Wait()
 }
 
-// sent is what member i has put on its wire, headers included.
+// sent returns how many bytes member i has sent, including headers.
 func (w *netnsNetwork) sent(i int) (int64, error) {
 	out, err := exec.Command("ip", "-n", w.members[i], "-s", "-j", "link", "show", "eth0").Output()
 	if err != nil {
@@ -191,8 +194,8 @@ func (w *netnsNetwork) sent(i int) (int64, error) {
 	return links[0].Stats64.TX.Bytes, nil
 }
 
-// close ends what still runs at the members, the payloads of robots say, and removes
-// everything.
+// close kills the processes left in the namespaces, such as the robots' programs, and removes the
+// namespaces.
 func (w *netnsNetwork) close() error {
 	var errs []error
 	if w.emulator != nil {
@@ -203,7 +206,7 @@ func (w *netnsNetwork) close() error {
 		errs = append(errs, err)
 		for pid := range strings.FieldsSeq(string(pids)) {
 			if n, err := strconv.Atoi(pid); err == nil {
-				_ = syscall.Kill(n, syscall.SIGKILL) // it may have ended
+				_ = syscall.Kill(n, syscall.SIGKILL) // it may have exited already
 			}
 		}
 		errs = append(errs, run("ip netns del "+ns))
@@ -211,7 +214,7 @@ func (w *netnsNetwork) close() error {
 	return errors.Join(errs...)
 }
 
-// run runs commands without quoting.
+// run runs each line as a command. Lines are split at spaces, without support for quoting.
 func run(lines ...string) error {
 	for _, line := range lines {
 		argv := strings.Fields(line)

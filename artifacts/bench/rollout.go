@@ -16,16 +16,18 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// The cases "rollout-…" measure whole nodes, from the operator's command to the last robot's
-// whole image, beside what is left of that without a swarm to decide, gossip and remember.
+// The cases "rollout-*" measure whole nodes, from the operator's command until the last robot has
+// the complete image. They compare that with plain file distribution, which has no consensus,
+// gossip or persistent state.
 
-// nodes is the system that is a fleet of whole nodes, otherNodes one of bench.command.
+// nodes is the system that consists of whole Starling nodes. otherNodes is the same with the build
+// in bench.command.
 var nodes, otherNodes = system{name: "nodes"}, system{name: "nodes, other build"}
 
 func (s system) wholeNodes() bool { return s.name == nodes.name || s.name == otherNodes.name }
 
-// contenders are the systems of a case with whole nodes: those of -systems, or else nodes and the
-// given rivals. -command adds the other build.
+// contenders returns the systems for a case with whole nodes. These are the systems selected by
+// -systems, or else nodes and the given rivals. -command adds the other build.
 func (b *bench) contenders(rivals ...string) (all []system) {
 	picked := b.picked
 	if len(picked) == 0 {
@@ -48,8 +50,8 @@ func (b *bench) commandOf(ctx context.Context, s system) (string, error) {
 	return b.starling(ctx)
 }
 
-// rollouts compares whole nodes with aria2, or with the systems that were picked. Uplinks
-// carry so many Mbit/s, headers included.
+// rollouts returns a case that compares whole nodes with aria2, or with the selected systems. mbits
+// is the uplink rate in Mbit/s, including headers.
 func rollouts(sizeMiB, robots int, mbits float64) func(*bench, context.Context) error {
 	return func(b *bench, ctx context.Context) error {
 		if err := canUseNetns(); err != nil {
@@ -68,8 +70,8 @@ func rollouts(sizeMiB, robots int, mbits float64) func(*bench, context.Context) 
 	}
 }
 
-// measureNodes has a new fleet bring one release to all robots. All that the nodes and the
-// command use until then counts.
+// measureNodes rolls out one release to all robots of a new fleet. The CPU time includes all nodes
+// and the operator's command.
 func (b *bench) measureNodes(ctx context.Context, s setup) (r result, err error) {
 	self, err := b.commandOf(ctx, s.system)
 	if err != nil {
@@ -117,14 +119,14 @@ func (b *bench) measureNodes(ctx context.Context, s setup) (r result, err error)
 	return r, errors.Join(err, f.check(s.image))
 }
 
-// fetched waits until robot i says that it goes on from fetching a release, which is whole and
-// verified then.
+// fetched waits until robot i leaves the phase "fetching" for a release, which means that its image
+// is complete and verified.
 func (f *fleet) fetched(ctx context.Context, i int, version string) error {
 	_, err := f.event(ctx, i, func(e *node.Event) bool { return e.Kind == "phase" && e.Release == version && e.Phase != "fetching" })
 	return err
 }
 
-// event returns the first event of member i that is as it should be, and waits for it if need be.
+// event waits for the first event of member i for which is returns true, and returns it.
 func (f *fleet) event(ctx context.Context, i int, is func(*node.Event) bool) (*node.Event, error) {
 	c := api.Dial(f.socket(i))
 	defer c.Close()
@@ -139,7 +141,7 @@ func (f *fleet) event(ctx context.Context, i int, is func(*node.Event) bool) (*n
 	return nil, fmt.Errorf("member %d has not told what it was waited for: %w", i, context.Cause(ctx))
 }
 
-// cpuSeconds is what all nodes have used so far.
+// cpuSeconds returns the CPU time that all nodes have used so far.
 func (f *fleet) cpuSeconds() (sum float64) {
 	for _, cmd := range f.nodes {
 		sum += peer.CPUSecondsOf(cmd.Process.Pid)
@@ -147,10 +149,10 @@ func (f *fleet) cpuSeconds() (sum float64) {
 	return sum
 }
 
-// slot is where robot i stores the second release.
+// slot returns the directory in which robot i stores the second release.
 func (f *fleet) slot(i int) string { return filepath.Join(f.robot(i), "node", "slots", "app", "b") }
 
-// check compares what all robots have fetched with what was released.
+// check verifies that every robot's download matches the released image.
 func (f *fleet) check(im *image) error {
 	var errs []error
 	for i := 1; i <= f.robots; i++ {

@@ -7,19 +7,21 @@ import (
 )
 
 const (
-	// backedBytes is how much free memory settle provides: more than a round writes to files.
+	// backedBytes is how much free memory settle provides. It exceeds what a round writes to files.
 	backedBytes = 1536 << 20
-	// stripeBytes is less than the 2 MiB from which Linux tells a hypervisor of free memory.
+	// stripeBytes is below 2 MiB, the block size from which Linux reports free memory to a
+	// hypervisor.
 	stripeBytes = 1 << 20
 )
 
-// settle brings the machine into the state in which every round begins, whoever had the one before.
+// settle puts the machine into the same state before every round, whichever system ran before.
 //
-// The disk gets what that round left in memory, which would be this one's to wait for. And there is
-// free memory that exists: a virtual machine may hand free memory back to its host, and who touches
-// it next waits for the host, ten times as long as a write to a file takes, on its own account of
-// processor time. So the bench holds every other stripe of a region and frees those between, which are too short
-// to be handed back, and the first to be given out.
+// First, it syncs the disk, so that this round does not wait for the previous round's dirty pages.
+// Second, it provides free memory that is backed by the host. A virtual machine may return free
+// memory to its host. The next process to touch that memory then takes ten times as long to write a
+// file, and the delay counts as its CPU time. settle therefore keeps every other stripe of a large
+// region and frees the stripes between. These are too small to be returned to the host, and are the
+// first to be reused.
 func (b *bench) settle() (err error) {
 	syscall.Sync()
 	if b.stripes == nil {

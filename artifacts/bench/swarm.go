@@ -14,25 +14,27 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
 )
 
-// A setup is what one swarm is to do.
+// A setup describes one run of a swarm.
 type setup struct {
 	system   system
 	image    *image
 	fetchers int
-	// uplink is what each member can send, in bytes per second; zero is no limit. It is
-	// the kernel's to keep; with own set, the system's.
+	// uplink is each member's upload limit in bytes per second. Zero means no limit. The kernel
+	// enforces it, or the system itself if own is set.
 	uplink        int64
 	own           bool
-	separateNetns bool // a name space for each member, though its uplink has no limit
+	separateNetns bool // give each member a network namespace even without an uplink limit
 	onePacketEach bool // see netnsNetwork
-	// network replaces the bridge that uplink asks for. The swarm owns it.
+	// network, if not nil, replaces the bridge that would be created for uplink. The swarm takes
+	// ownership of it.
 	network *netnsNetwork
-	// options are those of one member, added to the system's. Nil is none.
+	// options returns one member's options, which are added to the system's. It may be nil.
 	options func(member int) map[string]string
 }
 
-// bound is the least time that the distribution can take, Kumar and Ross (2006):
-// max(F/u, N F/((N+1) u)); zero without limits.
+// bound returns the lower bound on the distribution time from Kumar and Ross (2006): max(F/u, N
+// F/((N+1) u)) for file size F, uplink rate u and N downloaders. It returns zero if there is no
+// limit.
 func (s setup) bound() time.Duration {
 	if s.uplink == 0 {
 		return 0
@@ -41,10 +43,10 @@ func (s setup) bound() time.Duration {
 	return time.Duration(float64(s.image.size) / float64(s.uplink) * max(1, n/(n+1)) * float64(time.Second))
 }
 
-// delivered is how many bytes all fetchers want, together.
+// delivered returns the total bytes that all downloaders need.
 func (s setup) delivered() float64 { return float64(s.fetchers) * float64(s.image.size) }
 
-// A swarm is a seed and fetchers, each a process.
+// A swarm is a seed and its downloaders, each in its own process.
 type swarm struct {
 	setup
 	dir      string
@@ -56,7 +58,7 @@ type swarm struct {
 	began    time.Time
 }
 
-// newSwarm starts all members, and tells each of all others.
+// newSwarm starts all members and sends each of them the addresses of the others.
 func (b *bench) newSwarm(ctx context.Context, s setup) (*swarm, error) {
 	argv, unbuilt := b.argv(ctx, s.system)
 	dir, err := os.MkdirTemp(b.dir, "swarm-")
@@ -89,7 +91,7 @@ func (w *swarm) open(ctx context.Context) (err error) {
 	return w.connect(ctx)
 }
 
-// start starts the process of member i, again if it was killed.
+// start starts the process of member i, or restarts it after it was killed.
 func (w *swarm) start(ctx context.Context, i int) error {
 	spec := peer.Spec{
 		Index: i, Seed: i == 0, Dir: filepath.Join(w.dir, fmt.Sprint(i)), Source: w.image.path, Meta: w.image.meta,
@@ -151,7 +153,7 @@ func (w *swarm) each(f func(i int, c *child) error) error {
 	return errors.Join(errs...)
 }
 
-// begin lets everybody go.
+// begin starts the transfer on all members.
 func (w *swarm) begin() error {
 	if err := w.prepare(); err != nil {
 		return err
@@ -160,7 +162,7 @@ func (w *swarm) begin() error {
 	return w.each(func(_ int, c *child) error { return c.tell("go") })
 }
 
-// finish waits until every fetcher has the file, and returns when the last one had.
+// finish waits until every downloader has the file, and returns how long the slowest took.
 func (w *swarm) finish(ctx context.Context) (time.Duration, error) {
 	ends := make([]time.Time, len(w.children))
 	err := w.each(func(i int, c *child) error {
@@ -178,7 +180,7 @@ func (w *swarm) finish(ctx context.Context) (time.Duration, error) {
 	return last, err
 }
 
-// stats asks all members that live.
+// stats collects the statistics of all running members.
 func (w *swarm) stats(ctx context.Context) ([]peer.Stats, error) {
 	out := make([]peer.Stats, len(w.children))
 	err := w.each(func(i int, c *child) error {
@@ -203,7 +205,7 @@ func (w *swarm) check() error {
 	return errors.Join(errs...)
 }
 
-// close ends all processes and removes what they made.
+// close stops all processes and removes their files.
 func (w *swarm) close() error {
 	err := w.each(func(_ int, c *child) error {
 		if c != nil {
@@ -217,16 +219,16 @@ func (w *swarm) close() error {
 	return errors.Join(err, removeAll(w.dir))
 }
 
-// A result is what one run of a swarm took.
+// A result holds the measurements of one run of a swarm.
 type result struct {
 	seconds       float64
-	ratio         float64 // to the bound; NaN without one
-	seedTimes     float64 // the file, sent by the seed; NaN if the system does not say
-	duplicates    float64 // of what was wanted, in percent; NaN likewise
-	wire          float64 // what the seed put on its wire, headers included, by the file; NaN on loopback
-	cpuPerGiB     float64 // seconds of all members by GiB delivered
-	commandPerGiB float64 // what of that was the operator's command, which opens the key
-	peakRSS       float64 // MiB, of the largest fetcher
+	ratio         float64 // time as a multiple of the lower bound; NaN if there is none
+	seedTimes     float64 // copies of the file that the seed sent; NaN if unknown
+	duplicates    float64 // excess data sent, in percent of the data needed; NaN if unknown
+	wire          float64 // the seed's traffic including headers, in copies of the file; NaN on loopback
+	cpuPerGiB     float64 // CPU seconds of all members per GiB delivered
+	commandPerGiB float64 // the part of cpuPerGiB used by the operator's command, which decrypts the key
+	peakRSS       float64 // highest peak of any downloader, in MiB
 }
 
 // measure distributes the file once.
@@ -284,7 +286,7 @@ func (w *swarm) result(took time.Duration, stats []peer.Stats) (result, error) {
 	return r, nil
 }
 
-// removeAll also removes what a sealed image has made read-only.
+// removeAll is like os.RemoveAll, but also removes the read-only directories of sealed images.
 func removeAll(dir string) error {
 	err := filepath.WalkDir(dir, func(p string, d os.DirEntry, err error) error {
 		if err == nil && d.IsDir() {

@@ -8,15 +8,15 @@ import (
 	"path/filepath"
 )
 
-// A system is one way to bring a file to a swarm.
+// A system is one tool for distributing a file to a swarm.
 type system struct {
 	name    string
-	pkg     string   // package below peers/ that is its member, built when needed
-	script  string   // or a script that /usr/bin/python3 runs
+	pkg     string   // the member's package below peers/, built on demand
+	script  string   // alternatively, a script for /usr/bin/python3
 	needs   []string // commands and, for scripts, modules that must be installed
 	options map[string]string
-	// ownLimit says that the system limits its uplink itself as well as the kernel
-	// does, so that limited cases can be run without root.
+	// ownLimit is true if the system can limit its own uplink as accurately as the kernel, so that
+	// rate-limited cases can run without root.
 	ownLimit bool
 }
 
@@ -39,10 +39,11 @@ func find(name string) (system, error) {
 	return system{}, fmt.Errorf("no system is named %q", name)
 }
 
-// python is the interpreter of the distribution, for which its packages are.
+// python is the distribution's interpreter, which can import the distribution's Python packages.
 const python = "/usr/bin/python3"
 
-// missing says what of the system is not installed; "" is nothing.
+// missing names a dependency of the system that is not installed. It returns "" if all are
+// installed.
 func (s system) missing() string {
 	for _, need := range s.needs {
 		if s.script != "" {
@@ -56,8 +57,8 @@ func (s system) missing() string {
 	return ""
 }
 
-// argv is the command that runs a member. Each system's members are a program of
-// their own, so that none carries the weight of another's libraries.
+// argv returns the command that runs a member. Each system has its own member program, so that its
+// measurements do not include the libraries of other systems.
 func (b *bench) argv(ctx context.Context, s system) ([]string, error) {
 	if s.script != "" {
 		path, err := filepath.Abs(filepath.Join("peers", s.script))

@@ -10,7 +10,7 @@ import (
 	"text/tabwriter"
 )
 
-// median of values; NaN if one of them is.
+// median returns the median of values, or NaN if any value is NaN.
 func median(values []float64) float64 {
 	s := slices.Clone(values)
 	slices.Sort(s) // NaN first
@@ -23,7 +23,7 @@ func median(values []float64) float64 {
 	return s[len(s)/2]
 }
 
-// medianOf is the median of one figure of several runs.
+// medianOf returns the median of one measurement over several runs.
 func medianOf[R any](runs []R, figure func(R) float64) float64 {
 	var values []float64
 	for _, r := range runs {
@@ -32,7 +32,7 @@ func medianOf[R any](runs []R, figure func(R) float64) float64 {
 	return median(values)
 }
 
-// medians of each figure of several runs.
+// medians returns the median of each measurement over several runs.
 func medians(runs []result) result {
 	of := func(figure func(result) float64) float64 { return medianOf(runs, figure) }
 	return result{
@@ -47,7 +47,7 @@ func medians(runs []result) result {
 	}
 }
 
-// number prints v with so many decimals, or a dash for what is not known.
+// number formats v with the given number of decimals. It returns a dash for NaN.
 func number(v float64, decimals int) string {
 	if math.IsNaN(v) {
 		return "-"
@@ -55,7 +55,7 @@ func number(v float64, decimals int) string {
 	return fmt.Sprintf("%.*f", decimals, v)
 }
 
-// A table is rows of cells under a head, for people.
+// A table is a header row and data rows, printed in aligned columns.
 type table struct{ rows [][]string }
 
 func (t *table) add(cells ...string) { t.rows = append(t.rows, cells) }
@@ -68,7 +68,7 @@ func (t *table) print(w io.Writer) error {
 	return tw.Flush()
 }
 
-// load is the machine's load of the last minute, by the kernel's count.
+// load returns the machine's one-minute load average.
 func load() string {
 	b, err := os.ReadFile("/proc/loadavg")
 	if err != nil {

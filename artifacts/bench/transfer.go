@@ -25,7 +25,7 @@ type transfer interface {
 type transferred struct {
 	took       time.Duration
 	timedOut   bool
-	share      float64 // of the image, the receivers' mean at the time limit; NaN if unknown
+	share      float64 // the receivers' mean fraction of the image at the time limit; NaN if unknown
 	cpuSeconds float64
 	seen       *observed // nil unless the case measures stability
 }
@@ -54,7 +54,7 @@ func (c linkCase) calmNetwork(ctx context.Context, b *bench, robots, round int) 
 	return w, nil
 }
 
-// prepare starts the members of a system on a calm network.
+// prepare starts the members of a system on a network without loss and fades.
 func (c linkCase) prepare(ctx context.Context, b *bench, s system, im *image, round int) (transfer, error) {
 	if s.wholeNodes() {
 		return c.prepareNodes(ctx, b, s, im, round)
@@ -73,7 +73,8 @@ func (c linkCase) prepare(ctx context.Context, b *bench, s system, im *image, ro
 	return swarmTransfer{w}, nil
 }
 
-// A swarmTransfer is a transfer by a rival, or by Starling's exchange alone.
+// A swarmTransfer is a transfer by a competing system, or by Starling's exchange without the rest
+// of a node.
 type swarmTransfer struct{ *swarm }
 
 func (w swarmTransfer) network() *netnsNetwork { return w.netns }

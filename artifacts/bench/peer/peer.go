@@ -1,9 +1,9 @@
-// Package peer is what every program that takes part in a measured swarm shares:
-// how the harness starts it, what it is told, and what it tells.
+// Package peer implements the protocol between the benchmark harness and the programs that act as
+// members of a swarm.
 //
-// The harness starts each member as a process of its own, with a Spec as its only
-// argument. It then writes Orders to the process's standard input and reads Notices
-// from its standard output, one JSON object a line:
+// The harness starts each member as a separate process, with a Spec as its only argument. It then
+// writes Orders to the process's standard input and reads Notices from its standard output, one
+// JSON object per line:
 //
 //	harness                         member
 //	                                {"At":"open","Addr":"127.0.0.1:4711","ID":"..."}
@@ -13,7 +13,7 @@
 //	{"Do":"stats"}                  {"At":"stats","Stats":{...}}
 //	{"Do":"leave"}                  (exits)
 //
-// What it used between "go" and "stats" is what counts.
+// A member's resource usage is measured between "go" and "stats".
 package peer
 
 import (
@@ -27,76 +27,76 @@ import (
 	"sync"
 )
 
-// A Spec says what a member is and where its things are.
+// A Spec describes a member's role and the locations of its files.
 type Spec struct {
-	Index  int    // in the swarm; 0 is the seed
-	Seed   bool   // serves Source; others fetch into Dir
-	Dir    string // the member's own directory, which may hold what an earlier process left
+	Index  int    // index in the swarm; 0 is the seed
+	Seed   bool   // the seed serves Source; other members download into Dir
+	Dir    string // the member's directory; it may hold files from an earlier process
 	Source string // the file to distribute; only the seed reads it
-	// Meta is where things that both sides must know lie: the torrent file, or what
-	// the seed writes before it says "open".
+	// Meta is the path prefix of the metadata that all members need: the torrent file, or files
+	// that the seed writes before it reports "open".
 	Meta   string
-	Listen string // address to listen at; its port is 0
-	// UploadBytesPerSec is the system's own limit; zero is none.
+	Listen string // listen address, with port 0
+	// UploadBytesPerSec is a rate limit for the system to enforce itself. Zero means no limit.
 	UploadBytesPerSec int64
-	Options           map[string]string // of one system or case
+	Options           map[string]string // specific to a system or case
 }
 
-// An Address is another member.
+// An Address identifies another member.
 type Address struct {
 	Index int
 	Addr  string
-	ID    string // how it is named, if the system names members
+	ID    string // its peer ID, if the system uses one
 	Seed  bool
 }
 
-// An Order is what the harness wants.
+// An Order is a command from the harness to a member.
 type Order struct {
 	Do    string    // connect, go, cut, heal, stats, leave
-	Peers []Address `json:",omitempty"` // connect: all others; cut: those to lose
+	Peers []Address `json:",omitempty"` // connect: all other members; cut: the members to disconnect
 }
 
-// A Notice is what a member says.
+// A Notice is a message from a member to the harness.
 type Notice struct {
 	At       string // open, ready, progress, done, safe, rejected, stats, failed
 	Addr     string `json:",omitempty"`
 	ID       string `json:",omitempty"`
-	Permille int    `json:",omitempty"` // progress: of the file, verified
-	Peer     int    `json:",omitempty"` // rejected: who sent wrong bytes
-	Out      bool   `json:",omitempty"` // rejected: who is banned from now on
-	Text     string `json:",omitempty"` // failed: why
+	Permille int    `json:",omitempty"` // progress: the verified fraction of the file
+	Peer     int    `json:",omitempty"` // rejected: the member that sent corrupt data
+	Out      bool   `json:",omitempty"` // rejected: that member is banned as a result
+	Text     string `json:",omitempty"` // failed: the error
 	Stats    *Stats `json:",omitempty"`
 }
 
-// Stats are a member's figures since "go".
+// Stats holds a member's statistics since the order "go".
 type Stats struct {
-	SentBytes     int64         // of the file, on the wire, before compression; -1 is not known
-	ReceivedBytes int64         // the same; -1 is not known
+	SentBytes     int64         // file data sent, before compression; -1 if unknown
+	ReceivedBytes int64         // file data received, before compression; -1 if unknown
 	CPUSeconds    float64       // user and system time of the process
-	PeakRSSBytes  int64         // largest resident memory ever
+	PeakRSSBytes  int64         // peak resident memory
 	From          map[int]int64 `json:",omitempty"` // bytes read from each member, if the system counts them
 }
 
-// A System is one member of one kind of swarm. Its methods are called one after the
-// other, but for Fetch, during which the others may be called.
+// A System implements one member of a swarm for one distribution tool. Its methods are called
+// sequentially, except that other methods may be called while Fetch runs.
 type System interface {
 	// Open starts to listen, and to serve if the member is the seed.
 	Open(s Spec) (addr, id string, err error)
-	// Connect says who the others are.
+	// Connect provides the addresses of the other members.
 	Connect(others []Address) error
-	// Fetch returns when the file is in Spec.Dir, whole. tell may be called at any time.
+	// Fetch returns when the complete file is in Spec.Dir. It may call tell at any time.
 	Fetch(ctx context.Context, tell func(Notice)) error
 	Stats() (Stats, error)
 	Close() error
 }
 
-// A Cutter is a System that can lose the others for a while.
+// A Cutter is a System that can simulate a network partition.
 type Cutter interface {
 	Cut(others []Address)
 	Heal()
 }
 
-// Main runs a member until the harness lets it go, and returns the exit code.
+// Main runs a member until the harness orders it to exit, and returns the exit code.
 func Main(s System) int {
 	var spec Spec
 	if len(os.Args) != 2 {
@@ -127,7 +127,7 @@ type member struct {
 func (m *member) tell(n Notice) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_ = m.out.Encode(n) // without a harness there is nobody to tell
+	_ = m.out.Encode(n) // fails only if the harness has exited
 }
 
 func (m *member) run(in io.Reader) error {
@@ -202,7 +202,7 @@ func (m *member) handleOrder(ctx context.Context, o Order) error {
 	return nil
 }
 
-// fetch runs the system's Fetch; a seed's only passes on what happens.
+// fetch runs the system's Fetch and reports the result. On a seed, Fetch only forwards events.
 func (m *member) fetch(ctx context.Context) {
 	err := m.system.Fetch(ctx, m.tell)
 	switch {

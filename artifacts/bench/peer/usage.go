@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// CPUSeconds is the user and system time of this process.
+// CPUSeconds returns the user and system time of this process.
 func CPUSeconds() float64 {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -19,15 +19,15 @@ func CPUSeconds() float64 {
 	return Seconds(u.Utime) + Seconds(u.Stime)
 }
 
-// CPUSecondsOf is the user and system time of another process, or zero if it is gone.
+// CPUSecondsOf returns the user and system time of another process, or zero if it has exited.
 func CPUSecondsOf(pid int) float64 {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0
 	}
-	// The second field is the program's name in parentheses, which may hold anything.
+	// The second field is the program's name in parentheses, and may contain any character.
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	const utime, stime, perSecond = 14 - 3, 15 - 3, 100 // USER_HZ is 100 on all that Go runs on
+	const utime, stime, perSecond = 14 - 3, 15 - 3, 100 // USER_HZ is 100 on all platforms that Go supports
 	if len(fields) <= stime {
 		return 0
 	}
@@ -39,11 +39,11 @@ func CPUSecondsOf(pid int) float64 {
 	return (user + system) / perSecond
 }
 
-// Seconds converts what getrusage returns.
+// Seconds converts a time value from getrusage to seconds.
 func Seconds(t syscall.Timeval) float64 { return float64(t.Sec) + float64(t.Usec)/1e6 }
 
-// PeakRSS is the largest resident memory of a process so far, in bytes, or zero if it
-// is gone. getrusage is no use here: its figure includes the process that forked.
+// PeakRSS returns the peak resident memory of a process in bytes, or zero if it has exited. It
+// avoids getrusage, whose value includes the parent process before the fork.
 func PeakRSS(pid string) int64 {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%s/status", pid))
 	if err != nil {
@@ -61,7 +61,7 @@ func PeakRSS(pid string) int64 {
 	return 0
 }
 
-// profile writes where processor time goes to a file, until stop is called.
+// profile writes a CPU profile to path until stop is called.
 func profile(path string) (stop func(), err error) {
 	f, err := os.Create(path)
 	if err != nil {

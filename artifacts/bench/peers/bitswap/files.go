@@ -50,7 +50,7 @@ func (d dir) GetSize(_ context.Context, c cid.Cid) (int, error) {
 	return int(info.Size()), nil
 }
 
-// Put implements blockstore.Blockstore. A block appears whole or not at all.
+// Put implements blockstore.Blockstore. It writes the block atomically.
 func (d dir) Put(_ context.Context, b blocks.Block) error {
 	f, err := os.CreateTemp(string(d), "put-*")
 	if err != nil {

@@ -1,8 +1,7 @@
-// Command bitswap is a member of a measured swarm that runs Bitswap of boxo, as a
-// node of IPFS does: libp2p with TLS 1.3 over TCP, blocks of 256 KiB in a tree of
-// links, a session that fetches the whole graph, each block in a
-// file.
-// Peers are connected to each other, so nobody looks for providers.
+// Command bitswap is a benchmark member that runs boxo's Bitswap like an IPFS node. It uses libp2p
+// with TLS 1.3 over TCP, and a Merkle DAG of 256 KiB blocks that one session downloads completely.
+// Each block is stored in its own file. All peers are connected in advance, so there is no provider
+// lookup.
 package main
 
 import (
@@ -40,7 +39,7 @@ type node struct {
 	blocks dir
 	swap   *bitswap.Bitswap
 	stop   context.CancelFunc
-	idle   float64 // CPU seconds when everybody was connected
+	idle   float64 // CPU seconds used until all peers were connected
 }
 
 // Open implements peer.System.
@@ -70,7 +69,7 @@ func (n *node) Open(spec peer.Spec) (addr, id string, err error) {
 	return n.host.Addrs()[0].String(), n.host.ID().String(), nil
 }
 
-// add cuts the file into blocks and leaves the root's name to the others.
+// add splits the file into blocks and writes the root CID to a file for the other members.
 func (n *node) add(ctx context.Context) error {
 	f, err := os.Open(n.spec.Source)
 	if err != nil {
@@ -94,7 +93,7 @@ func (n *node) add(ctx context.Context) error {
 	return os.WriteFile(n.spec.Meta+".cid", []byte(root.Cid().String()), 0o600)
 }
 
-// Connect implements peer.System: everybody is connected to everybody.
+// Connect implements peer.System. It connects to every other member.
 func (n *node) Connect(others []peer.Address) error {
 	for _, a := range others {
 		id, err := lpeer.Decode(a.ID)
@@ -113,7 +112,7 @@ func (n *node) Connect(others []peer.Address) error {
 	return nil
 }
 
-// root is the name that the seed has left.
+// root returns the root CID that the seed has written.
 func (n *node) root() (cid.Cid, error) {
 	name, err := os.ReadFile(n.spec.Meta + ".cid")
 	if err != nil {
@@ -122,8 +121,8 @@ func (n *node) root() (cid.Cid, error) {
 	return cid.Decode(string(name))
 }
 
-// Fetch implements peer.System: it fetches the blocks. The file is written out of
-// them when the clock has stopped.
+// Fetch implements peer.System. It downloads the blocks. The file is assembled from them after the
+// measurement has ended.
 func (n *node) Fetch(ctx context.Context, _ func(peer.Notice)) error {
 	if n.spec.Seed {
 		return nil

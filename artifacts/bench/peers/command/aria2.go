@@ -17,8 +17,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
 )
 
-// aria2 exchanges the file by BitTorrent. It learns of others only from a tracker,
-// which runs in the seed's process here.
+// aria2 distributes the file with BitTorrent. It discovers peers only through a tracker, which runs
+// in the seed's process.
 type aria2 struct{ rpc string }
 
 func (a *aria2) serve(p *program) (string, error) {
@@ -34,8 +34,8 @@ func (a *aria2) serve(p *program) (string, error) {
 	return l.Addr().String(), a.complete(context.Background())
 }
 
-// fetch is told by the program itself when the file is here and checked: to ask it again and
-// again would cost it processor time.
+// fetch uses aria2's completion hook to detect that the file is downloaded and verified. Polling
+// would add to aria2's CPU time.
 func (a *aria2) fetch(ctx context.Context, p *program, seed peer.Address) error {
 	hook := filepath.Join(p.spec.Dir, "complete")
 	if err := os.WriteFile(hook, []byte("#!/bin/sh\n: > \"$0.yes\"\n"), 0o700); err != nil {
@@ -50,7 +50,7 @@ func (a *aria2) fetch(ctx context.Context, p *program, seed peer.Address) error 
 	})
 }
 
-// start starts the program.
+// start starts aria2c.
 func (a *aria2) start(p *program, dir, tracker string, more ...string) error {
 	host, _, err := net.SplitHostPort(p.spec.Listen)
 	if err != nil {
@@ -80,7 +80,7 @@ func (a *aria2) complete(ctx context.Context) error {
 	})
 }
 
-// until looks again and again whether something is so.
+// until polls the condition until it is true or ctx ends.
 func until(ctx context.Context, so func() bool) error {
 	for !so() {
 		select {
@@ -102,7 +102,7 @@ func (a *aria2) transferred() (sent, received int64) {
 
 type status struct{ Total, Completed, Uploaded int }
 
-// status asks the program, which answers in strings.
+// status queries aria2 over JSON-RPC, which returns numbers as strings.
 func (a *aria2) status() (s status, err error) {
 	question := `{"jsonrpc":"2.0","id":"1","method":"aria2.tellActive","params":[["totalLength","completedLength","uploadLength","verifiedLength"]]}`
 	answer, err := http.Post(a.rpc, "application/json", bytes.NewReader([]byte(question)))
@@ -118,7 +118,7 @@ func (a *aria2) status() (s status, err error) {
 	}
 	r := body.Result[0]
 	if r.VerifiedLength != "" {
-		return s, nil // still looks at what is there
+		return s, nil // still verifying the existing file
 	}
 	for to, text := range map[*int]string{&s.Total: r.TotalLength, &s.Completed: r.CompletedLength, &s.Uploaded: r.UploadLength} {
 		if *to, err = strconv.Atoi(text); err != nil {
@@ -128,7 +128,8 @@ func (a *aria2) status() (s status, err error) {
 	return s, nil
 }
 
-// A tracker tells everybody of everybody (BEP 3, compact peers of BEP 23).
+// A tracker is a BitTorrent tracker that returns all other peers to each peer (BEP 3, with the
+// compact peer list of BEP 23).
 type tracker struct {
 	mu    sync.Mutex // guards peers
 	peers map[string][]byte

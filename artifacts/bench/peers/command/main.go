@@ -1,6 +1,6 @@
-// Command command is a member of a measured swarm that runs a program of the
-// distribution: aria2 (BitTorrent, with a tracker at the seed) or rsync (a daemon at
-// the seed, from which everybody fetches).
+// Command command is a benchmark member that wraps a program from the Linux distribution. It
+// supports aria2 (BitTorrent, with a tracker at the seed) and rsync (all members download from a
+// daemon at the seed).
 package main
 
 import (
@@ -16,13 +16,14 @@ import (
 
 func main() { os.Exit(peer.Main(&program{})) }
 
-// A tool says how a program is run.
+// A tool runs one external program.
 type tool interface {
-	// serve starts what the seed runs, and returns its address.
+	// serve starts the seed's program and returns its address.
 	serve(p *program) (addr string, err error)
-	// fetch runs what a fetcher runs, until the file is here.
+	// fetch runs a downloader's program until the file is complete.
 	fetch(ctx context.Context, p *program, seed peer.Address) error
-	// transferred returns the bytes of the file that this member has sent and received; -1 is not known.
+	// transferred returns the bytes of file data that this member has sent and received, or -1 if
+	// unknown.
 	transferred() (sent, received int64)
 }
 
@@ -31,7 +32,8 @@ type program struct {
 	tool  tool
 	seed  peer.Address
 	procs []*exec.Cmd
-	// before is what the programs had used before the clock started: a seed has read its file.
+	// before is the CPU time that the programs used before the measurement started, such as for the
+	// seed to hash its file.
 	before float64
 }
 
@@ -74,7 +76,7 @@ func (p *program) Fetch(ctx context.Context, _ func(peer.Notice)) error {
 	return p.tool.fetch(ctx, p, p.seed)
 }
 
-// run starts a program that ends with this process.
+// run starts a program that is killed when this process exits.
 func (p *program) run(name string, args ...string) (*exec.Cmd, error) {
 	cmd := exec.Command(name, args...)
 	cmd.Dir, cmd.Stderr = p.spec.Dir, os.Stderr
@@ -86,7 +88,7 @@ func (p *program) run(name string, args ...string) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// Stats implements peer.System. The programs started are counted, this one is not.
+// Stats implements peer.System. It covers the started programs, but not this wrapper.
 func (p *program) Stats() (peer.Stats, error) {
 	s := peer.Stats{CPUSeconds: -p.before}
 	s.SentBytes, s.ReceivedBytes = p.tool.transferred()
@@ -96,8 +98,8 @@ func (p *program) Stats() (peer.Stats, error) {
 	var errs []error
 	for _, cmd := range p.procs {
 		if cmd.ProcessState == nil {
-			_ = cmd.Process.Kill() // it may have ended
-			_ = cmd.Wait()         // says how
+			_ = cmd.Process.Kill() // it may have exited already
+			_ = cmd.Wait()         // the exit status does not matter
 		}
 		u, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage)
 		if !ok {
@@ -105,7 +107,7 @@ func (p *program) Stats() (peer.Stats, error) {
 			continue
 		}
 		s.CPUSeconds += peer.Seconds(u.Utime) + peer.Seconds(u.Stime)
-		if s.PeakRSSBytes == 0 { // it is gone; this figure may be this process's, which forked it
+		if s.PeakRSSBytes == 0 { // it has exited; Maxrss may reflect this parent process instead
 			s.PeakRSSBytes = u.Maxrss << 10
 		}
 	}
@@ -116,8 +118,8 @@ func (p *program) Stats() (peer.Stats, error) {
 func (p *program) Close() error {
 	for _, cmd := range p.procs {
 		if cmd.ProcessState == nil {
-			_ = cmd.Process.Kill() // it may have ended
-			_ = cmd.Wait()         // says how
+			_ = cmd.Process.Kill() // it may have exited already
+			_ = cmd.Wait()         // the exit status does not matter
 		}
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
 )
 
-// rsync copies the file from the seed's daemon. No fetcher serves another.
+// rsync copies the file from the seed's daemon. Downloaders do not serve each other.
 type rsync struct{}
 
 func (rsync) serve(p *program) (string, error) {
@@ -43,10 +43,11 @@ func (rsync) fetch(_ context.Context, p *program, seed peer.Address) error {
 	return cmd.Wait()
 }
 
-// sent is not told by rsync: it is the file, as often as it was fetched.
+// transferred returns -1, because rsync does not report the counts. The seed sends the file once
+// per download.
 func (rsync) transferred() (sent, received int64) { return -1, -1 }
 
-// freePort asks the kernel for a port that a program can be told to use.
+// freePort returns an unused port to pass to a program.
 func freePort(host string) (string, error) {
 	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
@@ -59,7 +60,7 @@ func freePort(host string) (string, error) {
 	return port, l.Close()
 }
 
-// reachable waits until a program listens.
+// reachable waits up to five seconds until addr accepts connections.
 func reachable(addr string) error {
 	var last error
 	for range 200 {

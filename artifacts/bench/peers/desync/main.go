@@ -1,6 +1,6 @@
-// Command desync tells how many bytes a robot that has one file would fetch to get
-// another with desync: chunks of 16, 64 and 256 KiB by its own cut, those that the
-// old file lacks, each packed as its chunk stores pack them. It writes the number.
+// Command desync prints how many bytes a robot would download with desync to update one file to
+// another. It uses desync's chunker with minimum, average and maximum sizes of 16, 64 and 256 KiB.
+// It counts the chunks that the old file lacks, each compressed as in a desync chunk store.
 package main
 
 import (

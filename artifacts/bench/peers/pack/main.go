@@ -1,6 +1,6 @@
-// Command pack makes the pack that leads a robot from one tree to another, as
-// `starling release pack` does, and writes what it was good for as one JSON object. It
-// lists both trees first, which the product has done when it built the releases.
+// Command pack builds the delta pack from one tree to another, as `starling release pack` does, and
+// prints its statistics as a JSON object. It first builds the manifests of both trees, which
+// Starling normally does when it builds the releases.
 package main
 
 import (

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// openImages opens what the options name: the image, the pack that leads to it, and the
+// openImages opens the images that the options specify: the target image, its delta pack, and the
 // version that the robot has installed.
 func (r *robot) openImages() (err error) {
 	source := r.spec.Source
@@ -31,7 +31,7 @@ func (r *robot) openImages() (err error) {
 	if old == "" {
 		return nil
 	}
-	m, err := r.manifest(old, r.spec.Meta+".old") // a robot knows that of what it runs
+	m, err := r.manifest(old, r.spec.Meta+".old") // a real robot has the manifest of its running release
 	if err != nil {
 		return err
 	}
@@ -39,8 +39,8 @@ func (r *robot) openImages() (err error) {
 	return err
 }
 
-// open opens the seed's directory with what lies at path, or the one below its own that
-// a fetcher fills, and serves it.
+// open opens a store for the content at path and serves it. The seed opens dir read-only. A
+// downloader opens a writable store called name in its own directory.
 func (r *robot) open(path, dir, meta, name string) (*store.Image, error) {
 	m, err := r.manifest(path, meta)
 	if err != nil {
@@ -57,7 +57,8 @@ func (r *robot) open(path, dir, meta, name string) (*store.Image, error) {
 	return img, err
 }
 
-// manifest lists what lies at path. The seed does, and leaves the list to the others.
+// manifest returns the manifest of the content at path. The seed builds it and writes it to a file,
+// which the other members read.
 func (r *robot) manifest(path, meta string) (*manifest.Manifest, error) {
 	file := meta + ".manifest"
 	encoded, err := os.ReadFile(file)
@@ -74,8 +75,8 @@ func (r *robot) manifest(path, meta string) (*manifest.Manifest, error) {
 	return manifest.Decode(encoded)
 }
 
-// update makes what it can of the image: it copies what the installed one shares with
-// it, fetches the pack and applies it.
+// update reconstructs as much of the image as possible without downloading its chunks. It copies
+// the chunks that the installed image shares, and then downloads and applies the delta pack.
 func (r *robot) update(ctx context.Context) error {
 	if r.old == nil {
 		return nil
@@ -93,7 +94,7 @@ func (r *robot) update(ctx context.Context) error {
 	if _, err := p.Apply(ctx, r.old, r.image, nil); err != nil {
 		return err
 	}
-	_, _, err = r.image.CopyFrom(r.image) // chunks that stand at several places are made once
+	_, _, err = r.image.CopyFrom(r.image) // the pack produces each duplicate chunk only once
 	return err
 }
 

@@ -9,24 +9,24 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// A liar is a stream that bends what is written to it: one byte of each chunk of every
-// tenth piece. It reads along where frames begin; see package wire.
+// A liar is a stream that corrupts outgoing data. It changes one byte in each Data frame of every
+// tenth piece. To find the frames, it parses their headers; see package wire.
 type liar struct {
 	*p2p.Stream
 	m    *manifest.Manifest
-	head []byte // of the frame that is being written, and of Data the chunk's number
-	left int    // bytes of the frame that follow
+	head []byte // header of the current frame, including the chunk header of Data
+	left int    // remaining bytes of the current frame
 }
 
 const (
 	frameHead = 5             // length and type
-	dataHead  = frameHead + 5 // and the chunk's number and encoding
+	dataHead  = frameHead + 5 // plus the chunk's index and encoding
 	dataType  = 5
 )
 
 // Write implements artifacts.Stream.
 func (l *liar) Write(b []byte) (int, error) {
-	b = slices.Clone(b) // what a store has read is not ours to bend
+	b = slices.Clone(b) // Write must not modify the caller's buffer
 	for i := 0; i < len(b); {
 		if l.left > 0 {
 			n := min(l.left, len(b)-i)
@@ -40,7 +40,7 @@ func (l *liar) Write(b []byte) (int, error) {
 		case len(l.head) < frameHead || l.head[4] == dataType && len(l.head) < dataHead:
 			continue
 		case l.head[4] == dataType && l.wrong(int(binary.BigEndian.Uint32(l.head[frameHead:]))):
-			b[i-1] = byte(wire.Zstd) // says that it is packed, which it is not
+			b[i-1] = byte(wire.Zstd) // falsely marks the chunk as compressed
 		}
 		l.left = int(binary.BigEndian.Uint32(l.head)) + 4 - len(l.head)
 		l.head = l.head[:0]
@@ -48,7 +48,7 @@ func (l *liar) Write(b []byte) (int, error) {
 	return l.Stream.Write(b)
 }
 
-// wrong reports whether a chunk is of a piece that is lied about.
+// wrong reports whether a chunk belongs to a piece that is to be corrupted.
 func (l *liar) wrong(chunk int) bool {
 	for i, p := range l.m.Pieces() {
 		if chunk >= p.First && chunk < p.First+p.Count {

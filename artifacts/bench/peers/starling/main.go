@@ -1,5 +1,5 @@
-// Command starling is a member of a measured swarm that runs package artifacts as it
-// ships: libp2p over TLS 1.3, every chunk verified, stored with flushes and a journal.
+// Command starling is a benchmark member that runs package artifacts as in production. It uses
+// libp2p with TLS 1.3, verifies every chunk, and stores data with flushes and a journal.
 package main
 
 import (
@@ -28,15 +28,15 @@ type robot struct {
 	host     *p2p.Host
 	exchange *artifacts.Exchange
 	image    *store.Image
-	pack     *store.Image // that leads to image; nil without
-	old      *store.Image // that is installed; nil without
+	pack     *store.Image // the delta pack for image; may be nil
+	old      *store.Image // the installed image; may be nil
 	release  []func()     // each ends a Hold
 	stop     context.CancelFunc
-	stopped  chan error // from host.Run; depth 1
+	stopped  chan error // receives the result of host.Run; capacity 1
 
 	mu     sync.Mutex // guards the fields below
 	others map[envelope.Key]peer.Address
-	lost   map[envelope.Key]bool // cut off
+	lost   map[envelope.Key]bool // members on the other side of the partition
 	from   map[int]int64         // bytes read from each member
 	tell   func(peer.Notice)
 }
@@ -76,7 +76,7 @@ func (r *robot) Open(spec peer.Spec) (addr, id string, err error) {
 		if spec.Options["lie"] != "" {
 			to = &liar{Stream: s, m: r.image.Manifest()}
 		}
-		_ = r.exchange.Serve(ctx, to, s.Peer()) // the other side tells if it matters
+		_ = r.exchange.Serve(ctx, to, s.Peer()) // the downloader reports any error that matters
 	}
 	r.host.Handle(artifacts.Protocol, serve)
 	r.host.Handle(artifacts.StripedProtocol, serve)
@@ -147,7 +147,7 @@ func (r *robot) Close() error {
 	return errors.Join(<-r.stopped, r.closeImages())
 }
 
-// Cut implements peer.Cutter: the others are neither reached nor admitted.
+// Cut implements peer.Cutter. It blocks connections to and from the given members.
 func (r *robot) Cut(others []peer.Address) {
 	r.mu.Lock()
 	var keys []envelope.Key
@@ -199,7 +199,7 @@ func (r *robot) resolve(k envelope.Key) []string {
 	return nil
 }
 
-// neighbours are the other members, as the exchange wants them.
+// neighbours implements artifacts.Peers.
 type neighbours struct{ r *robot }
 
 // Candidates lists the seed first, the others in a new random order each time.

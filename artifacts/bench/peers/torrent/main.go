@@ -1,6 +1,6 @@
-// Command torrent is a member of a measured swarm that runs anacrolix/torrent: TCP
-// only, no DHT, no tracker, addresses given, files on disk. What it has verified is
-// remembered in memory, which spares it the database it would use by default.
+// Command torrent is a benchmark member that runs anacrolix/torrent. It uses TCP only, static peer
+// addresses instead of a DHT or tracker, and files on disk. It tracks verified pieces in memory,
+// which avoids the cost of the default database.
 package main
 
 import (
@@ -70,8 +70,8 @@ func (x *client) Open(spec peer.Spec) (addr, id string, err error) {
 	return net.JoinHostPort(host, fmt.Sprint(x.c.LocalPort())), "", nil
 }
 
-// Connect implements peer.System. Peers are dialed when there is something to
-// fetch, so fetchers learn of the others when they start.
+// Connect implements peer.System. The client dials peers only when it has something to download, so
+// the connections are made when Fetch starts.
 func (x *client) Connect(others []peer.Address) error {
 	for _, a := range others {
 		tcp, err := net.ResolveTCPAddr("tcp", a.Addr)
