@@ -45,3 +45,29 @@ func (f *Fetch) check() error {
 	}
 	return nil
 }
+
+// check verifies the invariants. Tests call it after each step.
+func (o *Offers) check() error {
+	copies, open := make([]int, len(o.timesOffered)), make([]int, len(o.timesOffered))
+	for p, t := range o.peers {
+		if n := t.offered.Count(); n > MaxOffers+t.peakPipeline || (!t.joined && n > 0) {
+			return fmt.Errorf("peer %s has %d offers, here %v", p, n, t.joined)
+		}
+		for _, i := range t.offered.All() {
+			if t.have.Has(i) || !o.held.Has(i) || o.timesOffered[i] < 1 {
+				return fmt.Errorf("piece %d is offered to %s, who has it, or is not ours, or was sent %d times", i, p, o.timesOffered[i])
+			}
+			open[i]++
+		}
+		for _, i := range t.have.All() {
+			copies[i]++
+		}
+	}
+	if !slices.Equal(copies, o.copies) || !slices.Equal(open, o.outstanding) {
+		return fmt.Errorf("copies %v, open %v; counted %v and %v", copies, open, o.copies, o.outstanding)
+	}
+	if len(o.order) != len(o.peers) || !slices.IsSorted(o.order) {
+		return fmt.Errorf("the order of %d peers lists %d, or is off", len(o.peers), len(o.order))
+	}
+	return nil
+}
