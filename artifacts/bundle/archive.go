@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// IsArchive reports whether an image at path is not the file or directory itself but
-// what is packed in it: a tar or zip file, or a container image.
+// IsArchive reports whether path is a tar file, a zip file or a container image. An image built
+// from such a path contains the archive's contents instead of the archive itself.
 func IsArchive(path string) bool {
 	path, _ = cutTag(path)
 	return isArchive(path)
@@ -23,11 +23,11 @@ func IsArchive(path string) bool {
 
 func isArchive(path string) bool {
 	info, err := os.Stat(path)
-	return err == nil && (isPacked(path, info) || isLayout(path, info) || isCopy(path, info))
+	return err == nil && (isArchiveFile(path, info) || isLayout(path, info) || isSkopeoDir(path, info))
 }
 
-// cutTag parts DIR:TAG, as umoci and skopeo name an image of a layout, from a path that
-// has a colon in it, or none.
+// cutTag splits PATH:TAG, the notation of umoci and skopeo for an image in a layout. If path itself
+// exists, it has no tag, even if it contains a colon.
 func cutTag(path string) (file, tag string) {
 	if _, err := os.Lstat(path); err == nil {
 		return path, ""
@@ -40,16 +40,16 @@ func cutTag(path string) (file, tag string) {
 	return path, ""
 }
 
-// An archiveSource is the source of a tree that was packed. Nothing is unpacked: an
-// uncompressed tar file is read where it lies, others from a file without a name
-// in the system's temporary directory.
+// An archiveSource reads the files of a tree from an archive without extracting them. An
+// uncompressed tar file is read in place. Other archives are decompressed into an unlinked file in
+// the system's temporary directory.
 type archiveSource struct {
-	ctx    context.Context // of the tree
-	path   string          // as the caller named it
-	files  []*os.File
-	before []fs.FileInfo            // of those files that have a name, nil for others
-	parts  map[string]*archiveEntry // by path
-	spool  *spool                   // of what does not lie in one piece in the archive
+	ctx     context.Context // the tree's context
+	path    string          // as given by the caller
+	files   []*os.File
+	before  []fs.FileInfo            // parallel to files: the state when opened, or nil for the spool
+	entries map[string]*archiveEntry // by path
+	spool   *spool                   // holds compressed and sparse files in expanded form
 }
 
 // A cancellableFile fails all reads once its context is cancelled.
@@ -66,12 +66,12 @@ func (f cancellableFile) ReadAt(p []byte, offset int64) (int, error) {
 	return f.file.ReadAt(p, offset)
 }
 
-// An archiveEntry is one name in an archive.
+// An archiveEntry is a file, directory or link in an archive.
 type archiveEntry struct {
 	mode   fs.FileMode
-	target string // of a link
+	target string // set for symbolic links
 	bytes  *io.SectionReader
-	// capability is the attribute of that name, if the archive has it.
+	// capability is the security.capability extended attribute, if the archive records it.
 	capability string
 	owner      int
 }
@@ -84,7 +84,7 @@ func (p *archiveEntry) size() int64 {
 }
 
 func (a *archiveSource) open(e *manifest.Entry) (treeFile, error) {
-	b := a.parts[e.Path].bytes
+	b := a.entries[e.Path].bytes
 	return packedFile{io.NewSectionReader(b, 0, b.Size())}, nil
 }
 
@@ -94,7 +94,7 @@ type packedFile struct{ *io.SectionReader }
 // Close implements io.Closer.
 func (packedFile) Close() error { return nil }
 
-func (a *archiveSource) same() error {
+func (a *archiveSource) checkUnchanged() error {
 	for i, f := range a.files {
 		if a.before[i] == nil {
 			continue
@@ -118,7 +118,7 @@ func (a *archiveSource) close() error {
 	return errors.Join(errs...)
 }
 
-// openArchive lists a tar or zip file, or the container image in it.
+// openArchive lists a tar or zip file, or the container image that it contains.
 func (t *tree) openArchive(real string) error {
 	a := &archiveSource{ctx: t.ctx, path: t.path}
 	t.from, t.packed = a, true
@@ -129,13 +129,13 @@ func (t *tree) openArchive(real string) error {
 	if err != nil {
 		return fmt.Errorf("read image: %w", err)
 	}
-	body, err := a.plain(f)
+	body, err := a.openDecompressed(f)
 	if err != nil {
 		return fmt.Errorf("read image %s: %w", t.path, err)
 	}
 	l := &layer{names: map[string]*archiveEntry{}, from: a, faults: &t.faults}
-	if form := formOf(startOf(io.NewSectionReader(body, 0, body.Size()))); form != nil {
-		err = l.readForm(form, body)
+	if form := archiveFormatOf(readHead(io.NewSectionReader(body, 0, body.Size()))); form != nil {
+		err = l.readFormat(form, body)
 	} else {
 		err = l.readTar(body, nil)
 	}
@@ -155,7 +155,7 @@ func (t *tree) openArchive(real string) error {
 		return t.openSaved(a, open, saved)
 	}
 	if t.container {
-		return t.noContainer()
+		return t.notContainerError()
 	}
 	for name := range l.names {
 		if l.names["repositories"] != nil && path.Base(name) == "layer.tar" {
@@ -166,13 +166,13 @@ func (t *tree) openArchive(real string) error {
 		return fmt.Errorf("image %s: only container images have tags, and it is none; leave out :%s", t.path, t.tag)
 	}
 	if isSystemRoot(func(name string) bool { return l.names[name] != nil }) {
-		t.confine(l.names)
+		t.adaptSystemRoot(l.names)
 	}
-	return t.fill(a, l.names)
+	return t.addArchiveEntries(a, l.names)
 }
 
-// readForm lists the names in an archive of another form than tar.
-func (l *layer) readForm(form *archiveForm, r *io.SectionReader) error {
+// readFormat lists the entries of an archive in a format other than tar.
+func (l *layer) readFormat(form *archiveFormat, r *io.SectionReader) error {
 	files, err := form.list(r, r.Size())
 	if err != nil {
 		return err
@@ -191,7 +191,7 @@ func (l *layer) readForm(form *archiveForm, r *io.SectionReader) error {
 			if err != nil {
 				return err
 			}
-			p.bytes, err = l.from.keep(body)
+			p.bytes, err = l.from.spoolAll(body)
 			if err = errors.Join(err, body.Close()); err != nil {
 				return err
 			}
@@ -212,8 +212,9 @@ func (l *layer) readForm(form *archiveForm, r *io.SectionReader) error {
 	return nil
 }
 
-// fill makes entries of all names, and of directories that only stand in them.
-func (t *tree) fill(a *archiveSource, names map[string]*archiveEntry) error {
+// addArchiveEntries adds all names to the tree, including parent directories that the archive only
+// implies.
+func (t *tree) addArchiveEntries(a *archiveSource, names map[string]*archiveEntry) error {
 	for _, p := range sortedPaths(names) {
 		if err := t.ctx.Err(); err != nil {
 			return err
@@ -221,7 +222,7 @@ func (t *tree) fill(a *archiveSource, names map[string]*archiveEntry) error {
 		if len(names) > maxArchiveEntries {
 			return fmt.Errorf("image %s: %w", t.path, errNames)
 		}
-		if len(p) > maxArchivePath { // links in the path have made it longer
+		if len(p) > maxArchivePath { // resolving links has lengthened the path
 			t.faults.add(badName, p, "")
 			delete(names, p)
 			continue
@@ -231,44 +232,44 @@ func (t *tree) fill(a *archiveSource, names map[string]*archiveEntry) error {
 			case dir == nil:
 				names[p[:i]] = &archiveEntry{mode: fs.ModeDir | 0o755}
 			case !dir.mode.IsDir():
-				t.faults.add(within, p, "(in a "+kindName(dir.mode)+")")
+				t.faults.add(parentNotDir, p, "(in a "+kindName(dir.mode)+")")
 				delete(names, p)
 			}
 		}
 	}
-	a.parts = names
+	a.entries = names
 	for _, p := range sortedPaths(names) {
 		n := names[p]
 		if n.mode.IsRegular() {
 			t.modes.own(p, n.owner)
 		}
-		if err := t.add(p, n.mode, n.size(), t.straight(p, n.target, names)); err != nil {
+		if err := t.add(p, n.mode, n.size(), t.normalizeTarget(p, n.target, names)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// straight is the target of a link at p as it leads through the names of an archive, where that
-// is another way to say it: up again after a name, or from the root of a tree that has what it
-// leads to.
-func (t *tree) straight(p, target string, names map[string]*archiveEntry) string {
+// normalizeTarget rewrites the target of the link at p as a simple relative path, using the
+// archive's entries. It resolves a ".." that follows a name, and an absolute target that exists in
+// the tree. It returns other targets unchanged.
+func (t *tree) normalizeTarget(p, target string, names map[string]*archiveEntry) string {
 	if path.IsAbs(target) {
-		to := inside("", target)
+		to := resolveInRoot("", target)
 		if dir, base := path.Split(to); to == "" || to == p || names[path.Join(resolve(strings.TrimSuffix(dir, "/"), nil, names), base)] == nil {
 			return target
 		}
-		t.rooted++
+		t.relativized++
 		return relative(path.Dir(p), to)
 	}
-	if !climbs(target) {
+	if !hasInnerDotDot(target) {
 		return target
 	}
 	at := strings.TrimPrefix(path.Dir(p), ".")
 	parts := strings.Split(target, "/")
 	for i, part := range parts {
 		switch {
-		case part == ".." && at == "": // out of the image
+		case part == ".." && at == "": // leaves the image
 			return target
 		case part == "..":
 			at = strings.TrimPrefix(path.Dir(at), ".")
@@ -290,22 +291,22 @@ func sortedPaths(names map[string]*archiveEntry) []string {
 	return out
 }
 
-// plain returns what f holds uncompressed, and takes f over.
-func (a *archiveSource) plain(f *os.File) (*io.SectionReader, error) {
+// openDecompressed returns the decompressed contents of f and takes ownership of f.
+func (a *archiveSource) openDecompressed(f *os.File) (*io.SectionReader, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	a.files, a.before = append(a.files, f), append(a.before, info)
-	return a.unpack(io.NewSectionReader(cancellableFile{a.ctx, f}, 0, info.Size()))
+	return a.decompress(io.NewSectionReader(cancellableFile{a.ctx, f}, 0, info.Size()))
 }
 
-// unpack returns r, or if it is compressed, a spool of what it holds.
-func (a *archiveSource) unpack(r *io.SectionReader) (*io.SectionReader, error) {
+// decompress returns r, or a spooled copy of its decompressed contents if r is compressed.
+func (a *archiveSource) decompress(r *io.SectionReader) (*io.SectionReader, error) {
 	u, err := decompressor(io.NewSectionReader(r, 0, r.Size()))
 	if err != nil || u == nil {
 		return r, err
 	}
 	defer u.Close() //nolint:errcheck // open for reading only
-	return a.keep(u)
+	return a.spoolAll(u)
 }

@@ -18,39 +18,39 @@ import (
 )
 
 const (
-	// DefaultDriver installs variants that name no driver.
+	// DefaultDriver installs variants that do not specify a driver.
 	DefaultDriver = "dirslot"
-	// SavePermille is how much smaller zstd must make a chunk to be used: below
-	// that a robot would decompress for nothing.
+	// SavePermille is the minimum saving, in thousandths, for which a chunk is stored compressed. A
+	// smaller saving is not worth the robot's time to decompress it.
 	SavePermille = 50
 
-	// platformLabel is the label that says which platform a robot is.
+	// platformLabel is the label that holds a robot's platform.
 	platformLabel = "platform"
 )
 
-// A VariantSpec says what one kind of robot gets.
+// A VariantSpec describes the variant of a release for one kind of robot.
 type VariantSpec struct {
 	Name  string            // unique in the release
 	Match map[string]string // labels a robot must have; empty matches all
-	// Path is what to read: a directory, a file, a tar file, or an OCI image layout, of
-	// which the image for the platform in Match is taken; PATH:TAG where it holds several.
+	// Path is the input: a directory, a file, a tar file or an OCI image layout. Of a layout, Build
+	// uses the image for the platform in Match. Use PATH:TAG if there are several.
 	Path string
-	// Image, if it is there, goes into the release as it is, and Path only names it: what
-	// robots of this kind run already.
+	// Image, if not nil, is an existing image that goes into the release unchanged, such as the
+	// image that these robots already run. Path is then only used in messages.
 	Image Held
-	// Driver installs the image; empty is DefaultDriver.
+	// Driver installs the image. Empty means DefaultDriver.
 	Driver string
 	// Requires and Run are as in manifest.Variant.
 	Requires, Run []string
-	// Settings are encoded manifest.Settings, which go into the image that is made of Path; nil is none.
+	// Settings is an encoded manifest.Settings to add to the image built from Path. It may be nil.
 	Settings []byte
-	// Measure is an encoded manifest.Measure, which goes there likewise; nil is none.
+	// Measure is an encoded manifest.Measure to add to that image. It may be nil.
 	Measure []byte
-	// Locks go into that image as LocksFile; nil is none.
+	// Locks is added to that image as LocksFile. It may be nil.
 	Locks []byte
 }
 
-// A Spec says what a release is made of. Fields are as in manifest.Release.
+// A Spec describes the release to build. Fields without a comment are as in manifest.Release.
 type Spec struct {
 	Component, Version string
 	Counter            uint64
@@ -60,26 +60,24 @@ type Spec struct {
 	Needs              []manifest.Need // in any order
 	SecurityFloor      uint64
 	Notes              string
-	// Tool is what builds, for the provenance; empty is this module and its version.
+	// Tool is the build tool recorded in the provenance. Empty means this module and its version.
 	Tool string
-	// Source is the revision that is built, for the provenance; may be empty.
+	// Source is the source revision recorded in the provenance. It may be empty.
 	Source string
-	// FollowLinks is as in Reading, for all variants.
+	// FollowLinks is as in Reading, and applies to all variants.
 	FollowLinks bool
-	// Plain stores chunks as they are: a larger file, made sooner. The release is the
-	// same.
+	// Plain stores chunks uncompressed, which builds faster and makes a larger file. It does not
+	// change the release.
 	Plain bool
-	// Examined, which may be nil, has what of the variants' paths is listed already.
+	// Examined, if not nil, supplies the variants' trees that have already been listed.
 	Examined *Examined
 }
 
-// Build makes a release of what spec names, signs its provenance with builder and
-// writes both with all images to a .star file at out: atomically, so that out is
-// the old file or the new one, whole. progress may be nil; it is told how many bytes
-// of how many are read.
+// Build builds the release that spec describes, signs its provenance with builder, and writes both
+// with all images to a .star file at out. The file is replaced atomically. If progress is not nil,
+// it is called with the bytes read so far and the total.
 //
-// Errors wrap manifest.ErrInvalid for a spec that makes no release; others name
-// the path that is in the way.
+// Errors for an invalid spec wrap manifest.ErrInvalid. Other errors name the path that caused them.
 func Build(ctx context.Context, spec Spec, builder ed25519.PrivateKey, out string, progress func(done, total int64)) (*manifest.Release, error) {
 	if len(builder) != ed25519.PrivateKeySize {
 		return nil, errors.New("build release: no builder's key; make one with starling init")
@@ -98,10 +96,10 @@ func Build(ctx context.Context, spec Spec, builder ed25519.PrivateKey, out strin
 	var r *manifest.Release
 	err := replace(out, func(f *os.File) (err error) {
 		b.to = newWriter(out, f, spec.Plain)
-		if r, err = b.list(spec, b.cut); err == nil {
+		if r, err = b.assembleRelease(spec, b.writeImage); err == nil {
 			err = b.finish(r, spec, builder)
 		}
-		return cmp.Or(err, b.to.settle())
+		return cmp.Or(err, b.to.wait())
 	})
 	if err != nil {
 		return nil, err
@@ -109,16 +107,17 @@ func Build(ctx context.Context, spec Spec, builder ed25519.PrivateKey, out strin
 	return r, nil
 }
 
-// A build is one run of Build.
+// A build holds the state of one call to Build.
 type build struct {
-	ctx         context.Context   // of the call that the build lives in
-	images      map[string]*image // by their imageKey
+	ctx         context.Context   // the context of that call
+	images      map[string]*image // by imageKey
 	to          *writer
 	done, total int64
 	progress    func(done, total int64)
 }
 
-// imageKey is equal for variants of one image: an OCI layout holds one per platform.
+// imageKey returns a key that is equal for variants that share an image. For archives it includes
+// the platform, because an OCI layout holds one image per platform.
 func (v *VariantSpec) imageKey() string {
 	if v.Image != nil {
 		return "image\x00" + v.Image.Manifest().Digest().String()
@@ -133,8 +132,9 @@ func (v *VariantSpec) imageKey() string {
 	return v.Path + "\x00" + string(v.Settings) + "\x00" + string(v.Measure) + "\x00" + string(v.Locks)
 }
 
-// Robots are the labels that a robot must have, as it says them itself: of its processor no more
-// than "linux/arm". A variant such as v7 chooses an image.
+// Robots returns the labels that a robot must have, in the form in which robots report them. The
+// platform is reduced to OS and architecture, such as "linux/arm". A CPU variant such as v7 only
+// selects the image.
 func (v *VariantSpec) Robots() map[string]string {
 	match := maps.Clone(v.Match)
 	if s := parsePlatform(match[platformLabel]); s.Architecture != "" {
@@ -143,9 +143,9 @@ func (v *VariantSpec) Robots() map[string]string {
 	return match
 }
 
-// An image is what is at one path, for all variants that use it.
+// An image is the content at one path, shared by all variants that use it.
 type image struct {
-	tree     *tree // nil for one that was built before
+	tree     *tree // nil for an image that was built earlier
 	built    Held
 	manifest *manifest.Manifest
 	encoded  []byte
@@ -159,16 +159,17 @@ func (b *build) close() {
 	}
 }
 
-// packer is what makes the packers of a chunkStream; none stores chunks as they are.
-func (b *build) packer() func() packer {
+// compressorFactory returns the function that creates compressors for chunkStream, or nil if chunks
+// are stored uncompressed.
+func (b *build) compressorFactory() func() compressor {
 	if b.to.plain {
 		return nil
 	}
-	return b.to.packer
+	return b.to.newCompressor
 }
 
-func (b *build) take(k *block) error {
-	if err := b.to.take(k); err != nil {
+func (b *build) writeBlock(k *block) error {
+	if err := b.to.writeBlock(k); err != nil {
 		return err
 	}
 	if b.done += int64(len(k.data)); b.progress != nil {
@@ -177,8 +178,8 @@ func (b *build) take(k *block) error {
 	return nil
 }
 
-// open lists all paths before a byte is read, so that what is wrong is said soon, and all of
-// it together.
+// open lists all paths before any content is read, so that all faults are reported early and
+// together.
 func (b *build) open(spec Spec) error {
 	var all FaultsError
 	for _, v := range spec.Variants {
@@ -200,7 +201,7 @@ func (b *build) open(spec Spec) error {
 			return fmt.Errorf("variant %q: %w", v.Name, err)
 		}
 		b.images[v.imageKey()] = &image{tree: t}
-		if err := errors.Join(t.settle(v.Settings, v.Measure), t.lock(v.Locks)); err != nil {
+		if err := errors.Join(t.addSettings(v.Settings, v.Measure), t.addLocks(v.Locks)); err != nil {
 			return err
 		}
 		b.total += t.bytes
@@ -211,26 +212,26 @@ func (b *build) open(spec Spec) error {
 	return nil
 }
 
-// checkOutput refuses a path at which the bundle must not be written.
+// checkOutput rejects an output path that is not a regular file or lies inside an input.
 func checkOutput(spec Spec, out string) error {
 	if info, err := os.Stat(out); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("build release: %s is there and no file; name a file: -o FILE.star", out) // a device would be replaced
+		return fmt.Errorf("build release: %s is there and no file; name a file: -o FILE.star", out) // renaming would replace a device
 	}
 	for _, v := range spec.Variants {
 		if v.Image != nil {
 			continue
 		}
 		in, _ := cutTag(v.Path)
-		if err := outside(out, in); err != nil {
+		if err := checkOutsideInput(out, in); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// outside refuses to write a bundle into what it is made of: the next build would
-// have it in its image.
-func outside(out, in string) error {
+// checkOutsideInput rejects an output path inside the input tree, because the next build would
+// include the bundle in its image.
+func checkOutsideInput(out, in string) error {
 	dir, err := filepath.EvalSymlinks(filepath.Dir(out))
 	if err != nil {
 		return fmt.Errorf("build release: %w", err)
@@ -251,8 +252,8 @@ func outside(out, in string) error {
 	return nil
 }
 
-// list calls cut once for each image, and returns the release without provenance.
-func (b *build) list(spec Spec, cut func(*image) (*manifest.Manifest, error)) (*manifest.Release, error) {
+// assembleRelease calls cut once for each image and returns the release without its provenance.
+func (b *build) assembleRelease(spec Spec, cut func(*image) (*manifest.Manifest, error)) (*manifest.Release, error) {
 	r := &manifest.Release{
 		Format: manifest.PlainReleaseFormat, Component: spec.Component, Version: spec.Version, Counter: spec.Counter,
 		From: spec.From, Fallbacks: spec.Fallbacks, SecurityFloor: spec.SecurityFloor, Notes: spec.Notes, Needs: slices.Clone(spec.Needs),
@@ -292,7 +293,8 @@ func (b *build) list(spec Spec, cut func(*image) (*manifest.Manifest, error)) (*
 	return r, nil
 }
 
-// requires adds to what a variant requires that robots can read its image, and run it.
+// requires returns the variant's requirements, plus the features that a robot needs to read and run
+// its image.
 func requires(v *VariantSpec, m *manifest.Manifest) []string {
 	out := slices.Clone(v.Requires)
 	need := func(name string, really bool) {
@@ -303,20 +305,20 @@ func requires(v *VariantSpec, m *manifest.Manifest) []string {
 	need(manifest.BackslashRequirement, m.Format == manifest.BackslashFormat)
 	_, settled := entryAt(m.Entries, manifest.SettingsFile)
 	need(manifest.SettingsRequirement, settled)
-	measure, _ := manifest.ParseMeasure(v.Measure) // settle has read it, or there is none
+	measure, _ := manifest.ParseMeasure(v.Measure) // either empty or validated by addSettings
 	need(manifest.ThresholdsRequirement, measure.Fails())
 	need(ContainerDriver, v.Driver == ContainerDriver)
 	need(manifest.ComposeDriver, v.Driver == manifest.ComposeDriver)
 	return out
 }
 
-// cut writes the chunks of an image and returns its manifest.
-func (b *build) cut(i *image) (*manifest.Manifest, error) {
+// writeImage writes the chunks of an image and returns its manifest.
+func (b *build) writeImage(i *image) (*manifest.Manifest, error) {
 	if i.built == nil {
-		return i.tree.cut(b.ctx, b.packer(), b.take)
+		return i.tree.chunk(b.ctx, b.compressorFactory(), b.writeBlock)
 	}
-	var pack packer
-	if p := b.packer(); p != nil {
+	var pack compressor
+	if p := b.compressorFactory(); p != nil {
 		pack = p()
 	}
 	m, buf := i.built.Manifest(), make([]byte, manifest.MaxChunkBytes)
@@ -328,19 +330,19 @@ func (b *build) cut(i *image) (*manifest.Manifest, error) {
 		if err != nil {
 			return nil, err
 		}
-		k := &block{data: data, chunks: []manifest.Chunk{c}, packed: [][]byte{nil}}
+		k := &block{data: data, chunks: []manifest.Chunk{c}, compressed: [][]byte{nil}}
 		if pack != nil {
-			k.packed[0] = pack(c, data, nil)
+			k.compressed[0] = pack(c, data, nil)
 		}
-		if err := b.take(k); err != nil {
+		if err := b.writeBlock(k); err != nil {
 			return nil, err
 		}
 	}
 	return m, nil
 }
 
-// finish signs the provenance of r and writes what stands behind the chunks, unless the
-// build was called off.
+// finish signs the provenance of r and writes the manifests and the index, unless the build was
+// cancelled.
 func (b *build) finish(r *manifest.Release, spec Spec, builder ed25519.PrivateKey) error {
 	if b.ctx.Err() != nil {
 		return context.Cause(b.ctx)
@@ -359,7 +361,7 @@ func (b *build) finish(r *manifest.Release, spec Spec, builder ed25519.PrivateKe
 		if err := b.to.write(encoded[v.Manifest]); err != nil {
 			return err
 		}
-		delete(encoded, v.Manifest) // two variants may have one
+		delete(encoded, v.Manifest) // two variants may share a manifest
 	}
 	return b.to.finish(x)
 }

@@ -1,22 +1,19 @@
-// Package bundle makes releases out of directories, tar files and OCI images, and
-// keeps each in one file.
+// Package bundle builds releases from directories, tar files and OCI images, and stores each
+// release in a single file.
 //
-// BuildImage reads a tree and lists it as a manifest. Build does so for every
-// variant of a release, signs what it saw as the release's provenance, and
-// writes release, manifests and chunks into one .star file. That needs no
-// swarm, no network and no owner's key: publishing adds the owner's metadata
-// later, with SetMetadata, and then the file on a USB stick is all that a robot
-// needs.
+// BuildImage reads a tree and returns its manifest. Build does so for every variant of a release,
+// signs the release's provenance, and writes the release, manifests and chunks to one .star file.
+// Building needs no swarm, network or owner key. Publishing adds the owner's metadata later with
+// SetMetadata. After that, a robot can update from the file alone, for example from a USB stick.
 //
-// Two builds of equal trees give equal bytes: modification times, owners and
-// the umask leave no trace, nothing is stamped with a clock, and each chunk is
-// stored once, in the order in which the variants first need it.
+// Builds are reproducible: equal trees produce equal bytes. Modification times, owners and the
+// umask are not recorded, and there are no timestamps. Each chunk is stored once, in the order in
+// which the variants first use it.
 //
-// What a bundle says is only worth what signs it. Open proves that the file is
-// whole and agrees with itself; that its release may run is for the metadata to
-// prove, and ReadChunk checks every chunk against the manifest again, because a
-// stick can go bad after Open. Packs that lead to the release may come along; they
-// are only ever a short cut, so that a bad one leaves the rest of the bundle good.
+// Open verifies only that the file is complete and consistent. Whether its release is authorised to
+// run must be checked against the signed metadata. ReadChunk verifies every chunk against the
+// manifest, because the medium can fail after Open. A bundle may also contain delta packs for its
+// release. Packs are only an optimisation, so the bundle remains usable if a pack is damaged.
 //
 //	release, err := bundle.Build(ctx, spec, key, "nav-1.5.0.star", nil)
 //	b, err := bundle.Open("nav-1.5.0.star")
@@ -44,23 +41,22 @@ import (
 )
 
 var (
-	// ErrNotBundle is returned by Open for a file that is no bundle at all. Name
-	// another file.
+	// ErrNotBundle is returned by Open for a file that is not a bundle.
 	ErrNotBundle = errors.New("bundle: not a .star file")
-	// ErrNotHeld is returned for a manifest or chunk that is not in the bundle.
-	// Look for it elsewhere.
+	// ErrNotHeld is returned for a manifest or chunk that is not in the bundle. The caller should
+	// try another source.
 	ErrNotHeld = errors.New("bundle: not in this bundle")
 )
 
-// DamagedError reports bytes of a bundle that are not what its index, release or
-// manifest promises. Copy the file again, or build it again.
+// DamagedError reports that a part of a bundle does not match its index, release or manifest. The
+// remedy is to copy or build the file again.
 type DamagedError struct {
-	Path string // of the file
+	Path string // path of the bundle
 	Part string // "index", "manifest 9f86d081884c", "chunk 60303ae22b99", …
-	Err  error  // what is wrong with it
+	Err  error  // the cause
 }
 
-// Error names the file, the part and what to do.
+// Error returns the file, the damaged part and the remedy.
 func (e *DamagedError) Error() string {
 	return fmt.Sprintf("bundle %s is damaged: %s: %v; copy the file again from where it was built", e.Path, e.Part, e.Err)
 }
@@ -68,8 +64,8 @@ func (e *DamagedError) Error() string {
 // Unwrap returns the cause.
 func (e *DamagedError) Unwrap() error { return e.Err }
 
-// A Bundle is an open .star file. It holds the index in memory and reads the
-// rest when asked. It may be used by several goroutines at once, until Close.
+// A Bundle is an open .star file. It keeps the index in memory and reads the rest on demand. It is
+// safe for concurrent use until Close.
 type Bundle struct {
 	path       string
 	file       file
@@ -83,24 +79,24 @@ type Bundle struct {
 	packs      []*Pack
 }
 
-// decoder unpacks chunks of all bundles; none may grow beyond the largest chunk.
-// It has no goroutine and nothing to close.
+// decoder decompresses the chunks of all bundles, and limits its output to the maximum chunk size.
+// It starts no goroutine and does not need to be closed.
 var decoder = sync.OnceValues(func() (*zstd.Decoder, error) {
 	return zstd.NewReader(nil, zstd.WithDecoderConcurrency(0), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxMemory(manifest.MaxChunkBytes))
 })
 
-// A span is where a part lies in the file.
+// A span is the location of a chunk or manifest in the file.
 type span struct {
 	offset int64
 	stored int64  // length in the file
-	bytes  uint32 // length of a chunk; more than stored if that is compressed
+	bytes  uint32 // uncompressed length of a chunk; larger than stored if it is compressed
 }
 
-// Open opens the bundle at path, or its parts (nav.star.1, nav.star.2 …), and verifies its form, release, the signature of
-// the provenance and the digests of all manifests. Chunks are verified when read.
-// Errors wrap ErrNotBundle, canonical.ErrFuture or a *DamagedError, or are those
-// of the file system.
+// Open opens the bundle at path, which may be split into parts (nav.star.1, nav.star.2 …). It
+// verifies the file structure, the release, the signature of the provenance and the digests of all
+// manifests. Chunks are verified when they are read. Errors wrap ErrNotBundle, canonical.ErrFuture,
+// a *DamagedError or a file system error.
 func Open(path string) (*Bundle, error) {
 	f, err := openFile(path)
 	if err != nil {
@@ -113,7 +109,7 @@ func Open(path string) (*Bundle, error) {
 	return b, nil
 }
 
-// load reads everything but the chunks.
+// load reads everything except the chunks.
 func (b *Bundle) load() error {
 	var err error
 	if b.header, b.index, err = readIndex(b.file, b.path); err != nil {
@@ -133,8 +129,8 @@ func (b *Bundle) load() error {
 	return b.locate()
 }
 
-// locate finds each manifest and chunk. Neither has an offset in the file: they
-// stand in the order in which the variants first need them.
+// locate computes the offset of each manifest and chunk. The file stores no offsets: they follow
+// from the order in which the variants first use the manifests and chunks.
 func (b *Bundle) locate() error {
 	b.manifests, b.chunks = map[manifest.Digest]span{}, map[manifest.Digest]span{}
 	stored := int64(0)
@@ -176,8 +172,8 @@ func (b *Bundle) locate() error {
 	return nil
 }
 
-// locateManifests finds the manifests, the first of which lies at the given offset, and
-// returns where the last one ends.
+// locateManifests records the locations of the manifests, which start at the given offset. It
+// returns the offset after the last manifest.
 func (b *Bundle) locateManifests(at int64) int64 {
 	for _, v := range b.release.Variants {
 		if _, ok := b.manifests[v.Manifest]; !ok {
@@ -188,8 +184,8 @@ func (b *Bundle) locateManifests(at int64) int64 {
 	return at
 }
 
-// locateChunks adds the chunks of m that no earlier variant brought; the first of
-// them lies at the given offset. It returns where the next one lies.
+// locateChunks records the locations of the chunks of m that no earlier variant uses. They start at
+// the given offset. It returns the offset after the last of them.
 func (b *Bundle) locateChunks(m *manifest.Manifest, at int64) (int64, error) {
 	for _, c := range m.Chunks {
 		if s, ok := b.chunks[c.Digest]; ok {
@@ -216,17 +212,17 @@ func (b *Bundle) damaged(part string, err error) error {
 	return &DamagedError{Path: b.path, Part: part, Err: err}
 }
 
-// Release is what the bundle holds. The caller does not change it.
+// Release returns the bundle's release. The caller must not modify it.
 func (b *Bundle) Release() *manifest.Release { return b.release }
 
-// ReleaseBytes is the encoded release, as TUF targets list it.
+// ReleaseBytes returns the encoded release, whose hash the TUF targets list.
 func (b *Bundle) ReleaseBytes() []byte { return bytes.Clone(b.index.Release) }
 
-// Provenance is the builder's statement about the release, and the key that
-// signed it. Whether that builder is trusted is the caller's question.
+// Provenance returns the builder's statement about the release and the key that signed it. The
+// caller decides whether to trust that builder.
 func (b *Bundle) Provenance() (*Provenance, envelope.Key) { return b.provenance, b.builder }
 
-// Metadata is what publishing put in, nil before.
+// Metadata returns the metadata that publishing added, or nil for an unpublished bundle.
 func (b *Bundle) Metadata() []byte {
 	if len(b.index.Metadata) == 0 {
 		return nil
@@ -234,8 +230,8 @@ func (b *Bundle) Metadata() []byte {
 	return bytes.Clone(b.index.Metadata)
 }
 
-// Manifest reads the manifest with digest d. It returns ErrNotHeld if no variant
-// names it, and a *DamagedError if it is not whole.
+// Manifest reads the manifest with digest d. It returns ErrNotHeld if no variant refers to it, and
+// a *DamagedError if it is corrupt.
 func (b *Bundle) Manifest(d manifest.Digest) (*manifest.Manifest, error) {
 	s, ok := b.manifests[d]
 	if !ok {
@@ -243,7 +239,7 @@ func (b *Bundle) Manifest(d manifest.Digest) (*manifest.Manifest, error) {
 	}
 	data := make([]byte, s.stored)
 	if _, err := b.file.ReadAt(data, s.offset); err != nil {
-		return nil, b.unread("manifest "+d.Short(), err)
+		return nil, b.readError("manifest "+d.Short(), err)
 	}
 	if manifest.Sum(data) != d {
 		return nil, b.damaged("manifest "+d.Short(), manifest.ErrDigest)
@@ -255,9 +251,9 @@ func (b *Bundle) Manifest(d manifest.Digest) (*manifest.Manifest, error) {
 	return m, nil
 }
 
-// unread is the error for a part that could not be read: an end of file means
-// that the file was cut after Open.
-func (b *Bundle) unread(part string, err error) error {
+// readError returns the error for a part that could not be read. An end of file means that the file
+// was truncated after Open.
+func (b *Bundle) readError(part string, err error) error {
 	if errors.Is(err, io.EOF) {
 		return b.damaged(part, err)
 	}
@@ -274,7 +270,7 @@ func (b *Bundle) ReadChunk(c manifest.Chunk) ([]byte, error) {
 	part := "chunk " + c.Digest.Short()
 	data := make([]byte, s.stored)
 	if _, err := b.file.ReadAt(data, s.offset); err != nil {
-		return nil, b.unread(part, err)
+		return nil, b.readError(part, err)
 	}
 	if s.stored < int64(s.bytes) {
 		d, err := decoder()
@@ -291,13 +287,13 @@ func (b *Bundle) ReadChunk(c manifest.Chunk) ([]byte, error) {
 	return data, nil
 }
 
-// Verify reads every chunk and every pack and returns the first that is damaged, or
-// the cause of ctx's end.
+// Verify reads every chunk and every pack. It returns the error for the first damaged one, or the
+// cause of ctx's cancellation.
 func (b *Bundle) Verify(ctx context.Context) error {
 	return b.VerifyTelling(ctx, func(int64, int64) {})
 }
 
-// VerifyTelling is Verify, and tells how many bytes of chunks of how many it has read.
+// VerifyTelling is like Verify, but calls progress with the chunk bytes read so far and the total.
 func (b *Bundle) VerifyTelling(ctx context.Context, progress func(done, total int64)) error {
 	done := make(map[manifest.Digest]bool, len(b.chunks))
 	var read, total int64
@@ -327,7 +323,7 @@ func (b *Bundle) VerifyTelling(ctx context.Context, progress func(done, total in
 	return b.verifyPacks(ctx)
 }
 
-// Close frees the file. A second call does nothing.
+// Close closes the file. A second call does nothing.
 func (b *Bundle) Close() error {
 	if err := b.file.Close(); err != nil && !errors.Is(err, os.ErrClosed) {
 		return fmt.Errorf("close bundle %s: %w", b.path, err)

@@ -11,7 +11,7 @@ import (
 // chunkRecordBytes is the largest size of one chunk's entry in an encoded manifest.
 const chunkRecordBytes = 40
 
-// Check returns the error with which Build would refuse spec, and writes no bundle. It reads the
+// Check returns the error that Build would return for spec, without writing a bundle. It reads the
 // files' content only if the release is close to a limit that depends on the content.
 func Check(ctx context.Context, spec Spec) error {
 	b := &build{ctx: ctx, images: map[string]*image{}}
@@ -23,10 +23,10 @@ func Check(ctx context.Context, spec Spec) error {
 		return err
 	}
 	chunks := map[manifest.Digest]bool{}
-	_, err := b.list(spec, func(i *image) (m *manifest.Manifest, err error) {
+	_, err := b.assembleRelease(spec, func(i *image) (m *manifest.Manifest, err error) {
 		if i.built != nil {
 			m = i.built.Manifest()
-		} else if m, err = i.tree.cut(ctx, nil, func(*block) error { return nil }); err != nil {
+		} else if m, err = i.tree.chunk(ctx, nil, func(*block) error { return nil }); err != nil {
 			return nil, err
 		}
 		for _, c := range m.Chunks {
@@ -43,7 +43,7 @@ func Check(ctx context.Context, spec Spec) error {
 // validate assembles the release from manifests without chunks. That finds every error that does
 // not depend on file content, before any content is read.
 func (b *build) validate(spec Spec) error {
-	r, err := b.list(spec, func(i *image) (*manifest.Manifest, error) {
+	r, err := b.assembleRelease(spec, func(i *image) (*manifest.Manifest, error) {
 		if i.built != nil {
 			return i.built.Manifest(), nil
 		}
@@ -75,7 +75,7 @@ func (b *build) nearChunkLimits() bool {
 // maxImageBytes bounds the total size of an image's files.
 const maxImageBytes = manifest.MaxPieces * manifest.MaxPieceBytes
 
-// checkLimits refuses a tree with more names or bytes than an image can hold.
+// checkLimits rejects a tree with more entries or bytes than an image can hold.
 func (t *tree) checkLimits() error {
 	switch {
 	case len(t.entries) > manifest.MaxEntries:

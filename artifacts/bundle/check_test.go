@@ -64,7 +64,7 @@ func TestCancellationStopsListingAndUnpacking(t *testing.T) {
 		require.EqualError(t, err, context.Canceled.Error())
 	}
 	a, content := &archiveSource{ctx: ctx}, strings.NewReader("abc")
-	_, err := a.keep(content)
+	_, err := a.spoolAll(content)
 	require.Error(t, err)
 	require.Equal(t, 3, content.Len())
 	require.NoError(t, a.close())

@@ -13,36 +13,36 @@ import (
 )
 
 const (
-	// blockBytes is how much of a stream is worked on at once. What is left of a
-	// block behind its last cut, less than a chunk, is copied to the next.
+	// blockBytes is the amount of a stream that is processed at once. The bytes after a block's
+	// last chunk boundary, which are less than a chunk, are copied to the next block.
 	blockBytes = 1 << 20
-	// maxWorkers bounds those who hash and compress, and so the memory: beyond it
-	// the one who reads and cuts sets the pace.
+	// maxWorkers bounds the goroutines that hash and compress, and thus the memory. With more
+	// workers, reading and chunking would be the bottleneck.
 	maxWorkers = 8
 )
 
-// A block is a run of whole chunks on its way through a chunkStream.
+// A block is a sequence of complete chunks that passes through chunkStream.
 type block struct {
-	buf    []byte           // blockBytes and a chunk long, used again and again
-	data   []byte           // the chunks, one after the other
-	chunks []manifest.Chunk // of data; their digests are the workers' part
-	packed [][]byte         // indexed as chunks: what a packer made of it, if anything
-	ready  chan struct{}    // holds one token once the workers' part is done
+	buf        []byte           // reused; holds blockBytes plus one chunk
+	data       []byte           // the concatenated chunks
+	chunks     []manifest.Chunk // the chunks of data; a worker fills in the digests
+	compressed [][]byte         // parallel to chunks: the compressed form, or empty
+	ready      chan struct{}    // receives one value when the worker has finished
 }
 
-// A packer appends the packed form of a chunk to the empty buf, or nothing if the
-// chunk is to stay as it is. It is used by one goroutine.
-type packer func(c manifest.Chunk, data, buf []byte) []byte
+// A compressor appends the compressed form of a chunk to the empty buf. It appends nothing if the
+// chunk should stay uncompressed. It is not safe for concurrent use.
+type compressor func(c manifest.Chunk, data, buf []byte) []byte
 
-// chunkStream reads r to its end, cuts it into chunks, hashes them by all processors, and
-// gives them to take, block by block in the order of the stream, in one goroutine.
-// With pack, each worker asks it once for a packer and takes all chunks through that.
-// A block is take's until it returns. No goroutine outlives the call.
-func chunkStream(ctx context.Context, r io.Reader, pack func() packer, take func(*block) error) error {
+// chunkStream reads r to its end, splits it into chunks and hashes them in parallel. It passes the
+// blocks to take in stream order, from a single goroutine. take must not retain a block. If pack is
+// not nil, each worker calls it once to get a compressor for its chunks. No goroutine outlives the
+// call.
+func chunkStream(ctx context.Context, r io.Reader, pack func() compressor, take func(*block) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	workers := min(processors.All, maxWorkers)
-	// Each of the three channels holds all blocks, so that only the want of a free
-	// one makes anybody wait.
+	// Each channel has capacity for all blocks, so a send never blocks. The number of free blocks
+	// provides the backpressure.
 	blocks := 2*workers + 2
 	free, work, order := make(chan *block, blocks), make(chan *block, blocks), make(chan *block, blocks)
 	for range blocks {
@@ -55,7 +55,7 @@ func chunkStream(ctx context.Context, r io.Reader, pack func() packer, take func
 	})
 	for range workers {
 		g.Go(func() error {
-			var p packer
+			var p compressor
 			if pack != nil {
 				p = pack()
 			}
@@ -79,10 +79,10 @@ func chunkStream(ctx context.Context, r io.Reader, pack func() packer, take func
 	return g.Wait()
 }
 
-// cutBlocks fills free blocks from r and hands each to the workers, and in order to
-// whoever takes them.
+// cutBlocks fills free blocks from r. It sends each block to work, and also to order, which
+// preserves the stream order for the consumer.
 func cutBlocks(ctx context.Context, r io.Reader, free <-chan *block, work, order chan<- *block) error {
-	var rest []byte // of the block before, behind its last cut
+	var rest []byte // the previous block's bytes after its last chunk boundary
 	for {
 		var b *block
 		select {
@@ -110,9 +110,9 @@ func cutBlocks(ctx context.Context, r io.Reader, free <-chan *block, work, order
 	}
 }
 
-// cut makes data's chunks those of b and returns what is left: nothing at the
-// stream's last block, else less than a chunk, which stays valid until b is free
-// again, and that is not before the next one was filled: there are three or more.
+// cut splits data into the chunks of b and returns the remainder, which is shorter than a chunk,
+// and empty for the last block. The remainder is valid until b is reused. That cannot happen before
+// the next block is filled, because there are at least three blocks.
 func (b *block) cut(data []byte, last bool) (rest []byte) {
 	b.chunks = b.chunks[:0]
 	at := 0
@@ -125,10 +125,10 @@ func (b *block) cut(data []byte, last bool) (rest []byte) {
 	return data[at:]
 }
 
-// hashChunks hashes all chunks, and packs them with p unless it is nil.
-func (b *block) hashChunks(p packer) {
-	for len(b.packed) < len(b.chunks) {
-		b.packed = append(b.packed, nil)
+// hashChunks hashes all chunks, and compresses them with p unless p is nil.
+func (b *block) hashChunks(p compressor) {
+	for len(b.compressed) < len(b.chunks) {
+		b.compressed = append(b.compressed, nil)
 	}
 	parts := make([][]byte, len(b.chunks))
 	data := b.data
@@ -140,7 +140,7 @@ func (b *block) hashChunks(p packer) {
 	}
 	for i, part := range parts {
 		if p != nil {
-			b.packed[i] = p(b.chunks[i], part, slices.Grow(b.packed[i][:0], len(part)))
+			b.compressed[i] = p(b.chunks[i], part, slices.Grow(b.compressed[i][:0], len(part)))
 		}
 	}
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A compression is a way to pack a file that is read here.
+// A compression is a supported compression format.
 type compression struct {
 	name, magic string
 	open        func(io.Reader) (io.Reader, error)
 }
 
-// compressions are those of container images, and what RegisterCompression adds.
+// compressions lists the formats that container images use, and those added by RegisterCompression.
 var compressions = []compression{
 	{"gzip", "\x1f\x8b", func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) }},
 	{"bzip2", "BZh", func(r io.Reader) (io.Reader, error) { return bzip2.NewReader(r), nil }},
@@ -35,45 +35,45 @@ var compressions = []compression{
 	}},
 }
 
-// RegisterCompression lets Build read archives that are compressed in another way, whose files
-// start with magic. If what open returns is an io.Closer, it is closed. Robots build nothing, so
-// the libraries are the caller's. It is to be called by init functions.
+// RegisterCompression adds a compression format that Build can read. Files in this format start
+// with magic. If the reader that open returns is an io.Closer, Build closes it. The caller supplies
+// the library so that robots, which build nothing, need not link it. Call it from an init function.
 func RegisterCompression(name, magic string, open func(io.Reader) (io.Reader, error)) {
 	compressions = append(compressions, compression{name, magic, open})
 }
 
-// A PackedFile is one name in an archive.
+// A PackedFile is one entry of an archive.
 type PackedFile struct {
-	Name string      // parted by slashes
-	Mode fs.FileMode // with what it is
+	Name string      // slash-separated
+	Mode fs.FileMode // including the type bits
 	Open func() (io.ReadCloser, error)
 }
 
-// An archiveForm is a way to pack a tree, other than tar, that is read here.
-type archiveForm struct {
+// An archiveFormat is a supported archive format other than tar.
+type archiveFormat struct {
 	name, magic string
 	list        func(r io.ReaderAt, size int64) ([]PackedFile, error)
 }
 
-var archiveForms []archiveForm
+var archiveFormats []archiveFormat
 
-// RegisterArchive lets Build read archives of another form than tar, whose files start with magic.
-// The bytes of a link are where it points. It is to be called by init functions.
+// RegisterArchive adds an archive format other than tar that Build can read. Files in this format
+// start with magic. The content of a symbolic link is its target. Call it from an init function.
 func RegisterArchive(name, magic string, list func(r io.ReaderAt, size int64) ([]PackedFile, error)) {
-	archiveForms = append(archiveForms, archiveForm{name, magic, list})
+	archiveFormats = append(archiveFormats, archiveFormat{name, magic, list})
 }
 
-// formOf is the form of an archive that starts with head, or nil for tar.
-func formOf(head string) *archiveForm {
-	for i := range archiveForms {
-		if strings.HasPrefix(head, archiveForms[i].magic) {
-			return &archiveForms[i]
+// archiveFormatOf returns the format of an archive that starts with head, or nil for tar.
+func archiveFormatOf(head string) *archiveFormat {
+	for i := range archiveFormats {
+		if strings.HasPrefix(head, archiveFormats[i].magic) {
+			return &archiveFormats[i]
 		}
 	}
 	return nil
 }
 
-// decompressor returns a reader of what r packs, or nil if it is not compressed.
+// decompressor returns a reader of the decompressed contents of r, or nil if r is not compressed.
 func decompressor(r io.Reader) (io.ReadCloser, error) {
 	b := bufio.NewReaderSize(r, 1<<16)
 	head, err := b.Peek(8)
@@ -86,76 +86,78 @@ func decompressor(r io.Reader) (io.ReadCloser, error) {
 		}
 		u, err := c.open(b)
 		if err != nil {
-			return nil, damagedPack(err)
+			return nil, decompressError(err)
 		}
 		if u, ok := u.(io.ReadCloser); ok {
 			return u, nil
 		}
 		return io.NopCloser(u), nil
 	}
-	if kind := PackedAs(head); kind != "" && formOf(string(head)) == nil {
+	if kind := PackedAs(head); kind != "" && archiveFormatOf(string(head)) == nil {
 		return nil, fmt.Errorf("it is packed with %s, which is not read here; pack it with tar and gzip or zstd, or unpack it", kind)
 	}
 	return nil, nil
 }
 
-func damagedPack(err error) error {
+func decompressError(err error) error {
 	return fmt.Errorf("it is packed, and cut off or damaged (%w); copy or pack it again", err)
 }
 
-// archiveNames are how the names of archives end, besides .tar and .tar.ANYTHING. What is in
-// them is for their contents to say.
-var archiveNames = []string{"tgz", "taz", "tbz", "tbz2", "tb2", "tz2", "txz", "tlz", "tzo", "tzst", "tlz4", "zip", "7z", "rar"}
+// archiveExtensions lists the file extensions of archives, apart from .tar and .tar.*. The actual
+// format is detected from the content.
+var archiveExtensions = []string{"tgz", "taz", "tbz", "tbz2", "tb2", "tz2", "txz", "tlz", "tzo", "tzst", "tlz4", "zip", "7z", "rar"}
 
-// tarForms are files that are tar files inside, and are used as they are.
-var tarForms = []string{"apk", "box", "conda", "crate", "gem", "ipk", "mar", "mender", "nemo", "ova", "pt", "pth", "unitypackage"}
+// tarBasedExtensions lists the extensions of files that are tar files internally but are shipped as
+// they are.
+var tarBasedExtensions = []string{"apk", "box", "conda", "crate", "gem", "ipk", "mar", "mender", "nemo", "ova", "pt", "pth", "unitypackage"}
 
-// isArchiveName reports whether a file is an archive by its name, in any case.
+// isArchiveName reports whether name has the extension of an archive, ignoring case.
 func isArchiveName(name string) bool {
-	before, ending := cutEnding(name)
-	return ending == "tar" || strings.HasSuffix(before, ".tar") || slices.Contains(archiveNames, ending)
+	before, ending := cutExtension(name)
+	return ending == "tar" || strings.HasSuffix(before, ".tar") || slices.Contains(archiveExtensions, ending)
 }
 
-// cutEnding parts "app.tar.gz" into "app.tar" and "gz", in small letters.
-func cutEnding(name string) (before, ending string) {
+// cutExtension splits "app.tar.gz" into "app.tar" and "gz", in lower case.
+func cutExtension(name string) (before, ending string) {
 	base := strings.ToLower(filepath.Base(name))
 	ending = strings.TrimPrefix(filepath.Ext(base), ".")
 	return strings.TrimSuffix(base, "."+ending), ending
 }
 
-// isPacked reports whether the file is to be taken for the tree in it. Its name says so, or else
-// its contents: a tar file, compressed or not, and, by a name without an ending, a zip file, which
-// many programs use as they are.
-func isPacked(name string, info fs.FileInfo) bool {
-	_, ending := cutEnding(name)
+// isArchiveFile reports whether the file should be treated as the tree that it contains. The
+// extension decides first, then the content. A tar file, compressed or not, is detected by content.
+// A zip file is detected by content only if its name has no extension, because many programs use
+// zip files directly.
+func isArchiveFile(name string, info fs.FileInfo) bool {
+	_, ending := cutExtension(name)
 	switch {
-	case !info.Mode().IsRegular() || slices.Contains(tarForms, ending):
+	case !info.Mode().IsRegular() || slices.Contains(tarBasedExtensions, ending):
 		return false
 	case isArchiveName(name):
 		return true
 	}
 	f, err := os.Open(name)
 	if err != nil {
-		return false // whoever reads it says why
+		return false // reading it later reports the error
 	}
 	defer f.Close() //nolint:errcheck // open for reading only
-	head := startOf(f)
-	if strings.Trim(ending, "0123456789") == "" && formOf(head) != nil { // app-1.5 has none
+	head := readHead(f)
+	if strings.Trim(ending, "0123456789") == "" && archiveFormatOf(head) != nil { // app-1.5 has no extension
 		return true
 	}
 	if !isTar(head) && PackedAs([]byte(head)) != "" {
 		if u, err := decompressor(io.NewSectionReader(f, 0, info.Size())); err == nil && u != nil {
-			head = startOf(u)
+			head = readHead(u)
 			_ = u.Close() // open for reading only
 		}
 	}
 	return isTar(head)
 }
 
-// startOf is the first block of a tar file, or what there is.
-func startOf(r io.Reader) string {
+// readHead returns the first tar block of r, or less if r is shorter.
+func readHead(r io.Reader) string {
 	head := make([]byte, tarBlock)
-	n, _ := io.ReadFull(r, head) // a short file is none
+	n, _ := io.ReadFull(r, head) // a short file is not a tar file
 	return string(head[:n])
 }
 

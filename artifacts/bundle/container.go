@@ -14,25 +14,27 @@ import (
 // ContainerDriver installs variants that podman or docker runs on the robots.
 const ContainerDriver = manifest.ContainerDriver
 
-// An image for it holds what podman load and docker load read when tar has packed it: savedFile, the
-// config of the container image byte for byte, and its layers, unpacked. So images share what their
-// layers share, and the image on a robot has the ID that it has here.
+// An image for ContainerDriver contains the files that podman load and docker load read from a tar
+// file: savedFile, the container image's config unchanged, and its uncompressed layers. As a
+// result, images share chunks where their layers share content, and the container image has the
+// same ID on the robot as on the build machine.
 const (
 	containerConfig = "image.json"
 	containerLayers = "layers/"
 )
 
-// containerTag is the name under which robots know a container image, by the digest of its config.
+// containerTag returns the tag of a container image on robots, derived from its config's digest.
 func containerTag(config manifest.Digest) string { return "localhost/starling:" + config.String()[:24] }
 
-// contain lists a container image as such. blob returns one of its n layers, unpacked.
-func (t *tree) contain(a *archiveSource, config *io.SectionReader, n int, blob func(i int) (*io.SectionReader, error)) error {
+// addContainerImage lists a container image without flattening it. blob returns layer i of n,
+// decompressed.
+func (t *tree) addContainerImage(a *archiveSource, config *io.SectionReader, n int, blob func(i int) (*io.SectionReader, error)) error {
 	t.packed = true
 	d, err := readDocument(config)
 	if err != nil {
 		return fmt.Errorf("image %s: %w", t.path, err)
 	}
-	t.madeFor = d.ociPlatform
+	t.imagePlatform = d.ociPlatform
 	if len(d.RootFS.DiffIDs) != n {
 		return fmt.Errorf("image %s: its config names %d layers, and it has %d; save the image again", t.path, len(d.RootFS.DiffIDs), n)
 	}
@@ -64,12 +66,12 @@ func (t *tree) contain(a *archiveSource, config *io.SectionReader, n int, blob f
 	if err != nil {
 		return err
 	}
-	r, err := a.keep(bytes.NewReader(list))
+	r, err := a.spoolAll(bytes.NewReader(list))
 	if err != nil {
 		return err
 	}
 	names[savedFile] = file(r)
-	return t.fill(a, names)
+	return t.addArchiveEntries(a, names)
 }
 
 func digestOf(r *io.SectionReader) (manifest.Digest, error) {
@@ -78,7 +80,7 @@ func digestOf(r *io.SectionReader) (manifest.Digest, error) {
 	return manifest.Digest(h.Sum(nil)), err
 }
 
-// noContainer refuses what is no container image, where one is wanted.
-func (t *tree) noContainer() error {
+// notContainerError returns the error for an input that must be a container image but is not.
+func (t *tree) notContainerError() error {
 	return fmt.Errorf("image %s is no container image, and the driver %s takes nothing else; save one: podman save NAME -o FILE.tar, or docker save", t.path, ContainerDriver)
 }

@@ -18,35 +18,35 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A directorySource is the source of a tree that is a directory, or one file.
+// A directorySource reads the files of a tree from a directory, or from a single file.
 type directorySource struct {
-	path string // as the caller named it
+	path string // as given by the caller
 	root *os.Root
-	only string     // name of the file under root, if the tree is one file
+	only string     // the file's name under root, if the tree is a single file
 	seen []seenFile // sorted by path
 
-	places []place           // where the listing is: the tree, and directories outside that links led to
-	away   map[string]string // files that links led to, by the path of their entry
+	dirStack []listedDir       // stack of directories being listed: the tree, then followed links
+	external map[string]string // absolute paths of files outside the tree, by entry path
 
-	top  *os.File // root, to open from
-	dir  int      // the directory of the file that was looked at last; -1 before the first
-	last string   // the path of dir below root
+	top  *os.File // root as a descriptor for openat
+	dir  int      // descriptor of the last file's directory, or -1
+	last string   // path of dir, relative to root
 }
 
-// A seenFile is a file as it was listed.
+// A seenFile records the state of a file when it was listed.
 type seenFile struct {
-	path string // of its entry
+	path string // entry path
 	fileState
 }
 
-// A fileState is what changes with a file's contents, or when another takes its place.
+// A fileState holds the attributes that change when a file is modified or replaced.
 type fileState struct {
 	dev, ino uint64
 	bytes    int64
-	modified int64 // in nanoseconds since 1970
+	modified int64 // Unix time in nanoseconds
 }
 
-// listedState needs a system with openat, as all else here.
+// listedState returns the state in info. Like the rest of this file, it requires a Unix system.
 func listedState(info fs.FileInfo) fileState {
 	st := info.Sys().(*syscall.Stat_t)
 	return fileState{uint64(st.Dev), st.Ino, info.Size(), info.ModTime().UnixNano()} //nolint:unconvert // its type differs by system
@@ -56,8 +56,8 @@ func stateOf(st *unix.Stat_t) fileState {
 	return fileState{uint64(st.Dev), st.Ino, st.Size, st.Mtim.Nano()} //nolint:unconvert // its type differs by system
 }
 
-// openFolder lists the directory or file real, which is what t.path leads to.
-func (t *tree) openFolder(real string, info fs.FileInfo) error {
+// openDirectory lists the directory or file real, which is t.path with links resolved.
+func (t *tree) openDirectory(real string, info fs.FileInfo) error {
 	f := &directorySource{path: t.path, dir: -1}
 	dir := real
 	if !info.IsDir() {
@@ -74,10 +74,10 @@ func (t *tree) openFolder(real string, info fs.FileInfo) error {
 	if f.only != "" {
 		return f.add(t, filepath.Base(t.path), info)
 	}
-	if dir, err = trueDir(dir); err != nil {
+	if dir, err = realPath(dir); err != nil {
 		return fmt.Errorf("read image: %w", err)
 	}
-	f.places, f.away = []place{{dir, "."}}, map[string]string{}
+	f.dirStack, f.external = []listedDir{{dir, "."}}, map[string]string{}
 	t.system = isSystemRoot(func(name string) bool { _, err := f.root.Lstat(name); return err == nil })
 	if err := f.list(t, f.root, "."); err != nil {
 		return err
@@ -86,8 +86,8 @@ func (t *tree) openFolder(real string, info fs.FileInfo) error {
 	return nil
 }
 
-// list lists what is in the directory r, which lies at p, and below. Each is opened from the
-// one above: from the root it would take a call for every directory on the way.
+// list recursively lists the directory r, whose entry path is p. It opens each directory from its
+// parent, because opening from the root costs one system call per path component.
 func (f *directorySource) list(t *tree, r *os.Root, p string) error {
 	entries, err := fs.ReadDir(r.FS(), ".")
 	if errors.Is(err, fs.ErrPermission) {
@@ -95,13 +95,13 @@ func (f *directorySource) list(t *tree, r *os.Root, p string) error {
 		return nil
 	}
 	if err != nil {
-		return f.unlisted(p, err)
+		return f.listError(p, err)
 	}
 	for _, d := range entries {
 		p := path.Join(p, d.Name())
 		info, err := d.Info()
 		if err != nil {
-			return f.unlisted(p, err)
+			return f.listError(p, err)
 		}
 		if info.Mode()&fs.ModeSymlink != 0 {
 			raw, err := r.Readlink(d.Name())
@@ -109,7 +109,7 @@ func (f *directorySource) list(t *tree, r *os.Root, p string) error {
 				err = f.link(t, p, raw)
 			}
 			if err != nil {
-				return f.unlisted(p, err)
+				return f.listError(p, err)
 			}
 			continue
 		}
@@ -125,7 +125,7 @@ func (f *directorySource) list(t *tree, r *os.Root, p string) error {
 			continue
 		}
 		if err != nil {
-			return f.unlisted(p, err)
+			return f.listError(p, err)
 		}
 		if err := errors.Join(f.list(t, below, p), below.Close()); err != nil {
 			return err
@@ -134,15 +134,15 @@ func (f *directorySource) list(t *tree, r *os.Root, p string) error {
 	return nil
 }
 
-func (f *directorySource) unlisted(p string, err error) error {
+func (f *directorySource) listError(p string, err error) error {
 	return fmt.Errorf("read image: %s: %w", filepath.Join(f.path, p), err)
 }
 
-// add lists one name that is no link.
+// add lists one entry that is not a link.
 func (f *directorySource) add(t *tree, p string, info fs.FileInfo) error {
 	if info.Mode().IsRegular() {
-		if n := len(f.places); n > 1 && f.away[p] == "" {
-			f.away[p] = f.places[n-1].file(p)
+		if n := len(f.dirStack); n > 1 && f.external[p] == "" {
+			f.external[p] = f.dirStack[n-1].file(p)
 		}
 		f.seen = append(f.seen, seenFile{p, listedState(info)})
 		t.modes.own(p, int(info.Sys().(*syscall.Stat_t).Uid))
@@ -154,20 +154,20 @@ func (f *directorySource) add(t *tree, p string, info fs.FileInfo) error {
 	return t.add(p, info.Mode(), info.Size(), "")
 }
 
-// unreadable reports whether a file may not be opened by who builds.
+// unreadable reports whether the current user lacks permission to read a file.
 func (f *directorySource) unreadable(p string) bool {
 	at := filepath.Join(f.path, filepath.FromSlash(p))
 	if f.only != "" {
 		at = f.path
 	}
-	if away := f.away[p]; away != "" {
+	if away := f.external[p]; away != "" {
 		at = away
 	}
 	return errors.Is(unix.Access(at, unix.R_OK), fs.ErrPermission)
 }
 
 func (f *directorySource) close() error {
-	f.leave()
+	f.closeDir()
 	err := f.root.Close()
 	if f.top != nil {
 		err = errors.Join(err, f.top.Close())
@@ -175,35 +175,36 @@ func (f *directorySource) close() error {
 	return err
 }
 
-// leave closes the directory of the file that was looked at last.
-func (f *directorySource) leave() {
+// closeDir closes the cached directory descriptor.
+func (f *directorySource) closeDir() {
 	if f.dir >= 0 {
 		unix.Close(f.dir) // open for reading only
 	}
 	f.dir = -1
 }
 
-// name is what the entry with this path is called under root, or, of a file that a link out of
-// it led to, its whole path.
+// name returns the file name of an entry, relative to root. For a file reached through a link that
+// leaves the tree, it returns the absolute path.
 func (f *directorySource) name(path string) string {
 	if f.only != "" {
 		return f.only
 	}
-	if away := f.away[path]; away != "" {
+	if away := f.external[path]; away != "" {
 		return away
 	}
 	return filepath.FromSlash(path)
 }
 
-// folder returns the directory that holds the entry with this path, and the name there. It
-// stays open until a file of another is wanted: files come directory by directory. Links
-// that were put on the way since are followed: what is there is compared with what was listed.
-func (f *directorySource) folder(entry string) (dir int, base string, err error) {
+// parentDir returns a descriptor of the directory that contains the entry, and the entry's base
+// name. The descriptor is cached, because files are read directory by directory. Links created in
+// the path since the listing are followed. That is safe because callers compare the file with its
+// listed state.
+func (f *directorySource) parentDir(entry string) (dir int, base string, err error) {
 	above, base := filepath.Split(f.name(entry))
 	if f.dir < 0 || above != f.last {
-		f.leave()
+		f.closeDir()
 		f.last = above
-		if f.dir, err = openat(int(f.top.Fd()), filepath.Clean(above), unix.O_DIRECTORY); err != nil { // a whole path starts anywhere
+		if f.dir, err = openat(int(f.top.Fd()), filepath.Clean(above), unix.O_DIRECTORY); err != nil { // openat ignores the descriptor for an absolute path
 			return -1, "", err
 		}
 	}
@@ -222,7 +223,7 @@ func openat(dir int, name string, flags int) (fd int, err error) {
 }
 
 func (f *directorySource) open(e *manifest.Entry) (treeFile, error) {
-	dir, base, err := f.folder(e.Path)
+	dir, base, err := f.parentDir(e.Path)
 	file := &plainFile{fd: -1, name: e.Path}
 	if err == nil {
 		file.fd, err = openat(dir, base, 0)
@@ -231,7 +232,7 @@ func (f *directorySource) open(e *manifest.Entry) (treeFile, error) {
 		return nil, fmt.Errorf("read image %s: %w", f.path, err)
 	}
 	var st unix.Stat_t
-	if err = unix.Fstat(file.fd, &st); err == nil && !f.isSeen(e.Path, &st) {
+	if err = unix.Fstat(file.fd, &st); err == nil && !f.isUnchanged(e.Path, &st) {
 		err = changedError(f.path, e.Path)
 	}
 	if err != nil {
@@ -241,17 +242,17 @@ func (f *directorySource) open(e *manifest.Entry) (treeFile, error) {
 	return file, nil
 }
 
-// isSeen reports whether a file is the one that was listed at this path, unchanged.
-func (f *directorySource) isSeen(entry string, st *unix.Stat_t) bool {
+// isUnchanged reports whether st matches the state in which the entry was listed.
+func (f *directorySource) isUnchanged(entry string, st *unix.Stat_t) bool {
 	i, ok := slices.BinarySearchFunc(f.seen, entry, func(s seenFile, p string) int { return strings.Compare(s.path, p) })
 	return ok && f.seen[i].fileState == stateOf(st)
 }
 
-// same compares lengths, times and identities of all files. It cannot see a change
-// within the clock tick of the file system in which the file was listed.
-func (f *directorySource) same() error {
+// checkUnchanged compares the size, modification time and inode of every file with its listed
+// state. It misses a change within the same file system clock tick as the listing.
+func (f *directorySource) checkUnchanged() error {
 	for _, was := range f.seen {
-		dir, base, err := f.folder(was.path)
+		dir, base, err := f.parentDir(was.path)
 		var now unix.Stat_t
 		if err == nil {
 			err = ignoreEINTR(func() error { return unix.Fstatat(dir, base, &now, unix.AT_SYMLINK_NOFOLLOW) })
@@ -266,8 +267,8 @@ func (f *directorySource) same() error {
 	return nil
 }
 
-// A plainFile is a file of a tree, open for reading. An os.File would ask the kernel for
-// readiness, which plain files do not have: three calls more for each of many small files.
+// A plainFile is a file of a tree, open for reading. It avoids os.File, which tries to register
+// each file with the poller. That costs three more system calls for each of many small files.
 type plainFile struct {
 	fd   int
 	name string

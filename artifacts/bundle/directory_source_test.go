@@ -34,7 +34,7 @@ func TestOnlyWhatWasListedIsRead(t *testing.T) {
 		}
 	}
 	require.Equal(t, 3, files)
-	require.NoError(t, tr.from.same())
+	require.NoError(t, tr.from.checkUnchanged())
 
 	require.NoError(t, os.Rename(filepath.Join(dir, "etc"), filepath.Join(dir, "was")))
 	require.NoError(t, os.Symlink(filepath.Join(other, "etc"), filepath.Join(dir, "etc")))
@@ -48,6 +48,6 @@ func TestOnlyWhatWasListedIsRead(t *testing.T) {
 			require.ErrorContains(t, err, "changed while it was read")
 		}
 	}
-	require.ErrorContains(t, tr.from.same(), "changed while it was read")
+	require.ErrorContains(t, tr.from.checkUnchanged(), "changed while it was read")
 	require.NoError(t, tr.close())
 }

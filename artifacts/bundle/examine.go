@@ -15,23 +15,23 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A Found is what an image would hold, and what is to be said of it.
+// A Found is the result of Examine: the entries that an image would have, and their problems.
 type Found struct {
-	Entries   []manifest.Entry // sorted by path
-	Warnings  []string         // Odd, as lines
-	Odd       []Warning        // bounded by MaxWarnings
-	Faults    []Fault          // why a build refuses it; Entries has the rest then
-	Container bool             // the tree of a container image
-	Platform  string           // that a container image is for, if it is kept as such: "linux/arm64"
-	packed    bool
-	shown     func(entry string) string
-	programs  map[string]executable.Program // by path
-	linked    map[string]executable.Linked  // machine code, by path
-	venv      environments
+	Entries     []manifest.Entry // sorted by path
+	Warnings    []string         // Odd, formatted as lines
+	Odd         []Warning        // the warnings, bounded by MaxWarnings
+	Faults      []Fault          // reasons why Build would fail; Entries omits the faulty names
+	Container   bool             // the tree is a flattened container image
+	Platform    string           // platform of a container image that is not flattened: "linux/arm64"
+	packed      bool
+	displayPath func(entry string) string
+	programs    map[string]executable.Program // by path
+	linked      map[string]executable.Linked  // ELF files, by path
+	venv        virtualEnvs
 }
 
-// Look lists what is in an archive (see IsArchive), and what is odd there. platform is
-// as in VariantSpec.Match. Errors are those of Build.
+// Look lists the contents of an archive (see IsArchive) with its warnings. platform is as in
+// VariantSpec.Match. It returns the same errors as Build.
 func Look(path, platform string) (*Found, error) {
 	f, err := Examine(path, Reading{Platform: platform})
 	if err == nil && len(f.Faults) > 0 {
@@ -43,8 +43,8 @@ func Look(path, platform string) (*Found, error) {
 	return f, nil
 }
 
-// Examine lists what Build would make of path, whatever that is, and all that is wrong with it
-// or odd. Errors are those of Build, for what has no list: nothing is there, or it is damaged.
+// Examine lists the image that Build would make from path, with all faults and warnings. It returns
+// an error, as Build does, only if path cannot be listed because it is missing or damaged.
 func Examine(path string, how Reading) (*Found, error) {
 	var e Examined
 	defer e.Close() //nolint:errcheck // open for reading only
@@ -52,34 +52,34 @@ func Examine(path string, how Reading) (*Found, error) {
 }
 
 func (t *tree) examine() (*Found, error) {
-	f := &Found{Entries: t.entries, Container: t.contained}
-	if !t.madeFor.unknown() {
-		f.Platform = t.madeFor.String()
+	f := &Found{Entries: t.entries, Container: t.flattened}
+	if !t.imagePlatform.unknown() {
+		f.Platform = t.imagePlatform.String()
 	}
 	var all *FaultsError
-	if err := t.fit(); errors.As(err, &all) {
+	if err := t.check(); errors.As(err, &all) {
 		f.Faults = all.Faults
 	} else if err != nil {
 		return nil, err
 	}
 	w := warnings{}
-	if t.rooted > 0 {
-		t.notes = append(t.notes, Warning{Name: t.path, What: fmt.Sprintf("%d links from / lead to what the tree has there, and are made relative", t.rooted), Advice: "if the robot's own files are meant, have the program use those by their full path"})
+	if t.relativized > 0 {
+		t.notes = append(t.notes, Warning{Name: t.path, What: fmt.Sprintf("%d links from / lead to what the tree has there, and are made relative", t.relativized), Advice: "if the robot's own files are meant, have the program use those by their full path"})
 	}
-	for _, n := range append(t.notes, t.outcast.warnings(t.path)...) {
+	for _, n := range append(t.notes, t.dropped.warnings(t.path)...) {
 		w.add(n)
 	}
-	if err := w.tree(t); err != nil {
+	if err := w.inspectTree(t); err != nil {
 		return nil, err
 	}
 	f.Odd, f.programs = w.all(t.path), w.programs
 	f.linked, f.venv = w.linked, w.venv
 	f.Warnings = texts(f.Odd)
-	f.packed, f.shown = t.packed, t.shown
+	f.packed, f.displayPath = t.packed, t.displayPath
 	return f, nil
 }
 
-// File is the entry that a path in the image leads to, through links, or nil.
+// File returns the entry at path p in the image, following links. It returns nil if there is none.
 func (f *Found) File(p string) *manifest.Entry {
 	at, rest := "", path.Clean(p)
 	for links := 0; ; {
@@ -102,13 +102,13 @@ func (f *Found) File(p string) *manifest.Entry {
 	}
 }
 
-// headBytes is how much of a file is looked at.
+// headBytes is how much of a file is inspected.
 const headBytes = executable.HeadBytes
 
-// tree looks at all of a tree.
-func (w *warnings) tree(t *tree) error {
+// inspectTree collects the warnings for all entries of t.
+func (w *warnings) inspectTree(t *tree) error {
 	w.programs, w.linked = map[string]executable.Program{}, map[string]executable.Linked{}
-	w.foreign, w.able = map[string][]string{}, map[string][]string{}
+	w.hostScripts, w.withCapabilities = map[string][]string{}, map[string][]string{}
 	skip := ""
 	for i := range t.entries {
 		if t.ctx.Err() != nil {
@@ -118,19 +118,19 @@ func (w *warnings) tree(t *tree) error {
 		if skip != "" && strings.HasPrefix(e.Path, skip) {
 			continue
 		}
-		shown := t.shown(e.Path)
-		if w.name(shown, e.Path) {
+		shown := t.displayPath(e.Path)
+		if w.inspectName(shown, e.Path) {
 			if e.Kind == manifest.Dir {
 				skip = e.Path + "/"
 			}
 			continue
 		}
-		if e.Kind != manifest.File || !telling(shown, e) {
+		if e.Kind != manifest.File || !worthInspecting(shown, e) {
 			continue
 		}
 		if e.Mode&0o100 != 0 {
 			if set := t.capabilities(e); set != "" {
-				w.able[set] = append(w.able[set], shown)
+				w.withCapabilities[set] = append(w.withCapabilities[set], shown)
 			}
 		}
 		f, err := t.from.open(e)
@@ -149,22 +149,22 @@ func (w *warnings) tree(t *tree) error {
 		if err = errors.Join(err, f.Close()); err != nil {
 			return err
 		}
-		w.file(shown, e, head)
+		w.inspect(shown, e, head)
 	}
-	w.strangers()
+	w.warnHostInterpreters()
 	for _, script := range w.venv.readers {
 		if found := w.venv.warning(script); found != nil {
 			w.add(*found)
 		}
 	}
-	w.capable(t)
-	w.modes(t)
-	w.leftovers()
+	w.warnCapabilities(t)
+	w.warnModes(t)
+	w.warnLeftovers()
 	return nil
 }
 
-// shown is how people know an entry.
-func (t *tree) shown(entry string) string {
+// displayPath returns the name of an entry for messages.
+func (t *tree) displayPath(entry string) string {
 	f, ok := t.from.(*directorySource)
 	switch {
 	case !ok:

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Examined keeps open what it has examined, for the Build that follows: that need not list a
-// directory, or unpack an archive, again, and fails if a file has changed since it was examined. The zero
-// value is ready for use; it is not safe for concurrent use.
+// Examined keeps examined trees open for a following Build, which then need not list directories or
+// decompress archives again. That Build fails if a file has changed since it was examined. The zero
+// value is ready for use. It is not safe for concurrent use.
 type Examined struct{ trees map[examinedKey]*tree }
 
 type examinedKey struct {
@@ -16,7 +16,7 @@ type examinedKey struct {
 	how  Reading
 }
 
-// Examine is the function of that name.
+// Examine is like the function [Examine], but keeps the tree open.
 func (e *Examined) Examine(path string, how Reading) (*Found, error) {
 	return e.ExamineContext(context.Background(), path, how)
 }
@@ -38,11 +38,11 @@ func (e *Examined) ExamineContext(ctx context.Context, path string, how Reading)
 	if e.trees == nil {
 		e.trees = map[examinedKey]*tree{}
 	}
-	e.trees[key], f.Entries = t, slices.Clone(f.Entries) // a build adds to them
+	e.trees[key], f.Entries = t, slices.Clone(f.Entries) // a build adds entries to the tree
 	return f, nil
 }
 
-// take is openTree, which hands over a tree that was examined. e may be nil.
+// take is like openTree, but hands over an already examined tree if there is one. e may be nil.
 func (e *Examined) take(ctx context.Context, path string, how Reading) (*tree, error) {
 	key := examinedKey{path, how}
 	if e == nil || e.trees[key] == nil {
@@ -52,7 +52,7 @@ func (e *Examined) take(ctx context.Context, path string, how Reading) (*tree, e
 	return e.trees[key], nil
 }
 
-// Close closes what no build has taken.
+// Close closes the trees that no build has used.
 func (e *Examined) Close() error {
 	var errs []error
 	for _, t := range e.trees {

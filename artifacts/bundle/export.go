@@ -10,27 +10,27 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A Held is an image that somebody holds whole; *store.Image is one. ReadChunk
-// returns verified bytes, in buf's memory if that has the capacity.
+// A Held is a complete image that can be read chunk by chunk, such as a *store.Image. ReadChunk
+// returns verified bytes, and uses buf if it has enough capacity.
 type Held interface {
 	Manifest() *manifest.Manifest
 	ReadChunk(n int, buf []byte) ([]byte, error)
 }
 
-// An Export writes a release that was taken apart as a bundle again: as Build with
-// Spec.Plain would have made it, and SetMetadata.
+// An Export reassembles a bundle from the stored parts of a release. The output equals that of
+// Build with Spec.Plain, followed by SetMetadata.
 type Export struct {
 	header  header
 	index   []byte
 	release *manifest.Release
-	images  map[manifest.Digest]Held // by manifest
+	images  map[manifest.Digest]Held // by manifest digest
 	packs   []Carried
 }
 
-// NewExport checks that the parts fit. release and provenance are what Bundle
-// returned of them, images has one for each manifest of the release; at most MaxPacks
-// packs go along. Errors wrap ErrNotHeld for an image that is not there,
-// canonical.ErrTooLarge, or say which part is not what the release promises.
+// NewExport checks that the parts belong together. release and provenance are the bytes that Bundle
+// returned. images must have an image for each manifest of the release. At most MaxPacks packs can
+// be included. Errors wrap ErrNotHeld for a missing image, wrap canonical.ErrTooLarge, or name the
+// part that does not match the release.
 func NewExport(release, provenance, metadata []byte, images map[manifest.Digest]Held, packs []Carried) (*Export, error) {
 	r, err := manifest.DecodeRelease(release)
 	if err != nil {
@@ -83,14 +83,14 @@ func NewExport(release, provenance, metadata []byte, images map[manifest.Digest]
 	return e, nil
 }
 
-// Release is what is exported.
+// Release returns the exported release.
 func (e *Export) Release() *manifest.Release { return e.release }
 
-// Bytes is the length of the bundle.
+// Bytes returns the size of the bundle.
 func (e *Export) Bytes() int64 { return headerBytes + int64(e.header.data) + int64(e.header.index) }
 
-// Write writes the bundle, from its start to its end. Errors are those of w and of
-// ReadChunk, or the cause of ctx's end.
+// Write writes the bundle sequentially to w. It returns errors from w and ReadChunk, or the cause
+// of ctx's cancellation.
 func (e *Export) Write(ctx context.Context, w io.Writer) error {
 	if _, err := w.Write(e.header.encode()); err != nil {
 		return err
@@ -120,7 +120,7 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// chunks writes those of an image that were not seen yet; all, if seen is nil.
+// chunks writes the chunks of an image that are not in seen, or all of them if seen is nil.
 func (e *Export) chunks(ctx context.Context, w io.Writer, i Held, seen map[manifest.Digest]bool) error {
 	buf := make([]byte, manifest.MaxChunkBytes)
 	for n, c := range i.Manifest().Chunks {
@@ -155,5 +155,5 @@ func (e *Export) pack(ctx context.Context, w io.Writer, i Held) error {
 	return e.chunks(ctx, w, i, nil)
 }
 
-// ProvenanceBytes is the builder's envelope as it is; its Sum is Release.Provenance.
+// ProvenanceBytes returns the builder's encoded envelope. Its Sum is Release.Provenance.
 func (b *Bundle) ProvenanceBytes() []byte { return append([]byte(nil), b.index.Provenance...) }

@@ -10,26 +10,26 @@ import (
 )
 
 const (
-	// MaxNamed bounds the names that a Fault lists: beyond it, the kind says enough.
+	// MaxNamed bounds the names that a Fault lists. Further names are only counted.
 	MaxNamed = 100
-	// saidNames is how many of them its text has.
-	saidNames = 4
+	// shownNames is the number of names in a fault's text.
+	shownNames = 4
 )
 
-// A Fault is one reason why a tree cannot be an image, with all names that it is true of.
+// A Fault is one reason why a tree cannot become an image, with all the names that it affects.
 type Fault struct {
-	Image string // the path that was to be built, as the caller named it
-	What  string // is wrong with them: "5 links lead to other files of this machine"
-	// Names are at most MaxNamed, as text: a link says where it leads. More is how many
-	// there are beyond them.
+	Image string // the input path, as given by the caller
+	What  string // the problem: "5 links lead to other files of this machine"
+	// Names lists at most MaxNamed affected names, formatted for display. Links include their
+	// target. More is the number of further names.
 	Names  []string
 	More   int
-	Advice string // what to do about it
+	Advice string // the suggested remedy
 }
 
-// Text is the fault with its first names, and without advice.
+// Text returns the fault with its first few names and without the advice.
 func (f *Fault) Text() string {
-	n := min(len(f.Names), saidNames)
+	n := min(len(f.Names), shownNames)
 	text := f.What + ": " + strings.Join(f.Names[:n], ", ")
 	if more := len(f.Names) - n + f.More; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
@@ -37,11 +37,11 @@ func (f *Fault) Text() string {
 	return text
 }
 
-// A FaultsError lists everything that keeps trees from becoming images. Do what each fault
-// advises and build again.
+// A FaultsError lists all faults that prevent trees from becoming images. Follow the advice of each
+// fault and build again.
 type FaultsError struct{ Faults []Fault } // one or more
 
-// Error names the trees, and all faults with their advice.
+// Error lists the trees and all their faults with advice.
 func (e *FaultsError) Error() string {
 	if len(e.Faults) == 1 {
 		f := &e.Faults[0]
@@ -71,17 +71,17 @@ const (
 	linkLoop
 	linkBad
 	unreadable
-	climbsOut
+	escapesArchive
 	hardLink
-	strange
-	within
+	unsupportedType
+	parentNotDir
 	faultKinds
 )
 
-// faultWords say of one name, and of several, what is wrong, and what helps: for a tree that
-// lies unpacked, and for one in an archive, where that is something else. IMAGE stands for the path
-// of the tree.
-var faultWords = [faultKinds]struct{ one, many, advice, packed string }{
+// faultMessages holds the singular and plural description of each kind of fault, and the advice.
+// packed, if not empty, replaces the advice for a tree in an archive. IMAGE stands for the path of
+// the tree.
+var faultMessages = [faultKinds]struct{ one, many, advice, packed string }{
 	badName: {"name cannot be in an image (at most 1024 bytes of UTF-8, 255 for each part)", "names cannot be in an image (at most 1024 bytes of UTF-8, 255 for each part)", "rename it", ""},
 	setID: {"file is set-id, which an image cannot hold", "files are set-id, which an image cannot hold",
 		"clear it with chmod ug-s, and give the right by a systemd unit (AmbientCapabilities=)", ""},
@@ -97,18 +97,18 @@ var faultWords = [faultKinds]struct{ one, many, advice, packed string }{
 	linkLoop: {"link leads to a directory that it lies in", "links lead to a directory that they lie in", "remove it, or name a smaller directory", ""},
 	linkBad: {"link cannot be in an image (at most 1024 bytes of UTF-8)", "links cannot be in an image (at most 1024 bytes of UTF-8)",
 		"rename what they lead to", ""},
-	unreadable: {"name cannot be read by you", "names cannot be read by you", "sudo chown -R \"$USER\" IMAGE, or remove them", ""},
-	climbsOut:  {"name leads out of the archive", "names lead out of the archive", "pack the tree from within its directory: tar -C DIR .", ""},
+	unreadable:     {"name cannot be read by you", "names cannot be read by you", "sudo chown -R \"$USER\" IMAGE, or remove them", ""},
+	escapesArchive: {"name leads out of the archive", "names lead out of the archive", "pack the tree from within its directory: tar -C DIR .", ""},
 	hardLink: {"hard link is to a file that does not stand before it in the archive", "hard links are to files that do not stand before them in the archive",
 		"pack the tree again, whole", ""},
-	strange: {"name is of a kind that is not read here", "names are of kinds that are not read here", "pack the tree again with GNU tar, or zip", ""},
-	within:  {"name lies in what is no directory there", "names lie in what is no directory there", "pack the tree again from a directory", ""},
+	unsupportedType: {"name is of a kind that is not read here", "names are of kinds that are not read here", "pack the tree again with GNU tar, or zip", ""},
+	parentNotDir:    {"name lies in what is no directory there", "names lie in what is no directory there", "pack the tree again from a directory", ""},
 }
 
-// faults are what keeps one tree from becoming an image.
+// faults collects the faults of one tree.
 type faults struct{ found [faultKinds]Fault }
 
-// add notes a name, and what else there is to say of it.
+// add records a faulty name with optional detail.
 func (f *faults) add(kind faultKind, name, more string) {
 	k := &f.found[kind]
 	if len(k.Names) == MaxNamed {
@@ -126,15 +126,15 @@ func abbreviate(text string) string {
 	return fmt.Sprintf("%.100s... (%d bytes)", text, len(text))
 }
 
-// link notes a link, and where it leads.
+// link records a faulty link with its target.
 func (f *faults) link(kind faultKind, name, target string) { f.add(kind, name, "-> "+target) }
 
-// err is nil, or a *FaultsError of everything that was found in the image at path. packed says
-// that the tree lies in an archive.
+// err returns a *FaultsError with all faults of the image at path, or nil if there are none. packed
+// is true for a tree in an archive.
 func (f *faults) err(path string, packed bool) error {
 	var out []Fault
 	for kind := range f.found {
-		k, words := f.found[kind], faultWords[kind]
+		k, words := f.found[kind], faultMessages[kind]
 		if len(k.Names) == 0 {
 			continue
 		}

@@ -12,62 +12,62 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A .star file is
+// A .star file consists of exactly these parts:
 //
 //	header   56 bytes: "STAR", format (4 bytes), length of the data (8), length
 //	         of the index (8), SHA-256 of the index (32); big-endian
 //	data     the chunks, then the manifests, each once, in the order in which the
-//	         release's variants first need them, then the packs; no gaps
+//	         release's variants first use them, then the packs; no gaps
 //	index    deterministic CBOR
 //
-// and nothing else. The lengths of manifests stand in the release, those of
-// chunks and packs in the index, and their order gives the offsets: there is one
-// file for one release, provenance, set of metadata and list of packs.
+// The release holds the lengths of the manifests, and the index holds those of the chunks and
+// packs. The offsets follow from the order. A given release, provenance, metadata and list of packs
+// therefore have exactly one file.
 //
-// So it can be written as the images are read, once. In formats 1 (without packs) and
-// 2 (with packs), which are read but not written, the manifests stand before the chunks.
-// Format 3 is what nearly all releases have; format 4 is the same with a manifest of
-// manifest.BackslashFormat in it, so that an older starling says that it is too old.
+// This layout can be written in a single pass over the images. Formats 1 (without packs) and 2
+// (with packs) put the manifests before the chunks. They are read but not written. Nearly all
+// releases use format 3. Format 4 has the same layout and marks a bundle with a manifest of
+// manifest.BackslashFormat, so that an older starling reports that it is too old.
 
 const (
-	// Format is the bundle format of nearly all releases. BackslashFormat is that of the
-	// others, and the newest that this build reads.
+	// Format is the bundle format of nearly all releases. BackslashFormat is the format for images
+	// with a backslash in a name, and the newest format that this build reads.
 	Format, BackslashFormat = 3, 4
-	// MaxMetadataBytes bounds the metadata that SetMetadata takes.
+	// MaxMetadataBytes bounds the metadata that SetMetadata accepts.
 	MaxMetadataBytes = 1 << 20
-	// MaxChunks bounds the different chunks of one bundle: about 64 GiB.
+	// MaxChunks bounds the distinct chunks of one bundle, which amounts to about 64 GiB.
 	MaxChunks = 1 << 20
 
-	plainFormat, packsFormat = 1, 2 // older ones
+	plainFormat, packsFormat = 1, 2 // older formats
 
 	magic       = "STAR"
 	headerBytes = 56
-	// maxIndexBytes holds MaxChunks lengths of 5 bytes, the metadata, and the
-	// release and provenance many times over.
+	// maxIndexBytes is enough for MaxChunks lengths of 5 bytes and the metadata, with ample space
+	// for the release and provenance.
 	maxIndexBytes = 8 << 20
 )
 
-// header is the fixed start of the file, after magic.
+// header is the fixed-size start of the file, after magic.
 type header struct {
 	format      uint32
 	data, index uint64 // lengths
 	digest      manifest.Digest
 }
 
-// index is all of a bundle but manifests and chunks.
+// index holds everything in a bundle except the manifests, chunks and pack contents.
 type index struct {
 	Format     uint   `cbor:"0,keyasint"`
 	Release    []byte `cbor:"1,keyasint"` // encoded manifest.Release
 	Provenance []byte `cbor:"2,keyasint"` // envelope; its Sum is Release.Provenance
-	// Stored is the length in the file of each chunk, in the file's order, at most
-	// MaxChunks. A chunk stored in fewer bytes than it has is one zstd frame.
+	// Stored holds the stored length of each chunk, in file order, for at most MaxChunks chunks. A
+	// chunk whose stored length is less than its size is a single zstd frame.
 	Stored   []uint32 `cbor:"3,keyasint"`
 	Metadata []byte   `cbor:"4,keyasint"` // opaque; empty before publishing
-	// Packs are in the file's order, at most MaxPacks.
+	// Packs lists at most MaxPacks packs, in file order.
 	Packs []packEntry `cbor:"5,keyasint,omitempty"`
 }
 
-// formatFor is the format of a bundle with such an image.
+// formatFor returns the bundle format that an image with manifest m requires.
 func formatFor(m *manifest.Manifest) uint {
 	if m.Format == manifest.BackslashFormat {
 		return BackslashFormat
@@ -83,8 +83,7 @@ func (h *header) encode() []byte {
 	return append(b, h.digest[:]...)
 }
 
-// readHeader reads the header from the start of f and holds it against the length
-// of the file.
+// readHeader reads the header of f and checks it against the file size.
 func readHeader(f file, path string) (header, error) {
 	var h header
 	b := make([]byte, headerBytes)
@@ -115,12 +114,12 @@ func readHeader(f file, path string) (header, error) {
 	case h.index > maxIndexBytes:
 		return h, &DamagedError{path, "header", fmt.Errorf("an index of %d bytes, the limit is %d", h.index, maxIndexBytes)}
 	case h.data > size || size-h.data != h.index+headerBytes:
-		return h, &DamagedError{path, "length", fmt.Errorf("%s %d bytes, its header asks for %d + %d + %d", has(f), size, headerBytes, h.data, h.index)}
+		return h, &DamagedError{path, "length", fmt.Errorf("%s %d bytes, its header asks for %d + %d + %d", sizeSubject(f), size, headerBytes, h.data, h.index)}
 	}
 	return h, nil
 }
 
-// readIndex reads and checks header and index.
+// readIndex reads and validates the header and the index.
 func readIndex(f file, path string) (header, index, error) {
 	h, err := readHeader(f, path)
 	if err != nil {
@@ -149,8 +148,8 @@ func readIndex(f file, path string) (header, index, error) {
 	return h, x, nil
 }
 
-// finish writes the index behind the data that f already holds, and the header in
-// front of it. The position of f is at the end of the data.
+// finish appends the index to f and then fills in the header. f must be positioned at the end of
+// the data.
 func finish(f *os.File, data uint64, x *index) error {
 	b := canonical.Encode(x)
 	if len(b) > maxIndexBytes {

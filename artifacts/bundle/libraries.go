@@ -9,24 +9,26 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A Library is one that machine code of an image needs, and that its loader does not find there.
+// A Library is a shared library that an ELF file of an image needs and that its loader would not
+// find in the image.
 type Library struct {
 	Name string // "libssl.so.3"
-	By   string // the first file that needs it, as people know it
-	At   string // where the image has it and the loader does not look, if it has it
+	By   string // display path of the first file that needs it
+	At   string // its path, if the image has it outside the loader's search path
 }
 
-// isLibrary reports whether a file is a shared library by its name.
+// isLibrary reports whether p is named like a shared library.
 func isLibrary(p string) bool {
 	base := path.Base(filepath.ToSlash(p))
 	return strings.HasSuffix(base, ".so") || strings.Contains(base, ".so.")
 }
 
-// Libraries are those that robots must have of their own, beside what every Linux has: first what
-// the program needs that a command starts, and then what all else in the image does. A script may
-// lead its programs to libraries anywhere in the image, and so nothing is said of those.
+// Libraries returns the libraries that robots must provide, apart from those that every Linux
+// system has. program lists those that the command's executable needs, and others those that the
+// remaining files need. A script can add any directory of the image to the search path, so others
+// omits libraries that exist anywhere in the image.
 func (f *Found) Libraries(command string) (program, others []Library) {
-	held := map[string]string{} // by name
+	held := map[string]string{} // library paths by base name
 	for i := range f.Entries {
 		if e := &f.Entries[i]; e.Kind != manifest.Dir && isLibrary(e.Path) {
 			held[path.Base(e.Path)] = e.Path
@@ -48,7 +50,7 @@ func (f *Found) Libraries(command string) (program, others []Library) {
 					next = append(next, found)
 				} else if !executable.IsEverywhere(name) && !said[name] {
 					said[name] = true
-					program = append(program, Library{Name: name, By: f.shown(at), At: held[name]})
+					program = append(program, Library{Name: name, By: f.displayPath(at), At: held[name]})
 				}
 			}
 		}
@@ -61,15 +63,15 @@ func (f *Found) Libraries(command string) (program, others []Library) {
 		for _, name := range f.linked[at].Needs {
 			if held[name] == "" && !executable.IsEverywhere(name) && !said[name] {
 				said[name] = true
-				others = append(others, Library{Name: name, By: f.shown(at)})
+				others = append(others, Library{Name: name, By: f.displayPath(at)})
 			}
 		}
 	}
 	return program, others
 }
 
-// library is the file of the image that the loader takes for a name: from where the file at by says,
-// or the program that needs it.
+// library returns the file in the image that the loader would use for the library name, or "". It
+// tries the search path of the file by, and then that of the program.
 func (f *Found) library(name, by string, search []string, program string, ofProgram []string) string {
 	for _, from := range []struct {
 		file string
@@ -77,7 +79,7 @@ func (f *Found) library(name, by string, search []string, program string, ofProg
 	}{{by, search}, {program, ofProgram}} {
 		for _, dir := range from.dirs {
 			if path.IsAbs(dir) {
-				continue // the robot's own
+				continue // a directory on the robot
 			}
 			if e := f.File(path.Join(path.Dir(from.file), dir, name)); e != nil && e.Kind == manifest.File {
 				return e.Path

@@ -9,7 +9,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/executable"
 )
 
-// linkedTo is the reader of shared library dependencies that Examine uses; nil reads none.
+// linkedTo is the function with which Examine reads shared library dependencies. If it is nil,
+// Examine reads none.
 var linkedTo = readLinked
 
 // RegisterLinked replaces the function with which Examine reads the shared libraries that an ELF
@@ -32,7 +33,7 @@ func readLinked(r io.ReaderAt) executable.Linked {
 	for _, tag := range []elf.DynTag{elf.DT_RPATH, elf.DT_RUNPATH} {
 		dirs, err := f.DynString(tag)
 		if err != nil {
-			continue // it has none
+			continue // no usable entry with this tag
 		}
 		for dir := range strings.SplitSeq(strings.Join(dirs, ":"), ":") {
 			dir = strings.ReplaceAll(dir, "${ORIGIN}", "$ORIGIN")

@@ -10,36 +10,36 @@ import (
 	"strings"
 )
 
-// A place is a directory of this machine that is listed, and where it lies in the image.
-type place struct {
-	dir string // its whole path, without links
-	at  string // "." is the tree itself
+// A listedDir maps a directory on this machine to its location in the image.
+type listedDir struct {
+	dir string // absolute path, with links resolved
+	at  string // path in the image; "." for the tree itself
 }
 
-// holds reports whether a whole path without links is that of the place, or lies below.
-func (l place) holds(file string) bool {
+// contains reports whether file, an absolute path without links, is the directory or lies below it.
+func (l listedDir) contains(file string) bool {
 	return file == l.dir || strings.HasPrefix(file, strings.TrimSuffix(l.dir, "/")+"/")
 }
 
-// file is where something in the image lies on this machine.
-func (l place) file(entry string) string {
+// file converts a path in the image to a path on this machine.
+func (l listedDir) file(entry string) string {
 	if l.at != "." {
 		entry = strings.TrimPrefix(strings.TrimPrefix(entry, l.at), "/")
 	}
 	return filepath.Join(l.dir, filepath.FromSlash(entry))
 }
 
-// entry is where something of this machine lies in the image.
-func (l place) entry(file string) string {
+// entry converts a path on this machine to a path in the image.
+func (l listedDir) entry(file string) string {
 	rel, err := filepath.Rel(l.dir, file)
 	if err != nil {
-		return l.at // both are whole paths: it cannot be
+		return l.at // unreachable: both paths are absolute
 	}
 	return path.Join(l.at, filepath.ToSlash(rel))
 }
 
-// trueDir is the whole path of a directory without links.
-func trueDir(dir string) (string, error) {
+// realPath returns the absolute path of dir, with links resolved.
+func realPath(dir string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return "", err
@@ -47,38 +47,39 @@ func trueDir(dir string) (string, error) {
 	return filepath.EvalSymlinks(dir)
 }
 
-// systemDirs hold what a robot has of its own, from its system.
+// systemDirs lists the top-level directories that belong to a robot's operating system.
 var systemDirs = []string{"bin", "boot", "dev", "etc", "lib", "lib32", "lib64", "libx32", "opt", "proc", "run", "sbin", "snap", "sys", "usr", "var"}
 
 func isSystem(file string) bool { return slices.Contains(systemDirs, topDir(file)) }
 
-// topDir is the first part of a whole path.
+// topDir returns the first component of an absolute path.
 func topDir(file string) string {
 	top, _, _ := strings.Cut(strings.TrimPrefix(filepath.ToSlash(file), "/"), "/")
 	return top
 }
 
-// link lists the link at p, which points to raw. One that leads out of the tree by its words and
-// back into it by the disk is made to say so: on a robot the tree lies elsewhere.
+// link lists the link at p, whose target is raw. A target that lexically leaves the tree but
+// resolves to a path inside it is rewritten as a relative path, because the tree has another
+// location on a robot.
 func (f *directorySource) link(t *tree, p, raw string) error {
-	here := f.places[len(f.places)-1]
-	if t.system && here.at == "." && leadsAbove(p, raw) {
+	here := f.dirStack[len(f.dirStack)-1]
+	if t.system && here.at == "." && reachesRoot(p, raw) {
 		return t.add(p, fs.ModeSymlink, 0, confined(p, raw))
 	}
-	if here.at == "." || !path.IsAbs(raw) && !leaves(strings.TrimPrefix(p, here.at+"/"), raw) {
+	if here.at == "." || !path.IsAbs(raw) && !escapes(strings.TrimPrefix(p, here.at+"/"), raw) {
 		if _, why := cleanTarget(p, raw); why != linkOut && why != linkSystem {
 			return t.add(p, fs.ModeSymlink, 0, raw)
 		}
 	}
-	to, err := leadsTo(filepath.Dir(here.file(p)), raw)
-	for _, l := range slices.Backward(f.places) {
-		if err == nil && l.holds(to) {
+	to, err := resolveLink(filepath.Dir(here.file(p)), raw)
+	for _, l := range slices.Backward(f.dirStack) {
+		if err == nil && l.contains(to) {
 			return t.add(p, fs.ModeSymlink, 0, relative(path.Dir(p), l.entry(to)))
 		}
 	}
-	if own := inside("", raw); here.at == "." && path.IsAbs(raw) && own != "" && own != p {
+	if own := resolveInRoot("", raw); here.at == "." && path.IsAbs(raw) && own != "" && own != p {
 		if _, err := f.root.Lstat(own); err == nil { // DESTDIR=tree make install
-			t.rooted++
+			t.relativized++
 			return t.add(p, fs.ModeSymlink, 0, relative(path.Dir(p), own))
 		}
 	}
@@ -89,17 +90,17 @@ func (f *directorySource) link(t *tree, p, raw string) error {
 	return f.follow(t, p, raw, to)
 }
 
-// leaves reports whether a relative link at p leads out of the directory that p is in.
-func leaves(p, raw string) bool {
+// escapes reports whether the relative link at p may lead out of the tree that p is relative to.
+func escapes(p, raw string) bool {
 	to := path.Join(path.Dir(p), raw)
-	return climbs(raw) || to == ".." || strings.HasPrefix(to, "../")
+	return hasInnerDotDot(raw) || to == ".." || strings.HasPrefix(to, "../")
 }
 
-// leadsTo is the whole path to which a link in dir leads. Links on the way are followed, as
-// the kernel does; one at the end is itself what it leads to.
-func leadsTo(dir, raw string) (string, error) {
+// resolveLink returns the absolute path that a link in dir points to. It follows links in the
+// directory part, as the kernel does, but not a link in the last component.
+func resolveLink(dir, raw string) (string, error) {
 	if !path.IsAbs(raw) {
-		dir += "/" + raw // not cleaned: what .. leaves may be a link
+		dir += "/" + raw // not cleaned, because the name before a ".." may be a link
 	} else {
 		dir = raw
 	}
@@ -112,7 +113,8 @@ func leadsTo(dir, raw string) (string, error) {
 	return filepath.EvalSymlinks(dir + "/")
 }
 
-// follow puts what a link leads to in its place: to, a whole path outside the tree.
+// follow replaces the link at p with a copy of to, an absolute path outside the tree. It records a
+// fault instead if links are not to be followed.
 func (f *directorySource) follow(t *tree, p, raw, to string) error {
 	to, err := filepath.EvalSymlinks(to)
 	if err != nil {
@@ -121,7 +123,7 @@ func (f *directorySource) follow(t *tree, p, raw, to string) error {
 	}
 	if !t.follow {
 		kind := linkOut
-		if isSystem(to) && topDir(to) != topDir(f.places[0].dir) { // else it is a checkout there
+		if isSystem(to) && topDir(to) != topDir(f.dirStack[0].dir) { // otherwise the source is checked out under that directory
 			kind = linkSystem
 		}
 		t.faults.link(kind, p, raw)
@@ -132,11 +134,11 @@ func (f *directorySource) follow(t *tree, p, raw, to string) error {
 		return err
 	}
 	if !info.IsDir() {
-		f.away[p] = to
+		f.external[p] = to
 		return f.add(t, p, info)
 	}
-	next := place{to, p}
-	if slices.ContainsFunc(f.places, func(l place) bool { return next.holds(l.dir) }) {
+	next := listedDir{to, p}
+	if slices.ContainsFunc(f.dirStack, func(l listedDir) bool { return next.contains(l.dir) }) {
 		t.faults.link(linkLoop, p, raw)
 		return nil
 	}
@@ -151,8 +153,8 @@ func (f *directorySource) follow(t *tree, p, raw, to string) error {
 	if err := f.add(t, p, info); err != nil {
 		return errors.Join(err, r.Close())
 	}
-	f.places = append(f.places, next)
+	f.dirStack = append(f.dirStack, next)
 	err = f.list(t, r, p)
-	f.places = f.places[:len(f.places)-1]
+	f.dirStack = f.dirStack[:len(f.dirStack)-1]
 	return errors.Join(err, r.Close())
 }

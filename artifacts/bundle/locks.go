@@ -7,16 +7,16 @@ import (
 )
 
 const (
-	// LocksFile is where an image says what the lock files of its build pin. Provenance has no room for
-	// that which older builds would read; as a file it is signed with the image, travels with it, and
-	// is nothing that a robot must know of.
+	// LocksFile is the file in an image that records the dependencies pinned by the build's lock
+	// files. Older builds could not read a provenance with an added field. A file is signed and
+	// transferred with the image, and robots need not understand it.
 	LocksFile = ".starling-locks.json"
-	// MaxLocksBytes bounds it: some 50,000 dependencies.
+	// MaxLocksBytes bounds LocksFile. It is enough for about 50,000 dependencies.
 	MaxLocksBytes = 2 << 20
 )
 
-// lock adds LocksFile to the tree; nil adds nothing.
-func (t *tree) lock(record []byte) error {
+// addLocks adds LocksFile to the tree, unless record is nil.
+func (t *tree) addLocks(record []byte) error {
 	if len(record) > MaxLocksBytes {
 		return fmt.Errorf("image %s: its lock files pin more than %d bytes can say", t.path, MaxLocksBytes)
 	}
@@ -32,10 +32,11 @@ func HasLocks(m *manifest.Manifest) bool {
 	return there && m.Entries[i].Kind == manifest.File
 }
 
-// Locks reads an image's LocksFile, verified; nil if it has none.
+// Locks returns the verified contents of an image's LocksFile, or nil if it has none.
 func Locks(img Held) ([]byte, error) { return ReadFile(img, LocksFile, MaxLocksBytes) }
 
-// ReadFile reads a file of at most limit bytes from an image, verified; nil if it has none.
+// ReadFile returns the verified contents of a file of at most limit bytes in an image. It returns
+// nil if the image has no such file.
 func ReadFile(img Held, name string, limit uint64) ([]byte, error) {
 	m := img.Manifest()
 	entry, there := entryAt(m.Entries, name)

@@ -10,10 +10,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 )
 
-// SetMetadata puts metadata, opaque bytes of at most MaxMetadataBytes, into the
-// bundle at path, in place of what was there: none removes it. The file is
-// rewritten atomically and its data copied as it is. Errors are those of Open,
-// and canonical.ErrTooLarge.
+// SetMetadata replaces the metadata of the bundle at path with at most MaxMetadataBytes of opaque
+// bytes. Empty metadata removes it. The file is rewritten atomically, and its data is copied
+// unchanged. Errors are those of Open, or wrap canonical.ErrTooLarge.
 func SetMetadata(path string, metadata []byte) error {
 	if len(metadata) > MaxMetadataBytes {
 		return fmt.Errorf("bundle metadata: %w: %d bytes, the limit is %d", canonical.ErrTooLarge, len(metadata), MaxMetadataBytes)
@@ -33,7 +32,7 @@ func SetMetadata(path string, metadata []byte) error {
 		if _, err := whole.Seek(0, io.SeekStart); err != nil {
 			return err
 		}
-		// From file to file the kernel copies, and some file systems only share the blocks.
+		// A file-to-file copy happens in the kernel, and some file systems just share the blocks.
 		n, err := io.Copy(f, io.LimitReader(whole.File, headerBytes+int64(b.header.data)))
 		if err == nil && n != headerBytes+int64(b.header.data) {
 			err = b.damaged("data", io.ErrUnexpectedEOF)
@@ -49,11 +48,11 @@ func SetMetadata(path string, metadata []byte) error {
 	return nil
 }
 
-// replace writes a file at path through fill: the old contents stay until the new
-// are whole and on the disk. Errors are fill's as they are, or name the file.
+// replace atomically replaces the file at path with what fill writes. Errors from fill are returned
+// unchanged. Other errors name the file.
 func replace(path string, fill func(*os.File) error) error {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
-		path = real // keep a link that leads to the file
+		path = real // replace the link's target, not the link
 	}
 	return durable.Replace(path, 0o644, fill)
 }

@@ -9,23 +9,22 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// MaxPacks bounds the packs of one bundle: as many notices as a node keeps.
+// MaxPacks bounds the packs of one bundle. It equals the number of notices that a node keeps.
 const MaxPacks = 64
 
-// A packEntry is a pack in the index. In the data stand its manifest and then its
-// bytes, as they are. What it says of itself is not held against the rest: a wrong
-// pack is not used, and the bundle is good without it.
+// A packEntry describes a pack in the index. The data section holds the pack's manifest followed by
+// its uncompressed bytes. Open does not check the pack against the release: an invalid pack is
+// skipped later, and the bundle works without it.
 type packEntry struct {
-	Notice   []byte `cbor:"0,keyasint"` // envelope of kind Delta; opaque here
+	Notice   []byte `cbor:"0,keyasint"` // envelope of kind Delta; opaque to this package
 	Manifest uint32 `cbor:"1,keyasint"` // length of the encoded manifest
-	Bytes    uint64 `cbor:"2,keyasint"` // length of what that lists
+	Bytes    uint64 `cbor:"2,keyasint"` // length of the pack's contents
 }
 
-// bytes is the pack's length in the file.
+// bytes returns the pack's length in the file.
 func (e *packEntry) bytes() uint64 { return uint64(e.Manifest) + e.Bytes }
 
-// checkPacks reports whether format and packs agree, and whether the packs can be in
-// the data that h promises.
+// checkPacks checks that the format allows the packs, and that they fit in the data length of h.
 func (x *index) checkPacks(h header) error {
 	if len(x.Packs) > MaxPacks {
 		return fmt.Errorf("%w: %d packs, the limit is %d", canonical.ErrTooLarge, len(x.Packs), MaxPacks)
@@ -47,20 +46,20 @@ func (x *index) checkPacks(h header) error {
 	return nil
 }
 
-// A Pack is a pack of a bundle: what makes the images of its release out of older
-// ones. It lives no longer than the bundle.
+// A Pack is a delta pack in a bundle. It reconstructs an image of the release from an older image.
+// It is valid until the bundle is closed.
 type Pack struct {
 	b     *Bundle
-	n     int // which of the bundle
+	n     int // index in the bundle
 	at    int64
 	entry *packEntry
 }
 
-// Packs are the packs in the bundle's order. Nothing in them is verified yet.
+// Packs returns the packs in file order. They have not been verified.
 func (b *Bundle) Packs() []*Pack { return append([]*Pack(nil), b.packs...) }
 
-// locatePacks finds the packs, the first of which lies at the given offset, and returns
-// where the last one ends.
+// locatePacks records the locations of the packs, which start at the given offset. It returns the
+// offset after the last pack.
 func (b *Bundle) locatePacks(at int64) int64 {
 	for i := range b.index.Packs {
 		p := &Pack{b: b, n: i, at: at, entry: &b.index.Packs[i]}
@@ -94,21 +93,20 @@ func (p *Pack) damaged(err error) error { return p.b.damaged(fmt.Sprintf("pack %
 // read fills b from the given offset of the pack.
 func (p *Pack) read(b []byte, at int64) error {
 	if _, err := p.b.file.ReadAt(b, p.at+at); err != nil {
-		return p.b.unread(fmt.Sprintf("pack %d", p.n), err)
+		return p.b.readError(fmt.Sprintf("pack %d", p.n), err)
 	}
 	return nil
 }
 
-// Notice is the sealed notice that came with the pack; only package delta can say what
-// it is worth.
+// Notice returns the pack's signed notice. Use package delta to verify it.
 func (p *Pack) Notice() []byte { return append([]byte(nil), p.entry.Notice...) }
 
-// Bytes is how many bytes the pack has in the bundle.
+// Bytes returns the pack's size in the bundle.
 func (p *Pack) Bytes() int64 { return int64(p.entry.bytes()) }
 
-// Image is the pack as the image of one file that it travels as: by whatever manifest is
-// in the bundle, which the notice must name. Errors are a *DamagedError or those of the
-// file system.
+// Image returns the pack as a single-file image, the form in which packs are transferred. The
+// caller must check that the notice refers to its manifest. The error is a *DamagedError or a file
+// system error.
 func (p *Pack) Image() (*PackImage, error) {
 	data := make([]byte, p.entry.Manifest)
 	if err := p.read(data, 0); err != nil {
@@ -131,14 +129,14 @@ type PackImage struct {
 	layout *manifest.Layout
 }
 
-// Manifest lists the pack. The caller does not change it.
+// Manifest returns the pack's manifest. The caller must not modify it.
 func (i *PackImage) Manifest() *manifest.Manifest { return i.m }
 
 // HasChunk reports whether the pack has a chunk n.
 func (i *PackImage) HasChunk(n int) bool { return n >= 0 && n < len(i.m.Chunks) }
 
-// ReadChunk returns the verified bytes of chunk n, in buf if it is large enough. The
-// error is ErrNotHeld, a *DamagedError or one of the file system.
+// ReadChunk returns the verified bytes of chunk n, and uses buf if it is large enough. The error is
+// ErrNotHeld, a *DamagedError or a file system error.
 func (i *PackImage) ReadChunk(n int, buf []byte) ([]byte, error) {
 	if !i.HasChunk(n) {
 		return nil, fmt.Errorf("%w: chunk %d of a pack", ErrNotHeld, n)
@@ -157,13 +155,13 @@ func (i *PackImage) ReadChunk(n int, buf []byte) ([]byte, error) {
 	return buf, nil
 }
 
-// Carried is a pack that goes along with an export.
+// Carried is a pack to include in an export.
 type Carried struct {
-	Notice []byte // sealed
+	Notice []byte // encoded envelope
 	Image  Held
 }
 
-// entriesOf are the entries of packs in an index.
+// entriesOf returns the index entries for packs.
 func entriesOf(packs []Carried) []packEntry {
 	var out []packEntry
 	for _, p := range packs {

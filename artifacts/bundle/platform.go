@@ -10,26 +10,26 @@ import (
 type ociPlatform struct {
 	OS           string `json:"os"`
 	Architecture string `json:"architecture"`
-	Variant      string `json:"variant"` // of the processor, "v7"
+	Variant      string `json:"variant"` // CPU variant, such as "v7"
 }
 
-// parsePlatform reads "linux/arm64" or "linux/arm/v7", and what people and uname call them, as
-// container runtimes do: "arm64/v8", "aarch64", "linux/armhf".
+// parsePlatform parses "linux/arm64" or "linux/arm/v7". Like container runtimes, it also accepts
+// common aliases such as "arm64/v8", "aarch64" and "linux/armhf".
 func parsePlatform(platform string) ociPlatform {
 	os, rest, _ := strings.Cut(platform, "/")
-	if arch, ok := spoken[strings.ToLower(os)]; ok {
+	if arch, ok := archAliases[strings.ToLower(os)]; ok {
 		os, rest = "linux", cmp.Or(rest, arch.Variant)
 		return ociPlatform{os, arch.Architecture, rest}
 	}
 	arch, variant, _ := strings.Cut(rest, "/")
-	if p, ok := spoken[strings.ToLower(arch)]; ok {
+	if p, ok := archAliases[strings.ToLower(arch)]; ok {
 		return ociPlatform{os, p.Architecture, cmp.Or(variant, p.Variant)}
 	}
 	return ociPlatform{os, arch, variant}
 }
 
-// spoken are the names that processors go by.
-var spoken = map[string]ociPlatform{
+// archAliases maps the common names of architectures to their OCI names.
+var archAliases = map[string]ociPlatform{
 	"amd64": {Architecture: "amd64"}, "x86_64": {Architecture: "amd64"}, "x86-64": {Architecture: "amd64"},
 	"386": {Architecture: "386"}, "i386": {Architecture: "386"}, "i686": {Architecture: "386"},
 	"arm64": {Architecture: "arm64"}, "aarch64": {Architecture: "arm64"}, "riscv64": {Architecture: "riscv64"},
@@ -37,18 +37,18 @@ var spoken = map[string]ociPlatform{
 	"armel": {Architecture: "arm", Variant: "v6"}, "armv6l": {Architecture: "arm", Variant: "v6"},
 }
 
-// defaultVariants is the variant that images without one are for, as container runtimes have
-// it. Of an architecture that is not here the variants are strange to each other.
+// defaultVariants holds the CPU variant that container runtimes assume for an image that declares
+// none. For other architectures, different variants are incompatible.
 var defaultVariants = map[string]string{"arm": "v7", "arm64": "v8", "amd64": "v1"}
 
-// older are the variants whose programs run on a processor of another one, best first.
-func (s ociPlatform) older() []string {
+// compatibleVariants returns the CPU variants whose programs run on s, best first.
+func (s ociPlatform) compatibleVariants() []string {
 	all := map[string][]string{"arm": {"v8", "v7", "v6", "v5"}, "arm64": {"v9", "v8"}, "amd64": {"v4", "v3", "v2", "v1"}}[s.Architecture]
-	return all[max(slices.Index(all, s.exact()), 0):]
+	return all[max(slices.Index(all, s.effectiveVariant()), 0):]
 }
 
-// exact is the variant of the processor, said or usual.
-func (s ociPlatform) exact() string {
+// effectiveVariant returns the declared CPU variant, or else the default variant.
+func (s ociPlatform) effectiveVariant() string {
 	switch {
 	case s.Variant == "":
 		return defaultVariants[s.Architecture]
@@ -60,32 +60,33 @@ func (s ociPlatform) exact() string {
 
 func (s ociPlatform) unknown() bool { return s.OS == "" && s.Architecture == "" }
 
-// String is "linux/arm64" or "linux/arm/v6": a variant that goes without saying is left out.
+// String returns "linux/arm64" or "linux/arm/v6". It omits the default variant, except for arm.
 func (s ociPlatform) String() string {
 	text := s.OS + "/" + s.Architecture
-	if s.Variant != "" && (s.Architecture == "arm" || s.exact() != defaultVariants[s.Architecture]) {
-		text += "/" + s.exact()
+	if s.Variant != "" && (s.Architecture == "arm" || s.effectiveVariant() != defaultVariants[s.Architecture]) {
+		text += "/" + s.effectiveVariant()
 	}
 	return text
 }
 
-// newerProcessor is an image for newer processors, where no variant was asked for: the robots
-// may have them.
+// newerProcessor is the distance of an image for a newer CPU variant when no variant was requested.
+// Such an image is a last resort, because the robots may have that CPU.
 const newerProcessor = 9
 
-// distance says how well an image for o runs on s: 0 is best, below that it does not run.
+// distance ranks how well an image for o suits s. Zero is best, and a negative value means that it
+// does not run.
 func (s ociPlatform) distance(o ociPlatform) int {
 	if s.OS != o.OS || s.Architecture != o.Architecture {
 		return -1
 	}
-	i := slices.Index(append([]string{s.exact()}, s.older()...), o.exact())
+	i := slices.Index(append([]string{s.effectiveVariant()}, s.compatibleVariants()...), o.effectiveVariant())
 	if i < 0 && s.Variant == "" {
 		return newerProcessor
 	}
 	return i
 }
 
-// nearest are the images that run best on s.
+// nearest returns the images that suit s best, or all images if none runs on s.
 func (s ociPlatform) nearest(all []candidate) (out []candidate) {
 	for best := 0; len(out) == 0 && best <= newerProcessor; best++ {
 		for _, l := range all {

@@ -13,43 +13,43 @@ import (
 const (
 	// ProvenanceFormat is the newest provenance format this build reads and writes.
 	ProvenanceFormat = 1
-	// BuildScope is the scope of provenance: a build knows no trust root and no
-	// swarm, and what it says of bytes is true in all of them.
+	// BuildScope is the envelope scope of a provenance. A build is independent of any trust root or
+	// swarm, so its provenance is valid in all of them.
 	BuildScope = "build"
 	// MaxSourceBytes bounds Provenance.Source and Provenance.Tool.
 	MaxSourceBytes = 200
 )
 
-// Provenance is a builder's word for where a release came from, signed in an
-// envelope of kind Builder. The release names the Sum of the whole envelope, so
-// that neither the statement nor who signed it can be exchanged. It holds no time:
-// two builds of one source by one builder are equal.
+// Provenance is a builder's statement about the origin of a release, signed in an envelope of kind
+// Builder. The release contains the Sum of the whole envelope, so neither the statement nor its
+// signer can be replaced. It has no timestamp, so two builds of the same source by the same builder
+// are identical.
 type Provenance struct {
 	Format    uint   `cbor:"0,keyasint"`
 	Component string `cbor:"1,keyasint"`
 	Version   string `cbor:"2,keyasint"`
 	Counter   uint64 `cbor:"3,keyasint"`
-	// Release is the digest of the encoded release with a zero Provenance: the
-	// statement covers every field that is known before it is signed.
+	// Release is the digest of the encoded release with its Provenance field zeroed. The statement
+	// thus covers every field that is known before signing.
 	Release manifest.Digest `cbor:"4,keyasint"`
-	// Variants are those of the release, in its order.
+	// Variants lists the release's variants, in the same order.
 	Variants []Subject `cbor:"5,keyasint"`
-	// Tool made the release: "starling v0.4.0".
+	// Tool is the program that built the release, such as "starling v0.4.0".
 	Tool string `cbor:"6,keyasint"`
-	// Source is the revision that was built, in the builder's words: a commit, a
-	// tag, a URL; empty if nobody said.
+	// Source is the revision that was built, as given by the builder: a commit, a tag or a URL. It
+	// may be empty.
 	Source string `cbor:"7,keyasint,omitempty"`
 }
 
-// A Subject is one image that a provenance speaks of.
+// A Subject is one image that a provenance covers.
 type Subject struct {
 	_        struct{} `cbor:",toarray"`
-	Name     string   // of the variant
+	Name     string   // the variant's name
 	Manifest manifest.Digest
-	Bytes    uint64 // of the image
+	Bytes    uint64 // size of the image
 }
 
-// provenanceOf is what a builder says of r, whose Provenance is still zero.
+// provenanceOf returns the provenance for r, whose Provenance field must still be zero.
 func provenanceOf(r *manifest.Release, tool, source string) *Provenance {
 	p := &Provenance{
 		Format: ProvenanceFormat, Component: r.Component, Version: r.Version, Counter: r.Counter,
@@ -66,7 +66,8 @@ func (p *Provenance) seal(builder ed25519.PrivateKey) *envelope.Envelope {
 	return envelope.New(envelope.Builder, ProvenanceFormat, BuildScope, p).Sign(builder)
 }
 
-// OpenProvenance verifies that data is the statement that r names, and returns it with its builder's key.
+// OpenProvenance verifies that data is the provenance that r refers to, and returns it with the
+// builder's key.
 func OpenProvenance(data []byte, r *manifest.Release) (*Provenance, envelope.Key, error) {
 	if manifest.Sum(data) != r.Provenance {
 		return nil, envelope.Key{}, errors.New("it is not the one that the release names")
@@ -74,7 +75,7 @@ func OpenProvenance(data []byte, r *manifest.Release) (*Provenance, envelope.Key
 	return openProvenance(data, r)
 }
 
-// openProvenance verifies that data is one builder's statement about r.
+// openProvenance verifies that data is a provenance for r, signed by exactly one builder.
 func openProvenance(data []byte, r *manifest.Release) (*Provenance, envelope.Key, error) {
 	e, err := envelope.Decode(data, envelope.Builder)
 	if err != nil {
@@ -105,7 +106,7 @@ func (p *Provenance) equal(q *Provenance) bool {
 		envelope.New(envelope.Builder, ProvenanceFormat, BuildScope, q).Digest()
 }
 
-// defaultTool names this program by the version of this module in it.
+// defaultTool returns "starling" and the version of this module in the running program.
 func defaultTool() string {
 	const module = "github.com/starling-swarm/starling"
 	version := "(devel)"

@@ -9,13 +9,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// entryAt is where sorted entries have a path, or would.
+// entryAt returns the index of path in the sorted entries, or the index at which to insert it.
 func entryAt(entries []manifest.Entry, path string) (int, bool) {
 	return slices.BinarySearchFunc(entries, path, func(e manifest.Entry, p string) int { return strings.Compare(e.Path, p) })
 }
 
-// settle adds encoded settings and an encoded measure to the tree, in place of those that it has; nil adds nothing.
-func (t *tree) settle(settings, measure []byte) error {
+// addSettings adds the encoded settings and measure files to the tree, replacing existing ones. A
+// nil argument adds nothing.
+func (t *tree) addSettings(settings, measure []byte) error {
 	if settings != nil {
 		if _, err := manifest.ParseSettings(settings); err != nil {
 			return fmt.Errorf("image %s: %w", t.path, err)
@@ -31,7 +32,7 @@ func (t *tree) settle(settings, measure []byte) error {
 	return nil
 }
 
-// put adds a file to the top of the tree, in place of one that it has.
+// put adds a file at the top level of the tree, replacing an existing one.
 func (t *tree) put(name string, data []byte) {
 	i, there := entryAt(t.entries, name)
 	if !there {
@@ -42,7 +43,7 @@ func (t *tree) put(name string, data []byte) {
 	t.from = sourceWith{t.from, name, data}
 }
 
-// A sourceWith has one more file.
+// A sourceWith is a source with one additional file in memory.
 type sourceWith struct {
 	source
 	name string

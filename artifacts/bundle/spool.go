@@ -10,15 +10,15 @@ import (
 	"os"
 )
 
-// A spool holds what must be unpacked to be read, one after the other, in a file without a name
-// in the system's temporary directory. Runs of zeros take no room there.
+// A spool stores decompressed data sequentially in an unlinked file in the system's temporary
+// directory. The file is sparse, so runs of zeros use no disk space.
 type spool struct {
 	file *os.File
 	end  int64
 }
 
-// keep spools all of r.
-func (a *archiveSource) keep(r io.Reader) (*io.SectionReader, error) {
+// spoolAll copies all of r to the spool and returns a reader of the copy.
+func (a *archiveSource) spoolAll(r io.Reader) (*io.SectionReader, error) {
 	if a.spool == nil {
 		f, err := os.CreateTemp("", "starling-image-*")
 		if err != nil {
@@ -33,9 +33,9 @@ func (a *archiveSource) keep(r io.Reader) (*io.SectionReader, error) {
 	start := a.spool.end
 	_, err := io.CopyBuffer(a.spool, cancellableReader{a.ctx, r}, make([]byte, spoolBytes))
 	if err == nil {
-		err = a.spool.file.Truncate(a.spool.end) // zeros at the end
+		err = a.spool.file.Truncate(a.spool.end) // extends the file over trailing zeros
 	}
-	var full *fs.PathError // of the spool, whose name says where it is
+	var full *fs.PathError // an error of the spool file, not of the archive
 	if errors.As(err, &full) {
 		return nil, fmt.Errorf("unpack it to %s (another place: TMPDIR): %w", os.TempDir(), err)
 	}
@@ -43,18 +43,18 @@ func (a *archiveSource) keep(r io.Reader) (*io.SectionReader, error) {
 		return nil, err
 	}
 	if err != nil {
-		return nil, damagedPack(err)
+		return nil, decompressError(err)
 	}
 	return io.NewSectionReader(cancellableFile{a.ctx, a.spool.file}, start, a.spool.end-start), nil
 }
 
-// spoolBytes is how much is written at once, or left out as zeros.
+// spoolBytes is the size of one write. A write of only zeros is skipped.
 const spoolBytes = 64 << 10
 
 var zeros [spoolBytes]byte
 
-// maxSpool bounds all that is unpacked: no image is larger, and few bytes can stand for any number
-// of zeros.
+// maxSpool bounds the total decompressed size. No image is larger, and a small archive can expand
+// to any number of zeros.
 const maxSpool = maxImageBytes
 
 var errSpool = fmt.Errorf("it unpacks to more than %d GiB, which no image can hold", int64(maxSpool>>30))

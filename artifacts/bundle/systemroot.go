@@ -7,20 +7,21 @@ import (
 	"strings"
 )
 
-// A container image, and what debootstrap, buildroot and docker export write, is the root directory
-// of a system. Its links from / lead to where it stands, and are made relative; set-id bits and
-// devices are for whoever runs it to give, and are left out. All that is told.
+// A container image is a root file system, and so is the output of debootstrap, buildroot and
+// docker export. Its absolute links refer to its own root, so they are made relative. Set-id bits
+// and devices are left out, because the runtime must provide them. Each of these changes causes a
+// warning.
 
-// outcast is what the root of a system has and an image does not.
-type outcast struct{ setID, special int }
+// dropped counts the items of a root file system that an image cannot hold.
+type dropped struct{ setID, special int }
 
-// isSystemRoot reports whether a tree has what is in the root of every system.
+// isSystemRoot reports whether a tree is a root file system, judging by its os-release file.
 func isSystemRoot(has func(name string) bool) bool {
 	return has("etc/os-release") || has("usr/lib/os-release")
 }
 
-// warnings say what was left out.
-func (o *outcast) warnings(image string) (out []Warning) {
+// warnings returns the warnings about the dropped items.
+func (o *dropped) warnings(image string) (out []Warning) {
 	if o.setID > 0 {
 		out = append(out, Warning{Name: image, What: fmt.Sprintf("the set-id bit of %d files is not kept: an image holds none", o.setID), Advice: "give the right by a systemd unit (AmbientCapabilities=)"})
 	}
@@ -30,26 +31,29 @@ func (o *outcast) warnings(image string) (out []Warning) {
 	return out
 }
 
-// confine fits the names of such a root into an image, before there are directories for all.
-func (t *tree) confine(names map[string]*archiveEntry) {
+// adaptSystemRoot removes the special files of a root file system and makes its links relative. It
+// runs before implied directories are added.
+func (t *tree) adaptSystemRoot(names map[string]*archiveEntry) {
 	t.system = true
 	for p, n := range names {
 		switch {
 		case n.mode&(fs.ModeDevice|fs.ModeNamedPipe|fs.ModeSocket) != 0:
 			delete(names, p)
-			t.outcast.special++
-		case n.mode&fs.ModeSymlink != 0 && leadsAbove(p, n.target):
-			c := *n // a hard link's other names share it
+			t.dropped.special++
+		case n.mode&fs.ModeSymlink != 0 && reachesRoot(p, n.target):
+			c := *n // copied because hard links share the entry
 			c.target = confined(p, n.target)
 			names[p] = &c
 		}
 	}
 }
 
-// leadsAbove reports whether a link at p leads to the root of its system, or above it.
-func leadsAbove(p, target string) bool {
+// reachesRoot reports whether the link at p is absolute or ascends above the root of its tree.
+func reachesRoot(p, target string) bool {
 	return path.IsAbs(target) || strings.HasPrefix(path.Join(path.Dir(p), target), "..")
 }
 
-// confined is such a link as one that is relative.
-func confined(p, target string) string { return relative(path.Dir(p), inside(path.Dir(p), target)) }
+// confined returns the target of such a link as a relative path within the tree.
+func confined(p, target string) string {
+	return relative(path.Dir(p), resolveInRoot(path.Dir(p), target))
+}

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// whiteout before a name in a layer takes the name away from the layers below;
-	// opaque takes all in its directory (OCI image specification, "Whiteouts").
+	// whiteout is the name prefix with which a layer deletes a file from lower layers. opaque
+	// deletes the contents of its directory (OCI image specification, "Whiteouts").
 	whiteout = ".wh."
 	opaque   = ".wh..wh..opq"
 
@@ -25,26 +25,27 @@ const (
 	maxArchiveEntries = 4 * manifest.MaxEntries
 )
 
-// A layer is what one archive says.
+// A layer holds the entries of one archive.
 type layer struct {
-	names  map[string]*archiveEntry
-	gone   []string // names, and all below them, that are taken from the layers below
-	clear  []string // directories of which all is taken from the layers below
-	from   *archiveSource
-	faults *faults // names that cannot be in an image
+	names      map[string]*archiveEntry
+	whiteouts  []string // paths to delete recursively from lower layers
+	opaqueDirs []string // directories whose contents to delete from lower layers
+	from       *archiveSource
+	faults     *faults // names that cannot be in an image
 }
 
-// readTar lists the names in a tar file. With below, which is what lies under it, it
-// is a layer of a container image: with whiteouts, and hard links to what is below.
+// readTar lists the entries of a tar file. If below is not nil, the file is a layer of a container
+// image and below holds the lower layers. It may then have whiteouts, and hard links to lower
+// layers.
 func (l *layer) readTar(r *io.SectionReader, below map[string]*archiveEntry) error {
-	at := io.NewSectionReader(r, 0, r.Size()) // a Seeker: contents are passed over
-	end := int64(0)                           // of what was read
+	at := io.NewSectionReader(r, 0, r.Size()) // a Seeker, so that tar skips file contents
+	end := int64(0)                           // end offset of the last entry
 	for tr, entries := tar.NewReader(at), 1; ; entries++ {
 		h, err := tr.Next()
 		if err == io.EOF && below == nil {
-			return ended(r, end)
+			return checkTarEnd(r, end)
 		}
-		if err == io.EOF { // of a layer the digest says whether it is whole
+		if err == io.EOF { // a layer's digest already detects truncation
 			return nil
 		}
 		if err != nil {
@@ -63,23 +64,23 @@ func (l *layer) readTar(r *io.SectionReader, below map[string]*archiveEntry) err
 		}
 		body := io.NewSectionReader(r, offset, h.Size)
 		switch {
-		case isSparse(h) && h.Size > maxSpool: // all zeros would be read before that shows
+		case isSparse(h) && h.Size > maxSpool: // fail before reading all the zeros
 			return fmt.Errorf("%q: %w", h.Name, errSpool)
 		case isSparse(h):
-			if body, err = l.from.keep(tr); err != nil {
+			if body, err = l.from.spoolAll(tr); err != nil {
 				return fmt.Errorf("%q: %w", h.Name, err)
 			}
 			if end, err = at.Seek(0, io.SeekCurrent); err != nil {
 				return err
 			}
-		case h.Typeflag == tar.TypeReg: // others have a size at most, and no bytes
+		case h.Typeflag == tar.TypeReg: // other types may have a size but have no content
 			end += h.Size
 		}
 		l.add(h, body, below)
 	}
 }
 
-// isSparse reports whether holes are left out of the bytes of a file.
+// isSparse reports whether h describes a sparse file.
 func isSparse(h *tar.Header) bool {
 	for k := range h.PAXRecords {
 		if strings.HasPrefix(k, "GNU.sparse.") {
@@ -89,12 +90,12 @@ func isSparse(h *tar.Header) bool {
 	return h.Typeflag == tar.TypeGNUSparse
 }
 
-// tarBlock is what all in a tar file is a multiple of, in bytes.
+// tarBlock is the block size of tar files, in bytes.
 const tarBlock = 512
 
-// ended looks for the block of zeros that ends a tar file whose last name ends at end:
-// one that was cut off between two names has none, and is read without complaint.
-func ended(r io.ReaderAt, end int64) error {
+// checkTarEnd checks for the zero block that must follow the last entry, which ends at end.
+// archive/tar does not report a file that was truncated between two entries.
+func checkTarEnd(r io.ReaderAt, end int64) error {
 	var block [tarBlock]byte
 	n, err := r.ReadAt(block[:], (end+tarBlock-1)/tarBlock*tarBlock)
 	if err != nil && err != io.EOF {
@@ -106,7 +107,7 @@ func ended(r io.ReaderAt, end int64) error {
 	return nil
 }
 
-// add takes in one name, whose bytes are body.
+// add records one tar entry, whose content is body.
 func (l *layer) add(h *tar.Header, body *io.SectionReader, below map[string]*archiveEntry) {
 	name, ok := l.name(h.Name)
 	if !ok {
@@ -115,14 +116,14 @@ func (l *layer) add(h *tar.Header, body *io.SectionReader, below map[string]*arc
 	dir, base := path.Split(name)
 	dir = strings.TrimSuffix(dir, "/")
 	if below != nil {
-		// What is taken away lies below, behind links that stand there: where the layer
-		// puts a link in place of a directory, umoci names what was in it through the link.
+		// Whiteouts refer to lower layers, so resolve links only there. When a layer replaces a
+		// directory with a link, umoci still lists the deleted contents under the link's name.
 		switch {
 		case base == opaque:
-			l.clear = append(l.clear, path.Join(".", resolve(dir, nil, below)))
+			l.opaqueDirs = append(l.opaqueDirs, path.Join(".", resolve(dir, nil, below)))
 			return
 		case strings.HasPrefix(base, whiteout):
-			l.gone = append(l.gone, path.Join(resolve(dir, nil, below), strings.TrimPrefix(base, whiteout)))
+			l.whiteouts = append(l.whiteouts, path.Join(resolve(dir, nil, below), strings.TrimPrefix(base, whiteout)))
 			return
 		}
 	}
@@ -136,7 +137,7 @@ func (l *layer) add(h *tar.Header, body *io.SectionReader, below map[string]*arc
 		if !ok {
 			return
 		}
-		// As link(2) does: links on the way are followed, one at the end is itself linked.
+		// Like link(2), follow links in the directory part but not in the last component.
 		dir, base := path.Split(to)
 		to = path.Join(resolve(strings.TrimSuffix(dir, "/"), l.names, below), base)
 		old := l.names[to]
@@ -155,7 +156,7 @@ func (l *layer) add(h *tar.Header, body *io.SectionReader, below map[string]*arc
 		p.target = h.Linkname
 	case tar.TypeDir, tar.TypeChar, tar.TypeBlock, tar.TypeFifo:
 	default:
-		l.faults.add(strange, name, fmt.Sprintf("(%q)", h.Typeflag))
+		l.faults.add(unsupportedType, name, fmt.Sprintf("(%q)", h.Typeflag))
 		return
 	}
 	l.names[name] = p
@@ -178,18 +179,18 @@ func (l *layer) name(name string) (clean string, ok bool) {
 		return "", false
 	}
 	if slices.Contains(strings.Split(name, "/"), "..") {
-		l.faults.add(climbsOut, name, "")
+		l.faults.add(escapesArchive, name, "")
 		return "", false
 	}
 	clean = strings.TrimPrefix(path.Clean("/"+name), "/")
 	return clean, clean != ""
 }
 
-// maxLinks bounds the links on the way to a directory.
+// maxLinks bounds the links followed while resolving one path.
 const maxLinks = 40
 
-// resolve follows the links in the path of a directory, as they stand in the layer or
-// below, within the image. What cannot be followed stays as it is.
+// resolve resolves the links in a directory path within the image, using the layer and the layers
+// below. Components that cannot be resolved stay unchanged.
 func resolve(dir string, layer, below map[string]*archiveEntry) string {
 	done, rest := "", dir
 	for links := 0; rest != ""; {
@@ -208,23 +209,23 @@ func resolve(dir string, layer, below map[string]*archiveEntry) string {
 			continue
 		}
 		links++
-		rest = strings.Trim(path.Join(inside(done, p.target), rest), "/")
+		rest = strings.Trim(path.Join(resolveInRoot(done, p.target), rest), "/")
 		done = ""
 	}
 	return done
 }
 
-// inside is where a link in the directory dir leads, in an image that is all there is:
-// above it is nothing.
-func inside(dir, target string) string {
+// resolveInRoot returns the path that a link in dir points to, treating the image as the root
+// directory. As in a chroot, ".." at the root stays at the root.
+func resolveInRoot(dir, target string) string {
 	if path.IsAbs(target) {
 		dir = ""
 	}
 	return strings.TrimPrefix(path.Clean("/"+path.Join(dir, target)), "/")
 }
 
-// over puts l over what is below it.
-func (l *layer) over(below map[string]*archiveEntry) {
+// applyTo applies l to the lower layers in below.
+func (l *layer) applyTo(below map[string]*archiveEntry) {
 	drop := func(dir string, self bool) {
 		if self {
 			delete(below, dir)
@@ -235,10 +236,10 @@ func (l *layer) over(below map[string]*archiveEntry) {
 			}
 		}
 	}
-	for _, p := range l.gone {
+	for _, p := range l.whiteouts {
 		drop(p, true)
 	}
-	for _, p := range l.clear {
+	for _, p := range l.opaqueDirs {
 		drop(p, false)
 	}
 	for name, p := range l.names {

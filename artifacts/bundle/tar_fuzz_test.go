@@ -43,7 +43,7 @@ func FuzzTar(f *testing.F) {
 		if err != nil {
 			return
 		}
-		m, err := tr.cut(t.Context(), nil, func(*block) error { return nil })
+		m, err := tr.chunk(t.Context(), nil, func(*block) error { return nil })
 		require.NoError(t, tr.close())
 		if err == nil {
 			require.NoError(t, m.Check())
@@ -60,9 +60,9 @@ func (t *tree) openTwice(real string) error {
 	if err != nil {
 		return err
 	}
-	body, err := a.plain(f)
+	body, err := a.openDecompressed(f)
 	if err != nil {
 		return err
 	}
-	return t.stack(a, 2, func(int) (*io.SectionReader, error) { return body, nil })
+	return t.flattenLayers(a, 2, func(int) (*io.SectionReader, error) { return body, nil })
 }

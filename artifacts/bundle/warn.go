@@ -12,38 +12,38 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// MaxWarnings bounds the warnings of each weight: beyond it, the list is of no use.
+// MaxWarnings bounds the warnings of each severity. A longer list would not be read.
 const MaxWarnings = 50
 
-// A Warning is about something in an image that no build stops at.
+// A Warning describes a problem in an image that does not stop the build.
 type Warning struct {
-	Name   string // as people know it: "app/.git", "app.tar:.git"
-	What   string // is odd there: "is a private key, readable by whoever holds a robot"
-	Advice string // what to do about it
-	// Fails says that robots will miss it, or cannot run it: it works here, and not there.
+	Name   string // display path: "app/.git", "app.tar:.git"
+	What   string // the problem: "is a private key, readable by whoever holds a robot"
+	Advice string // the suggested remedy
+	// Fails is true if the file works on the build machine but will be missing or fail on robots.
 	Fails bool
 }
 
-// String is one line.
+// String formats the warning as one line.
 func (w *Warning) String() string { return w.Name + ": " + w.What + "; " + w.Advice }
 
-// packedMagic is how compressed files start.
-var packedMagic = []struct{ name, magic string }{
+// compressionMagic lists the magic numbers of compressed files.
+var compressionMagic = []struct{ name, magic string }{
 	{"gzip", "\x1f\x8b"}, {"xz", "\xfd7zXZ\x00"}, {"zstd", "\x28\xb5\x2f\xfd"}, {"bzip2", "BZh"}, {"zip", "PK\x03\x04"},
 	{"lz4", "\x04\x22\x4d\x18"}, {"lzip", "LZIP"}, {"lzop", "\x89LZO\x00"}, {"compress", "\x1f\x9d"}, {"7z", "7z\xbc\xaf\x27\x1c"}, {"rar", "Rar!\x1a\x07"},
 }
 
-// warnings gathers warnings, at most MaxWarnings of those that fail and as many of others.
+// warnings collects at most MaxWarnings warnings with Fails set, and as many without.
 type warnings struct {
-	out      []Warning
-	fails    int // of out
-	more     int
-	programs map[string]executable.Program // by path
-	linked   map[string]executable.Linked  // machine code, by path
-	foreign  map[string][]string           // scripts, by what starts them and only this machine has
-	able     map[string][]string           // files with capabilities, by these
-	left     []string                      // what other systems put beside files
-	venv     environments
+	out              []Warning
+	fails            int // number of warnings in out with Fails set
+	more             int
+	programs         map[string]executable.Program // by path
+	linked           map[string]executable.Linked  // ELF files, by path
+	hostScripts      map[string][]string           // scripts, by their build-machine interpreter
+	withCapabilities map[string][]string           // files, by their capability set
+	metadataFiles    []string                      // metadata files of macOS and Windows
+	venv             virtualEnvs
 }
 
 func (w *warnings) add(found Warning) {
@@ -65,7 +65,7 @@ func (w *warnings) warn(name, what, advice string) {
 	w.add(Warning{Name: name, What: what, Advice: advice})
 }
 
-// all are the warnings about the image at path, and how many were left out.
+// all returns the warnings for the image at path. If some were omitted, a last warning counts them.
 func (w *warnings) all(path string) []Warning {
 	if w.more > 0 {
 		w.out = append(w.out, Warning{Name: path, What: fmt.Sprintf("%d more warnings", w.more), Advice: "mend these, and look again"})
@@ -81,23 +81,23 @@ func texts(all []Warning) []string {
 	return out
 }
 
-// name warns of what shows in the name alone, and reports whether it did. shown is how
-// people know p.
-func (w *warnings) name(shown, p string) bool {
+// inspectName adds the warnings that depend only on the name p, and reports whether there were any.
+// shown is the display path of p.
+func (w *warnings) inspectName(shown, p string) bool {
 	switch base := path.Base(filepath.ToSlash(p)); {
 	case base == ".git":
 		w.warn(shown, "the history of the source would go to every robot", "build from an export, or leave it out")
 	case base == ".env" || strings.HasPrefix(base, ".env."):
 		w.warn(shown, "looks like settings with secrets, readable by whoever holds a robot", "if it has any, move them to env in robot.yaml")
 	case isLeftover(base):
-		w.left = append(w.left, shown)
+		w.metadataFiles = append(w.metadataFiles, shown)
 	default:
 		return false
 	}
 	return true
 }
 
-// isLeftover reports whether a name is one that macOS or Windows put beside files, for themselves.
+// isLeftover reports whether base is a metadata file that macOS or Windows creates.
 func isLeftover(base string) bool {
 	switch base {
 	case "__MACOSX", ".DS_Store", ".Spotlight-V100", ".Trashes", ".fseventsd", "Thumbs.db", "desktop.ini":
@@ -106,33 +106,33 @@ func isLeftover(base string) bool {
 	return strings.HasPrefix(base, "._") || strings.HasSuffix(base, ":Zone.Identifier")
 }
 
-// leftovers warns of all of them at once.
-func (w *warnings) leftovers() {
-	if len(w.left) == 0 {
+// warnLeftovers adds a single warning for all such metadata files.
+func (w *warnings) warnLeftovers() {
+	if len(w.metadataFiles) == 0 {
 		return
 	}
-	w.warn(w.left[0], "is a leftover of macOS or Windows, of no use to robots"+andMore(w.left, ", as are"), "delete it, and pack again without (zip -x '__MACOSX/*' '*.DS_Store', COPYFILE_DISABLE=1 tar)")
+	w.warn(w.metadataFiles[0], "is a leftover of macOS or Windows, of no use to robots"+andMore(w.metadataFiles, ", as are"), "delete it, and pack again without (zip -x '__MACOSX/*' '*.DS_Store', COPYFILE_DISABLE=1 tar)")
 }
 
-// telling reports whether the start of a file may say anything: it need not be opened
-// otherwise.
-func telling(shown string, e *manifest.Entry) bool {
-	return e.Bytes > 0 && (mayBeKey(shown) || leadsPython(shown) || isLibrary(shown) || isActivate(shown) || e.Bytes >= manifest.AverageChunkBytes || e.Mode&0o100 != 0)
+// worthInspecting reports whether the start of a file could cause a warning. Other files are not
+// opened.
+func worthInspecting(shown string, e *manifest.Entry) bool {
+	return e.Bytes > 0 && (mayBeKey(shown) || isPythonPathFile(shown) || isLibrary(shown) || isActivate(shown) || e.Bytes >= manifest.AverageChunkBytes || e.Mode&0o100 != 0)
 }
 
-// file looks at the start of a file.
-func (w *warnings) file(shown string, e *manifest.Entry, head []byte) {
+// inspect examines head, the first bytes of a file.
+func (w *warnings) inspect(shown string, e *manifest.Entry, head []byte) {
 	if mayBeKey(shown) && bytes.Contains(head, []byte("PRIVATE KEY-----")) {
 		w.warn(shown, "is a private key, readable by whoever holds a robot", "give each robot its own")
 	}
 	if e.Mode&0o100 != 0 {
 		w.program(shown, e.Path, head)
 	}
-	if leadsPython(e.Path) {
+	if isPythonPathFile(e.Path) {
 		w.python(shown, e.Path, head)
 	}
-	w.venv.file(shown, e, head)
-	// Below the size of a chunk a delta could not save anything anyway.
+	w.venv.inspect(shown, e, head)
+	// For a file smaller than a chunk, a delta would save nothing anyway.
 	if e.Bytes < manifest.AverageChunkBytes {
 		return
 	}
@@ -141,25 +141,24 @@ func (w *warnings) file(shown string, e *manifest.Entry, head []byte) {
 	}
 }
 
-// Warnings returns sentences about what is in the tree or file at path and
-// probably should not be: .git, .env, private keys, compressed files, which
-// make every update a full download, and programs that only this machine can start.
-// None of it stops a build. What cannot be read is passed over: BuildImage says why.
-// Examine says more, and does the same for archives.
+// Warnings returns messages about files in the tree or file at path that probably should not be
+// shipped: .git, .env, private keys, programs that run only on this machine, and compressed files,
+// which turn every update into a full download. None of these stops a build. Unreadable files are
+// skipped, and BuildImage reports them. Examine gives more detail and also supports archives.
 func Warnings(path string) []string {
-	t, err := listOf(context.Background(), path, (*tree).openFolder)
+	t, err := listOf(context.Background(), path, (*tree).openDirectory)
 	if err != nil {
 		return nil
 	}
 	defer t.close() //nolint:errcheck // open for reading only
 	w := warnings{}
-	_ = w.tree(t) // what cannot be read
+	_ = w.inspectTree(t) // unreadable files are not reported here
 	return texts(w.all(path))
 }
 
-// PackedAs names the compression of a file that starts with head, or is empty.
+// PackedAs returns the compression format of a file that starts with head, or "".
 func PackedAs(head []byte) string {
-	for _, m := range packedMagic {
+	for _, m := range compressionMagic {
 		if bytes.HasPrefix(head, []byte(m.magic)) {
 			return m.name
 		}
@@ -167,7 +166,8 @@ func PackedAs(head []byte) string {
 	return ""
 }
 
-// mayBeKey goes by the name: looking for keys in every file would find examples.
+// mayBeKey reports whether p is named like a key file. Searching all files for keys would also find
+// examples.
 func mayBeKey(p string) bool {
 	name := strings.ToLower(path.Base(filepath.ToSlash(p)))
 	return strings.HasSuffix(name, ".pem") || strings.Contains(name, "key") || strings.HasPrefix(name, "id_")

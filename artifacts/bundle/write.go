@@ -16,44 +16,44 @@ import (
 
 var errChunks = fmt.Errorf("%w: more than %d different chunks; make two components of it", canonical.ErrTooLarge, MaxChunks)
 
-// A writer writes a bundle as its images are read, each chunk once.
+// A writer writes a bundle while its images are read, and stores each chunk once.
 type writer struct {
-	path   string // of the bundle, for errors
+	path   string // the bundle's path, for errors
 	file   *os.File
-	out    *bufio.Writer // to file
-	bytes  uint64        // of data written
-	disk   writeback     // of file
-	stored []uint32      // as index.Stored
-	plain  bool          // chunks are stored as they are
+	out    *bufio.Writer // buffers file
+	bytes  uint64        // length of the data written so far
+	disk   writeback     // flushes file in the background
+	stored []uint32      // becomes index.Stored
+	plain  bool          // store chunks uncompressed
 
-	mu   sync.Mutex                   // guards seen: packers ask, the one who writes adds
-	seen map[manifest.Digest]struct{} // chunks written
+	mu   sync.Mutex                   // guards seen, which compressors read concurrently
+	seen map[manifest.Digest]struct{} // chunks already written
 }
 
-// newWriter starts the bundle that is to be at path in the empty file f. What is written
-// is f's after finish; settle must be called in any case.
+// newWriter starts writing a bundle to the empty file f. path is the bundle's final name. f is
+// complete after finish. The caller must always call wait, even after an error.
 func newWriter(path string, f *os.File, plain bool) *writer {
 	w := &writer{path: path, file: f, disk: newWriteback(f), out: bufio.NewWriterSize(f, blockBytes/2), plain: plain, seen: map[manifest.Digest]struct{}{}}
-	_, _ = w.out.Write(make([]byte, headerBytes)) // finish fills it in; an error comes again
+	_, _ = w.out.Write(make([]byte, headerBytes)) // finish fills it in; a later write repeats any error
 	return w
 }
 
-func (w *writer) holds(d manifest.Digest) bool {
+func (w *writer) hasChunk(d manifest.Digest) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	_, ok := w.seen[d]
 	return ok
 }
 
-// packer returns one for chunkStream. What zstd makes of a chunk does not depend on the
-// chunks before it, and so not on how many packers there are.
-func (w *writer) packer() packer {
+// newCompressor returns a compressor for chunkStream. Each chunk is compressed independently, so
+// the output does not depend on the number of compressors.
+func (w *writer) newCompressor() compressor {
 	z, err := newEncoder()
 	if err != nil {
-		panic(err) // its options are wrong
+		panic(err) // only invalid options cause this
 	}
 	return func(k manifest.Chunk, data, buf []byte) []byte {
-		if noise.Is(data) || w.holds(k.Digest) {
+		if noise.Is(data) || w.hasChunk(k.Digest) {
 			return buf
 		}
 		if buf = z.EncodeAll(data, buf); len(buf) > len(data)-len(data)*SavePermille/1000 || len(buf) >= len(data) {
@@ -63,30 +63,30 @@ func (w *writer) packer() packer {
 	}
 }
 
-// newEncoder makes an encoder of the fastest level, which lets go quickly of what
-// cannot be compressed. It is not closed: without a stream it holds memory only.
+// newEncoder returns an encoder at the fastest level, which gives up quickly on incompressible
+// data. It need not be closed, because without a stream it holds only memory.
 func newEncoder() (*zstd.Encoder, error) {
 	return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 		zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
 }
 
-// take writes the chunks of b that are new. Those that follow each other and stay as they are go in
-// one write, which passes the buffer by if it is long.
-func (w *writer) take(b *block) error {
-	from, to := 0, 0 // what of b.data is still to be written as it is
+// writeBlock writes the chunks of b that are new. Consecutive uncompressed chunks go into one
+// write, which bypasses the buffer if it is large.
+func (w *writer) writeBlock(b *block) error {
+	from, to := 0, 0 // range of b.data that is waiting to be written uncompressed
 	for i, k := range b.chunks {
 		var instead []byte
 		switch {
-		case w.holds(k.Digest):
+		case w.hasChunk(k.Digest):
 		case len(w.stored) == MaxChunks:
 			return errChunks
-		case len(b.packed[i]) == 0:
-			w.list(k.Digest, k.Bytes)
+		case len(b.compressed[i]) == 0:
+			w.recordChunk(k.Digest, k.Bytes)
 			to += int(k.Bytes)
 			continue
 		default:
-			instead = b.packed[i]
-			w.list(k.Digest, uint32(len(instead)))
+			instead = b.compressed[i]
+			w.recordChunk(k.Digest, uint32(len(instead)))
 		}
 		if err := cmp.Or(w.write(b.data[from:to]), w.write(instead)); err != nil {
 			return err
@@ -97,20 +97,20 @@ func (w *writer) take(b *block) error {
 	return w.write(b.data[from:to])
 }
 
-// list notes the next chunk of the data, which takes so many bytes there.
-func (w *writer) list(d manifest.Digest, stored uint32) {
+// recordChunk records the next chunk of the data section and its stored length.
+func (w *writer) recordChunk(d manifest.Digest, stored uint32) {
 	w.mu.Lock()
 	w.seen[d] = struct{}{}
 	w.mu.Unlock()
 	w.stored = append(w.stored, stored)
 }
 
-// write appends to the data.
+// write appends to the data section.
 func (w *writer) write(part []byte) error {
 	w.bytes += uint64(len(part))
 	_, err := w.out.Write(part)
 	if err == nil {
-		err = w.disk.grown(headerBytes + int64(w.bytes) - int64(w.out.Buffered()))
+		err = w.disk.notifySize(headerBytes + int64(w.bytes) - int64(w.out.Buffered()))
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", w.path, err)
@@ -118,15 +118,15 @@ func (w *writer) write(part []byte) error {
 	return nil
 }
 
-// settle returns when nothing works on the file any more.
-func (w *writer) settle() error {
+// wait blocks until background writeback has finished.
+func (w *writer) wait() error {
 	if err := w.disk.wait(); err != nil {
 		return fmt.Errorf("write %s: %w", w.path, err)
 	}
 	return nil
 }
 
-// finish ends the file with the index x.
+// finish completes the file with the index x.
 func (w *writer) finish(x *index) error {
 	if err := w.out.Flush(); err != nil {
 		return fmt.Errorf("write %s: %w", w.path, err)

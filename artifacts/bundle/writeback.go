@@ -3,37 +3,38 @@ package bundle
 import "os"
 
 const (
-	// sendBytes is how much is written before the disk is asked to take it.
+	// sendBytes is the amount of data after which writeback to the disk is started.
 	sendBytes = 4 << 20
-	// syncBytes is how much is written before the disk is asked to keep it: its own cache may hold
-	// a second's work.
+	// syncBytes is the amount of data after which the file is synced. The disk's own cache can hold
+	// about a second of writes.
 	syncBytes = 64 << 20
 )
 
-// A writeback brings a file to the disk while it is written, and beside whoever writes: they set the pace
-// for what cannot be compressed. The file is synced at its end, and would keep everybody waiting then.
+// A writeback flushes a file to disk in the background while the file is being written. For
+// incompressible data the disk is the bottleneck, and the final sync would otherwise take long.
 type writeback struct {
 	send func(off, n int64) // does not wait for the disk
 	sync func() error
 
-	sent, synced int64      // bytes that these were called for
-	working      chan error // of the calls that were started last; nil when that was heard
+	sent, synced int64      // file sizes at the last calls of send and sync
+	pending      chan error // result of the background calls; nil once it has been received
 }
 
 func newWriteback(f *os.File) writeback {
 	return writeback{send: func(off, n int64) { startWriteback(f, off, n) }, sync: f.Sync}
 }
 
-// grown is told how long the file is now. An error is that of a sync, which no later one repeats.
-func (w *writeback) grown(bytes int64) error {
-	if bytes-w.sent < sendBytes || w.working != nil && len(w.working) == 0 {
+// notifySize reports the file's current size and starts writeback when it is due. It returns the
+// error of an earlier sync, because later syncs would not report that error again.
+func (w *writeback) notifySize(bytes int64) error {
+	if bytes-w.sent < sendBytes || w.pending != nil && len(w.pending) == 0 {
 		return nil
 	}
 	if err := w.wait(); err != nil {
 		return err
 	}
 	from, sync, done := w.sent, bytes-w.synced >= syncBytes, make(chan error, 1)
-	if w.sent, w.working = bytes, done; sync {
+	if w.sent, w.pending = bytes, done; sync {
 		w.synced = bytes
 	}
 	go func() {
@@ -46,10 +47,10 @@ func (w *writeback) grown(bytes int64) error {
 	return nil
 }
 
-// wait returns when nothing works on the file, with the error of the last sync.
+// wait blocks until the background calls have finished, and returns the error of the last sync.
 func (w *writeback) wait() (err error) {
-	if w.working != nil {
-		err, w.working = <-w.working, nil
+	if w.pending != nil {
+		err, w.pending = <-w.pending, nil
 	}
 	return err
 }

@@ -12,7 +12,7 @@ import (
 func TestWritebackLosesNoError(t *testing.T) {
 	errDisk := errors.New("disk")
 	for name, hear := range map[string]func(*writeback) error{
-		"by the next sync": func(w *writeback) error { return w.grown(4 * syncBytes) },
+		"by the next sync": func(w *writeback) error { return w.notifySize(4 * syncBytes) },
 		"at the end":       (*writeback).wait,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -24,7 +24,7 @@ func TestWritebackLosesNoError(t *testing.T) {
 					sync: func() error { return <-disk },
 				}
 				for _, bytes := range []int64{1, sendBytes, syncBytes, 3 * syncBytes} { // a second sync would never end
-					require.NoError(t, w.grown(bytes))
+					require.NoError(t, w.notifySize(bytes))
 					synctest.Wait()
 				}
 				require.EqualValues(t, syncBytes, sent)

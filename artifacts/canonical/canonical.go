@@ -1,16 +1,15 @@
-// Package canonical encodes documents as deterministic CBOR (RFC 8949 §4.2.1)
-// and decodes them without trust.
+// Package canonical encodes documents as deterministic CBOR (RFC 8949 §4.2.1) and decodes untrusted
+// input.
 //
-// Every document that Starling signs, hashes or replicates goes through this
-// package, so that equal documents have equal bytes on every robot. Decoding
-// is strict: a document larger than its limit, with trailing bytes, an unknown
-// field, a duplicate key or an indefinite length is refused, and so is one
-// whose bytes are not what Encode would have written. Bytes from outside
-// therefore cannot have two spellings, and cannot make the decoder allocate
-// more than a small multiple of their own length.
+// Every document that Starling signs, hashes or replicates goes through this package, so that equal
+// documents have equal bytes on every robot. Decoding is strict. It rejects a document that exceeds
+// its size limit, or has trailing bytes, an unknown field, a duplicate key or an indefinite length.
+// It also rejects any bytes that Encode would not have written. Each document therefore has a
+// single encoding, and untrusted input cannot make the decoder allocate more than a small multiple
+// of its length.
 //
-// The first field (key 0) of every top-level document is its format number.
-// A number above what this build reads is ErrFuture, not garbage.
+// The first field (key 0) of every top-level document is its format number. A format that is newer
+// than this build supports gives ErrFuture instead of ErrMalformed.
 package canonical
 
 import (
@@ -22,13 +21,13 @@ import (
 )
 
 var (
-	// ErrMalformed is wrapped by every refusal of bytes that are not a
-	// canonical document. The bytes are useless; ask another peer.
+	// ErrMalformed is wrapped by errors for data that is not a canonical document. Discard the data
+	// and try another peer.
 	ErrMalformed = errors.New("canonical: malformed document")
-	// ErrTooLarge is returned before decoding a document above its limit.
+	// ErrTooLarge is returned, without decoding, for a document that exceeds its size limit.
 	ErrTooLarge = errors.New("canonical: document too large")
-	// ErrFuture is returned for a format number above what this build reads.
-	// The document may be good: update Starling on this machine.
+	// ErrFuture is returned for a format that is newer than this build supports. The document may
+	// be valid, and Starling on this machine needs an update.
 	ErrFuture = errors.New("canonical: format from the future")
 )
 
@@ -39,8 +38,8 @@ var (
 
 func init() {
 	opts := cbor.CoreDetEncOptions()
-	// A nil slice or map is an empty one: otherwise one document would have two
-	// spellings, and which one would depend on how it was built.
+	// Encode nil slices and maps as empty ones. Otherwise a document would have two encodings,
+	// depending on how it was built.
 	opts.NilContainers = cbor.NilContainerAsEmpty
 	var err error
 	if encMode, err = opts.EncMode(); err != nil {
@@ -61,8 +60,8 @@ func init() {
 	}
 }
 
-// Encode returns the one encoding of v. It panics if v has a type that CBOR
-// cannot express, which is a bug in this repository.
+// Encode returns the canonical encoding of v. It panics if CBOR cannot express the type of v, which
+// is a programming error.
 func Encode(v any) []byte {
 	b, err := encMode.Marshal(v)
 	if err != nil {
@@ -71,8 +70,8 @@ func Encode(v any) []byte {
 	return b
 }
 
-// Decode parses data, which may be at most limit bytes, into v, a pointer to a
-// zero value. Errors wrap ErrTooLarge or ErrMalformed; *v is then meaningless.
+// Decode parses at most limit bytes of data into v, which must point to a zero value. Errors wrap
+// ErrTooLarge or ErrMalformed, and leave *v undefined.
 func Decode(data []byte, limit int, v any) error {
 	if len(data) > limit {
 		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(data), limit)
@@ -90,9 +89,9 @@ func Decode(data []byte, limit int, v any) error {
 	return nil
 }
 
-// DecodeFormat is Decode for a document whose key 0 is a format number. It
-// looks at that number first and returns ErrFuture, naming the document as
-// what, if it is above newest; zero is malformed.
+// DecodeFormat is like Decode for a document whose key 0 is a format number. It checks that number
+// first. A format above newest gives ErrFuture, and zero is malformed. what names the document in
+// errors.
 func DecodeFormat(data []byte, limit int, what string, newest uint, v any) error {
 	if len(data) > limit {
 		return fmt.Errorf("%s: %w: %d bytes, the limit is %d", what, ErrTooLarge, len(data), limit)
@@ -110,7 +109,7 @@ func DecodeFormat(data []byte, limit int, what string, newest uint, v any) error
 	return nil
 }
 
-// peekFormat reads key 0 of a map: in deterministic order it is the first.
+// peekFormat reads key 0 of a map, which comes first in deterministic order.
 func peekFormat(data []byte) (uint, error) {
 	head := 1
 	if len(data) > 0 && data[0] == 0xb8 { // 24 to 255 pairs: the count follows

@@ -11,27 +11,28 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// newDecoder unpacks frames, none of which may grow beyond the largest. It starts no
+// newDecoder returns a decoder that limits its output to the largest valid frame. It starts no
 // goroutine.
 func newDecoder() (*zstd.Decoder, error) {
 	return zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxMemory(MaxRawBytes), zstd.WithDecoderMaxWindow(MaxRawBytes), zstd.WithDecodeAllCapLimit(true))
 }
 
-// Applied says what Apply did.
+// Applied is the result of Apply.
 type Applied struct {
-	Chunks  int   // made, verified and written
-	Bytes   int64 // of them
-	Skipped int   // segments for which the old image lacks something
+	Chunks  int   // reconstructed, verified and written
+	Bytes   int64 // total size of those chunks
+	Skipped int   // segments whose source bytes the old image lacks
 }
 
-// Apply makes the chunks that into lacks and the pack has, of what old holds. Whatever
-// cannot be read of old is passed over; its chunks stay missing. Every chunk is
-// verified by into, so a wrong one is never written. It needs less than 32 MiB.
+// Apply reconstructs from old the chunks that into lacks and the pack covers. If a part of old
+// cannot be read, the chunks that depend on it stay missing. into verifies every chunk, so a wrong
+// chunk is never written. Apply needs less than 32 MiB of memory.
 //
-// The error is ErrOther for a pack between other images, ErrBad for one that does not
-// make what it promises, that of the pack's reader or of into, or ctx's; what was made
-// until then stays. progress may be nil; it gets the bytes that segments have brought.
+// The error is ErrOther for a pack between other images, ErrBad for a pack that produces wrong
+// output, or an error from the pack's reader, into or ctx. Chunks written before an error remain.
+// If progress is not nil, it is called with the output bytes of the segments processed so far, and
+// the total.
 func (p *Pack) Apply(ctx context.Context, old Image, into Slot, progress func(done, total int64)) (Applied, error) {
 	var a Applied
 	m := into.Manifest()
@@ -65,7 +66,7 @@ func (p *Pack) Apply(ctx context.Context, old Image, into Slot, progress func(do
 	return a, nil
 }
 
-// wanted reports whether into lacks a chunk that s makes.
+// wanted reports whether into lacks a chunk that s produces.
 func (s *Segment) wanted(into Slot) bool {
 	for _, r := range s.Runs {
 		for n := r.First; n < r.First+r.Count; n++ {
@@ -77,13 +78,13 @@ func (s *Segment) wanted(into Slot) bool {
 	return false
 }
 
-// buffers is memory that segments share, one after the other.
+// buffers holds the memory that is reused for each segment.
 type buffers struct {
 	zstd                   *zstd.Decoder
 	frame, raw, base, made []byte
 }
 
-// resized returns a slice of n bytes, in b's memory if that is large enough.
+// resized returns a slice of n bytes, reusing b if it is large enough.
 func resized(b []byte, n int) []byte {
 	if cap(b) < n {
 		return make([]byte, n)
@@ -112,13 +113,13 @@ func (p *Pack) segment(i int, old io.ReaderAt, into Slot, w *buffers, a *Applied
 	if err != nil || len(raw) != int(s.Raw) {
 		return bad("%d bytes unpack to %d, the index says %d: %v", s.Stored, len(raw), s.Raw, err)
 	}
-	if err := unpack(raw, w.base, w.made); err != nil {
+	if err := applyPayload(raw, w.base, w.made); err != nil {
 		return err
 	}
 	return s.put(into, w.made, a)
 }
 
-// put writes the chunks that s made.
+// put writes the chunks that s has produced.
 func (s *Segment) put(into Slot, made []byte, a *Applied) error {
 	chunks := into.Manifest().Chunks
 	for _, r := range s.Runs {

@@ -13,24 +13,25 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// WorthPermille is what a segment may take of what its chunks would take on the wire
-// to be put into a pack: above it the chunks are hardly worse, and need no old image.
+// WorthPermille is the largest size of a segment, in thousandths of the transfer size of its
+// chunks. A larger segment is left out, because the plain chunks cost little more and need no old
+// image.
 const WorthPermille = 700
 
-// Stats say what a build was good for. A pack without segments is of no use.
+// Stats describes the result of Build. A pack without segments is useless.
 type Stats struct {
-	Chunks  int   // of the new image that the old one lacks, each once
-	Missing int64 // their length
-	Wire    int64 // what they take on the wire as they are
-	Covered int64 // length of those that the pack makes
-	Saved   int64 // what those take on the wire as they are
+	Chunks  int   // distinct chunks of the new image that the old image lacks
+	Missing int64 // total size of those chunks
+	Wire    int64 // their transfer size without a pack
+	Covered int64 // total size of the chunks that the pack produces
+	Saved   int64 // transfer size of the covered chunks without a pack
 	Pack    int64 // length of the pack
 }
 
-// Build writes a pack to w that makes what fresh has and old lacks. Equal images give
-// equal packs. It takes half of the processors, and some 300 MiB of memory at most. What
-// old has nothing like is soon passed over. progress may be nil.
-// Errors are those of the images and of w, and ErrOther if the two are one image.
+// Build writes to w a pack that produces the chunks of fresh that old lacks. Equal images give
+// equal packs. It uses half of the processors and at most about 300 MiB of memory. Content that
+// resembles nothing in old is skipped quickly. progress may be nil. Errors come from the images or
+// from w, or wrap ErrOther if the images are identical.
 func Build(ctx context.Context, old, fresh Image, w io.Writer, progress func(done, total int64)) (Stats, error) {
 	b := newBuilder(old, fresh, w)
 	if b.index.From == b.index.To {
@@ -39,17 +40,17 @@ func Build(ctx context.Context, old, fresh Image, w io.Writer, progress func(don
 	if err := b.write(binary.BigEndian.AppendUint32([]byte(magic), Format)); err != nil {
 		return Stats{}, err
 	}
-	missing := absent(old, fresh.Manifest())
+	missing := missingChunks(old, fresh.Manifest())
 	for _, n := range missing {
 		b.stats.Chunks++
 		b.stats.Missing += int64(b.m.Chunks[n].Bytes)
 	}
 	b.progress = progress
-	for _, runs := range groups(b.m, missing) {
+	for _, runs := range groupChunks(b.m, missing) {
 		if ctx.Err() != nil {
 			return b.stats, context.Cause(ctx)
 		}
-		if err := b.take(runs); err != nil {
+		if err := b.addPiece(runs); err != nil {
 			return b.stats, err
 		}
 	}
@@ -59,8 +60,8 @@ func Build(ctx context.Context, old, fresh Image, w io.Writer, progress func(don
 	return b.stats, b.finish()
 }
 
-// absent lists the chunks of m that old has nowhere, each digest once.
-func absent(old Image, m *manifest.Manifest) []int {
+// missingChunks returns the indexes of the distinct chunks of m that old does not have.
+func missingChunks(old Image, m *manifest.Manifest) []int {
 	has := map[manifest.Digest]bool{}
 	for k, c := range old.Manifest().Chunks {
 		if old.HasChunk(k) {
@@ -77,8 +78,8 @@ func absent(old Image, m *manifest.Manifest) []int {
 	return out
 }
 
-// groups cuts chunks into runs for segments of SegmentBytes.
-func groups(m *manifest.Manifest, chunks []int) [][]Run {
+// groupChunks splits chunks into lists of runs, each with about SegmentBytes.
+func groupChunks(m *manifest.Manifest, chunks []int) [][]Run {
 	var out [][]Run
 	var runs []Run
 	size := 0
@@ -98,8 +99,8 @@ func groups(m *manifest.Manifest, chunks []int) [][]Run {
 	return out
 }
 
-// A builder is one run of Build. It reads the new image piece by piece, in order, and has
-// segments made of the pieces by makers, side by side.
+// A builder holds the state of one call to Build. It reads the new image piece by piece, in order,
+// and encodes the pieces as segments in parallel.
 type builder struct {
 	fresh     Image
 	m         *manifest.Manifest
@@ -111,21 +112,21 @@ type builder struct {
 	progress  func(done, total int64) // may be nil
 	done      int64
 
-	makers  []*maker
-	pending []*piece // that lie in one window
-	doubt   doubt
-	buf     []byte
-	end     int64 // where in the reference the last piece would end
+	encoders []*encoder
+	pending  []*piece // waiting to be encoded; all use the same window
+	skipper  skipper
+	buf      []byte
+	end      int64 // expected end of the last piece in the reference
 }
 
-// A piece is some chunks of the new image, from which one segment is made, or a few.
+// A piece is a group of chunks of the new image that becomes one segment, or a few.
 type piece struct {
-	runs []Run
-	data []byte // of the chunks, one after the other
-	at   int64  // where in the reference it is likely to begin
-	win  *window
-	made []madeSegment
-	wire int64 // what the chunks take on the wire as they are
+	runs     []Run
+	data     []byte // the concatenated chunks
+	at       int64  // expected start in the reference
+	win      *window
+	segments []encodedSegment
+	wire     int64 // transfer size of the chunks without a pack
 }
 
 func newBuilder(old, fresh Image, w io.Writer) *builder {
@@ -144,14 +145,14 @@ func (b *builder) write(data []byte) error {
 	return nil
 }
 
-// take has a segment made of these chunks, unless the old image has nothing like them.
-func (b *builder) take(runs []Run) error {
+// addPiece queues these chunks for encoding, unless the old image has nothing similar.
+func (b *builder) addPiece(runs []Run) error {
 	size := int64((&Segment{Runs: runs}).bytes(b.m))
-	if b.doubt.passes(b.layout.Extents(int(runs[0].First))[0].Entry) {
-		b.tell(size, b.doubt.wire(size))
+	if b.skipper.shouldSkip(b.layout.Extents(int(runs[0].First))[0].Entry) {
+		b.reportProgress(size, b.skipper.estimateWire(size))
 		return nil
 	}
-	p := &piece{runs: runs, at: b.expect(int(runs[0].First)), data: make([]byte, 0, size)}
+	p := &piece{runs: runs, at: b.expectedStart(int(runs[0].First)), data: make([]byte, 0, size)}
 	b.end = p.at + size
 	for _, r := range runs {
 		for n := int(r.First); n < int(r.First+r.Count); n++ {
@@ -171,14 +172,14 @@ func (b *builder) take(runs []Run) error {
 	if p.win, err = b.reference.windowAround(p.at); err != nil {
 		return fmt.Errorf("read the old image: %w", err)
 	}
-	k, err := b.maker(0)
+	k, err := b.encoder(0)
 	if err != nil {
 		return err
 	}
-	if !p.win.knows(p.data, p.win.toWindow(p.at)) {
+	if !p.win.hasSimilar(p.data, p.win.toWindow(p.at)) {
 		wire := k.wireOf(p)
-		b.doubt.missed(size, wire)
-		b.tell(size, wire)
+		b.skipper.missed(size, wire)
+		b.reportProgress(size, wire)
 		return nil
 	}
 	if b.pending = append(b.pending, p); len(b.pending) == pendingPieces {
@@ -187,8 +188,8 @@ func (b *builder) take(runs []Run) error {
 	return nil
 }
 
-// tell counts what was looked at.
-func (b *builder) tell(size, wire int64) {
+// reportProgress counts processed bytes and reports the progress.
+func (b *builder) reportProgress(size, wire int64) {
 	b.stats.Wire += wire
 	b.done += size
 	if b.progress != nil {
@@ -196,19 +197,19 @@ func (b *builder) tell(size, wire int64) {
 	}
 }
 
-// maker returns the maker with this number.
-func (b *builder) maker(i int) (*maker, error) {
-	for len(b.makers) <= i {
-		k, err := newMaker(b.m, b.layout, b.reference)
+// encoder returns encoder i, creating it if necessary.
+func (b *builder) encoder(i int) (*encoder, error) {
+	for len(b.encoders) <= i {
+		k, err := newEncoder(b.m, b.layout, b.reference)
 		if err != nil {
 			return nil, err
 		}
-		b.makers = append(b.makers, k)
+		b.encoders = append(b.encoders, k)
 	}
-	return b.makers[i], nil
+	return b.encoders[i], nil
 }
 
-// flush makes the segments of all pieces that wait, and writes them in order.
+// flush encodes all pending pieces and writes their segments in order.
 func (b *builder) flush() error {
 	if len(b.pending) == 0 {
 		return nil
@@ -216,7 +217,7 @@ func (b *builder) flush() error {
 	var all errgroup.Group
 	next := atomic.Int64{}
 	for i := range min(buildWidth(), len(b.pending)) {
-		k, err := b.maker(i)
+		k, err := b.encoder(i)
 		if err != nil {
 			return errors.Join(err, all.Wait())
 		}
@@ -226,7 +227,7 @@ func (b *builder) flush() error {
 				if n >= len(b.pending) {
 					return nil
 				}
-				if err := k.make(b.pending[n]); err != nil {
+				if err := k.encode(b.pending[n]); err != nil {
 					return err
 				}
 			}
@@ -237,8 +238,8 @@ func (b *builder) flush() error {
 	}
 	paid := false
 	for _, p := range b.pending {
-		paid = paid || len(p.made) > 0
-		for _, s := range p.made {
+		paid = paid || len(p.segments) > 0
+		for _, s := range p.segments {
 			if len(b.index.Segments) == MaxSegments {
 				break
 			}
@@ -249,21 +250,21 @@ func (b *builder) flush() error {
 				return err
 			}
 		}
-		b.tell(int64(len(p.data)), p.wire)
+		b.reportProgress(int64(len(p.data)), p.wire)
 	}
 	if last := b.pending[len(b.pending)-1]; paid {
-		b.doubt.paid()
+		b.skipper.reset()
 	} else {
-		b.doubt.missed(int64(len(last.data)), last.wire)
+		b.skipper.missed(int64(len(last.data)), last.wire)
 	}
 	b.pending = b.pending[:0]
 	return nil
 }
 
-// expect is the place of the reference where the chunk n is likely to begin: as far into
-// the file of the same name, or else where the piece before it ended.
-func (b *builder) expect(n int) int64 {
-	if at, ok := b.reference.like(b.m, b.layout, n); ok {
+// expectedStart returns the likely position of chunk n in the reference. That is the same offset in
+// the file of the same name, or else the end of the previous piece.
+func (b *builder) expectedStart(n int) int64 {
+	if at, ok := b.reference.sameFilePosition(b.m, b.layout, n); ok {
 		return at
 	}
 	return b.end

@@ -7,26 +7,26 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A Comparison says what a robot that has one image lacks of another, by their
-// manifests alone.
+// A Comparison describes the parts of a new image that an old image lacks, based only on their
+// manifests.
 type Comparison struct {
-	Bytes   int64 // of the newer image
-	Missing int64 // of the chunks that the older one has nowhere, each counted once
-	Chunks  int   // how many those are
-	// Files are those with bytes in missing chunks, the most first.
+	Bytes   int64 // size of the new image
+	Missing int64 // total size of the distinct chunks that the old image lacks
+	Chunks  int   // number of those chunks
+	// Files lists the files that overlap missing chunks, by decreasing missing bytes.
 	Files []FileChange
 }
 
-// A FileChange is a file of the newer image that is not all in the older one.
+// A FileChange is a file of the new image with content that the old image lacks.
 type FileChange struct {
 	Path    string
 	Entry   int   // index in the newer manifest's entries
-	Bytes   int64 // its length
-	Missing int64 // of them, in chunks that are missing
+	Bytes   int64 // size of the file
+	Missing int64 // bytes of the file that lie in missing chunks
 	New     bool  // the older image has no file of this name
 }
 
-// Compare lists what fresh has and old lacks.
+// Compare returns the parts of fresh that old lacks.
 func Compare(old, fresh *manifest.Manifest) *Comparison {
 	c := &Comparison{Bytes: fresh.Bytes()}
 	has, before, layout := digests(old), files(old), manifest.NewLayout(fresh)

@@ -1,26 +1,23 @@
-// Package delta makes the way from one image to the next as short as a patch.
+// Package delta builds and applies binary patches, called packs, from one image to the next.
 //
-// Chunks that two images share are copied on the robot and need no help. What is
-// left is often nearly there too: a program that was linked again has moved all of
-// its addresses, so that hardly a chunk is equal, yet most of its bytes stand
-// somewhere in the old program. A Pack holds, for the chunks that the old image
-// lacks, how to make them of bytes that it has:
+// A robot copies the chunks that two images share, so those need no patch. The remaining chunks are
+// often similar too. Relinking a program shifts its addresses, so that almost no chunk is equal
+// although most bytes occur in the old program. A Pack describes how to reconstruct the missing
+// chunks from the bytes of the old image:
 //
 //	stats, err := delta.Build(ctx, old, fresh, file, nil)   // on the operator's machine
 //	p, err := delta.Open(file, size)                        // on the robot
 //	done, err := p.Apply(ctx, installed, slot, nil)
 //
-// A pack is cut into segments of about SegmentBytes. Each stands alone: it names
-// the ranges of the old image that it needs and the chunks that it makes, so that
-// a robot applies one after the other in bounded memory, goes on after a restart
-// where it was, and leaves out those it does not need. All sizes are known before
-// a byte is unpacked, and are enforced.
+// A pack consists of independent segments of about SegmentBytes. Each segment lists the ranges of
+// the old image that it reads and the chunks that it produces. A robot can thus apply segments one
+// at a time in bounded memory, resume after a restart, and skip those that it does not need. All
+// sizes are known before decompression and are enforced.
 //
-// A pack is only ever a short cut. Every chunk it yields is verified against the
-// signed manifest before it counts; without a pack, or with a bad one, the chunks
-// are fetched as they are. Which pack leads where is said by a signed Notice, so
-// that nobody can make a robot fetch for nothing. The pack itself travels as an
-// image of one file, whose manifest the notice names.
+// A pack is only an optimisation. Every chunk that it produces is verified against the signed
+// manifest. If a pack is missing or invalid, the robot downloads the chunks instead. A signed
+// Notice states which pack connects two images, so that an attacker cannot cause useless downloads.
+// The pack is transferred as a single-file image, whose manifest digest is in the notice.
 package delta
 
 import (
@@ -34,38 +31,37 @@ const (
 	// Format is the newest pack format this build reads and writes.
 	Format = 1
 
-	// SegmentBytes is how much of the new image a builder puts into a segment: larger
-	// ones save next to nothing (a program linked again took 2.63 % of itself at 512 KiB,
-	// 2.60 % at 1 MiB, 2.56 % at 4 MiB) and need more memory.
+	// SegmentBytes is the amount of the new image that one segment covers. Larger segments need
+	// more memory and save almost nothing: the pack for a relinked program was 2.63 % of its size
+	// at 512 KiB, 2.60 % at 1 MiB and 2.56 % at 4 MiB.
 	SegmentBytes = 1 << 20
-	// MaxSegmentBytes, MaxBaseBytes and MaxRawBytes bound what a segment makes, what
-	// it reads of the old image and what its frame unpacks to. Together with the
-	// frame itself they are what applying needs: below 32 MiB.
+	// MaxSegmentBytes bounds the output of a segment, MaxBaseBytes its input from the old image,
+	// and MaxRawBytes its decompressed frame. Together with the frame itself, they keep the memory
+	// for applying a pack below 32 MiB.
 	MaxSegmentBytes = 4 << 20
 	MaxBaseBytes    = 8 << 20
 	MaxRawBytes     = 8 << 20
-	// MaxRanges bounds the ranges of the old image that a segment names, and MaxRuns
-	// the runs of chunks that it makes.
+	// MaxRanges bounds the ranges of the old image that a segment reads. MaxRuns bounds the runs of
+	// chunks that it produces.
 	MaxRanges = 1024
 	MaxRuns   = 256
-	// MaxSegments bounds the segments of a pack: as many as MaxSegmentBytes of 64 GiB.
+	// MaxSegments bounds the segments of a pack. It equals 64 GiB divided by MaxSegmentBytes.
 	MaxSegments = 1 << 14
 	// MaxIndexBytes bounds an encoded Index.
 	MaxIndexBytes = 4 << 20
 )
 
 var (
-	// ErrNotPack is returned by Open for bytes that are no pack at all.
+	// ErrNotPack is returned by Open for data that is not a pack.
 	ErrNotPack = errors.New("delta: not a pack")
-	// ErrBad says that a pack contradicts itself, or does not make what it promises.
-	// Whoever signed it made a mistake: drop it, and fetch the chunks.
+	// ErrBad means that a pack is inconsistent or produces wrong output, through a mistake of its
+	// signer. Discard the pack and download the chunks.
 	ErrBad = errors.New("delta: the pack is of no use")
-	// ErrOther is returned for a pack between two other images. Look for another.
+	// ErrOther is returned for a pack between two other images.
 	ErrOther = errors.New("delta: the pack is for other images")
 )
 
-// An Image can be read chunk by chunk. Images of package store and of package
-// bundle can.
+// An Image can be read chunk by chunk. The images of packages store and bundle implement it.
 type Image interface {
 	Manifest() *manifest.Manifest
 	HasChunk(n int) bool
@@ -73,16 +69,16 @@ type Image interface {
 	ReadChunk(n int, buf []byte) ([]byte, error)
 }
 
-// A Slot takes chunks. Images of package store do.
+// A Slot is a destination for chunks. The images of package store implement it.
 type Slot interface {
 	Manifest() *manifest.Manifest
 	HasChunk(n int) bool
-	// WriteChunk verifies and writes; wrong bytes are an error wrapping
-	// manifest.ErrDigest and are not written.
+	// WriteChunk verifies and writes a chunk. For wrong bytes it writes nothing and returns an
+	// error that wraps manifest.ErrDigest.
 	WriteChunk(n int, data []byte) error
 }
 
-// bad makes an error that wraps ErrBad.
+// bad returns an error that wraps ErrBad.
 func bad(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{ErrBad}, args...)...)
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A pack is
+// A pack consists of exactly these parts:
 //
 //	head     8 bytes: "SPAK", format (4 bytes, big-endian)
 //	frames   one zstd frame per segment, in the order of the index, no gaps
 //	index    deterministic CBOR
 //	tail     40 bytes: length of the index (8 bytes, big-endian), its SHA-256
 //
-// and nothing else. What a frame unpacks to is written down at payload.
+// payload.go describes the content of a frame.
 
 const (
 	magic     = "SPAK"
@@ -25,26 +25,27 @@ const (
 	tailBytes = 8 + manifest.DigestBytes
 )
 
-// An Index lists what a pack holds.
+// An Index lists the segments of a pack.
 type Index struct {
 	Format uint `cbor:"0,keyasint"`
-	// From and To name the manifests of the two images.
+	// From and To are the manifest digests of the old and the new image.
 	From manifest.Digest `cbor:"1,keyasint"`
 	To   manifest.Digest `cbor:"2,keyasint"`
-	// Segments make different chunks: their runs rise from one to the next.
+	// Segments produce disjoint chunks, in ascending order.
 	Segments []Segment `cbor:"3,keyasint"`
 }
 
-// A Segment makes some chunks of the new image of some ranges of the old one.
+// A Segment produces some chunks of the new image from some ranges of the old image.
 type Segment struct {
 	_ struct{} `cbor:",toarray"`
-	// Runs are the chunks it makes, rising, at most MaxSegmentBytes together.
+	// Runs lists the chunks that it produces, in ascending order. They total at most
+	// MaxSegmentBytes.
 	Runs []Run
-	// Base is what it needs of the old image's stream, rising and apart, at most
-	// MaxBaseBytes together.
+	// Base lists the ranges of the old image's stream that it reads. They are ascending and
+	// disjoint, and total at most MaxBaseBytes.
 	Base   []Range
 	Stored uint32 // length of its frame
-	Raw    uint32 // what the frame unpacks to, at most MaxRawBytes
+	Raw    uint32 // decompressed length of the frame, at most MaxRawBytes
 }
 
 // A Run is the chunks First to First+Count-1 of a manifest.
@@ -53,17 +54,17 @@ type Run struct {
 	First, Count uint32
 }
 
-// A Range is some bytes of an image's stream.
+// A Range is a byte range of an image's stream.
 type Range struct {
 	_      struct{} `cbor:",toarray"`
 	Offset uint64
 	Bytes  uint32
 }
 
-// end is the offset after r.
+// end returns the offset after r.
 func (r Range) end() uint64 { return r.Offset + uint64(r.Bytes) }
 
-// base is the length of all ranges together.
+// base returns the total length of the ranges.
 func (s *Segment) base() int {
 	n := 0
 	for _, r := range s.Base {
@@ -72,7 +73,7 @@ func (s *Segment) base() int {
 	return n
 }
 
-// bytes is the length of what s makes of the image m.
+// bytes returns the total length of the chunks of m that s produces.
 func (s *Segment) bytes(m *manifest.Manifest) int {
 	n := 0
 	for _, r := range s.Runs {
@@ -98,7 +99,7 @@ func DecodeIndex(data []byte) (*Index, error) {
 	return &x, nil
 }
 
-// check reports the first thing that makes x unusable whatever the images are.
+// check returns the first problem in x that does not depend on the images.
 func (x *Index) check() error {
 	if x.Format != Format || x.From.IsZero() || x.To.IsZero() || x.From == x.To {
 		return bad("format %d, from %s to %s", x.Format, x.From.Short(), x.To.Short())
@@ -106,7 +107,7 @@ func (x *Index) check() error {
 	if len(x.Segments) > MaxSegments {
 		return bad("%d segments, the limit is %d", len(x.Segments), MaxSegments)
 	}
-	next := uint64(0) // the first chunk that may come
+	next := uint64(0) // lowest chunk index allowed next
 	for i := range x.Segments {
 		s := &x.Segments[i]
 		if len(s.Runs) == 0 || len(s.Runs) > MaxRuns || len(s.Base) > MaxRanges {
@@ -142,8 +143,8 @@ func (s *Segment) checkBase() error {
 	return nil
 }
 
-// fits reports why x cannot lead from one image to the other: ErrOther if it is for
-// other images, ErrBad if it names bytes or chunks that they do not have.
+// fits checks x against the two images. It returns ErrOther if x is for other images, and ErrBad if
+// it refers to bytes or chunks that they do not have.
 func (x *Index) fits(from, to *manifest.Manifest) error {
 	if f, t := from.Digest(), to.Digest(); f != x.From || t != x.To {
 		return fmt.Errorf("%w: from %s to %s, wanted from %s to %s", ErrOther, x.From.Short(), x.To.Short(), f.Short(), t.Short())
@@ -165,7 +166,7 @@ func (x *Index) fits(from, to *manifest.Manifest) error {
 	return nil
 }
 
-// A Pack is open for reading. It is as safe for concurrent use as what it reads.
+// A Pack is an open pack. It is safe for concurrent use if its reader is.
 type Pack struct {
 	r      io.ReaderAt
 	index  *Index
@@ -221,10 +222,11 @@ func Open(r io.ReaderAt, size int64) (*Pack, error) {
 	return p, nil
 }
 
-// Index is what the pack holds. The caller does not change it.
+// Index returns the pack's index. The caller must not modify it.
 func (p *Pack) Index() *Index { return p.index }
 
-// readAt fills b. The end of r is ErrNotPack: the pack is shorter than was said.
+// readAt fills b. It returns ErrNotPack at the end of r, because the pack is then shorter than its
+// stated size.
 func readAt(r io.ReaderAt, b []byte, at int64) error {
 	n, err := r.ReadAt(b, at)
 	switch {

@@ -302,7 +302,7 @@ func FuzzUnpack(f *testing.F) {
 			return
 		}
 		dst := bytes.Repeat([]byte{0xaa}, n+1)
-		err := unpack(payload, base, dst[:n:n])
+		err := applyPayload(payload, base, dst[:n:n])
 		require.Equal(t, byte(0xaa), dst[n])
 		if err != nil && !errors.Is(err, ErrBad) {
 			t.Fatalf("%v does not blame the pack", err)

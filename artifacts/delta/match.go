@@ -7,36 +7,35 @@ import (
 )
 
 const (
-	// minMatchBytes is how many equal bytes it takes to look further at a place of the old
-	// image: fewer are found everywhere in machine code.
+	// minMatchBytes is the shortest match worth considering. Shorter matches occur everywhere in
+	// machine code.
 	minMatchBytes = 16
-	// stride is how far apart the places of the old image are that are looked up: a match
-	// is then found up to three bytes late, and grows back to its start.
+	// stride is the distance between indexed positions of the old image. A match may be found up to
+	// three bytes late, and is then extended back to its start.
 	stride = 4
-	// maxTries bounds the places that are looked at for one position: runs of zeros
-	// would have millions.
+	// maxTries bounds the candidates tried for one position. A run of zeros would have millions.
 	maxTries = 24
-	// goodMatchBytes is how many equal bytes at the place that is expected end the search.
+	// goodMatchBytes is the match length at the expected position that ends the search.
 	goodMatchBytes = 64
-	// minGain is how many more equal bytes another place must have than the one that
-	// is being followed; see bsdiff.
+	// minGain is the number of additional matching bytes that a new alignment needs in order to
+	// replace the current one, as in bsdiff.
 	minGain = 8
 )
 
-// A matcher finds the bytes of a new image in an old one. It is the algorithm of
-// bsdiff 4 (Percival, "Naive differences of executable code", 2003): matches may
-// have wrong bytes in them, as long as they are fewer than half. In place of a
-// suffix array it has a hash of each minMatchBytes, which is a quarter of the memory and
-// finds what is long enough to matter.
+// A matcher finds the bytes of a new image in an old one. It uses the algorithm of bsdiff 4
+// (Percival, "Naive differences of executable code", 2003), in which a match may contain mismatches
+// in fewer than half of its bytes. Instead of a suffix array, it uses hash chains over
+// minMatchBytes bytes. They need a quarter of the memory and find all matches that are long enough
+// to matter.
 type matcher struct {
 	old  []byte
-	head []int32 // by hash: 1 + the first place in old, in strides, or 0
-	prev []int32 // by place in strides: 1 + the next place with its hash, or 0
-	bits uint    // of a hash
+	head []int32 // by hash: 1 + the first position in old, in strides, or 0
+	prev []int32 // by position in strides: 1 + the next position with its hash, or 0
+	bits uint    // width of a hash
 }
 
-// over is a matcher for old, in the memory of m, which is of no use then.
-func (m matcher) over(old []byte) *matcher {
+// reuseFor returns a matcher for old that reuses the memory of m. m is invalid afterwards.
+func (m matcher) reuseFor(old []byte) *matcher {
 	m.old, m.bits = old, uint(max(10, bits.Len(uint(len(old)/stride))))
 	m.head = slices.Grow(m.head[:0], 1<<m.bits)[:1<<m.bits]
 	clear(m.head)
@@ -54,8 +53,8 @@ func (m *matcher) hash(b []byte) uint64 {
 	return (x ^ x>>29) * 0x9E3779B185EBCA87 >> (64 - m.bits)
 }
 
-// common is how many bytes a and b begin with alike.
-func common(a, b []byte) int {
+// commonPrefix returns the length of the common prefix of a and b.
+func commonPrefix(a, b []byte) int {
 	n, i := min(len(a), len(b)), 0
 	for ; i+8 <= n; i += 8 {
 		if d := binary.LittleEndian.Uint64(a[i:]) ^ binary.LittleEndian.Uint64(b[i:]); d != 0 {
@@ -68,11 +67,11 @@ func common(a, b []byte) int {
 	return i
 }
 
-// find returns where the longest match of the start of s is, and how long it is:
-// near the place that is expected, or wherever the hash leads. No match is length 0.
+// find returns the position and length of the longest match for a prefix of s. It tries the
+// expected position near, and then the hash chain. The length is 0 if there is no match.
 func (m *matcher) find(s []byte, near int) (pos, n int) {
 	if near >= 0 && near < len(m.old) {
-		if pos, n = near, common(m.old[near:], s); n >= goodMatchBytes {
+		if pos, n = near, commonPrefix(m.old[near:], s); n >= goodMatchBytes {
 			return pos, n
 		}
 	}
@@ -83,7 +82,7 @@ func (m *matcher) find(s []byte, near int) (pos, n int) {
 	for t := 0; c != 0 && t < maxTries; t++ {
 		p := int(c-1) * stride
 		if n < len(s) && p+n < len(m.old) && m.old[p+n] == s[n] {
-			if l := common(m.old[p:], s); l > n && l >= minMatchBytes {
+			if l := commonPrefix(m.old[p:], s); l > n && l >= minMatchBytes {
 				pos, n = p, l
 			}
 		}
@@ -92,16 +91,16 @@ func (m *matcher) find(s []byte, near int) (pos, n int) {
 	return pos, n
 }
 
-// diff returns ops that make fresh of the old bytes. The first is expected at the
-// place at.
+// diff returns the ops that produce fresh from the old bytes. The first match is expected at
+// position at.
 func (m *matcher) diff(fresh []byte, at int) []op {
 	var out []op
-	var pos, n int         // of the match that is looked at
-	scan, last := 0, 0     // where in fresh: looking, and done up to
-	lastPos, off := at, at // what is followed: old bytes of last; off = place - position in fresh
+	var pos, n int         // the candidate match
+	scan, last := 0, 0     // positions in fresh: the scan, and the end of the emitted ops
+	lastPos, off := at, at // current alignment: old position of last, and old minus fresh position
 	same := func(i int) bool { p := i + off; return p >= 0 && p < len(m.old) && m.old[p] == fresh[i] }
 	for scan < len(fresh) {
-		score := 0 // bytes of the match that what is followed has right too
+		score := 0 // bytes of the candidate that the current alignment also matches
 		scan += n
 		for counted := scan; scan < len(fresh); scan++ {
 			pos, n = m.find(fresh[scan:], scan+off)
@@ -118,14 +117,14 @@ func (m *matcher) diff(fresh []byte, at int) []op {
 			}
 		}
 		if n == score && scan < len(fresh) {
-			continue // still what is followed
+			continue // the current alignment still holds
 		}
 		ahead, back := m.forward(fresh[last:scan], lastPos), 0
 		if scan < len(fresh) {
 			back = m.backward(fresh[last:scan], pos)
 		}
 		if over := ahead + back - (scan - last); over > 0 {
-			keep := m.divide(fresh[last+ahead-over:last+ahead], lastPos+ahead-over, pos-back)
+			keep := m.splitOverlap(fresh[last+ahead-over:last+ahead], lastPos+ahead-over, pos-back)
 			ahead, back = ahead-over+keep, back-keep
 		}
 		if end := scan - back; end > last {
@@ -136,8 +135,7 @@ func (m *matcher) diff(fresh []byte, at int) []op {
 	return out
 }
 
-// forward is how far fresh should follow old from pos on: to where the most is right
-// and the least wrong.
+// forward returns how far to extend a match of fresh at pos, maximising matches minus mismatches.
 func (m *matcher) forward(fresh []byte, pos int) int {
 	right, best, n := 0, 0, 0
 	for i := 0; i < len(fresh) && pos+i < len(m.old); {
@@ -151,7 +149,7 @@ func (m *matcher) forward(fresh []byte, pos int) int {
 	return n
 }
 
-// backward is the same from the end of fresh on, which lies before pos.
+// backward is like forward, but extends backwards from the end of fresh and from pos.
 func (m *matcher) backward(fresh []byte, pos int) int {
 	right, best, n := 0, 0, 0
 	for i := 1; i <= len(fresh) && i <= pos; i++ {
@@ -165,8 +163,8 @@ func (m *matcher) backward(fresh []byte, pos int) int {
 	return n
 }
 
-// divide says how many bytes of both, which two matches claim, go to the first.
-func (m *matcher) divide(both []byte, first, second int) int {
+// splitOverlap returns how many bytes of both, the overlap of two matches, go to the first match.
+func (m *matcher) splitOverlap(both []byte, first, second int) int {
 	lead, best, keep := 0, 0, 0
 	for i, b := range both {
 		if m.old[first+i] == b {

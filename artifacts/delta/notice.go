@@ -12,33 +12,33 @@ import (
 const (
 	// NoticeFormat is the newest notice format this build reads and writes.
 	NoticeFormat = 1
-	// PackFile is the one file of the image that a pack travels as.
+	// PackFile is the name of the only file in a pack's image.
 	PackFile = "pack"
 )
 
-// A Notice says that there is a pack between two images, and where. It is signed by
-// role plan in an envelope of kind Delta, and counts wherever the trust root does.
+// A Notice announces a pack between two images. It is signed by role plan in an envelope of kind
+// Delta, and is valid in every swarm of the trust root.
 type Notice struct {
 	Format uint `cbor:"0,keyasint"`
-	// From and To are the manifests of the images.
+	// From and To are the manifest digests of the old and the new image.
 	From manifest.Digest `cbor:"1,keyasint"`
 	To   manifest.Digest `cbor:"2,keyasint"`
-	// Pack is the manifest of the pack, and Bytes the length of its one file.
+	// Pack is the manifest digest of the pack's image, and Bytes is the size of the pack.
 	Pack  manifest.Digest `cbor:"3,keyasint"`
 	Bytes uint64          `cbor:"4,keyasint"`
-	// Covers is how many bytes of the new image it makes, and Wire what they would
-	// take on the wire as chunks: more than Bytes, or there would be no pack.
+	// Covers is the number of bytes of the new image that the pack produces. Wire is their transfer
+	// size without the pack, which always exceeds Bytes.
 	Covers uint64 `cbor:"5,keyasint"`
 	Wire   uint64 `cbor:"6,keyasint"`
 }
 
-// Name is what a notice between two images is asked for by: a robot knows these two,
-// and not yet what it says.
+// Name returns the key under which a robot requests the notice between two images. A robot knows
+// both images, but not the notice's own digest.
 func Name(from, to manifest.Digest) manifest.Digest {
 	return manifest.Sum(append(append([]byte("starling/delta/1\x00"), from[:]...), to[:]...))
 }
 
-// NewNotice is the notice of a pack with these stats, whose manifest is named pack.
+// NewNotice returns the notice for a pack with the given index, manifest digest and stats.
 func NewNotice(x *Index, pack manifest.Digest, s Stats) *Notice {
 	return &Notice{
 		Format: NoticeFormat, From: x.From, To: x.To, Pack: pack, Bytes: uint64(s.Pack), Covers: uint64(s.Covered), Wire: uint64(s.Saved),
@@ -50,7 +50,7 @@ func (n *Notice) Seal(root manifest.Digest, key ed25519.PrivateKey) *envelope.En
 	return envelope.New(envelope.Delta, NoticeFormat, envelope.TrustScope(root), n).Sign(key)
 }
 
-// check reports why n cannot be true.
+// check validates the digests and sizes of n.
 func (n *Notice) check() error {
 	if n.From.IsZero() || n.To.IsZero() || n.From == n.To || n.Pack.IsZero() {
 		return bad("a notice of pack %s from %s to %s", n.Pack.Short(), n.From.Short(), n.To.Short())
@@ -61,7 +61,7 @@ func (n *Notice) check() error {
 	return nil
 }
 
-// open parses a sealed notice. Nothing is verified.
+// open parses a signed notice without verifying it.
 func open(data []byte) (*Notice, *envelope.Envelope, error) {
 	e, err := envelope.Decode(data, envelope.Delta)
 	if err != nil {
@@ -74,7 +74,7 @@ func open(data []byte) (*Notice, *envelope.Envelope, error) {
 	return &n, e, n.check()
 }
 
-// NameOf is the Name of a sealed notice, of which nothing is verified.
+// NameOf returns the Name of a signed notice without verifying it.
 func NameOf(data []byte) (manifest.Digest, error) {
 	n, _, err := open(data)
 	if err != nil {
@@ -83,8 +83,8 @@ func NameOf(data []byte) (manifest.Digest, error) {
 	return Name(n.From, n.To), nil
 }
 
-// OpenNotice returns a sealed notice if keys have signed it for this trust root and it
-// is about these two images. Errors are those of package envelope, ErrBad or ErrOther.
+// OpenNotice verifies that keys have signed the notice for this trust root and these two images,
+// and returns it. Errors are those of package envelope, ErrBad or ErrOther.
 func OpenNotice(data []byte, root manifest.Digest, keys envelope.Keys, from, to manifest.Digest) (*Notice, error) {
 	n, e, err := open(data)
 	if err != nil {
@@ -99,8 +99,7 @@ func OpenNotice(data []byte, root manifest.Digest, keys envelope.Keys, from, to 
 	return n, nil
 }
 
-// OpenNoticeOf is OpenNotice for whoever does not know the images, but which release the
-// pack is to lead to: from whatever image to one of the release.
+// OpenNoticeOf is like OpenNotice, but accepts a pack from any image to any image of the release.
 func OpenNoticeOf(data []byte, root manifest.Digest, keys envelope.Keys, rel *manifest.Release) (*Notice, error) {
 	n, _, err := open(data)
 	if err != nil {
@@ -112,15 +111,15 @@ func OpenNoticeOf(data []byte, root manifest.Digest, keys envelope.Keys, rel *ma
 	return OpenNotice(data, root, keys, n.From, n.To)
 }
 
-// Worth reports whether fetching the pack takes less than the chunks that are missing,
-// of which there are so many bytes.
+// Worth reports whether the pack is sufficiently smaller than the missing chunks, whose total size
+// is missing.
 func (n *Notice) Worth(missing int64) bool {
 	wire := float64(min(uint64(missing), n.Covers)) / float64(n.Covers) * float64(n.Wire)
 	return float64(n.Bytes)*1000 <= wire*WorthPermille
 }
 
-// Fits reports whether m is the manifest of the pack, and lists what a pack is: one file
-// of the right length. The error is ErrOther or ErrBad.
+// Fits checks that m is the pack's manifest and describes a single file of the right size. The
+// error is ErrOther or ErrBad.
 func (n *Notice) Fits(m *manifest.Manifest) error {
 	if got := m.Digest(); got != n.Pack {
 		return fmt.Errorf("%w: it is %s, and the notice is of %s", ErrOther, got.Short(), n.Pack.Short())

@@ -5,27 +5,27 @@ import (
 	"math"
 )
 
-// A payload is what a segment's frame unpacks to. It makes bytes of the base, which
-// is the segment's ranges one after the other:
+// A payload is the decompressed frame of a segment. It produces the output from the base, which is
+// the concatenation of the segment's ranges:
 //
 //	lengths   of ops, gaps and values, each a uvarint
-//	ops       triples of varints: add, insert (unsigned), seek (signed). Take add
-//	          bytes of the base from where the last op stopped plus seek, then insert
-//	          bytes of the extra.
-//	gaps      pairs of uvarints: of the bytes that ops took of the base, one after
-//	          the other, pass over so many, then change so many.
-//	values    what is added, modulo 256, to each byte that is changed
-//	extra     what is inserted
+//	ops       triples of varints: add, insert (unsigned), seek (signed). Copy add
+//	          bytes of the base, starting at the end of the last op plus seek. Then
+//	          copy insert bytes of extra.
+//	gaps      pairs of uvarints over the bytes copied from the base: the number of
+//	          bytes to skip, then the number of bytes to change
+//	values    the amount added, modulo 256, to each changed byte
+//	extra     the inserted bytes
 //
-// A linked program differs from the last one in addresses, a few bytes in every
-// hundred: gaps and values are shorter than a difference that is mostly zero, and
-// each of the four streams compresses better by itself.
+// A relinked program differs from its predecessor in its addresses, a few bytes in every hundred.
+// Gaps and values are then shorter than a difference that is mostly zeros, and the four streams
+// compress better separately.
 
-// An op makes add bytes like those of the base at pos, and insert new ones.
+// An op produces add bytes that resemble the base at pos, followed by insert new bytes.
 type op struct{ pos, add, insert int }
 
-// appendPayload appends the payload that makes fresh of base by ops, whose lengths
-// sum to that of fresh.
+// appendPayload appends the payload that produces fresh from base. The lengths of ops must add up
+// to the length of fresh.
 func appendPayload(dst []byte, ops []op, base, fresh []byte) []byte {
 	var list, gaps, values, extra []byte
 	at, gap := 0, 0
@@ -35,7 +35,7 @@ func appendPayload(dst []byte, ops []op, base, fresh []byte) []byte {
 		list = binary.AppendVarint(list, int64(o.pos-at))
 		old, now := base[o.pos:o.pos+o.add], fresh[:o.add]
 		for i := 0; i < o.add; {
-			same := common(old[i:], now[i:])
+			same := commonPrefix(old[i:], now[i:])
 			gap += same
 			i += same
 			from := i
@@ -60,10 +60,10 @@ func appendPayload(dst []byte, ops []op, base, fresh []byte) []byte {
 	return dst
 }
 
-// varints reads numbers off a stream.
+// varints reads varints from a byte slice.
 type varints struct{ b []byte }
 
-// next is the next number, which must fit into an int.
+// next returns the next unsigned number, which must fit in an int32.
 func (v *varints) next() (int, error) {
 	u, n := binary.Uvarint(v.b)
 	if n <= 0 || u > math.MaxInt32 {
@@ -73,7 +73,7 @@ func (v *varints) next() (int, error) {
 	return int(u), nil
 }
 
-// signed is the next number that may be negative.
+// signed returns the next signed number.
 func (v *varints) signed() (int, error) {
 	i, n := binary.Varint(v.b)
 	if n <= 0 || i > math.MaxInt32 || i < -math.MaxInt32 {
@@ -83,7 +83,7 @@ func (v *varints) signed() (int, error) {
 	return int(i), nil
 }
 
-// take cuts n bytes off the front of b.
+// take removes the first n bytes from b and returns them.
 func take(b *[]byte, n int) ([]byte, error) {
 	if n > len(*b) {
 		return nil, bad("a stream is cut off")
@@ -93,20 +93,20 @@ func take(b *[]byte, n int) ([]byte, error) {
 	return head, nil
 }
 
-// changes is where bytes of the base are changed, and how.
+// changes decodes the gaps and values of a payload.
 type changes struct {
 	gaps   varints
 	values []byte
-	pass   int // bytes to pass over before change
+	pass   int // bytes to skip before the next change
 	change int // bytes to change
 }
 
-// apply changes the next len(b) bytes that were taken of the base.
+// apply applies the changes to b, the next bytes copied from the base.
 func (c *changes) apply(b []byte) error {
 	for len(b) > 0 {
 		if c.change == 0 {
 			if len(c.gaps.b) == 0 {
-				return nil // the rest is as it was
+				return nil // the rest is unchanged
 			}
 			var err error
 			if c.pass, err = c.gaps.next(); err != nil {
@@ -130,9 +130,9 @@ func (c *changes) apply(b []byte) error {
 	return nil
 }
 
-// unpack makes dst, all of it, of base as payload says. What is left over or missing
-// is ErrBad.
-func unpack(payload, base, dst []byte) error {
+// applyPayload fills all of dst from base, as payload describes. It returns ErrBad if the payload
+// is too short or has data left over.
+func applyPayload(payload, base, dst []byte) error {
 	head := varints{payload}
 	var lengths [3]int
 	for i := range lengths {
@@ -176,7 +176,7 @@ func unpack(payload, base, dst []byte) error {
 	return nil
 }
 
-// readOp reads one op; the last one stopped at this place of the base.
+// readOp reads one op. at is the position in the base where the previous op ended.
 func readOp(v *varints, at int) (o op, err error) {
 	if o.add, err = v.next(); err != nil {
 		return o, err

@@ -8,17 +8,17 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A Reader reads the stream of an image, chunk by verified chunk. It keeps the last
-// one. It is not safe for concurrent use.
+// A Reader reads the stream of an image through verified chunks, and caches the last chunk. It is
+// not safe for concurrent use.
 type Reader struct {
 	img    Image
 	m      *manifest.Manifest
 	layout *manifest.Layout
-	last   int // the chunk in buf; -1 is none
+	last   int // index of the chunk in buf, or -1
 	buf    []byte
 }
 
-// NewReader reads img.
+// NewReader returns a Reader for img.
 func NewReader(img Image) *Reader {
 	m := img.Manifest()
 	return &Reader{img: img, m: m, layout: manifest.NewLayout(m), last: -1, buf: make([]byte, manifest.MaxChunkBytes)}

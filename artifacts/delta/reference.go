@@ -7,27 +7,27 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// windowBytes bounds the part of the old image that a builder looks at at a time; its
-// memory is some four times as much.
+// windowBytes bounds the part of the old image that a builder searches at a time. The builder needs
+// about four times as much memory.
 const windowBytes = 32 << 20
 
-// A reference is the part of an old image that a new one is likely to be made of: the
-// chunks that the new one does not have, each with its neighbours. What has not
-// changed is not looked at, so that a small change in a large image costs little.
+// A reference is the part of an old image that is searched for matches: the chunks that the new
+// image does not have, and their neighbours. Unchanged content is not searched, so that a small
+// change in a large image is cheap.
 type reference struct {
 	old    Image
 	m      *manifest.Manifest
 	layout *manifest.Layout
-	chunks []int                // of the old image, rising
-	starts []int64              // by chunks: offset in the reference; one more for its end
+	chunks []int                // chunk indexes of the old image, ascending
+	starts []int64              // parallel to chunks: offset in the reference, plus the end offset
 	paths  map[string]fileRange // files of the old image
-	win    *window              // what is looked at now; nil at first
+	win    *window              // the current window; nil at first
 }
 
-// fileRange is where a file lies in an image's stream.
+// fileRange is the location of a file in an image's stream.
 type fileRange struct{ offset, bytes int64 }
 
-// newReference lists what of old, which fresh is made of, may be needed.
+// newReference selects the chunks of old that may be needed to produce fresh.
 func newReference(old Image, fresh *manifest.Manifest) *reference {
 	m := old.Manifest()
 	g := &reference{old: old, m: m, layout: manifest.NewLayout(m), paths: map[string]fileRange{}, starts: []int64{0}}
@@ -47,7 +47,7 @@ func newReference(old Image, fresh *manifest.Manifest) *reference {
 	return g
 }
 
-// files returns where each file of m lies.
+// files returns the location of each file of m.
 func files(m *manifest.Manifest) map[string]fileRange {
 	out := map[string]fileRange{}
 	var offset int64
@@ -68,8 +68,7 @@ func digests(m *manifest.Manifest) map[manifest.Digest]bool {
 	return out
 }
 
-// position is where in the reference the old image's byte at this offset lies, or would
-// lie.
+// position converts an offset in the old image to the nearest position in the reference.
 func (g *reference) position(offset int64) int64 {
 	i := sort.Search(len(g.chunks), func(i int) bool { return g.layout.Offset(g.chunks[i]) > offset }) - 1
 	if i < 0 {
@@ -82,12 +81,12 @@ func (g *reference) position(offset int64) int64 {
 type window struct {
 	*matcher
 	reference   *reference
-	first, last int // indexes in reference.chunks: last is not in it
+	first, last int // half-open range of indexes in reference.chunks
 }
 
-// like is where the chunk n of a newer image may be found: as far into the file of the same
-// name. ok is false if there is none.
-func (g *reference) like(m *manifest.Manifest, l *manifest.Layout, n int) (place int64, ok bool) {
+// sameFilePosition returns the likely position of chunk n of a new image: the same offset in the
+// old file of the same name. ok is false if there is no such file.
+func (g *reference) sameFilePosition(m *manifest.Manifest, l *manifest.Layout, n int) (place int64, ok bool) {
 	x := l.Extents(n)[0]
 	old, ok := g.paths[m.Entries[x.Entry].Path]
 	if !ok {
@@ -96,7 +95,7 @@ func (g *reference) like(m *manifest.Manifest, l *manifest.Layout, n int) (place
 	return g.position(old.offset + min(x.Offset, old.bytes)), true
 }
 
-// inWindow reports whether the place lies in the last window, with much on both sides.
+// inWindow reports whether place lies in the current window with a wide margin on both sides.
 func (g *reference) inWindow(place int64) bool {
 	w, total := g.win, g.starts[len(g.chunks)]
 	if w == nil {
@@ -106,8 +105,8 @@ func (g *reference) inWindow(place int64) bool {
 	return (lo == 0 || place >= lo+windowBytes/4) && (hi == total || place <= hi-windowBytes/4)
 }
 
-// windowAround returns a window in which the place lies, with much on both sides. The one
-// before is of no use then: another may take its memory.
+// windowAround returns a window that contains place with a wide margin on both sides. It may reuse
+// the memory of the previous window, which is then invalid.
 func (g *reference) windowAround(place int64) (*window, error) {
 	if g.inWindow(place) {
 		return g.win, nil
@@ -132,16 +131,17 @@ func (g *reference) windowAround(place int64) (*window, error) {
 		}
 		data = append(data, buf...)
 	}
-	w.matcher = last.over(data)
+	w.matcher = last.reuseFor(data)
 	g.win = w
 	return w, nil
 }
 
-// toWindow is the place of the reference as a place of the window, or outside of it.
+// toWindow converts a position in the reference to a position in the window. The result may be out
+// of range.
 func (w *window) toWindow(place int64) int { return int(place - w.reference.starts[w.first]) }
 
-// ranges appends the ranges of the old image's stream that the window's bytes from
-// to to are.
+// ranges appends the ranges of the old image's stream that correspond to the window's bytes [from,
+// to).
 func (w *window) ranges(out []Range, from, to int) []Range {
 	g := w.reference
 	lo := g.starts[w.first] + int64(from)

@@ -2,17 +2,17 @@ package delta
 
 import "slices"
 
-// A segmentDraft is a segment that is being made: ops on a window.
+// A segmentDraft is an unfinished segment, whose ops still refer to a window.
 type segmentDraft struct {
 	ops []op
 	win *window
 }
 
-// span is a part of a window that ops need.
+// span is a range of a window that ops read.
 type span struct{ from, to int }
 
-// neededSpans returns the parts of the window that ops take bytes of, rising, with gaps
-// of less than gap filled in.
+// neededSpans returns the ranges of the window that ops read, in ascending order. It merges ranges
+// that are at most gap bytes apart.
 func neededSpans(ops []op, gap int) []span {
 	var all []span
 	for _, o := range ops {
@@ -32,8 +32,8 @@ func neededSpans(ops []op, gap int) []span {
 	return out
 }
 
-// base chooses the ranges of the old image that the draft needs, and moves its ops
-// from the window onto them. ok is false if they are too many or too large.
+// base selects the ranges of the old image that the draft needs, and rebases its ops from the
+// window onto them. ok is false if the ranges are too many or too large.
 func (d *segmentDraft) base() (ranges []Range, data []byte, ops []op, ok bool) {
 	var spans []span
 	for gap := 256; ; gap *= 4 {
@@ -44,11 +44,11 @@ func (d *segmentDraft) base() (ranges []Range, data []byte, ops []op, ok bool) {
 		if len(ranges) <= MaxRanges {
 			break
 		}
-		if gap > MaxBaseBytes { // the reference itself is in too many parts
+		if gap > MaxBaseBytes { // the reference itself is too fragmented
 			return nil, nil, nil, false
 		}
 	}
-	starts := make([]int, len(spans)) // by spans: where it lies in data
+	starts := make([]int, len(spans)) // parallel to spans: offset in data
 	for i, s := range spans {
 		starts[i] = len(data)
 		if len(data)+s.to-s.from > MaxBaseBytes {

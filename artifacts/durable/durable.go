@@ -1,5 +1,6 @@
-// Package durable writes small files so that a power cut leaves the old contents
-// or the new, whole, and never neither.
+// Package durable writes files atomically, so that after a power cut a file has either its complete
+// old contents or its complete new contents. It also reserves disk space for files that must be
+// writable on a full disk.
 package durable
 
 import (
@@ -12,32 +13,31 @@ import (
 	"sync"
 )
 
-// unfinished are the temporary files that this process writes now, by name.
-var unfinished = struct {
+// activeTemps holds the names of the temporary files that this process is writing.
+var activeTemps = struct {
 	sync.Mutex
 	names map[string]bool
 }{names: map[string]bool{}}
 
-// begin makes a temporary file for path, which Sweep leaves alone until done is called.
-func begin(path string) (f *os.File, done func(), err error) {
-	unfinished.Lock()
-	defer unfinished.Unlock()
+// createTemp creates a temporary file for path. Sweep skips it until done is called.
+func createTemp(path string) (f *os.File, done func(), err error) {
+	activeTemps.Lock()
+	defer activeTemps.Unlock()
 	f, err = os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
 		return nil, nil, err
 	}
 	name := filepath.Base(f.Name())
-	unfinished.names[name] = true
+	activeTemps.names[name] = true
 	return f, func() {
-		unfinished.Lock()
-		defer unfinished.Unlock()
-		delete(unfinished.names, name)
+		activeTemps.Lock()
+		defer activeTemps.Unlock()
+		delete(activeTemps.names, name)
 	}, nil
 }
 
-// WriteFile replaces the file at path by data. When it returns nil the new contents survive a
-// power cut. On error the old contents are still there, unless the disk fails while the
-// directory is synced.
+// WriteFile atomically replaces the file at path with data. When it returns nil, the new contents
+// survive a power cut. On error the old contents remain, unless syncing the directory failed.
 func WriteFile(path string, data []byte, mode fs.FileMode) error {
 	return Replace(path, mode, func(f *os.File) error {
 		if _, err := f.Write(data); err != nil {
@@ -47,15 +47,15 @@ func WriteFile(path string, data []byte, mode fs.FileMode) error {
 	})
 }
 
-// Replace is WriteFile for what is written piece by piece: a temporary file beside path is
-// filled and synced, renamed over it, and the directory synced. Errors of fill are returned
-// as they are.
+// Replace is like WriteFile, but fill writes the contents. Replace fills and syncs a temporary file
+// in the same directory, renames it to path, and syncs the directory. Errors from fill are returned
+// unchanged.
 func Replace(path string, mode fs.FileMode, fill func(*os.File) error) error {
-	dir, err := os.Open(filepath.Dir(path)) // before anything has changed
+	dir, err := os.Open(filepath.Dir(path)) // first, so that a failure changes nothing
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	f, done, err := begin(path)
+	f, done, err := createTemp(path)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, errors.Join(err, dir.Close()))
 	}
@@ -72,37 +72,36 @@ func Replace(path string, mode fs.FileMode, fill func(*os.File) error) error {
 	return syncAndClose(dir)
 }
 
-// Sweep removes the temporary files that WriteFile has left in dir because power was lost or
-// its process killed. No other process may be writing there. A dir that is not there has none.
+// Sweep removes the temporary files that WriteFile left in dir after a power cut or a crash. No
+// other process may be writing in dir. A missing dir is not an error.
 func Sweep(dir string) error {
-	unfinished.Lock()
-	defer unfinished.Unlock()
+	activeTemps.Lock()
+	defer activeTemps.Unlock()
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, e := range entries {
-		if e.Type().IsRegular() && temporary(e.Name()) && !unfinished.names[e.Name()] {
+		if e.Type().IsRegular() && isTempName(e.Name()) && !activeTemps.names[e.Name()] {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
 		}
 	}
 	return err
 }
 
-// temporary reports whether a file's name is one that WriteFile gives: that of another with a
-// dot before it, and a dot and a number behind.
-func temporary(name string) bool {
+// isTempName reports whether name has the form of WriteFile's temporary files: ".NAME.NUMBER".
+func isTempName(name string) bool {
 	i := strings.LastIndexByte(name, '.')
 	return i > 1 && name[0] == '.' && i+1 < len(name) && strings.Trim(name[i+1:], "0123456789") == ""
 }
 
-// WriteVital is WriteFile for the few files that must be writable on a full disk: it
-// uses the Reserve for them.
+// WriteVital is like WriteFile, but uses the Reserve if the disk is full. It is for the few files
+// that must always be writable.
 func WriteVital(path string, data []byte, mode fs.FileMode) error {
 	return Retry(path, func() error { return WriteFile(path, data, mode) })
 }
 
-// SyncDir makes the names in dir survive a power cut.
+// SyncDir makes the directory entries of dir survive a power cut.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {

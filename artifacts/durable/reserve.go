@@ -13,15 +13,15 @@ import (
 	"syscall"
 )
 
-// partBytes is how much of a reserve is given up at a time: more than most files
-// written here have, so that one part is enough, and little enough that whoever
-// filled the disk cannot take all of it at once.
+// partBytes is the amount of a reserve that is released at a time. One part is enough for most
+// vital files, and a process that is filling the disk cannot take the whole reserve at once.
 const partBytes = 64 << 10
 
-// A Reserve is a file that holds space on a disk for files that must be writable when
-// it is full: what the robot's next start depends on, and the stop. Whoever writes one
-// of them below the reserve's directory does so through Retry or WriteVital, and need
-// not know the reserve. All other files do without, for they would use it up. It may be used by several goroutines.
+// A Reserve is a file that holds disk space for vital files, which must be writable on a full disk.
+// These are the files that the robot's next start depends on, and the halt token. Callers write
+// them below the reserve's directory through Retry or WriteVital, and need no reference to the
+// Reserve. Other files must not use it, because they would exhaust it. It is safe for concurrent
+// use.
 type Reserve struct {
 	dir   string // absolute
 	bytes int64
@@ -30,15 +30,14 @@ type Reserve struct {
 	left int64
 }
 
-// reserves are those in use in this process, by directory.
+// reserves holds the open reserves of this process, by directory.
 var reserves = struct {
 	sync.Mutex
 	in map[string]*Reserve
 }{in: map[string]*Reserve{}}
 
-// Keep takes up the reserve of dir, the file "reserve" in it, of so many bytes when it
-// is full. It is as full as it was left; Refill fills it. There is one for a
-// directory; Close ends its use and leaves the file.
+// Keep opens the reserve of dir, which is the file "reserve" with the given full size. The file
+// keeps its current size until Refill. A directory can have only one open reserve.
 func Keep(dir string, bytes int64) (*Reserve, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -63,7 +62,7 @@ func Keep(dir string, bytes int64) (*Reserve, error) {
 
 func (r *Reserve) path() string { return filepath.Join(r.dir, "reserve") }
 
-// Close ends the use of the reserve.
+// Close stops using the reserve. The file remains.
 func (r *Reserve) Close() {
 	reserves.Lock()
 	defer reserves.Unlock()
@@ -72,15 +71,15 @@ func (r *Reserve) Close() {
 	}
 }
 
-// Left is how many bytes are reserved now.
+// Left returns the number of bytes currently reserved.
 func (r *Reserve) Left() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.left
 }
 
-// Refill makes the reserve full again. The caller has made sure that there is more
-// space than that: the reserve must not be what fills the disk.
+// Refill restores the reserve to its full size. The caller must ensure that there is enough free
+// space, so that the reserve does not fill the disk itself.
 func (r *Reserve) Refill() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -91,7 +90,7 @@ func (r *Reserve) Refill() error {
 	if err != nil {
 		return err
 	}
-	// Random bytes, for some file systems give zeros no space.
+	// Write random bytes, because some file systems allocate no space for zeros.
 	part := make([]byte, partBytes)
 	for at := r.left; at < r.bytes && err == nil; at += partBytes {
 		for i := 0; i < len(part); i += 8 {
@@ -109,7 +108,7 @@ func (r *Reserve) Refill() error {
 	return f.Close()
 }
 
-// releasePart gives up a part, and reports whether there was one.
+// releasePart frees one part of the reserve, and reports whether any space was freed.
 func (r *Reserve) releasePart() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -119,7 +118,7 @@ func (r *Reserve) releasePart() bool {
 	left := max(r.left-partBytes, 0)
 	f, err := os.OpenFile(r.path(), os.O_WRONLY, 0)
 	if err != nil {
-		r.left = 0 // somebody took it away: it holds nothing
+		r.left = 0 // the file was probably deleted, so it holds no space
 		return errors.Is(err, fs.ErrNotExist)
 	}
 	if err := errors.Join(f.Truncate(left), f.Sync(), f.Close()); err != nil {
@@ -129,12 +128,12 @@ func (r *Reserve) releasePart() bool {
 	return true
 }
 
-// Retry runs write, which writes the file at path, and runs it again as long as the
-// disk is full and a reserve of a directory above path has something to give up for it.
+// Retry calls write, which writes the file at path. While the disk is full, it releases a part of
+// the nearest reserve above path and tries again, until the reserve is empty.
 func Retry(path string, write func() error) error {
 	for {
 		err := write()
-		if !full(err) {
+		if !isDiskFull(err) {
 			return err
 		}
 		r := reserveFor(path)
@@ -144,12 +143,12 @@ func Retry(path string, write func() error) error {
 	}
 }
 
-// full reports whether an error says that there is no space, or none for this user.
-func full(err error) bool {
+// isDiskFull reports whether err means that the disk is full or the user's quota is exhausted.
+func isDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// reserveFor is the reserve of the nearest directory above path that has one, or nil.
+// reserveFor returns the reserve of the nearest directory above path that has one, or nil.
 func reserveFor(path string) *Reserve {
 	path, err := filepath.Abs(path)
 	if err != nil {

@@ -4,5 +4,5 @@ package durable
 
 import "errors"
 
-// SyncFS is for Linux.
+// SyncFS is supported only on Linux.
 func SyncFS(int) error { return errors.ErrUnsupported }

@@ -1,11 +1,10 @@
-// Package envelope is the one form of every signed document that is not TUF
-// metadata: plans, intents, rosters, genesis, health and test reports, halt
-// tokens and the words of the arm handshake.
+// Package envelope defines the container for every signed document other than TUF metadata: plans,
+// intents, rosters, the genesis, health and test reports, halt tokens and the messages of the arm
+// handshake.
 //
-// An envelope says what it is (kind and format), where it counts (scope) and
-// carries a body; signatures cover all four and the name of this form, so that
-// a signature on one document can never pass for one on another. Who may sign
-// which kind is not decided here: Verify takes the keys.
+// An envelope has a kind, a body format, a scope in which it is valid, and a body. Signatures cover
+// all four and a domain separator, so that a signature on one document is never valid for another.
+// This package does not decide who may sign which kind: the caller passes the keys to Verify.
 package envelope
 
 import (
@@ -24,19 +23,19 @@ const (
 	// Format is the newest envelope format this build reads and writes. The
 	// format of the body is the Envelope's own Format field.
 	Format = 1
-	// MaxSignatures bounds the signatures on one envelope. What one robot says
-	// (Health, Armed, Ack, Sample) has one.
+	// MaxSignatures bounds the signatures on one envelope. Documents from a single robot (Health,
+	// Armed, Ack, Sample) have only one.
 	MaxSignatures = 8
-	// Overhead is more than an envelope with one signature adds to its body.
+	// Overhead is an upper bound on the bytes that an envelope with one signature adds to its body.
 	Overhead = 256
 
 	domain = "starling/envelope/1\x00"
 )
 
-// A Kind says what an envelope's body is.
+// A Kind is the type of an envelope's body.
 type Kind string
 
-// The kinds, each with the largest body and the newest format this build reads.
+// The kinds of envelopes, each with the type of its body and its signer.
 const (
 	Plan    Kind = "plan"    // rollout.Plan, by role plan
 	Intent  Kind = "intent"  // rollout.Intent, by role plan
@@ -48,18 +47,18 @@ const (
 	Halt    Kind = "halt"    // halt.Token, by role estop
 	Armed   Kind = "armed"   // order.Armed, by the robot
 	Ack     Kind = "ack"     // order.Ack, by a voter
-	Builder Kind = "builder" // bundle.Provenance, by whoever built
+	Builder Kind = "builder" // bundle.Provenance, by the builder
 	Delta   Kind = "delta"   // delta.Notice, by role plan
 	Sample  Kind = "sample"  // rollout.Sample, by the robot
 )
 
-// maxBody is the largest body of each kind, in bytes (DESIGN.md §5).
+// maxBody holds the largest body size of each kind, in bytes.
 var maxBody = map[Kind]int{
 	Plan: 16 << 10, Intent: 1 << 10, Publish: 4 << 10, Roster: 256 << 10, Genesis: 8 << 10, Health: 512 - 161,
 	Report: 4 << 10, Halt: 256, Armed: 256, Ack: 256, Builder: 16 << 10, Delta: 256, Sample: 320,
 }
 
-// MaxBytes is the largest encoded envelope of kind k, zero for an unknown kind.
+// MaxBytes returns the largest size of an encoded envelope of kind k, or zero for an unknown kind.
 func MaxBytes(k Kind) int {
 	n, ok := maxBody[k]
 	if !ok {
@@ -68,8 +67,8 @@ func MaxBytes(k Kind) int {
 	return n + Overhead + (maxSignatures(k)-1)*(ed25519.PublicKeySize+ed25519.SignatureSize+8)
 }
 
-// maxSignatures is MaxSignatures, or one for what a single robot says: a relay
-// could otherwise make reports larger by signatures of keys that do not count.
+// maxSignatures returns MaxSignatures, or one for documents from a single robot. Otherwise a relay
+// could inflate reports by adding irrelevant signatures.
 func maxSignatures(k Kind) int {
 	if k == Health || k == Armed || k == Ack || k == Sample {
 		return 1
@@ -78,27 +77,27 @@ func maxSignatures(k Kind) int {
 }
 
 var (
-	// ErrKind is returned for an envelope of another kind or scope than wanted:
-	// a genuine document in the wrong place.
+	// ErrKind is returned for an envelope with an unexpected kind or scope. The document may be
+	// authentic, but is not valid in this context.
 	ErrKind = errors.New("envelope: not the document that was asked for")
-	// ErrUnsigned is returned when fewer keys than the threshold have signed, or
-	// a signature is wrong. Nothing in the body may be believed.
+	// ErrUnsigned is returned when fewer keys than the threshold have signed, or a signature is
+	// invalid. The body must not be trusted.
 	ErrUnsigned = errors.New("envelope: not signed by enough of the right keys")
 )
 
-// A Key is an ed25519 public key. A robot's is its libp2p identity.
+// A Key is an ed25519 public key. A robot's key is also its libp2p identity.
 type Key [ed25519.PublicKeySize]byte
 
 // String returns 64 hexadecimal digits.
 func (k Key) String() string { return hex.EncodeToString(k[:]) }
 
-// Short returns the first 8 hexadecimal digits, for people.
+// Short returns the first 8 hexadecimal digits, for display.
 func (k Key) Short() string { return hex.EncodeToString(k[:4]) }
 
-// IsZero reports whether k is no key.
+// IsZero reports whether k is the zero value.
 func (k Key) IsZero() bool { return k == Key{} }
 
-// MarshalText makes a Key hexadecimal in JSON.
+// MarshalText encodes a Key as hexadecimal in JSON.
 func (k Key) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
 // UnmarshalText is the inverse of MarshalText.
@@ -112,18 +111,18 @@ func (k *Key) UnmarshalText(b []byte) error {
 	return nil
 }
 
-// KeyOf is the public half of priv.
+// KeyOf returns the public key of priv.
 func KeyOf(priv ed25519.PrivateKey) Key { return Key(priv.Public().(ed25519.PublicKey)) }
 
-// Keys are those that may sign a kind of document and how many must. The zero
-// value accepts nothing.
+// Keys lists the keys that may sign a kind of document, and how many of them must sign. The zero
+// value accepts no document.
 type Keys struct {
 	Keys      []Key `cbor:"0,keyasint" json:"keys"`
 	Threshold uint  `cbor:"1,keyasint" json:"threshold"`
 }
 
-// Check reports why k cannot be a role's keys: the zero value can, else a
-// threshold of 1 up to the number of keys, at most MaxSignatures keys, each once.
+// Check validates k as the keys of a role. The zero value is valid. Otherwise k needs at most
+// MaxSignatures distinct keys, and a threshold between 1 and their number.
 func (k Keys) Check() error {
 	if len(k.Keys) == 0 && k.Threshold == 0 {
 		return nil
@@ -139,10 +138,10 @@ func (k Keys) Check() error {
 	return nil
 }
 
-// Only is the set of one key that signs alone.
+// Only returns the Keys that require a signature by k alone.
 func Only(k Key) Keys { return Keys{Keys: []Key{k}, Threshold: 1} }
 
-// A Signature is one key's word for an envelope.
+// A Signature is one key's signature on an envelope.
 type Signature struct {
 	_   struct{} `cbor:",toarray"`
 	Key Key
@@ -153,20 +152,20 @@ type Signature struct {
 type Envelope struct {
 	Envelope   uint        `cbor:"0,keyasint"` // Format of the envelope itself
 	Kind       Kind        `cbor:"1,keyasint"`
-	Format     uint        `cbor:"2,keyasint"` // of the body
+	Format     uint        `cbor:"2,keyasint"` // format of the body
 	Scope      string      `cbor:"3,keyasint"` // SwarmScope or TrustScope
 	Body       []byte      `cbor:"4,keyasint"`
 	Signatures []Signature `cbor:"5,keyasint"`
 }
 
-// SwarmScope makes a document count in one swarm only.
+// SwarmScope returns the scope of a document that is valid in only one swarm.
 func SwarmScope(swarm string) string { return "swarm:" + swarm }
 
-// TrustScope makes a document count wherever the trust root with this digest does.
+// TrustScope returns the scope of a document that is valid in every swarm of a trust root.
 func TrustScope(root manifest.Digest) string { return "trust:" + root.String() }
 
-// New returns an unsigned envelope around body. It panics on an unknown kind or
-// a body above the kind's limit: callers check what they were given first.
+// New returns an unsigned envelope around body. It panics on an unknown kind or a body that exceeds
+// the kind's limit, so callers must check untrusted input with Fits first.
 func New(k Kind, format uint, scope string, body any) *Envelope {
 	b := canonical.Encode(body)
 	if limit, ok := maxBody[k]; !ok || len(b) > limit {
@@ -175,7 +174,7 @@ func New(k Kind, format uint, scope string, body any) *Envelope {
 	return &Envelope{Envelope: Format, Kind: k, Format: format, Scope: scope, Body: b}
 }
 
-// Fits reports whether body is within the limit of kind k.
+// Fits returns an error if body exceeds the size limit of kind k.
 func Fits(k Kind, body any) error {
 	if n := len(canonical.Encode(body)); n > maxBody[k] {
 		return fmt.Errorf("%s: %w: %d bytes, the limit is %d", k, canonical.ErrTooLarge, n, maxBody[k])
@@ -188,8 +187,8 @@ func (e *Envelope) signed() []byte {
 	return append([]byte(domain), canonical.Encode([]any{string(e.Kind), e.Format, e.Scope, e.Body})...)
 }
 
-// Digest names what is signed, whoever signed it: two envelopes that differ
-// only in signatures have one digest.
+// Digest returns the digest of the signed content. Envelopes that differ only in their signatures
+// have the same digest.
 func (e *Envelope) Digest() manifest.Digest { return manifest.Sum(e.signed()) }
 
 // Sign adds the signature of priv, or replaces it.
@@ -207,7 +206,7 @@ func (e *Envelope) Sign(priv ed25519.PrivateKey) *Envelope {
 
 func bySigner(a, b Signature) int { return bytes.Compare(a.Key[:], b.Key[:]) }
 
-// inOrder reports whether the keys rise, so that none stands twice.
+// inOrder reports whether the keys are strictly ascending, which also rules out duplicates.
 func inOrder(sigs []Signature) bool {
 	for i := 1; i < len(sigs); i++ {
 		if bySigner(sigs[i-1], sigs[i]) >= 0 {
@@ -217,7 +216,7 @@ func inOrder(sigs []Signature) bool {
 	return true
 }
 
-// Signer is the key of the only signature, and whether there is just one.
+// Signer returns the signing key, and reports whether there is exactly one signature.
 func (e *Envelope) Signer() (Key, bool) {
 	if len(e.Signatures) != 1 {
 		return Key{}, false
@@ -228,7 +227,7 @@ func (e *Envelope) Signer() (Key, bool) {
 // Encode returns the envelope's bytes.
 func (e *Envelope) Encode() []byte { return canonical.Encode(e) }
 
-// Decode parses an envelope of kind k. Nothing in it is verified.
+// Decode parses an envelope of kind k without verifying it.
 func Decode(data []byte, k Kind) (*Envelope, error) {
 	var e Envelope
 	if err := canonical.DecodeFormat(data, MaxBytes(k), string(k), Format, &e); err != nil {
@@ -246,9 +245,9 @@ func Decode(data []byte, k Kind) (*Envelope, error) {
 	return &e, nil
 }
 
-// Verify reports whether at least keys.Threshold of keys.Keys have signed e for
-// this scope. Errors are ErrKind or ErrUnsigned. Signatures of other keys are
-// ignored; a wrong signature of a right key is an error.
+// Verify checks that at least keys.Threshold of keys.Keys have signed e for this scope. It ignores
+// signatures by other keys, but an invalid signature by a listed key is an error. Errors are
+// ErrKind or ErrUnsigned.
 func (e *Envelope) Verify(scope string, keys Keys) error {
 	if e.Scope != scope {
 		return fmt.Errorf("%w: %s for %q, want %q", ErrKind, e.Kind, e.Scope, scope)

@@ -1,4 +1,4 @@
-// Package executable tells from the start of a program's file what a machine needs to run it.
+// Package executable determines from a program's file header what a machine needs to run it.
 package executable
 
 import (
@@ -7,26 +7,27 @@ import (
 	"strings"
 )
 
-// HeadBytes is how much of a file Of looks at: the name of a loader stands in the first page.
+// HeadBytes is how much of a file Of inspects. The name of the loader is in the first page.
 const HeadBytes = 4 << 10
 
-// A Program is what the start of its file says. What is not known is empty.
+// A Program holds the information in an executable file's header. Unknown fields are empty.
 type Program struct {
-	Interpreter string // of a script: "/usr/bin/env"
-	Looks       string // what an interpreter env looks for: "python3"
-	Windows     bool   // the line that names it ends as on Windows
-	Platform    string // of machine code: "linux/arm64", "windows" or "darwin"
-	Loader      string // that machine code is started with, unless it is static: "/lib/ld-musl-aarch64.so.1"
+	Interpreter string // from a script's #! line: "/usr/bin/env"
+	Looks       string // the program that env looks up: "python3"
+	Windows     bool   // the #! line ends in CRLF
+	Platform    string // for a binary: "linux/arm64", "windows" or "darwin"
+	Loader      string // dynamic loader, empty for a static binary: "/lib/ld-musl-aarch64.so.1"
 }
 
-// RunsOn reports whether a machine such as "linux/arm64" runs machine code, as far as is known. Most
-// processors of 64 bits run what is for their older ones.
+// RunsOn reports whether p can run on a platform such as "linux/arm64". It returns true if p's
+// platform is unknown. It assumes that 64-bit processors run the matching 32-bit programs, as most
+// do.
 func (p Program) RunsOn(platform string) bool {
 	older := map[string]string{"linux/amd64": "linux/386", "linux/arm64": "linux/arm"}[platform]
 	return p.Platform == "" || p.Platform == platform || p.Platform == older
 }
 
-// Of reads the start of an executable file.
+// Of parses the first bytes of an executable file.
 func Of(head []byte) Program {
 	if line, ok := bytes.CutPrefix(head, []byte("#!")); ok {
 		line, _, _ = bytes.Cut(line, []byte("\n"))

@@ -5,18 +5,19 @@ import "strings"
 // Linked lists the shared libraries that an ELF file needs, and where its loader looks for them.
 type Linked struct {
 	Needs []string // their names: "libssl.so.3"
-	// Search are the directories that it names for them, from its own ($ORIGIN) on:
-	// "../lib". Whole paths lie on the machine.
+	// Search lists the directories in RPATH and RUNPATH. A relative path such as "../lib" starts at
+	// the file's own directory ($ORIGIN). An absolute path refers to the machine.
 	Search []string
 }
 
-// everywhere begins the names of what the C library and the compiler bring to every system.
-var everywhere = []string{"libc.so.", "libm.so.", "libpthread.so.", "libdl.so.", "librt.so.", "libutil.so.", "libresolv.so.",
+// systemLibraries lists the name prefixes of the C and compiler runtime libraries, which every
+// system has.
+var systemLibraries = []string{"libc.so.", "libm.so.", "libpthread.so.", "libdl.so.", "librt.so.", "libutil.so.", "libresolv.so.",
 	"libgcc_s.so.", "libstdc++.so.", "ld-linux", "ld-musl", "ld64.so.", "libc.musl-"}
 
-// IsEverywhere reports whether every Linux has a library.
+// IsEverywhere reports whether every Linux system has the library.
 func IsEverywhere(library string) bool {
-	for _, begin := range everywhere {
+	for _, begin := range systemLibraries {
 		if strings.HasPrefix(library, begin) {
 			return true
 		}

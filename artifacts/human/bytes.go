@@ -67,7 +67,7 @@ func BitRate(s string) (int64, error) {
 
 func notARate(s string) *Error { return &Error{s, "is not a rate", "2Mbit/s, 250kbit/s or 200KiB/s"} }
 
-// MissingUnit questions a size or rate whose unit was probably forgotten. It returns an *Error if s
+// MissingUnit detects a size or rate whose unit was probably forgotten. It returns an *Error if s
 // is a bare number above 0 and below least bytes, and nil for any other text, including "200B".
 func MissingUnit(s string, least int64) error {
 	a, err := parseAmount(s, &Error{})
@@ -87,7 +87,7 @@ type amount struct {
 
 // parseAmount returns invalid if there is no more specific error.
 func parseAmount(s string, invalid *Error) (amount, error) {
-	number, unit, rest := measure(Trim(s))
+	number, unit, rest := cutQuantity(Trim(s))
 	number, clear := decimal(number)
 	if !clear {
 		return amount{}, &Error{s, commaWhy, "it without one"}
@@ -135,7 +135,8 @@ func groupedError(s, number, unit string) error {
 		strings.Replace(number, ".", "", 1) + unit + " or " + fraction + unit}
 }
 
-// count rounds a to units of so many bits. It never rounds to 0, which often means "unlimited".
+// count rounds a to a whole number of units of the given size in bits. It never rounds to 0, which
+// often means "unlimited".
 func (a amount) count(bits int64, invalid *Error) (int64, error) {
 	rounded := new(big.Rat).Quo(a.bits, big.NewRat(bits, 1)).FloatString(0)
 	n, err := strconv.ParseInt(rounded, 10, 64)

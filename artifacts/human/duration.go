@@ -11,7 +11,7 @@ import (
 
 const day = 24 * time.Hour
 
-// units of time, in small letters and without the s of many.
+// units maps the names of time units, in lower case and singular, to their length.
 var units = map[string]time.Duration{
 	"ns": time.Nanosecond, "nanosecond": time.Nanosecond, "us": time.Microsecond, "µs": time.Microsecond, "μs": time.Microsecond, "microsecond": time.Microsecond,
 	"ms": time.Millisecond, "msec": time.Millisecond, "millisecond": time.Millisecond, "s": time.Second, "sec": time.Second, "second": time.Second,
@@ -19,7 +19,7 @@ var units = map[string]time.Duration{
 	"d": day, "day": day, "w": 7 * day, "wk": 7 * day, "week": 7 * day,
 }
 
-// maxDays is far above what anybody waits for, and below what a time.Duration can hold.
+// maxDays is far above any realistic duration, and below the maximum of time.Duration.
 const maxDays = 100_000
 
 // stopwatch matches hours, minutes and seconds. With only two fields the units are ambiguous.
@@ -33,16 +33,16 @@ func Duration(s string) (time.Duration, error) {
 	rest := stopwatch.ReplaceAllString(text, "${1}h${2}m${3}s")
 	var sum time.Duration
 	for above := (maxDays + 1) * day; ; {
-		if d, err := time.ParseDuration(rest); err == nil && above >= day { // all that is left but days, in Go's own notation
-			if d < 0 || sum+d < sum || negative && sum > 0 { // -1d2h is not clear
+		if d, err := time.ParseDuration(rest); err == nil && above >= day { // the part after any days is in Go's notation
+			if d < 0 || sum+d < sum || negative && sum > 0 { // -1d2h is ambiguous
 				return 0, none
 			}
 			sum += d
 			break
 		}
 		var number, unit string
-		number, unit, rest = measure(rest)
-		d, size, err := span(s, number, unit, rest)
+		number, unit, rest = cutQuantity(rest)
+		d, size, err := parseTerm(s, number, unit, rest)
 		if err != nil {
 			return 0, err
 		}
@@ -59,9 +59,9 @@ func Duration(s string) (time.Duration, error) {
 	return sum, nil
 }
 
-// span is one number with its unit in s, and how long one of these is: zero if it is none. The error
-// is about what is not clear.
-func span(s, number, unit, rest string) (d, size time.Duration, err error) {
+// parseTerm converts one number and unit of s to a duration, and also returns the length of the
+// unit. size is zero if the term is invalid. The error describes an ambiguous term.
+func parseTerm(s, number, unit, rest string) (d, size time.Duration, err error) {
 	number, clear := decimal(number)
 	n, bad := strconv.ParseFloat(number, 64)
 	small := strings.ToLower(unit)

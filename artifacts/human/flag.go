@@ -2,10 +2,11 @@ package human
 
 import "time"
 
-// A Flag is a time on a command line: (*Flag)(&timeout) is a Value of packages flag and pflag.
+// A Flag is a duration on a command line. (*Flag)(&timeout) implements the Value interface of
+// packages flag and pflag.
 type Flag time.Duration
 
-// Set reads what Duration does.
+// Set parses s with Duration.
 func (f *Flag) Set(s string) error {
 	d, err := Duration(s)
 	if err == nil {
@@ -14,7 +15,8 @@ func (f *Flag) Set(s string) error {
 	return err
 }
 
-// String is the time in Go's notation; 0 is what usage texts know as no default.
+// String returns the duration in Go's notation. It returns "0" for zero, so that usage texts show
+// no default.
 func (f *Flag) String() string {
 	if *f == 0 {
 		return "0"
@@ -22,5 +24,5 @@ func (f *Flag) String() string {
 	return time.Duration(*f).String()
 }
 
-// Type is what usage texts call it.
+// Type returns the name of the type for usage texts.
 func (f *Flag) Type() string { return "duration" }

@@ -7,7 +7,7 @@ import (
 	"unicode"
 )
 
-// An Error says why a text is not what it should be, and what to write instead.
+// An Error describes why a text is invalid and what to write instead.
 type Error struct {
 	Text  string // as it was typed
 	Why   string // follows the text: "is not a duration"
@@ -18,8 +18,8 @@ func (e *Error) Error() string { return fmt.Sprintf("%q %s: write %s", e.Text, e
 
 const commaWhy = "has a comma that may separate thousands"
 
-// Percent reads "5%", "2.5 %" or "2,5%" and returns the number before the sign, with a point. The
-// error is of type *Error; which numbers may be is the caller's to say.
+// Percent parses "5%", "2.5 %" or "2,5%" and returns the number before the percent sign, with a
+// decimal point. The caller validates the number. All errors are of type *Error.
 func Percent(s string) (string, error) {
 	number, ok := strings.CutSuffix(Trim(s), "%")
 	if !ok {
@@ -62,10 +62,10 @@ func Number(s string) (float64, error) {
 	return n, nil
 }
 
-// measure splits "30 min, 5 s" into "30", "min" and "5 s".
-func measure(s string) (number, unit, rest string) {
-	number, rest = leading(s, func(r rune) bool { return r >= '0' && r <= '9' || r == '.' || r == ',' })
-	unit, rest = leading(strings.TrimSpace(rest), unicode.IsLetter)
+// cutQuantity splits "30 min, 5 s" into "30", "min" and "5 s".
+func cutQuantity(s string) (number, unit, rest string) {
+	number, rest = cutLeading(s, func(r rune) bool { return r >= '0' && r <= '9' || r == '.' || r == ',' })
+	unit, rest = cutLeading(strings.TrimSpace(rest), unicode.IsLetter)
 	if len(unit) > 1 {
 		rest = strings.TrimPrefix(rest, ".") // 5 min.
 	}
@@ -76,14 +76,14 @@ func measure(s string) (number, unit, rest string) {
 	return number, unit, rest
 }
 
-// leading splits s behind the first runes that are in.
-func leading(s string, in func(rune) bool) (head, rest string) {
+// cutLeading splits s after the longest prefix whose runes satisfy in.
+func cutLeading(s string, in func(rune) bool) (head, rest string) {
 	rest = strings.TrimLeftFunc(s, in)
 	return s[:len(s)-len(rest)], rest
 }
 
-// decimal is a number with a point where there was a comma. That is not clear before three
-// digits: 1,500 is a thousand and a half to some, and one and a half to others.
+// decimal replaces a decimal comma with a point, and reports whether the result is unambiguous. A
+// comma before exactly three digits is ambiguous: 1,500 can mean 1500 or 1.5.
 func decimal(number string) (string, bool) {
 	whole, part, comma := strings.Cut(number, ",")
 	if !comma {

@@ -1,8 +1,9 @@
-// Package human reads what people write by hand: times, sizes and shares in the forms in which
-// they are typed, and text files as editors, chats and mails leave them.
+// Package human parses and formats text that people write and read: times, sizes, percentages and
+// labels, and files that have passed through editors, chat or email.
 //
-// What can only mean one thing means that, however it is written: "2 hours" is 2h, and a file
-// of Windows is the same file. What can mean two things is an error that says what to write.
+// Input with only one possible meaning is accepted in any spelling. For example, "2 hours" equals
+// 2h, and a file saved on Windows equals its Unix form. Ambiguous input is an error that suggests
+// what to write.
 package human
 
 import (
@@ -12,13 +13,13 @@ import (
 	"unicode/utf16"
 )
 
-// spaces are those that word processors and web pages put where a person typed one, and marks
-// without a width that nobody sees.
+// spaces replaces the special spaces of word processors and web pages with ordinary spaces, and
+// removes zero-width characters.
 var spaces = strings.NewReplacer("\u00a0", " ", "\u2007", " ", "\u2009", " ", "\u202f", " ", "\u3000", " ", "\u200b", "", "\u2060", "", "\ufeff", "")
 
-// Text is the file's text in UTF-8, without what saving and sending have added: a byte-order
-// mark, UTF-16, no-break spaces, the line ends of old Macs, a fence of backquotes, the > of a
-// mail that quotes. Each line keeps its number. What it does not know stays as it is.
+// Text returns a file's text in UTF-8 and undoes the effects of saving and sending it: a byte-order
+// mark, UTF-16, no-break spaces, CR line ends, a Markdown code fence and email quoting with ">".
+// Line numbers are preserved, and everything else stays unchanged.
 func Text(data []byte) []byte { return []byte(unwrapped(spaces.Replace(toUTF8(data)))) }
 
 // toUTF8 converts UTF-16, and removes a byte-order mark.
@@ -28,7 +29,7 @@ func toUTF8(data []byte) string {
 		data = fromUTF16(data[2:], binary.LittleEndian)
 	case bytes.HasPrefix(data, []byte("\xfe\xff")):
 		data = fromUTF16(data[2:], binary.BigEndian)
-	case len(data) > 1 && data[0] != 0 && data[1] == 0: // the mark is missing
+	case len(data) > 1 && data[0] != 0 && data[1] == 0: // UTF-16 without a byte-order mark
 		data = fromUTF16(data, binary.LittleEndian)
 	case len(data) > 1 && data[0] == 0 && data[1] != 0:
 		data = fromUTF16(data, binary.BigEndian)
@@ -52,7 +53,7 @@ func fromUTF16(data []byte, order binary.ByteOrder) []byte {
 	return []byte(string(utf16.Decode(units)))
 }
 
-// unquoted is text without the > that a mail puts before each line of another.
+// unquoted removes email quoting if every line that is not empty starts with ">".
 func unquoted(text string) string {
 	var out strings.Builder
 	for line := range strings.Lines(text) {
@@ -68,7 +69,8 @@ func unquoted(text string) string {
 	return out.String()
 }
 
-// unfenced is text without the backquotes around it. Empty lines stand for what is gone above.
+// unfenced removes a Markdown code fence around text. It replaces the removed leading lines with
+// empty ones, to preserve line numbers.
 func unfenced(text string) string {
 	body, ok := strings.CutPrefix(strings.TrimSpace(text), "```")
 	if !ok {

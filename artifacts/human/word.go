@@ -2,11 +2,12 @@ package human
 
 import "strings"
 
-// quotes are those of word processors and chats. None of them means anything to a program.
+// quotes lists the typographic quotes that word processors and chat programs insert. They have no
+// syntactic meaning.
 const quotes = "“”„‟«»‘’‚‛"
 
-// Trim is s without spaces and typographic quotes around it, and with ordinary characters for
-// the wide ones that East Asian keyboards write.
+// Trim removes spaces and typographic quotes around s, and replaces the full-width characters of
+// East Asian keyboards with ASCII.
 func Trim(s string) string {
 	s = strings.Map(func(r rune) rune {
 		if r > 0xff00 && r < 0xff5f {
@@ -17,11 +18,10 @@ func Trim(s string) string {
 	return strings.TrimSpace(strings.Trim(strings.TrimSpace(s), quotes))
 }
 
-// Word is one of a few words, such as lan or info, however it is written: with capitals, or with
-// spaces around it.
+// Word normalises a keyword such as lan or info by trimming it and converting it to lower case.
 func Word(s string) string { return strings.ToLower(Trim(s)) }
 
-// Bool reads true and false, yes and no, on and off; ok is false of any other text.
+// Bool parses true and false, yes and no, on and off. ok is false for any other text.
 func Bool(s string) (is, ok bool) {
 	switch Word(s) {
 	case "true", "yes", "on":
@@ -32,8 +32,8 @@ func Bool(s string) (is, ok bool) {
 	return false, false
 }
 
-// Key is the one of keys that a person means who writes it with capitals, or with - for _ and the
-// other way round; "" is none.
+// Key returns the element of keys that equals s, ignoring case and the difference between - and _.
+// It returns "" if there is none.
 func Key(s string, keys []string) string {
 	same := func(s string) string { return strings.ReplaceAll(Word(s), "-", "_") }
 	for _, k := range keys {
@@ -44,20 +44,20 @@ func Key(s string, keys []string) string {
 	return ""
 }
 
-// Nearest is the word of words that key was most likely meant to be, or "".
+// Nearest returns the element of words that key most likely is a misspelling of, or "".
 func Nearest(key string, words []string) string {
 	best, limit := "", max(1, (len(key)+3)/5)
 	for _, w := range words {
-		if d := distance(key, w); d <= limit {
+		if d := editDistance(key, w); d <= limit {
 			best, limit = w, d-1
 		}
 	}
 	return best
 }
 
-// distance counts the letters to change, add, drop or swap to make a into b
-// (optimal string alignment).
-func distance(a, b string) int {
+// editDistance returns the number of substitutions, insertions, deletions and transpositions that
+// turn a into b (optimal string alignment).
+func editDistance(a, b string) int {
 	var before []int
 	last := make([]int, len(b)+1)
 	for j := range last {

@@ -15,7 +15,7 @@ func YAML(data []byte) []byte {
 	if !strings.ContainsFunc(text, func(r rune) bool { return r == '\t' || r >= utf8.RuneSelf }) {
 		return []byte(text)
 	}
-	m := mender{tabs: tabbed(spaces.Replace(text)), dashes: -1}
+	m := yamlCleaner{tabs: tabbed(spaces.Replace(text)), dashes: -1}
 	for line := range strings.Lines(text) {
 		m.line(line)
 	}
@@ -34,8 +34,8 @@ func tabbed(text string) bool {
 	return found
 }
 
-// A mender follows enough of YAML's syntax to tell text from structure.
-type mender struct {
+// A yamlCleaner tracks enough of YAML's syntax to distinguish text from structure.
+type yamlCleaner struct {
 	out  bytes.Buffer
 	tabs bool // tabs indent the file
 
@@ -49,17 +49,17 @@ type mender struct {
 	dashes int    // the column of the list with long dashes
 }
 
-// blanks are the ordinary spaces and those that the replacer spaces knows.
+// blanks lists the ordinary spaces and the characters that the replacer spaces handles.
 const blanks = " \t\u00a0\u2007\u2009\u202f\u3000\u200b\u2060\ufeff"
 
-func (m *mender) indentation(typed string) string {
+func (m *yamlCleaner) indentation(typed string) string {
 	if m.tabs {
 		typed = strings.ReplaceAll(typed, "\t", "  ")
 	}
 	return spaces.Replace(typed)
 }
 
-func (m *mender) line(line string) {
+func (m *yamlCleaner) line(line string) {
 	body := strings.TrimLeft(line, blanks)
 	typed := line[:len(line)-len(body)]
 	indent, empty := m.indentation(typed), strings.TrimSpace(body) == ""
@@ -104,7 +104,7 @@ func startsBlank(s string) bool {
 }
 
 // scan copies the rest of a line, which starts at offset start of the output.
-func (m *mender) scan(s string, start int) {
+func (m *yamlCleaner) scan(s string, start int) {
 	token, separated := m.out.Len()-start, true // the column of the current key or value
 	for s != "" {
 		r, n := utf8.DecodeRuneInString(s)
@@ -140,7 +140,7 @@ func (m *mender) scan(s string, start int) {
 
 // gap returns the replacement for the n bytes of spaces that s starts with. An ideographic space
 // inside a value stays, because people type it on purpose.
-func (m *mender) gap(s string) (text string, n int) {
+func (m *yamlCleaner) gap(s string) (text string, n int) {
 	rest := strings.TrimLeft(s, blanks)
 	text = s[:len(s)-len(rest)]
 	if m.plain && rest != "" && !strings.Contains("#:,]}\r\n", rest[:1]) && strings.Trim(text, " \u3000") == "" {
@@ -150,7 +150,7 @@ func (m *mender) gap(s string) (text string, n int) {
 }
 
 // token returns the replacement for the first n bytes of the key, value or indicator at s.
-func (m *mender) token(s string, column int) (text string, n int) {
+func (m *yamlCleaner) token(s string, column int) (text string, n int) {
 	r, n := utf8.DecodeRuneInString(s)
 	m.wanted = false
 	switch {
@@ -177,8 +177,9 @@ func (m *mender) token(s string, column int) (text string, n int) {
 	return s[:n], n
 }
 
-// quotedValue is what stands before the next quote of the same kind as open, in plain ones, and how
-// many bytes that are with the quote. None are if the value goes on behind it.
+// quotedValue returns the text up to the closing typographic quote as a single-quoted YAML scalar,
+// and the number of bytes consumed. It returns 0 if there is no closing quote or the value
+// continues after it.
 func quotedValue(s string, open rune, inFlow bool) (string, int) {
 	closing := "“”„‟«»"
 	if !strings.ContainsRune(closing, open) {
@@ -196,8 +197,8 @@ func quotedValue(s string, open rune, inFlow bool) (string, int) {
 	return "'" + strings.ReplaceAll(s[:end], "'", "''") + "'", end + size
 }
 
-// Hint says what may be wrong with a line that a reader of YAML does not understand: what is hard to
-// see, and what to write instead. It is empty, or starts with a colon.
+// Hint returns advice for a line that failed to parse as YAML, if the line has a mistake that is
+// hard to see. The result is empty or starts with a colon.
 func Hint(line string) string {
 	body := strings.TrimLeft(line, " \t")
 	key, value, colon := strings.Cut(body, ":")

@@ -1,7 +1,7 @@
 package manifest
 
-// Starling updates itself by releases of AgentComponent. Their variants have AgentDriver and require it by
-// name; their images hold AgentProgram.
+// Starling updates itself through releases of AgentComponent. Their variants use AgentDriver and
+// list it as a requirement. Their images contain AgentProgram.
 const (
 	AgentComponent = "agent"
 	AgentDriver    = "starlingd"

@@ -2,18 +2,17 @@ package manifest
 
 import "math/bits"
 
-// A Bitmap is a set of small numbers: bit i of byte i/8, lowest bit first, is set
-// if i is in it. Bytes beyond the slice read as zero. Sets of pieces and of
-// members travel in this form.
+// A Bitmap is a set of small integers. Element i is bit i%8 of byte i/8, counting from the lowest
+// bit. Bytes beyond the slice read as zero. Sets of pieces and of members are sent in this form.
 type Bitmap []byte
 
-// NewBitmap returns an empty set with room for the numbers below n.
+// NewBitmap returns an empty set with capacity for the numbers below n.
 func NewBitmap(n int) Bitmap { return make(Bitmap, (n+7)/8) }
 
 // Has reports whether i is in the set.
 func (b Bitmap) Has(i int) bool { return i >= 0 && i/8 < len(b) && b[i/8]&(1<<(i%8)) != 0 }
 
-// With returns the set with i in it, in place if there is room.
+// With adds i and returns the set. It modifies b in place if b is large enough.
 func (b Bitmap) With(i int) Bitmap {
 	for i/8 >= len(b) {
 		b = append(b, 0)
@@ -22,7 +21,7 @@ func (b Bitmap) With(i int) Bitmap {
 	return b
 }
 
-// Without returns the set without i, in place.
+// Without removes i in place and returns the set.
 func (b Bitmap) Without(i int) Bitmap {
 	if i/8 < len(b) {
 		b[i/8] &^= 1 << (i % 8)
@@ -39,7 +38,7 @@ func (b Bitmap) Count() int {
 	return n
 }
 
-// Trim returns the set without trailing zero bytes: its one canonical form.
+// Trim returns the canonical form of the set, without trailing zero bytes.
 func (b Bitmap) Trim() Bitmap {
 	for len(b) > 0 && b[len(b)-1] == 0 {
 		b = b[:len(b)-1]

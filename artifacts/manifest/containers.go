@@ -1,21 +1,24 @@
 package manifest
 
-// Drivers of variants that podman or docker runs. A variant of theirs requires them by name, so that a robot
-// which does not know them puts the release off.
+// Drivers for variants that podman or docker runs. Such a variant lists its driver as a
+// requirement, so that a robot that does not support the driver defers the release.
 const (
 	ContainerDriver = "container" // one image
-	ComposeDriver   = "compose"   // a compose file, with the images that it names
+	ComposeDriver   = "compose"   // a compose file and the images that it uses
 )
 
-// ComposeImages is the folder beside a compose file with its images, in the form that docker load reads. Its
-// name is what tells such a release from a program that only has a compose file in it.
+// ComposeImages is the directory next to a compose file that holds its images, in the format of
+// docker load. Its presence distinguishes a compose release from a program that merely contains a
+// compose file.
 const ComposeImages = "starling-images"
 
-// ComposeGrace holds, as a JSON number of seconds, the longest stop_grace_period of its services, if one has any.
+// ComposeGrace is the file with the longest stop_grace_period of the services, as a JSON number of
+// seconds. It exists only if a service sets one.
 const ComposeGrace = ComposeImages + "/grace.json"
 
-// ComposeServices lists, as JSON, the services that compose starts: a release is not well while one is missing.
+// ComposeServices is the JSON list of the services that compose starts. A release is unhealthy
+// while one of them is missing.
 const ComposeServices = ComposeImages + "/services.json"
 
-// ComposeFiles are what compose files are called.
+// ComposeFiles lists the file names of compose files.
 var ComposeFiles = []string{"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"}

@@ -2,13 +2,13 @@ package manifest
 
 import "strings"
 
-// BackslashRequirement is what a variant requires whose image has BackslashFormat. Robots whose
-// starling is older cannot read that, and do not know the requirement: they put the release off,
-// and say by this name what they lack.
+// BackslashRequirement is required by a variant whose image has BackslashFormat. Older robots
+// cannot read that format. They do not know this requirement either, so they defer the release and
+// report the requirement's name.
 const BackslashRequirement = "newer-starling.backslash"
 
-// FormatOf is the format of an image with these entries: one image has one manifest, which as many
-// robots as possible read.
+// FormatOf returns the lowest manifest format that can hold these entries. Each image thus has a
+// single manifest, which as many robots as possible can read.
 func FormatOf(entries []Entry) uint {
 	for i := range entries {
 		if strings.Contains(entries[i].Path, `\`) || strings.Contains(entries[i].Target, `\`) {

@@ -1,15 +1,14 @@
-// Package manifest holds the vocabulary of images: what bytes a robot is to
-// have, cut into parts that can be proven one by one.
+// Package manifest defines images and releases: the bytes that a robot should have, split into
+// parts that can be verified individually.
 //
-// An image is a tree of files, directories and symbolic links; a single file is
-// a tree of one. The contents of its files, one after the other in the order
-// of the entries, are the image's stream. The stream is cut by content into
-// chunks (the unit of proof, deduplication and resume), and runs of chunks are
-// pieces (the unit of asking, having and scheduling). A Manifest lists all
-// of it, and its digest, which a signed Release names, therefore proves every
-// byte, name, mode and link target of the image.
+// An image is a tree of files, directories and symbolic links. A single file is a tree with one
+// entry. The image's stream is the concatenation of its files, in the order of the entries.
+// Content-defined chunking splits the stream into chunks, the unit of verification, deduplication
+// and resumption. Consecutive chunks form pieces, the unit of requests, availability and
+// scheduling. A Manifest lists the entries and chunks, and a signed Release contains its digest.
+// The signature therefore covers every byte, name, mode and link target of the image.
 //
-// Everything here is data: no file is opened and nothing is fetched.
+// The package only defines data and does no I/O.
 package manifest
 
 import (
@@ -24,82 +23,80 @@ import (
 )
 
 const (
-	// Format is the manifest format of nearly all images, which every robot reads.
-	// BackslashFormat is that of the others: a path or target in them holds a backslash,
-	// as systemd's names of units do. This build reads and writes both.
+	// Format is the manifest format of nearly all images, and every robot can read it.
+	// BackslashFormat is for images with a backslash in a path or link target, as in systemd unit
+	// names. This build reads and writes both.
 	Format, BackslashFormat = 1, 2
-	// MaxBytes bounds an encoded manifest: about 60 GiB of image.
+	// MaxBytes bounds an encoded manifest. It is enough for an image of about 60 GiB.
 	MaxBytes = 64 << 20
 
-	// MinChunkBytes, AverageChunkBytes and MaxChunkBytes are the parameters
-	// of the content-defined cut. Readers enforce only the maximum.
+	// MinChunkBytes, AverageChunkBytes and MaxChunkBytes are the parameters of content-defined
+	// chunking. Readers enforce only the maximum.
 	MinChunkBytes     = 16 << 10
 	AverageChunkBytes = 64 << 10
 	MaxChunkBytes     = 256 << 10
 
-	// MinPieceBytes and MaxPieceBytes bound a piece: small enough to be
-	// passed on quickly, and few enough that a have-bitmap fits 512 bytes for
-	// images up to 16 GiB.
+	// MinPieceBytes and MaxPieceBytes bound the size of a piece. Pieces are small enough to forward
+	// quickly, and large enough that a have-bitmap fits in 512 bytes for images up to 16 GiB.
 	MinPieceBytes = 128 << 10
 	MaxPieceBytes = 4 << 20
-	// TargetPieces is how many pieces an image is cut into between those bounds.
+	// TargetPieces is the number of pieces in an image, as far as those bounds allow.
 	TargetPieces = 512
-	// MaxPieces bounds the pieces of one image, so that a have-bitmap fits 2 KiB:
-	// 64 GiB in pieces of MaxPieceBytes.
+	// MaxPieces bounds the pieces of one image, so that a have-bitmap fits in 2 KiB. With pieces of
+	// MaxPieceBytes, that is 64 GiB.
 	MaxPieces = 1 << 14
-	// MaxPieceChunks bounds the chunks of one piece, so that a bitmap of them
-	// fits 2 KiB too. Chunks of MinChunkBytes need a 64th of it.
+	// MaxPieceChunks bounds the chunks of one piece, so that their bitmap also fits in 2 KiB.
+	// Chunks of MinChunkBytes reach only 1/64 of this limit.
 	MaxPieceChunks = 1 << 14
 
 	// MaxPathBytes bounds the path of an entry and the target of a link.
 	MaxPathBytes = 1024
-	// MaxNameBytes bounds each part of a path, as file systems do.
+	// MaxNameBytes bounds each component of a path, as file systems do.
 	MaxNameBytes = 255
 	// MaxEntries bounds the entries of one image.
 	MaxEntries = 1 << 18
 )
 
-// ErrInvalid is wrapped by every complaint of Manifest.Check.
+// ErrInvalid is wrapped by every error from Manifest.Check.
 var ErrInvalid = errors.New("manifest: invalid")
 
-// A Chunk is a run of the image's stream.
+// A Chunk is a contiguous range of the image's stream.
 type Chunk struct {
 	_      struct{} `cbor:",toarray"`
 	Digest Digest   // of the uncompressed bytes
 	Bytes  uint32   // length, 1 to MaxChunkBytes
 }
 
-// Kind says what an Entry is.
+// Kind is the file type of an Entry.
 type Kind uint8
 
-// The kinds of entries. Others cannot be expressed, so an image holds no device
-// file and no socket.
+// The kinds of entries. There are no others, so an image cannot contain devices or sockets.
 const (
 	File Kind = 1
 	Dir  Kind = 2
 	Link Kind = 3
 )
 
-// An Entry is one name in the image's tree.
+// An Entry is a file, directory or link in the image.
 type Entry struct {
 	_ struct{} `cbor:",toarray"`
-	// Path is relative, slash-separated and clean. Entries are sorted by it,
-	// bytewise, and each directory is listed before what it holds.
+	// Path is relative, slash-separated and clean. Entries are sorted bytewise by path, so each
+	// directory precedes its contents.
 	Path string
 	Kind Kind
-	// Mode holds permission bits, 0o755 at most: what others may write, set-id
-	// and sticky bits cannot be expressed. Zero for a link.
+	// Mode holds the permission bits, a subset of 0o755. Write access for others, set-id and sticky
+	// bits are not allowed. It is zero for a link.
 	Mode uint16
-	// Bytes is the length of a file; zero for others.
+	// Bytes is the size of a file, and zero for other kinds.
 	Bytes uint64
-	// Target is where a link points: relative, clean, and inside the tree.
+	// Target is the target of a link. It is relative, clean and inside the tree.
 	Target string
 }
 
-// A Manifest lists an image. Its zero value is not valid; see Check.
+// A Manifest describes an image. The zero value is not valid; see Check.
 type Manifest struct {
-	Format uint `cbor:"0,keyasint"` // FormatOf the entries
-	// PieceBytes is the size that pieces are cut to; see Pieces.
+	Format uint `cbor:"0,keyasint"` // equals FormatOf(Entries)
+	// PieceBytes is the target size of a piece; see Pieces.
 	PieceBytes uint32 `cbor:"1,keyasint"`
 	// Entries is the tree, sorted by path.
 	Entries []Entry `cbor:"2,keyasint"`
@@ -107,34 +104,33 @@ type Manifest struct {
 	Chunks []Chunk `cbor:"3,keyasint"`
 }
 
-// A Piece is a run of chunks, asked for and announced as one.
+// A Piece is a sequence of consecutive chunks that is requested and announced as a unit.
 type Piece struct {
 	First, Count int   // chunks First to First+Count-1
-	Offset       int64 // of its first byte in the stream
+	Offset       int64 // offset of its first byte in the stream
 	Bytes        int64
 }
 
-// An Extent is a run of a chunk's bytes inside one file.
+// An Extent is the part of a chunk that lies in one file.
 type Extent struct {
 	Entry  int   // index in Manifest.Entries
 	Offset int64 // in that file
 	Bytes  int64
 }
 
-// PieceBytesFor is the piece size for an image of the given length:
-// clamp(size/512, 128 KiB, 4 MiB). Up to 64 GiB that makes at most MaxPieces.
+// PieceBytesFor returns the piece size for an image of the given size: clamp(size/512, 128 KiB, 4
+// MiB). An image of up to 64 GiB then has at most MaxPieces pieces.
 func PieceBytesFor(size int64) uint32 {
 	return uint32(min(max(size/TargetPieces, MinPieceBytes), MaxPieceBytes))
 }
 
-// Encode returns the manifest's bytes; Sum of them is its digest.
+// Encode returns the encoded manifest, whose Sum is its digest.
 func (m *Manifest) Encode() []byte { return canonical.Encode(m) }
 
-// Digest names the image.
+// Digest returns the digest that identifies the image.
 func (m *Manifest) Digest() Digest { return Sum(m.Encode()) }
 
-// Decode parses and checks a manifest. It is the only way in for bytes from
-// outside.
+// Decode parses and checks a manifest. Untrusted bytes must always go through Decode.
 func Decode(data []byte) (*Manifest, error) {
 	var m Manifest
 	if err := canonical.DecodeFormat(data, MaxBytes, "manifest", BackslashFormat, &m); err != nil {
@@ -146,7 +142,7 @@ func Decode(data []byte) (*Manifest, error) {
 	return &m, nil
 }
 
-// Bytes is the length of the image's stream.
+// Bytes returns the length of the image's stream.
 func (m *Manifest) Bytes() int64 {
 	var n int64
 	for _, c := range m.Chunks {
@@ -155,8 +151,8 @@ func (m *Manifest) Bytes() int64 {
 	return n
 }
 
-// Pieces cuts the chunks into pieces: a piece ends with the chunk that brings
-// it to PieceBytes or more. The result is in stream order and covers all chunks.
+// Pieces groups the chunks into pieces. A piece ends with the chunk that brings it to at least
+// PieceBytes. The result is in stream order and covers all chunks.
 func (m *Manifest) Pieces() []Piece {
 	var out []Piece
 	p := Piece{}
@@ -171,7 +167,7 @@ func (m *Manifest) Pieces() []Piece {
 	return out
 }
 
-// Layout finds where chunks lie in the tree. Build it once per manifest.
+// Layout maps chunks to positions in files. Build it once per manifest.
 type Layout struct {
 	m      *Manifest
 	chunks []int64 // offset of each chunk in the stream
@@ -201,11 +197,11 @@ func NewLayout(m *Manifest) *Layout {
 	return l
 }
 
-// Offset is where chunk i starts in the stream.
+// Offset returns the offset of chunk i in the stream.
 func (l *Layout) Offset(i int) int64 { return l.chunks[i] }
 
-// Extents returns where the bytes of chunk i lie, in order; their lengths sum
-// to the chunk's.
+// Extents returns the file ranges that chunk i covers, in order. Their lengths add up to the
+// chunk's length.
 func (l *Layout) Extents(i int) []Extent {
 	from, left := l.chunks[i], int64(l.m.Chunks[i].Bytes)
 	k := sort.Search(len(l.order), func(k int) bool { return l.files[l.order[k]] > from }) - 1
@@ -220,9 +216,8 @@ func (l *Layout) Extents(i int) []Extent {
 	return out
 }
 
-// Check reports the first thing that makes m unusable: a path that leaves the
-// tree, an order or a sum that is off, a number out of range. Errors wrap
-// ErrInvalid.
+// Check returns the first problem in m, such as a path that leaves the tree, a wrong order or total
+// size, or a number out of range. Errors wrap ErrInvalid.
 func (m *Manifest) Check() error {
 	if want := FormatOf(m.Entries); m.Format != want {
 		return fmt.Errorf("%w: format %d, and such names have format %d", ErrInvalid, m.Format, want)
@@ -253,7 +248,8 @@ func (m *Manifest) Check() error {
 	return nil
 }
 
-// checkPieces bounds what bitmaps of pieces, and of a piece's chunks, must hold.
+// checkPieces bounds the number of pieces and of chunks per piece, and thus the size of their
+// bitmaps.
 func (m *Manifest) checkPieces() error {
 	pieces := m.Pieces()
 	if len(pieces) > MaxPieces {
@@ -267,7 +263,7 @@ func (m *Manifest) checkPieces() error {
 	return nil
 }
 
-// checkEntries walks the tree and returns the sum of its files' lengths.
+// checkEntries validates the entries and returns the total size of the files.
 func (m *Manifest) checkEntries(stream uint64) (uint64, error) {
 	dirs := map[string]bool{".": true}
 	var files uint64
@@ -320,10 +316,10 @@ func checkPath(p string) error {
 	return nil
 }
 
-// checkTarget lets a link point only at a name inside the tree. In a clean target
-// ".." stands only at the start, where it climbs from the link's own directory,
-// which is no link: so the name is inside on the disk too, and not just on paper,
-// as with "sub/../../x" when sub is a link to a directory further up.
+// checkTarget checks that a link points inside the tree. A clean target has ".." only at its start,
+// where it ascends from the link's own directory, which is a real directory. The lexical check
+// therefore also holds on disk. It would not hold for "sub/../../x" if sub were a link to a
+// directory further up.
 func checkTarget(from, target string) error {
 	if target == "" || len(target) > MaxPathBytes || path.IsAbs(target) || path.Clean(target) != target || strings.Contains(target, "\x00") || !utf8.ValidString(target) {
 		return errors.New("bad target")

@@ -10,27 +10,27 @@ import (
 )
 
 const (
-	// MeasureFile is where an image has its Measure. It is no key of SettingsFile, so that a robot which
-	// does not know it runs the release all the same.
+	// MeasureFile is the file in an image that holds its Measure. It is separate from SettingsFile,
+	// so that a robot that does not support it still runs the release.
 	MeasureFile = ".starling-measure.json"
-	// ThresholdsRequirement is what a variant requires if one of its thresholds fails a trial: robots
-	// that would keep it without asking put it off.
+	// ThresholdsRequirement is required by a variant with a threshold that can fail a trial. Older
+	// robots, which would commit the release without checking the threshold, defer it.
 	ThresholdsRequirement = "newer-starling.thresholds"
-	// MaxSources and MaxThresholds bound a Measure, MaxPicks the metrics of one source.
+	// MaxSources and MaxThresholds bound a Measure. MaxPicks bounds the metrics of one source.
 	MaxSources, MaxThresholds, MaxPicks = 16, 16, 32
-	// LeastEvery is how often a source is read at most.
+	// LeastEvery is the shortest interval at which a source is read.
 	LeastEvery = 100 * time.Millisecond
 )
 
-// A Measure says where metrics come from and which values are too much, for a release or for a machine.
-// Fields mean what those of a robot's configuration do.
+// A Measure holds the metric sources and thresholds of a release or a machine. Its fields have the
+// same meaning as in a robot's configuration.
 type Measure struct {
 	Every      time.Duration `json:"every_ns,omitempty"`
 	Sources    []Source      `json:"sources,omitempty"`
 	Thresholds []Threshold   `json:"thresholds,omitempty"`
 }
 
-// A Source gives values: just one of Exec, HTTP and File is set.
+// A Source provides metric values. Exactly one of Exec, HTTP and File is set.
 type Source struct {
 	Name    string            `json:"name"`
 	Exec    []string          `json:"exec,omitempty"`
@@ -42,18 +42,19 @@ type Source struct {
 	MaxAge  time.Duration     `json:"max_age_ns,omitempty"`
 }
 
-// A Threshold is breached when a metric has been above Above, or below Below, for some time; nil is no bound.
+// A Threshold is breached when a metric has been above Above or below Below for the duration For. A
+// nil bound does not apply.
 type Threshold struct {
 	Name   string        `json:"name,omitempty"`
 	Metric string        `json:"metric"`
 	Above  *float64      `json:"above,omitempty"`
 	Below  *float64      `json:"below,omitempty"`
 	For    time.Duration `json:"for_ns,omitempty"`
-	// Fails has it count as a failed probe, beside the alert.
+	// Fails makes a breach count as a failed probe, in addition to raising the alert.
 	Fails bool `json:"fails,omitempty"`
 }
 
-// String is what people call t: its name, or "motor_celsius above 80".
+// String returns the threshold's name, or a description such as "motor_celsius above 80".
 func (t Threshold) String() string {
 	if t.Name != "" {
 		return t.Name
@@ -68,12 +69,12 @@ func (t Threshold) String() string {
 	return out
 }
 
-// Fails reports whether one of the thresholds fails a trial.
+// Fails reports whether any threshold can fail a trial.
 func (m *Measure) Fails() bool {
 	return slices.ContainsFunc(m.Thresholds, func(t Threshold) bool { return t.Fails })
 }
 
-// Encode gives equal bytes for equal measures. Errors are those of ParseMeasure.
+// Encode returns the deterministic encoding of m. Errors are those of ParseMeasure.
 func (m *Measure) Encode() ([]byte, error) {
 	data, err := json.MarshalIndent(m, "", " ")
 	if err != nil {
@@ -84,8 +85,8 @@ func (m *Measure) Encode() ([]byte, error) {
 	return data, err
 }
 
-// ParseMeasure reads a MeasureFile. Keys of later builds are passed by: one that must be heeded needs a
-// requirement. Errors wrap ErrInvalid.
+// ParseMeasure parses a MeasureFile. It ignores unknown keys from later builds, so a new key that
+// robots must obey needs a new requirement. Errors wrap ErrInvalid.
 func ParseMeasure(data []byte) (Measure, error) {
 	if len(data) > MaxSettingsBytes {
 		return Measure{}, fmt.Errorf("%w: measure of more than %d bytes", ErrInvalid, MaxSettingsBytes)
@@ -99,8 +100,8 @@ func ParseMeasure(data []byte) (Measure, error) {
 	return m, nil
 }
 
-// Check tells bad of all that cannot be, with the key that says it: "sources/0/every". Names of metrics, and what
-// is picked, are for who reads the sources to judge.
+// Check calls bad for each invalid value, with the path of its key, such as "sources/0/every". The
+// code that reads the sources validates metric names and pick expressions.
 func (m *Measure) Check(bad func(at, format string, args ...any)) {
 	every := func(at string, d time.Duration) {
 		if d != 0 && d < LeastEvery {

@@ -2,20 +2,19 @@ package manifest
 
 import "fmt"
 
-// MaxNeeds bounds the other components that one release needs.
+// MaxNeeds bounds the components that one release depends on.
 const MaxNeeds = 8
 
-// A Need is another component that must have been updated first: a robot switches to
-// a release once it runs that component at this counter or above, for good. Going back
-// never waits for one.
+// A Need is a dependency on another component. A robot switches to the release only after it has
+// committed that component at this counter or higher. A rollback never waits for a dependency.
 type Need struct {
 	_         struct{} `cbor:",toarray"`
 	Component string
 	Counter   uint64 // 1 or more
 }
 
-// format is the lowest that holds r, so that older programs go on reading whatever
-// asks for nothing new.
+// format returns the lowest format that can hold r, so that older builds can still read releases
+// that use no new feature.
 func (r *Release) format() uint {
 	if len(r.Needs) > 0 {
 		return ReleaseFormat
@@ -23,7 +22,7 @@ func (r *Release) format() uint {
 	return PlainReleaseFormat
 }
 
-// checkNeeds reports the first thing that is wrong with r.Needs.
+// checkNeeds returns the first problem in r.Needs.
 func (r *Release) checkNeeds() error {
 	if len(r.Needs) > MaxNeeds {
 		return fmt.Errorf("needs %d components, the limit is %d", len(r.Needs), MaxNeeds)

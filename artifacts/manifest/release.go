@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// ReleaseFormat is the newest release format this build reads and writes.
-	// PlainReleaseFormat is that of a release without Needs.
+	// ReleaseFormat is the newest release format that this build reads and writes.
+	// PlainReleaseFormat is the format of a release without Needs.
 	ReleaseFormat, PlainReleaseFormat = 2, 1
 	// MaxReleaseBytes bounds an encoded release.
 	MaxReleaseBytes = 16 << 10
@@ -21,36 +21,36 @@ const (
 	MaxVariants = 32
 	// MaxFrom bounds the intermediate releases and the fallbacks of one release.
 	MaxFrom = 32
-	// DefaultComponent is the component of a robot that names none.
+	// DefaultComponent is the component of a robot that configures none.
 	DefaultComponent = "app"
 )
 
-// namePattern is what the names of components, drivers and labels look like.
+// namePattern matches the names of components, drivers and labels.
 var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,31}$`)
 
-// versionPattern is what a version looks like: it becomes part of a file name.
+// versionPattern matches versions, which must be safe in file names.
 var versionPattern = regexp.MustCompile(`^[0-9A-Za-z][0-9A-Za-z.+_-]{0,31}$`)
 
-// ValidName reports whether s can name a component, a driver, a label or a robot:
-// 1 to 32 of a-z, 0-9, dot, dash and underscore, not starting with a mark.
+// ValidName reports whether s is a valid name for a component, driver, label or robot. A name has 1
+// to 32 characters of a-z, 0-9, dot, dash and underscore, and starts with a letter or digit.
 func ValidName(s string) bool { return namePattern.MatchString(s) }
 
-// ValidVersion reports whether s can name a version: 1 to 32 of letters, digits,
-// dot, plus, dash and underscore, starting with a letter or digit.
+// ValidVersion reports whether s is a valid version. A version has 1 to 32 letters, digits, dots,
+// pluses, dashes and underscores, and starts with a letter or digit.
 func ValidVersion(s string) bool { return versionPattern.MatchString(s) }
 
-// A Ref names a release. Two releases of one component have different counters.
+// A Ref identifies a release. Two releases of one component have different counters.
 type Ref struct {
 	_       struct{} `cbor:",toarray"`
-	Version string   // for people
-	Counter uint64   // rises with each release of the component
+	Version string   // for display
+	Counter uint64   // increases with each release of the component
 	Digest  Digest   // of the encoded Release
 }
 
-// IsZero reports whether r names nothing.
+// IsZero reports whether r refers to no release.
 func (r Ref) IsZero() bool { return r.Digest.IsZero() }
 
-// String is "1.4.2 (9f86d081884c)".
+// String formats r as in "1.4.2 (9f86d081884c)".
 func (r Ref) String() string {
 	if r.IsZero() {
 		return "none"
@@ -60,53 +60,53 @@ func (r Ref) String() string {
 
 // A Variant is the form of a release for one kind of robot.
 type Variant struct {
-	// Name is for people, unique in the release.
+	// Name is for display, and unique within the release.
 	Name string `cbor:"0,keyasint"`
-	// Match holds the labels a robot must have, all of them, and "platform"
-	// ("linux/arm64"), which the robot knows itself. Empty matches every robot.
+	// Match holds the labels that a robot must all have. It may include "platform" ("linux/arm64"),
+	// which the robot detects itself. An empty map matches every robot.
 	Match map[string]string `cbor:"1,keyasint"`
-	// Manifest names the image; Bytes is the length of its stream and
-	// ManifestBytes of the encoded manifest, so both are known before a fetch.
+	// Manifest is the digest of the image's manifest. ManifestBytes is the size of the encoded
+	// manifest and Bytes the length of the stream, so both are known before a download.
 	Manifest      Digest `cbor:"2,keyasint"`
 	ManifestBytes uint64 `cbor:"3,keyasint"`
 	Bytes         uint64 `cbor:"4,keyasint"`
-	// Driver says how the image is installed: "dirslot", "exec".
+	// Driver selects how the image is installed: "dirslot", "exec".
 	Driver string `cbor:"5,keyasint"`
-	// Requires names what the driver must be able to do: "revert", "atomic".
+	// Requires lists the capabilities that the driver must have: "revert", "atomic".
 	Requires []string `cbor:"6,keyasint,omitempty"`
-	// Run is the command that starts the payload, relative to the slot; empty
-	// if the driver or the robot's configuration knows it.
+	// Run is the command that starts the program, relative to the slot. It is empty if the driver
+	// or the robot's configuration supplies the command.
 	Run []string `cbor:"7,keyasint,omitempty"`
 }
 
-// A Release is what an owner signs for one component, through TUF targets: the
-// target's length and hash are those of the encoded Release.
+// A Release is one version of one component. Owners sign it through the TUF targets, which list the
+// length and hash of the encoded Release.
 type Release struct {
 	Format    uint      `cbor:"0,keyasint"`
 	Component string    `cbor:"1,keyasint"`
 	Version   string    `cbor:"2,keyasint"`
 	Counter   uint64    `cbor:"3,keyasint"` // 1 or more
 	Variants  []Variant `cbor:"4,keyasint"` // 1 to MaxVariants, sorted by name
-	// From lists the versions that can be updated to this one directly; empty
-	// means any. A robot on another goes through intermediate releases.
+	// From lists the versions that can be updated directly to this release. Empty means any. A
+	// robot on another version goes through intermediate releases.
 	From []string `cbor:"5,keyasint,omitempty"`
-	// Fallbacks lists the releases a robot may go back to from this one.
+	// Fallbacks lists the releases that a robot may roll back to from this release.
 	Fallbacks []Ref `cbor:"6,keyasint,omitempty"`
-	// SecurityFloor is the lowest counter that may run once this release is
-	// committed everywhere, at most Counter; zero leaves the floor where it is.
+	// SecurityFloor is the lowest counter that may run once this release is committed everywhere.
+	// It is at most Counter. Zero leaves the floor unchanged.
 	SecurityFloor uint64 `cbor:"7,keyasint,omitempty"`
-	// Provenance is the Sum of the encoded envelope that the builder signed, if
-	// any: it names the statement and who signed it.
+	// Provenance is the Sum of the builder's encoded envelope, if there is one. It pins both the
+	// statement and its signer.
 	Provenance Digest `cbor:"8,keyasint"`
-	// Notes is one line for people.
+	// Notes is a one-line description.
 	Notes string `cbor:"9,keyasint,omitempty"`
-	// Needs are at most MaxNeeds, sorted by component, of which it is none itself. Only
-	// a release of ReleaseFormat has any.
+	// Needs lists at most MaxNeeds other components, sorted by name. Only a release of
+	// ReleaseFormat has any.
 	Needs []Need `cbor:"10,keyasint,omitempty"`
 }
 
-// Encode returns the release's bytes; Sum of them is its digest. A release of
-// ReleaseFormat that has no need of it is written as PlainReleaseFormat.
+// Encode returns the encoded release, whose Sum is its digest. A release without Needs is written
+// as PlainReleaseFormat, even if its Format is ReleaseFormat.
 func (r *Release) Encode() []byte {
 	if r.Format != ReleaseFormat || r.format() == ReleaseFormat {
 		return canonical.Encode(r)
@@ -116,13 +116,13 @@ func (r *Release) Encode() []byte {
 	return canonical.Encode(&plain)
 }
 
-// Digest names the release.
+// Digest returns the digest that identifies the release.
 func (r *Release) Digest() Digest { return Sum(r.Encode()) }
 
-// Ref names the release for orders and plans.
+// Ref returns the reference by which orders and plans identify the release.
 func (r *Release) Ref() Ref { return Ref{Version: r.Version, Counter: r.Counter, Digest: r.Digest()} }
 
-// Target is the release's path in TUF targets: "app/1.4.2".
+// Target returns the release's path in the TUF targets: "app/1.4.2".
 func (r *Release) Target() string { return r.Component + "/" + r.Version }
 
 // DecodeRelease parses and checks a release.
@@ -134,15 +134,14 @@ func DecodeRelease(data []byte) (*Release, error) {
 	if err := r.Check(); err != nil {
 		return nil, err
 	}
-	if r.Format != r.format() { // Encode would not have written it
+	if r.Format != r.format() { // Encode never writes this
 		return nil, fmt.Errorf("%w release: format %d without needs", ErrInvalid, r.Format)
 	}
 	return &r, nil
 }
 
-// Check reports everything that makes r unusable, each error wrapping ErrInvalid.
-// Two variants that could match one robot are an error: which one a robot runs
-// must not depend on an order.
+// Check returns all problems in r, each wrapping ErrInvalid. It is an error if two variants could
+// match the same robot, because the choice must not depend on their order.
 func (r *Release) Check() error {
 	var errs []error
 	bad := func(format string, args ...any) {
@@ -234,7 +233,7 @@ func (v *Variant) check() error {
 	return nil
 }
 
-// overlaps reports whether some robot could match both: no label tells them apart.
+// overlaps reports whether a robot could match both variants, because no label distinguishes them.
 func (v *Variant) overlaps(w Variant) bool {
 	for k, a := range v.Match {
 		if b, ok := w.Match[k]; ok && a != b {
@@ -244,8 +243,8 @@ func (v *Variant) overlaps(w Variant) bool {
 	return true
 }
 
-// For returns the variant for a robot with these labels (with "platform" among
-// them), or nil if the release is not for it.
+// For returns the variant for a robot with these labels, which include "platform". It returns nil
+// if no variant matches.
 func (r *Release) For(labels map[string]string) *Variant {
 	for i := range r.Variants {
 		if r.Variants[i].matches(labels) {
@@ -267,18 +266,18 @@ func (v *Variant) matches(labels map[string]string) bool {
 	return true
 }
 
-// MayReplace reports whether a robot that runs old may go straight to r.
-// The zero Ref is a robot that runs nothing.
+// MayReplace reports whether a robot that runs old may update directly to r. The zero Ref stands
+// for a robot that runs no release.
 func (r *Release) MayReplace(old Ref) bool {
 	return old.IsZero() || len(r.From) == 0 || slices.Contains(r.From, old.Version)
 }
 
-// MayFallBackTo reports whether a robot that runs r may go back to old.
+// MayFallBackTo reports whether a robot that runs r may roll back to old.
 func (r *Release) MayFallBackTo(old Ref) bool {
 	return slices.ContainsFunc(r.Fallbacks, func(f Ref) bool { return f.Digest == old.Digest })
 }
 
-// Describe is one line for people: "app 1.4.2: 2 variants (mk1, mk2)".
+// Describe returns a one-line summary: "app 1.4.2: 2 variants (mk1, mk2)".
 func (r *Release) Describe() string {
 	names := make([]string, len(r.Variants))
 	for i, v := range r.Variants {

@@ -15,38 +15,41 @@ import (
 )
 
 const (
-	// SettingsFile is where an image has its Settings. So they are signed with it, need no record to be
-	// found, and go back with their slot.
+	// SettingsFile is the file in an image that holds its Settings. As part of the image, the
+	// settings are signed with it, need no separate record, and are rolled back with their slot.
 	SettingsFile = ".starling-settings.json"
-	// SettingsRequirement is what the variant of such an image requires: robots that would run it without
-	// its probes and limits put it off. A further key needs a further requirement.
+	// SettingsRequirement is required by a variant whose image has a SettingsFile. Older robots,
+	// which would run it without its probes and limits, defer it. Each new key needs a new
+	// requirement.
 	SettingsRequirement = "newer-starling.settings"
 	// MaxSettingsBytes bounds encoded Settings.
 	MaxSettingsBytes = 64 << 10
-	// LeastMemoryBytes is the lowest limit that container engines take.
+	// LeastMemoryBytes is the lowest memory limit that container engines accept.
 	LeastMemoryBytes = 6 << 20
-	// LeastLogBytes leaves room for a program's last words.
+	// LeastLogBytes is the lowest log limit. It is enough for the log tail of a crashed program.
 	LeastLogBytes = 16 << 10
 )
 
-// Settings say how a release's program runs and is watched. A robot may have some too: see Narrow. What is
-// zero says nothing.
+// Settings control how a release's program is run and monitored. A robot may have settings of its
+// own; see Narrow. A zero field is unset.
 type Settings struct {
 	Env    map[string]string `json:"env,omitempty"`
 	Limits Limits            `json:"limits,omitzero"`
-	// User and Groups are the robot's, by name or number.
+	// User and Groups are accounts on the robot, by name or number.
 	User   string   `json:"user,omitempty"`
 	Groups []string `json:"groups,omitzero"`
-	// Devices are all that it may open, as patterns of path.Match. Empty, and not nil, is none.
+	// Devices lists the only devices that the program may open, as path.Match patterns. An empty
+	// list that is not nil allows none.
 	Devices []string `json:"devices,omitzero"`
 	Probes  []Probe  `json:"probes,omitempty"`
-	// Beside lets the container before run until this one has passed its trial.
+	// Beside selects a blue-green update: the previous container keeps running until the new one
+	// has passed its trial.
 	Beside bool `json:"beside,omitempty"`
-	// Measure is encoded apart, for it has a file of its own: see MeasureFile. Nil is none.
+	// Measure is encoded separately, in MeasureFile. It may be nil.
 	Measure *Measure `json:"-"`
 }
 
-// Limits bound a program with all that it starts; zero is no limit.
+// Limits apply to a program together with its child processes. Zero means no limit.
 type Limits struct {
 	MemoryBytes int64 `json:"memory_bytes,omitempty"`
 	CPUPercent  int64 `json:"cpu_percent,omitempty"` // of one core
@@ -54,8 +57,8 @@ type Limits struct {
 	LogBytes    int64 `json:"log_bytes,omitempty"`
 }
 
-// A Probe asks one question of the program: just one of Exec, HTTP and File is set. Fields mean what those
-// of a robot's configuration do.
+// A Probe is a health check of the program. Exactly one of Exec, HTTP and File is set. Its fields
+// have the same meaning as in a robot's configuration.
 type Probe struct {
 	Name       string        `json:"name"`
 	Exec       []string      `json:"exec,omitempty"`
@@ -69,7 +72,7 @@ type Probe struct {
 	StartAfter time.Duration `json:"start_after_ns,omitempty"`
 }
 
-// Encode gives equal bytes for equal settings. Errors are those of ParseSettings.
+// Encode returns the deterministic encoding of s. Errors are those of ParseSettings.
 func (s *Settings) Encode() ([]byte, error) {
 	data, err := json.MarshalIndent(s, "", " ")
 	if err != nil {
@@ -101,7 +104,7 @@ var (
 	accountPattern  = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 )
 
-// Check tells bad of all that cannot be, with the key that says it: "limits/memory".
+// Check calls bad for each invalid value, with the path of its key, such as "limits/memory".
 func (s *Settings) Check(bad func(at, format string, args ...any)) {
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
 		switch {
@@ -163,15 +166,16 @@ func checkProbes(all []Probe, bad func(at, format string, args ...any)) {
 	}
 }
 
-// Confines reports whether s says anything that the system must enforce.
+// Confines reports whether s has restrictions that the operating system must enforce.
 func (s *Settings) Confines() bool {
 	return s.Limits != Limits{LogBytes: s.Limits.LogBytes} || s.User != "" || len(s.Groups) > 0 || s.Devices != nil
 }
 
-// Narrow is what counts of a release's settings s on a robot that has its own. Where both say something, the
-// robot gives the program no more than the release does: the lower limit, the groups and devices that both
-// name, and its own user unless that is root. Its variables count, for they are true of this machine. Probes and
-// Beside stay those of s.
+// Narrow returns the effective settings for a release with settings s on a robot with its own
+// settings. Where both set a field, the robot cannot grant more than the release does. The result
+// has the lower of each limit, the groups and devices that both list, and the robot's user unless
+// that is root. The robot's environment variables take precedence, because they describe that
+// machine. Probes and Beside come from s.
 func (s Settings) Narrow(robot Settings) Settings {
 	env := map[string]string{}
 	maps.Copy(env, s.Env)
@@ -180,18 +184,18 @@ func (s Settings) Narrow(robot Settings) Settings {
 	if robot.User != "root" && robot.User != "0" {
 		s.User = cmp.Or(robot.User, s.User)
 	}
-	s.Groups, s.Devices = both(s.Groups, robot.Groups), both(s.Devices, robot.Devices)
+	s.Groups, s.Devices = intersectPatterns(s.Groups, robot.Groups), intersectPatterns(s.Devices, robot.Devices)
 	return s
 }
 
-// Narrow is the lower of each limit.
+// Narrow returns the lower of each pair of limits, ignoring unset limits.
 func (l Limits) Narrow(m Limits) Limits {
 	lower := func(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 	return Limits{lower(l.MemoryBytes, m.MemoryBytes), lower(l.CPUPercent, m.CPUPercent), lower(l.Tasks, m.Tasks), lower(l.LogBytes, m.LogBytes)}
 }
 
-// both is what two lists of patterns have in common; nil says nothing.
-func both(a, b []string) []string {
+// intersectPatterns returns the intersection of two lists of patterns. A nil list is unrestricted.
+func intersectPatterns(a, b []string) []string {
 	if a == nil {
 		return b
 	}
@@ -202,7 +206,7 @@ func both(a, b []string) []string {
 	for _, name := range slices.Concat(a, b) {
 		covers := func(pattern string) bool {
 			is, err := path.Match(pattern, name)
-			// Only a star covers another pattern: tty? matches the text tty*, and means less.
+			// Only a star can cover another pattern. tty? matches the text "tty*" but is narrower.
 			return pattern == name || err == nil && is && !(strings.ContainsAny(name, "*?[") && strings.ContainsAny(pattern, "?["))
 		}
 		if slices.ContainsFunc(a, covers) && slices.ContainsFunc(b, covers) && !slices.Contains(out, name) {

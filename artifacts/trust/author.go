@@ -13,11 +13,11 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// Init makes version 1 of everything. ownerThreshold of the owner keys sign root
-// and targets; each operator key signs snapshot, timestamp and every delegated
-// role alone, but ending a halt takes two operators if there are two. With fewer
-// owner signatures than the threshold the bundle is a draft, and its root digest
-// changes until CoSign has completed it. now is the signing time.
+// Init creates version 1 of all metadata. Root and targets need signatures from ownerThreshold of
+// the owner keys. Any single operator key can sign the snapshot, the timestamp and every delegated
+// role, except that clearing a halt needs two operators if there are at least two. With fewer owner
+// signatures than the threshold, the result is a draft whose root digest changes until CoSign has
+// completed it. now is the signing time.
 func Init(owner []envelope.Key, ownerThreshold int, operator []envelope.Key, signers Signers, now time.Time) (*Bundle, error) {
 	at := wholeSecond(now)
 	root := metadata.Root(at.Add(ownerLifetime))
@@ -35,12 +35,11 @@ func Init(owner []envelope.Key, ownerThreshold int, operator []envelope.Key, sig
 	return p.signAndFinish(signers, at)
 }
 
-// Publish adds releases to the targets of b and makes the next targets,
-// snapshot and timestamp. It needs one owner's key at least; with fewer than the
-// threshold, or without an operator's key, the result is a draft. A release
-// that is listed already with the same bytes is passed over; if all are, b
-// comes back unchanged. Errors are ErrTaken, ErrSigner, those of
-// manifest.Release.Check, and those of Open if b does not open.
+// Publish adds releases to the targets of b and creates the next targets, snapshot and timestamp.
+// It needs at least one owner key. With fewer owner keys than the threshold, or without an operator
+// key, the result is a draft. Releases that are already listed with the same bytes are skipped. If
+// all are skipped, the result equals b. Errors are ErrTaken, ErrSigner, and those of
+// manifest.Release.Check and Open.
 func Publish(b *Bundle, releases []*manifest.Release, signers Signers, now time.Time) (*Bundle, error) {
 	set, p, err := reopen(b)
 	if err != nil {
@@ -71,9 +70,9 @@ func Publish(b *Bundle, releases []*manifest.Release, signers Signers, now time.
 	return p.signAndFinish(signers, at)
 }
 
-// Delegate replaces the delegated roles of b: a bench gets its own report key,
-// a marshal an e-stop key. A role without keys accepts nothing. Signatures and
-// drafts are as with Publish. Errors are ErrInvalid, ErrSigner and Open's.
+// Delegate replaces the delegated roles of b, for example to give a test bench its own report key
+// or a safety officer an estop key. A role without keys accepts no document. Signatures and drafts
+// work as in Publish. Errors are ErrInvalid, ErrSigner and those of Open.
 func Delegate(b *Bundle, roles order.Roles, signers Signers, now time.Time) (*Bundle, error) {
 	set, p, err := reopen(b)
 	if err != nil {
@@ -94,15 +93,15 @@ func Delegate(b *Bundle, roles order.Roles, signers Signers, now time.Time) (*Bu
 	return p.signAndFinish(signers, at)
 }
 
-// Renew makes the next snapshot and timestamp of b: operator's keys suffice. It
-// also finishes a draft that enough owners have signed; if they have not, the
-// error wraps ErrUnsigned. Without an operator's key it is ErrSigner.
+// Renew creates the next snapshot and timestamp of b, which needs only an operator key. It also
+// completes a draft that enough owners have signed. The error wraps ErrUnsigned if owner signatures
+// are missing, and ErrSigner if there is no operator key.
 func Renew(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
-	p, err := takeApart(b, true)
+	p, err := parseBundle(b, true)
 	if err != nil {
 		return nil, err
 	}
-	lacking, err := p.lacking()
+	lacking, err := p.unmetNeeds()
 	if err != nil {
 		return nil, err
 	}
@@ -110,53 +109,51 @@ func Renew(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 		d := lacking[0]
 		return nil, fmt.Errorf("%w: %s has %d of %d owner signatures", ErrUnsigned, d.Document, len(d.Signed), d.Keys.Threshold)
 	}
-	if err := p.bump(signers.Operator, later(wholeSecond(now), p.signedAt())); err != nil {
+	if err := p.renewSnapshot(signers.Operator, later(wholeSecond(now), p.signedAt())); err != nil {
 		return nil, err
 	}
 	return p.finished()
 }
 
-// CoSign adds the signatures that the draft b lacks and the owner keys at hand
-// can give. Once the owners are complete, an operator's key among signers
-// finishes the bundle; without one it remains a draft for Renew. ErrSigner is
-// returned if the keys can add nothing that is lacking. What b would change is
-// for a person to look at first, with Review.
+// CoSign adds missing owner signatures to the draft b, using the keys in signers. Once the owner
+// signatures are complete, an operator key in signers completes the bundle. Without one, it remains
+// a draft for Renew. CoSign returns ErrSigner if the keys cannot add any missing signature. A
+// person should first check the draft with Review.
 func CoSign(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
-	p, err := takeApart(b, true)
+	p, err := parseBundle(b, true)
 	if err != nil {
 		return nil, err
 	}
 	return p.signAndFinish(signers, later(wholeSecond(now), p.signedAt()))
 }
 
-// signAndFinish adds owner signatures where they are lacking, and once they are
-// complete and operator keys at hand, binds the targets in a new snapshot and
-// timestamp.
+// signAndFinish adds missing owner signatures. If they are then complete and there is an operator
+// key, it also creates a new snapshot and timestamp for the targets.
 func (p *parts) signAndFinish(signers Signers, at time.Time) (*Bundle, error) {
 	added, err := p.signOwner(signers.Owner)
 	if err != nil {
 		return nil, err
 	}
-	lacking, err := p.lacking()
+	lacking, err := p.unmetNeeds()
 	if err != nil {
 		return nil, err
 	}
 	if added == 0 && len(lacking) > 0 {
-		return nil, fmt.Errorf("%w: %s wants a signature of one of %s", ErrSigner, lacking[0].Document, names(lacking[0]))
+		return nil, fmt.Errorf("%w: %s wants a signature of one of %s", ErrSigner, lacking[0].Document, missingSigners(lacking[0]))
 	}
-	if len(lacking) > 0 || (len(signers.Operator) == 0 && !p.current()) {
+	if len(lacking) > 0 || (len(signers.Operator) == 0 && !p.snapshotIsCurrent()) {
 		return p.bundle()
 	}
-	if !p.current() {
-		if err := p.bump(signers.Operator, at); err != nil {
+	if !p.snapshotIsCurrent() {
+		if err := p.renewSnapshot(signers.Operator, at); err != nil {
 			return nil, err
 		}
 	}
 	return p.finished()
 }
 
-// names lists the keys that could still sign, for people.
-func names(d Need) string {
+// missingSigners formats the keys that have not signed yet.
+func missingSigners(d Need) string {
 	s := ""
 	for _, k := range d.Keys.Keys {
 		if !slices.Contains(d.Signed, k) {
@@ -166,7 +163,7 @@ func names(d Need) string {
 	return s[min(1, len(s)):]
 }
 
-// finished returns p as a bundle that opens: what this package writes, it has read.
+// finished encodes p as a bundle and checks that Open accepts it.
 func (p *parts) finished() (*Bundle, error) {
 	b, err := p.bundle()
 	if err != nil {
@@ -178,8 +175,8 @@ func (p *parts) finished() (*Bundle, error) {
 	return b, nil
 }
 
-// reopen verifies b as the base of a change, so that nobody signs what a
-// stranger has put there, and takes it apart.
+// reopen verifies and parses b as the base of a change, so that the signers never sign content that
+// an attacker has inserted.
 func reopen(b *Bundle) (*Set, *parts, error) {
 	if len(b.Roots) == 0 {
 		return nil, nil, fmt.Errorf("%w: no root", ErrMalformed)
@@ -188,11 +185,11 @@ func reopen(b *Bundle) (*Set, *parts, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	p, err := takeApart(b, false)
+	p, err := parseBundle(b, false)
 	return set, p, err
 }
 
-// renewTargets makes p's targets the next version, not signed yet.
+// renewTargets turns p's targets into the next version, without signatures.
 func (p *parts) renewTargets(at time.Time) {
 	t := p.targets
 	t.ClearSignatures()
@@ -204,13 +201,13 @@ func (p *parts) renewTargets(at time.Time) {
 	t.Signed.UnrecognizedFields[signedAtField] = at.Format(time.RFC3339)
 }
 
-// listing is r as targets would list it.
+// listing returns the targets entry for r.
 func listing(r *manifest.Release) Listed {
 	return Listed{Ref: r.Ref(), Component: r.Component, Bytes: int64(len(r.Encode()))}
 }
 
-// checkVacant reports whether l is new among known. If it is neither new nor known
-// with the same bytes, the error wraps ErrTaken.
+// checkVacant reports whether l is a new release, and returns false if known already has it with
+// the same bytes. The error wraps ErrTaken if its version is in use or its counter is too low.
 func checkVacant(known []Listed, l Listed) (bool, error) {
 	var newest Listed
 	for _, k := range known {
@@ -231,7 +228,7 @@ func checkVacant(known []Listed, l Listed) (bool, error) {
 	return true, nil
 }
 
-// targetOf is r as TUF lists it.
+// targetOf returns the TUF target for r.
 func targetOf(r *manifest.Release) (*metadata.TargetFiles, error) {
 	doc := r.Encode()
 	if len(doc) > manifest.MaxReleaseBytes {
@@ -250,16 +247,16 @@ func targetOfListed(l Listed) (*metadata.TargetFiles, error) {
 	return &metadata.TargetFiles{Length: l.Bytes, Hashes: metadata.Hashes{"sha256": l.Ref.Digest[:]}, Custom: &raw, Path: path}, nil
 }
 
-// pinOf binds a document by version, length and hash.
+// pinOf returns the entry that pins a document by version, length and hash.
 func pinOf(data []byte, version int64) *metadata.MetaFiles {
 	d := manifest.Sum(data)
 	return &metadata.MetaFiles{Version: version, Length: int64(len(data)), Hashes: metadata.Hashes{"sha256": d[:]}}
 }
 
-// stamp is the extra signed field of a document signed at at.
+// stamp returns the custom signed field that records the signing time.
 func stamp(at time.Time) map[string]any {
 	return map[string]any{signedAtField: at.Format(time.RFC3339)}
 }
 
-// wholeSecond is t in whole seconds of UTC, as TUF writes time.
+// wholeSecond truncates t to whole seconds in UTC, the time format of TUF.
 func wholeSecond(t time.Time) time.Time { return t.UTC().Truncate(time.Second) }

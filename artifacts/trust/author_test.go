@@ -280,7 +280,7 @@ func TestBundleHasRoomForManyReleases(t *testing.T) {
 	require.Len(t, open(t, full, b).Releases(), 300)
 	require.Less(t, 10*(len(full.Encode())-len(b.Encode())), MaxBundleBytes-64<<10)
 
-	p, err := takeApart(b, false)
+	p, err := parseBundle(b, false)
 	require.NoError(t, err)
 	p.targets.Signed.UnrecognizedFields["pad"] = strings.Repeat("x", MaxBundleBytes)
 	_, err = p.bundle()

@@ -11,26 +11,27 @@ import (
 )
 
 const (
-	// BackupFormat is the newest format of a backup's file that this build reads and writes.
+	// BackupFormat is the newest backup file format that this build reads and writes.
 	BackupFormat = 1
-	// MaxBackupBytes bounds a backup's file.
+	// MaxBackupBytes bounds a backup file.
 	MaxBackupBytes = 16 << 20
 
 	backupKind = "starling-backup"
 )
 
-// ErrBackup is wrapped by every refusal of bytes that are not a backup. Use another copy.
+// ErrBackup is wrapped by errors for data that is not a backup. Use another copy.
 var ErrBackup = errors.New("trust: not a backup")
 
-// A backupFile is what an operator needs to get back in, under a passphrase: scrypt and
-// secretbox, as in a key file. Without it the file says what it is, and nothing else.
+// A backupFile holds the data that an operator needs to regain access. Like a key file, it is
+// encrypted under a passphrase with scrypt and secretbox. Only its kind and format are readable
+// without the passphrase.
 type backupFile struct {
 	Format uint            `json:"format"`
 	Kind   string          `json:"kind"`
 	Sealed json.RawMessage `json:"sealed"`
 }
 
-// SealBackup returns the file that holds data under a passphrase.
+// SealBackup returns a backup file with data encrypted under passphrase.
 func SealBackup(data, passphrase []byte) ([]byte, error) {
 	if len(passphrase) == 0 {
 		return nil, fmt.Errorf("%w: a backup needs one", ErrPassphrase)
@@ -46,13 +47,13 @@ func SealBackup(data, passphrase []byte) ([]byte, error) {
 	return append(out, '\n'), nil
 }
 
-// IsBackup reports whether a file says that it is a backup, of whatever format.
+// IsBackup reports whether file is marked as a backup, in any format version.
 func IsBackup(file []byte) bool {
 	var f backupFile
 	return json.Unmarshal(file, &f) == nil && f.Kind == backupKind
 }
 
-// OpenBackup returns what a file of SealBackup holds. Errors wrap ErrBackup, ErrPassphrase or
+// OpenBackup decrypts a file made by SealBackup. Errors wrap ErrBackup, ErrPassphrase or
 // canonical.ErrFuture.
 func OpenBackup(file, passphrase []byte) ([]byte, error) {
 	var f backupFile

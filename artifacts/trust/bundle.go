@@ -8,12 +8,12 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A Bundle is all TUF metadata that a robot needs, as one document. Nothing in
-// it is verified until Open has.
+// A Bundle holds all TUF metadata that a robot needs in one document. It is unverified until Open
+// has accepted it.
 type Bundle struct {
 	Format uint `cbor:"0,keyasint"`
-	// Roots is the root chain: Roots[i] is version i+1, in JSON, as are the
-	// others. 1 to MaxRoots.
+	// Roots is the chain of 1 to MaxRoots roots. Roots[i] is version i+1. Like the other parts,
+	// each root is JSON.
 	Roots [][]byte `cbor:"1,keyasint"`
 	// Timestamp and Snapshot are empty in a draft of the very first version.
 	Timestamp []byte `cbor:"2,keyasint"`
@@ -24,11 +24,11 @@ type Bundle struct {
 // Encode returns the bundle's bytes.
 func (b *Bundle) Encode() []byte { return canonical.Encode(b) }
 
-// Digest names the bundle, signatures and all.
+// Digest returns the digest of the bundle, including its signatures.
 func (b *Bundle) Digest() manifest.Digest { return manifest.Sum(b.Encode()) }
 
-// DecodeBundle parses a bundle. Nothing in it is verified. Errors wrap those of
-// package canonical, or ErrMalformed.
+// DecodeBundle parses a bundle without verifying it. Errors wrap those of package canonical, or
+// ErrMalformed.
 func DecodeBundle(data []byte) (*Bundle, error) {
 	var b Bundle
 	if err := canonical.DecodeFormat(data, MaxBundleBytes, "trust bundle", Format, &b); err != nil {
@@ -40,7 +40,7 @@ func DecodeBundle(data []byte) (*Bundle, error) {
 	return &b, nil
 }
 
-// clone returns a deep copy, so that a Set shares no memory with its maker.
+// clone returns a deep copy, so that a Set shares no memory with its caller.
 func (b *Bundle) clone() *Bundle {
 	c := &Bundle{
 		Format: b.Format, Roots: make([][]byte, len(b.Roots)),

@@ -11,21 +11,22 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// ErrDraft is returned for a draft that is not made of the metadata that it is held against, or
-// that says more than a Change can: sign nothing, and make it anew.
+// ErrDraft is returned for a draft that is not based on the given metadata, or that contains
+// changes that a Change cannot express. Do not sign it; create a new draft.
 var ErrDraft = errors.New("trust: the draft is no change of this metadata")
 
-// A Change is what owners are asked to sign: the keys that count from then on, and further releases.
+// A Change is what owners are asked to sign: the new set of keys, and additional releases.
 type Change struct {
 	Keyring
 	Releases []Listed
 }
 
-// Listing is a release as targets list it.
+// Listing returns the targets entry for r.
 func Listing(r *manifest.Release) Listed { return listing(r) }
 
-// Draft is b with a change that nobody has signed yet; CoSign adds the owners' signatures. Other owner's or
-// operator's keys make a new root, which wants the old owners and the new. Errors are ErrInvalid, ErrTaken and Open's.
+// Draft returns b with the unsigned change c applied. CoSign adds the owners' signatures. Changing
+// the owner or operator keys creates a new root, which both the old and the new owners must sign.
+// Errors are ErrInvalid, ErrTaken and those of Open.
 func Draft(b *Bundle, c Change, now time.Time) (*Bundle, error) {
 	set, p, err := reopen(b)
 	if err != nil {
@@ -37,7 +38,8 @@ func Draft(b *Bundle, c Change, now time.Time) (*Bundle, error) {
 	return p.bundle()
 }
 
-// change makes the next targets of p, which is set taken apart, and a root if it takes one.
+// change applies c to p, the parsed form of set. It creates the next targets, and a new root if the
+// root's keys change.
 func (p *parts) change(set *Set, c Change, at time.Time) error {
 	if err := c.check(); err != nil {
 		return err
@@ -69,7 +71,7 @@ func (p *parts) change(set *Set, c Change, at time.Time) error {
 	return setDelegated(p.targets, c.Roles)
 }
 
-// check refuses keys that a swarm could not go by.
+// check rejects invalid keys, thresholds and holder names.
 func (k *Keyring) check() error {
 	if err := errors.Join(k.Owner.Check(), k.Roles.Check(), envelope.Keys{Keys: k.Operator, Threshold: 1}.Check()); err != nil {
 		return fmt.Errorf("%w: %v", ErrInvalid, err)
@@ -82,24 +84,25 @@ func (k *Keyring) check() error {
 	return nil
 }
 
-// ChangeOf says what a draft changes of base, and which signatures it wants. Nothing is hidden from
-// who reads that: the draft is made again of it, and must say the same. Errors are ErrDraft and Review's.
+// ChangeOf returns the change that a draft makes to base, and the signatures that it needs. To rule
+// out hidden changes, it rebuilds the draft from the returned change and requires the same result.
+// Errors are ErrDraft and those of Review.
 func ChangeOf(base *Set, draft *Bundle) (c Change, needs []Need, err error) {
 	v, err := Review(draft)
 	if err != nil {
 		return c, nil, err
 	}
-	theirs, err := takeApart(draft, true)
+	theirs, err := parseBundle(draft, true)
 	if err != nil {
 		return c, nil, err
 	}
 	c.Keyring = Keyring{Owner: v.Owner, Operator: v.Operator.Keys, Roles: v.Roles, Holders: holdersOf(theirs.targets)}
 	c.Releases = slices.DeleteFunc(v.Releases, func(l Listed) bool { return slices.Contains(base.releases, l) })
-	ours, err := takeApart(base.bundle, false)
+	ours, err := parseBundle(base.bundle, false)
 	if err != nil {
 		return c, nil, err
 	}
-	at, _ := signedAt(theirs.targets) // parse has refused one that does not read
+	at, _ := signedAt(theirs.targets) // parse has validated the time
 	if err := ours.change(base, c, at); err != nil {
 		return c, nil, fmt.Errorf("%w: %v", ErrDraft, err)
 	}
@@ -108,14 +111,15 @@ func ChangeOf(base *Set, draft *Bundle) (c Change, needs []Need, err error) {
 		!sameSigned(ours.root(), theirs.root()) || !sameSigned(ours.targets, theirs.targets) {
 		return c, nil, fmt.Errorf("%w: it would be targets %d under root %d, after %d under %d", ErrDraft, v.Targets, v.Version, base.ref.Targets, base.ref.Root)
 	}
-	if len(old) == len(ours.roots) { // the root is as it was
+	if len(old) == len(ours.roots) { // the root is unchanged
 		return c, v.Needs[len(v.Needs)-1:], nil
 	}
 	return c, v.Needs, nil
 }
 
-// Finish makes metadata of a draft that enough owners have signed, with an operator's key that counts
-// in it. base may have been renewed since the draft was made. Errors are those of ChangeOf and Renew.
+// Finish completes a draft that enough owners have signed. It needs an operator key that is valid
+// in the draft. base may have been renewed since the draft was created. Errors are those of
+// ChangeOf and Renew.
 func Finish(base *Set, draft *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 	if _, _, err := ChangeOf(base, draft); err != nil {
 		return nil, err

@@ -66,7 +66,7 @@ func TestDraftHidesNothing(t *testing.T) {
 		"it never expires":              func(p *parts) { p.targets.Signed.Expires = p.targets.Signed.Expires.AddDate(50, 0, 0) },
 	} {
 		base, _, draft := twoOfThree(t)
-		p, err := takeApart(draft, true)
+		p, err := parseBundle(draft, true)
 		require.NoError(t, err)
 		hide(p)
 		draft, err = p.bundle()

@@ -77,7 +77,7 @@ func open(t testing.TB, b, stored *Bundle) *Set {
 // timestamp again with solo's keys where change returns true for them.
 func forge(t testing.TB, b *Bundle, signers Signers, change func(p *parts)) *Bundle {
 	t.Helper()
-	p, err := takeApart(b, false)
+	p, err := parseBundle(b, false)
 	require.NoError(t, err)
 	change(p)
 	resign(t, p.targets, p.root(), metadata.TARGETS, signers.Owner)

@@ -24,41 +24,40 @@ const (
 	keyKind = "starling-key"
 )
 
-// The roles of a key file: what its key is meant for. They guard against mixing
-// files up; what a key may sign is for the trust root to say.
+// The roles of a key file state the purpose of its key. They only guard against mixing up files.
+// The trust root decides what a key may sign.
 const (
 	RoleOwner    = "owner"
 	RoleOperator = "operator"
 	RoleBuilder  = "builder"
 	RoleRobot    = "robot"
-	// RoleSpare is the key of an operator's node that waits for the laptop to be lost.
+	// RoleSpare is the key of a standby operator node, used if the laptop is lost.
 	RoleSpare = "spare"
 )
 
-// A keyFile is a private key at rest. Exactly one of Sealed and Plain is there.
+// A keyFile is the stored form of a private key. Exactly one of Sealed and Plain is set.
 type keyFile struct {
 	Format uint         `json:"format"`
 	Kind   string       `json:"kind"`
 	Role   string       `json:"role"`
 	Public envelope.Key `json:"public"`
-	// Sealed is the secret under a passphrase: scrypt and secretbox, in the form
-	// of securesystemslib/encrypted.
+	// Sealed is the secret, encrypted under a passphrase with scrypt and secretbox in the format of
+	// securesystemslib/encrypted.
 	Sealed json.RawMessage `json:"sealed,omitempty"`
 	// Plain is the secret in hexadecimal.
 	Plain string `json:"plain,omitempty"`
 }
 
-// secret is what is sealed: the 32-byte seed and the role, so that a file
-// cannot be passed off as one for another role.
+// secret returns the plaintext to encrypt: the 32-byte seed and the role. Including the role
+// prevents relabelling a file for another role.
 func secret(priv ed25519.PrivateKey, role string) []byte {
 	return append(bytes.Clone(priv.Seed()), role...)
 }
 
-// SealKey returns the key file of priv, for one of the roles. An owner's, operator's
-// or spare's key needs a passphrase (ErrPassphrase without); a builder's may
-// have one; a robot starts with nobody near and may not (ErrInvalid). A file
-// without passphrase is for the caller to write with mode 0600. Sealing takes
-// 64 MiB of memory, which a small board has, and some tenths of a second.
+// SealKey returns the key file for priv with the given role. An owner, operator or spare key needs
+// a passphrase (ErrPassphrase). A builder key may have one. A robot key must not have one, because
+// robots start unattended (ErrInvalid). The caller must write an unencrypted file with mode 0600.
+// Encryption takes a few tenths of a second and 64 MiB of memory, which even small boards have.
 func SealKey(priv ed25519.PrivateKey, role string, passphrase []byte) ([]byte, error) {
 	if len(priv) != ed25519.PrivateKeySize {
 		return nil, fmt.Errorf("%w: a private key of %d bytes", ErrInvalid, len(priv))
@@ -87,9 +86,8 @@ func SealKey(priv ed25519.PrivateKey, role string, passphrase []byte) ([]byte, e
 	return append(data, '\n'), nil
 }
 
-// OpenKey returns the private key in a key file, and its role. The passphrase
-// of a plain file is ignored. Errors wrap ErrPassphrase, ErrKeyFile or
-// canonical.ErrFuture.
+// OpenKey returns the private key in a key file, and its role. The passphrase is ignored for an
+// unencrypted file. Errors wrap ErrPassphrase, ErrKeyFile or canonical.ErrFuture.
 func OpenKey(data, passphrase []byte) (ed25519.PrivateKey, string, error) {
 	f, err := readKeyFile(data)
 	if err != nil {
@@ -121,8 +119,8 @@ func OpenKey(data, passphrase []byte) (ed25519.PrivateKey, string, error) {
 	return priv, f.Role, nil
 }
 
-// PublicOf returns the public key in a key file, and its role, without a
-// passphrase: what it says is proved only by OpenKey.
+// PublicOf returns the public key and role in a key file, without a passphrase. Only OpenKey
+// verifies them against the private key.
 func PublicOf(data []byte) (envelope.Key, string, error) {
 	f, err := readKeyFile(data)
 	if err != nil {

@@ -11,17 +11,17 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// holdersField is where targets say who holds a key: a name by public key. Builds that do not know
-// it hand it on.
+// holdersField is the targets field that maps public keys to the names of their holders. Builds
+// that do not know the field preserve it.
 const holdersField = "x-starling-holders"
 
-// A Keyring is all keys that count, and who holds them.
+// A Keyring lists all valid keys and their holders.
 type Keyring struct {
 	Owner    envelope.Keys
-	Operator []envelope.Key // each signs alone
+	Operator []envelope.Key // any one of them can sign
 	Roles    order.Roles
-	// Holders are names for people, also of keys that count no more: what they signed is asked
-	// about later. A name proves nothing but that the owners wrote it.
+	// Holders maps keys to people's names. It includes removed keys, so that their past signatures
+	// can still be attributed. A name is only a label that the owners have signed.
 	Holders map[envelope.Key]string
 }
 
@@ -30,13 +30,14 @@ func (s *Set) Keyring() Keyring {
 	return Keyring{Owner: s.Owner(), Operator: s.Operator().Keys, Roles: s.Roles(), Holders: maps.Clone(s.holders)}
 }
 
-// Holder is the name of who holds a key or held it; empty if the owners have given none.
+// Holder returns the name of a key's current or former holder, or "" if the owners recorded none.
 func (s *Set) Holder(k envelope.Key) string { return s.holders[k] }
 
-// Publisher is the name of the operator who signed this metadata last; empty if that key has none.
+// Publisher returns the name of the operator who last signed this metadata, or "" if that key has
+// no name.
 func (s *Set) Publisher() string { return s.holders[s.publisher] }
 
-// Delegated are the roles that operators hold, to be changed in place.
+// Delegated returns pointers to the delegated roles, so that the caller can modify them.
 func (k *Keyring) Delegated() (all []*envelope.Keys) {
 	for _, name := range roleNames {
 		all = append(all, roleField(&k.Roles, name))
@@ -44,7 +45,7 @@ func (k *Keyring) Delegated() (all []*envelope.Keys) {
 	return all
 }
 
-// Replace puts a new key in every place of an old one, with its holder.
+// Replace replaces the key old with key in every role, and copies the holder's name.
 func (k *Keyring) Replace(old, key envelope.Key) {
 	all := [][]envelope.Key{k.Owner.Keys, k.Operator}
 	for _, role := range k.Delegated() {
@@ -60,9 +61,9 @@ func (k *Keyring) Replace(old, key envelope.Key) {
 	}
 }
 
-// FormerOperators are the operator's keys by each root but the newest, oldest first.
+// FormerOperators returns the operator keys of every root except the newest, oldest first.
 func (s *Set) FormerOperators() (all []envelope.Keys, err error) {
-	p, err := takeApart(s.bundle, false)
+	p, err := parseBundle(s.bundle, false)
 	if err != nil {
 		return nil, err
 	}
@@ -76,10 +77,10 @@ func (s *Set) FormerOperators() (all []envelope.Keys, err error) {
 	return all, nil
 }
 
-// holdersOf reads the names in t. What is no name of a key is passed over.
+// holdersOf returns the holder names in t. It skips invalid keys and names.
 func holdersOf(t *targetsMeta) map[envelope.Key]string {
 	out := map[envelope.Key]string{}
-	written, _ := t.Signed.UnrecognizedFields[holdersField].(map[string]any) // else there are none
+	written, _ := t.Signed.UnrecognizedFields[holdersField].(map[string]any) // nil if the field is absent or malformed
 	for text, v := range written {
 		var k envelope.Key
 		if name, _ := v.(string); manifest.ValidName(name) && k.UnmarshalText([]byte(text)) == nil {
@@ -99,7 +100,7 @@ func setHolders(t *targetsMeta, holders map[envelope.Key]string) {
 	}
 }
 
-// publisher is an operator's key that has signed the timestamp.
+// publisher returns an operator key that has signed the timestamp.
 func (p *parts) publisher() (envelope.Key, error) {
 	root := p.root().Signed
 	held, err := holders(root.Keys, root.Roles[metadata.TIMESTAMP].KeyIDs)

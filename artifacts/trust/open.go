@@ -11,15 +11,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Open verifies b against rootDigest, the SHA-256 of root version 1, and against
-// stored, the newest bundle that Open accepted before (nil at first), which
-// protects from going back. floor is the time below which the present cannot
-// be: it makes no bundle fail, it only counts in Set.Expired. Neither bundle is
-// kept.
+// Open verifies b against rootDigest, the SHA-256 of root version 1. To prevent rollback attacks,
+// it also compares b with stored, the newest bundle that Open accepted earlier, or nil. floor is a
+// lower bound for the current time. It affects only Set.Expired and never causes an error. Open
+// retains neither bundle.
 //
-// Errors are ErrMalformed, ErrRoot, ErrUnsigned, ErrMismatch, ErrRollback,
-// ErrFork and ErrLeap. An error in stored itself is told apart by its text only;
-// a caller whose disk has rotted may pass nil, and gives up the protection.
+// Errors are ErrMalformed, ErrRoot, ErrUnsigned, ErrMismatch, ErrRollback, ErrFork and ErrLeap. An
+// error in stored itself differs only in its text. A caller whose stored bundle is corrupt may pass
+// nil, which gives up the rollback protection.
 func Open(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set, error) {
 	p, err := pinned(rootDigest, b)
 	if err != nil {
@@ -43,15 +42,15 @@ func Open(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set,
 	return newSet(rootDigest, b, p, floor)
 }
 
-// pinned takes b apart if its first root has the digest pin.
+// pinned parses b if its first root has the digest pin.
 func pinned(pin manifest.Digest, b *Bundle) (*parts, error) {
 	if len(b.Roots) > 0 && manifest.Sum(b.Roots[0]) != pin {
 		return nil, fmt.Errorf("%w: root %s, want %s", ErrRoot, manifest.Sum(b.Roots[0]).Short(), pin.Short())
 	}
-	return takeApart(b, false)
+	return parseBundle(b, false)
 }
 
-// compareRoots requires that the chain of p goes on where that of old ends.
+// compareRoots checks that the root chain of p extends that of old.
 func compareRoots(p, old *parts) error {
 	for i, r := range old.roots {
 		if i >= len(p.roots) {
@@ -64,13 +63,12 @@ func compareRoots(p, old *parts) error {
 	return nil
 }
 
-// A verifier carries one bundle through go-tuf's client workflow. The stored
-// timestamp and snapshot go in before the new ones: without them go-tuf has
-// nothing to compare versions with. Stored parts whose keys have been rotated
-// away are passed over (TUF §5.3.11).
+// A verifier runs go-tuf's client workflow on one bundle. It loads the stored timestamp and
+// snapshot before the new ones, because go-tuf otherwise has no versions to compare with. It skips
+// stored parts whose keys have been rotated out (TUF §5.3.11).
 type verifier struct {
 	new, old       *parts
-	bundle, stored *Bundle // stored may be nil, and old with it
+	bundle, stored *Bundle // stored and old may both be nil
 	tm             *trustedmetadata.TrustedMetadata
 }
 
@@ -82,7 +80,7 @@ func (v *verifier) roots() error {
 	if err != nil {
 		return err
 	}
-	v.tm.RefTime = time.Time{} // before every expiry: that is Set.Expired's to judge
+	v.tm.RefTime = time.Time{} // disables expiry checks; see Set.Expired
 	for i, data := range v.bundle.Roots[1:] {
 		err := call(fmt.Sprintf("root %d", i+2), func() error {
 			_, err := v.tm.UpdateRoot(data)
@@ -131,7 +129,7 @@ func (v *verifier) updateTimestamp(data []byte) error {
 func (v *verifier) snapshot() error {
 	if v.old != nil {
 		err := v.updateSnapshot(v.stored.Snapshot, true)
-		// errVersion only says that it is not the newest: it is loaded all the same.
+		// errVersion only means that the stored snapshot is not the newest. It is still loaded.
 		if err != nil && !errors.Is(err, ErrUnsigned) && !errors.Is(err, errVersion) {
 			return fmt.Errorf("stored bundle: %w", err)
 		}
@@ -156,10 +154,10 @@ func (v *verifier) updateSnapshot(data []byte, trusted bool) error {
 	})
 }
 
-// targets verifies the signatures first, so that a draft is called one. TUF
-// protects targets from going back through the snapshot alone; here the stored
-// targets count as well while the owner's keys are the same, so that new
-// operator's keys open no way back.
+// targets verifies the targets. It checks the signatures first, so that a draft fails with
+// ErrUnsigned. TUF protects targets from rollback only through the snapshot. This step also
+// compares with the stored targets while the owner keys are unchanged, so that rotating the
+// operator keys does not allow a rollback.
 func (v *verifier) targets() error {
 	signed := func(t *targetsMeta) error {
 		return call(metadata.TARGETS, func() error { return v.tm.Root.VerifyDelegate(metadata.TARGETS, t) })
@@ -193,14 +191,14 @@ func checkLeap(what string, was, is int64) error {
 	return nil
 }
 
-// What go-tuf says of versions; the verifier's steps know what it means where.
+// Version errors of go-tuf. Each step of the verifier maps them to the error that fits the step.
 var (
 	errEqual   = errors.New("trust: equal version")
 	errVersion = errors.New("trust: wrong version")
 )
 
-// call runs f, a step of go-tuf, and puts its errors and panics into our words:
-// ErrUnsigned, ErrMismatch, errEqual, errVersion, else ErrMalformed.
+// call runs f, a step of go-tuf, and converts its errors and panics to ErrUnsigned, ErrMismatch,
+// errEqual, errVersion or, by default, ErrMalformed.
 func call(what string, f func() error) error {
 	err := recoverPanic(f)
 	kind := ErrMalformed
@@ -211,7 +209,7 @@ func call(what string, f func() error) error {
 		kind = ErrUnsigned
 	case errors.Is(err, &metadata.ErrLengthOrHashMismatch{}):
 		kind = ErrMismatch
-	case errors.Is(err, &metadata.ErrEqualVersionNumber{}): // before the next, of which it is a kind
+	case errors.Is(err, &metadata.ErrEqualVersionNumber{}): // must come first: it also matches the next case
 		kind = errEqual
 	case errors.Is(err, &metadata.ErrBadVersionNumber{}):
 		kind = errVersion

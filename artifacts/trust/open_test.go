@@ -77,7 +77,7 @@ func TestOpenRefusesToGoBack(t *testing.T) {
 	newOp := Signers{Owner: privs("own"), Operator: privs("op2")}
 	replaced, err := RotateRoot(b2, RootChange{Operator: pubs("op2")}, newOp, day2)
 	require.NoError(t, err)
-	p1, err := takeApart(b1, false)
+	p1, err := parseBundle(b1, false)
 	require.NoError(t, err)
 	ahead := func(ts, ss int64) func(*parts) {
 		return func(p *parts) { p.timestamp.Signed.Version, p.snapshot.Signed.Version = ts, ss }
@@ -208,7 +208,7 @@ func TestExpiryNeverRefuses(t *testing.T) {
 	require.False(t, open(t, fresh, late).Expired(time.Unix(0, 0)))
 	more := publish(t, fresh, day0, release("app", "1.1", 2))
 	require.Equal(t, s.SignedAt(), open(t, more, fresh).SignedAt())
-	p, err := takeApart(more, false)
+	p, err := parseBundle(more, false)
 	require.NoError(t, err)
 	at, err := signedAt(p.targets)
 	require.NoError(t, err)
@@ -254,7 +254,7 @@ func TestSpareSignatureMayGo(t *testing.T) {
 	two := Signers{Owner: privs("own"), Operator: privs("op", "op2")}
 	b, err := Init(pubs("own"), 1, pubs("op", "op2"), two, day0)
 	require.NoError(t, err)
-	p, err := takeApart(b, false)
+	p, err := parseBundle(b, false)
 	require.NoError(t, err)
 	require.Len(t, p.timestamp.Signatures, 2)
 	p.timestamp.Signatures = p.timestamp.Signatures[:1]
@@ -272,7 +272,7 @@ func TestSpareSignatureMayGo(t *testing.T) {
 
 func TestHostileJSON(t *testing.T) {
 	b := publish(t, initSolo(t), day1, release("app", "1.0", 1))
-	p, err := takeApart(b, false)
+	p, err := parseBundle(b, false)
 	require.NoError(t, err)
 	own := p.root().Signed.Roles[metadata.ROOT].KeyIDs[0]
 	const root, timestamp, snapshot, targets = 0, 1, 2, 3
@@ -347,7 +347,7 @@ func TestOneKeyUnderTwoNames(t *testing.T) {
 		keys["alias"] = keys[ids[0]]
 		return []string{ids[0], "alias"}
 	}
-	p, err := takeApart(b, false)
+	p, err := parseBundle(b, false)
 	require.NoError(t, err)
 	for _, role := range p.roots[0].Signed.Roles {
 		if len(role.KeyIDs) == 2 {
@@ -360,7 +360,7 @@ func TestOneKeyUnderTwoNames(t *testing.T) {
 	require.ErrorIs(t, err, ErrMalformed)
 	require.ErrorContains(t, err, "2 signatures of 1 keys")
 
-	p, err = takeApart(b, false)
+	p, err = parseBundle(b, false)
 	require.NoError(t, err)
 	d := p.targets.Signed.Delegations
 	d.Roles[0].KeyIDs, d.Roles[0].Threshold = double(d.Keys, d.Roles[0].KeyIDs), 2

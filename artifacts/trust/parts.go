@@ -26,13 +26,13 @@ type (
 const (
 	snapshotFile = metadata.SNAPSHOT + ".json"
 	targetsFile  = metadata.TARGETS + ".json"
-	// signedAtField is the signed field that says when a document was signed: TUF
-	// has only the time of expiry, and a robot with a bad clock needs both.
+	// signedAtField is the signed field that records when a document was signed. TUF has only an
+	// expiry time, and a robot with an unreliable clock needs both.
 	signedAtField = "x-starling-signed-at"
 )
 
-// parts is a bundle taken apart: well-formed, not verified. timestamp and
-// snapshot are nil in a draft of the first version.
+// parts is a parsed bundle, which is well-formed but not verified. timestamp and snapshot are nil
+// in a draft of the first version.
 type parts struct {
 	roots     []*rootMeta // roots[i] is version i+1
 	timestamp *timestampMeta
@@ -40,12 +40,12 @@ type parts struct {
 	targets   *targetsMeta
 }
 
-// root is the newest root.
+// root returns the newest root.
 func (p *parts) root() *rootMeta { return p.roots[len(p.roots)-1] }
 
-// takeApart parses b. A draft that has no timestamp and snapshot yet is ErrUnsigned unless
-// draft is true.
-func takeApart(b *Bundle, draft bool) (*parts, error) {
+// parseBundle parses b. Unless draft is true, it returns ErrUnsigned for a draft that has no
+// timestamp and snapshot yet.
+func parseBundle(b *Bundle, draft bool) (*parts, error) {
 	if b.Format != Format || len(b.Roots) == 0 || len(b.Roots) > MaxRoots {
 		return nil, fmt.Errorf("%w: bundle of format %d with %d roots", ErrMalformed, b.Format, len(b.Roots))
 	}
@@ -84,7 +84,7 @@ func takeApart(b *Bundle, draft bool) (*parts, error) {
 		checkPin(metadata.SNAPSHOT, p.snapshot.Signed.Version, p.snapshot.Signed.Meta, targetsFile))
 }
 
-// bundle is the inverse of takeApart.
+// bundle is the inverse of parseBundle.
 func (p *parts) bundle() (*Bundle, error) {
 	b := &Bundle{Format: Format}
 	for _, r := range p.roots {
@@ -109,9 +109,8 @@ func (p *parts) bundle() (*Bundle, error) {
 	return b, nil
 }
 
-// parse reads one document. It accepts only the bytes that go-tuf itself would
-// write, so that a document has one spelling, and nothing beside what is signed
-// and the signatures.
+// parse parses one document. It accepts only the exact bytes that go-tuf would write, so that each
+// document has a single encoding. It rejects any field outside the signed part and the signatures.
 func parse[T metadata.Roles](what string, data []byte) (*metadata.Metadata[T], error) {
 	if err := refuseNull(data); err != nil {
 		return nil, fmt.Errorf("%w: %s: %v", ErrMalformed, what, err)
@@ -142,8 +141,8 @@ func parse[T metadata.Roles](what string, data []byte) (*metadata.Metadata[T], e
 	return m, err
 }
 
-// parseGuarded runs f, which calls go-tuf on bytes from outside. Every error, also from
-// a panic, wraps ErrMalformed.
+// parseGuarded runs f, which calls go-tuf on untrusted bytes. Every error or panic becomes an error
+// that wraps ErrMalformed.
 func parseGuarded(what string, f func() error) error {
 	if err := recoverPanic(f); err != nil {
 		return fmt.Errorf("%w: %s: %v", ErrMalformed, what, err)
@@ -151,7 +150,7 @@ func parseGuarded(what string, f func() error) error {
 	return nil
 }
 
-// recoverPanic runs f and makes a panic in it an error.
+// recoverPanic runs f and converts a panic to an error.
 func recoverPanic(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -161,8 +160,8 @@ func recoverPanic(f func() error) (err error) {
 	return f()
 }
 
-// refuseNull walks the JSON tokens of data: go-tuf v2.4.2 follows a null role,
-// key or target as a pointer.
+// refuseNull rejects JSON that contains null, because go-tuf v2.4.2 dereferences a null role, key
+// or target.
 func refuseNull(data []byte) error {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.UseNumber()
@@ -188,14 +187,14 @@ func payload[T metadata.Roles](m *metadata.Metadata[T]) ([]byte, error) {
 	return out, err
 }
 
-// sameSigned reports whether a and b say the same, whoever signed them.
+// sameSigned reports whether a and b have the same signed content, ignoring the signatures.
 func sameSigned[T metadata.Roles](a, b *metadata.Metadata[T]) bool {
 	x, errX := payload(a)
 	y, errY := payload(b)
 	return errX == nil && errY == nil && bytes.Equal(x, y)
 }
 
-// stamps returns the extra signed fields and the time of expiry of m.
+// stamps returns the custom signed fields and the expiry time of m.
 func stamps[T metadata.Roles](m *metadata.Metadata[T]) (map[string]any, time.Time) {
 	switch s := any(&m.Signed).(type) {
 	case *metadata.RootType:
@@ -210,9 +209,9 @@ func stamps[T metadata.Roles](m *metadata.Metadata[T]) (map[string]any, time.Tim
 	panic("trust: a kind of metadata that TUF does not have")
 }
 
-// signedAt returns when m says it was signed, zero if it does not say. A
-// document signed after its own expiry is malformed: it could only have been
-// made to push time forward.
+// signedAt returns the signing time that m records, or zero if it has none. A signing time after
+// the document's own expiry is malformed, because its only use would be to push the swarm's time
+// forward.
 func signedAt[T metadata.Roles](m *metadata.Metadata[T]) (time.Time, error) {
 	fields, expires := stamps(m)
 	v, ok := fields[signedAtField]
@@ -227,7 +226,7 @@ func signedAt[T metadata.Roles](m *metadata.Metadata[T]) (time.Time, error) {
 	return at.UTC(), nil
 }
 
-// checkRoot says what makes r unusable as root number version.
+// checkRoot checks that r is well-formed and has the given version.
 func checkRoot(r *rootMeta, version int64) error {
 	if r.Signed.Version != version {
 		return fmt.Errorf("%w: root %d stands where root %d belongs", ErrMalformed, r.Signed.Version, version)
@@ -253,7 +252,7 @@ func checkRoot(r *rootMeta, version int64) error {
 	return nil
 }
 
-// checkPin says what is wrong with a document that must bind file by hash.
+// checkPin checks that a document pins file by version and hash.
 func checkPin(what string, version int64, meta map[string]*metadata.MetaFiles, file string) error {
 	f := meta[file]
 	if version < 1 || f == nil || f.Version < 1 || len(f.Hashes["sha256"]) != manifest.DigestBytes {
@@ -273,9 +272,9 @@ func checkTargets(t *targetsMeta) error {
 	return err
 }
 
-// listed returns the releases that t lists, sorted by component, then counter.
-// Targets without our custom fields are somebody else's and are passed over;
-// those that contradict themselves or each other are refused.
+// listed returns the releases that t lists, sorted by component and then by counter. It skips
+// targets without Starling's custom fields, which belong to other tools. It rejects targets that
+// contradict themselves or each other.
 func listed(t *targetsMeta) ([]Listed, error) {
 	var out []Listed
 	for path, f := range t.Signed.Targets {
@@ -300,14 +299,14 @@ func listed(t *targetsMeta) ([]Listed, error) {
 	return out, nil
 }
 
-// customFields is what targets say of a release beside its length and hash.
+// customFields holds the fields of a release's target other than its length and hash.
 type customFields struct {
 	Component string `json:"component"`
 	Version   string `json:"version"`
 	Counter   uint64 `json:"counter"`
 }
 
-// customFieldsOf returns the custom fields of f, and whether it is a release at all.
+// customFieldsOf returns the custom fields of f, and reports whether f is a release.
 func customFieldsOf(f *metadata.TargetFiles) (customFields, bool) {
 	var c customFields
 	if f.Custom == nil || json.Unmarshal(*f.Custom, &c) != nil || c.Component == "" {

@@ -7,10 +7,11 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 )
 
-// Redate signs again what b says was signed after now: a clock was wrong then, and a swarm
-// takes the latest signature for a time that has passed. It needs the owner's keys and an
-// operator's; drafts are as with Publish. If nothing is from the future, b comes back as it is.
-// now must be right: nothing can check it, and robots believe it.
+// Redate re-signs the parts of b whose signing time is after now. Such a time comes from a wrong
+// clock, and matters because a swarm treats the latest signing time as a lower bound for the
+// current time. Redate needs the owner keys and an operator key. Drafts work as in Publish. If no
+// part is dated in the future, the result equals b. The caller must ensure that now is correct:
+// nothing can verify it, and robots rely on it.
 func Redate(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 	set, p, err := reopen(b)
 	if err != nil {
@@ -20,7 +21,7 @@ func Redate(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 	if !set.SignedAt().After(at) {
 		return b.clone(), nil
 	}
-	if t, _ := signedAt(p.root()); t.After(at) { // parse has refused one that does not read
+	if t, _ := signedAt(p.root()); t.After(at) { // parse has validated the time
 		if err := p.renewRoot(b, at); err != nil {
 			return nil, err
 		}
@@ -29,9 +30,9 @@ func Redate(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 	return p.signAndFinish(signers, at)
 }
 
-// renewRoot adds a root to the chain that says what the last one does, not signed yet.
+// renewRoot appends an unsigned copy of the newest root to the chain, as the next version.
 func (p *parts) renewRoot(b *Bundle, at time.Time) error {
-	// The old root is read again: it must not share maps with the new one.
+	// Parse the old root again, so that the new root shares no maps with it.
 	root, err := parse[metadata.RootType]("root", b.Roots[len(b.Roots)-1])
 	if err != nil {
 		return err

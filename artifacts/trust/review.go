@@ -8,35 +8,34 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// A Preview is what a draft would say once it is complete, for the person who
-// is asked to sign it.
+// A Preview describes the content of a draft for the person who is asked to sign it.
 type Preview struct {
-	Root     manifest.Digest // of root 1; final only once the roots' needs are met
-	Version  uint64          // of the newest root
+	Root     manifest.Digest // digest of root 1; final once the root has enough signatures
+	Version  uint64          // version of the newest root
 	Targets  uint64          // version of the targets
 	Owner    envelope.Keys   // keys of root and targets
 	Operator envelope.Keys   // keys of snapshot and timestamp
 	Roles    order.Roles
 	Releases []Listed // sorted by component, then counter
-	// Needs are the owner signatures wanted, met or not: of the newest root by
-	// the owners before and after it, and of the targets.
+	// Needs lists the required owner signatures, whether present or not. The newest root needs both
+	// the previous and the new owners, and the targets need the new owners.
 	Needs []Need
-	// Bound says that snapshot and timestamp bind these targets: if all needs
-	// are met as well, the bundle is no draft.
+	// Bound is true if the snapshot and timestamp pin these targets. If all needs are also met, the
+	// bundle is complete.
 	Bound bool
 }
 
-// Review reads a draft without asking that it be complete. Only the signatures
-// counted in Needs are verified, and whose chain of roots it is, is not: compare
-// Root with the pin. Errors wrap ErrMalformed.
+// Review reads a draft, which may be incomplete. It verifies only the signatures counted in Needs.
+// It does not check which trust root the chain belongs to, so the caller must compare Root with the
+// pinned digest. Errors wrap ErrMalformed.
 func Review(b *Bundle) (*Preview, error) {
-	p, err := takeApart(b, true)
+	p, err := parseBundle(b, true)
 	if err != nil {
 		return nil, err
 	}
 	v := &Preview{
 		Root: manifest.Sum(b.Roots[0]), Version: uint64(p.root().Signed.Version),
-		Targets: uint64(p.targets.Signed.Version), Bound: p.current(),
+		Targets: uint64(p.targets.Signed.Version), Bound: p.snapshotIsCurrent(),
 	}
 	if v.Owner, err = rootRole(p.root(), metadata.TARGETS); err != nil {
 		return nil, err

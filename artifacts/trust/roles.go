@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// roleNames are the delegated roles, in the order that targets list them.
+// roleNames lists the delegated roles, in their order in the targets.
 var roleNames = [...]string{"plan", "roster", "genesis", "report", "estop", "estop-clear"}
 
 // roleField returns the field of r that holds the role called name, nil for a role
@@ -63,8 +63,8 @@ func tufKey(k envelope.Key) (*metadata.Key, string, error) {
 	return key, id, err
 }
 
-// holders returns the keys with these ids, each public key once: two ids of one
-// key are one holder. The value is the id under which it signs.
+// holders returns the keys with the given IDs, mapped to the ID under which each signs. A public
+// key that has two IDs counts once.
 func holders(keys map[string]*metadata.Key, ids []string) (map[envelope.Key]string, error) {
 	if len(ids) > MaxKeys {
 		return nil, fmt.Errorf("%d keys, the limit is %d", len(ids), MaxKeys)
@@ -82,7 +82,7 @@ func holders(keys map[string]*metadata.Key, ids []string) (map[envelope.Key]stri
 	return out, nil
 }
 
-// keysOf returns the holders of a role with its threshold, sorted by key.
+// keysOf returns the sorted keys of a role with its threshold.
 func keysOf(held map[envelope.Key]string, threshold int) envelope.Keys {
 	return envelope.Keys{Keys: sorted(slices.Collect(maps.Keys(held))), Threshold: uint(threshold)}
 }
@@ -92,8 +92,8 @@ func sorted(keys []envelope.Key) []envelope.Key {
 	return keys
 }
 
-// delegated returns the roles that t delegates. A role that is not delegated has
-// no keys, and so accepts nothing; roles this build does not know are passed over.
+// delegated returns the roles that t delegates. A role that is not delegated has no keys and so
+// accepts no document. Roles that this build does not know are skipped.
 func delegated(t *targetsMeta) (order.Roles, error) {
 	var roles order.Roles
 	if t.Signed.Delegations == nil {
@@ -121,8 +121,8 @@ func delegated(t *targetsMeta) (order.Roles, error) {
 	return roles, nil
 }
 
-// setDelegated makes roles the delegations of t; roles this build does not know
-// stay as they are, roles without keys are left out.
+// setDelegated replaces the delegations of t with roles. It keeps roles that this build does not
+// know, and omits roles without keys.
 func setDelegated(t *targetsMeta, roles order.Roles) error {
 	d := &metadata.Delegations{Keys: map[string]*metadata.Key{}, Roles: []metadata.DelegatedRole{}}
 	for _, name := range roleNames {
@@ -131,7 +131,7 @@ func setDelegated(t *targetsMeta, roles order.Roles) error {
 			continue
 		}
 		role := metadata.DelegatedRole{Name: name, KeyIDs: []string{}, Threshold: int(keys.Threshold), Terminating: true}
-		// TUF gives a delegated role a path. No component can be called "_".
+		// TUF requires a path for a delegated role. No component can be named "_".
 		role.Paths = []string{"_/" + name}
 		for _, k := range sorted(slices.Clone(keys.Keys)) {
 			key, id, err := tufKey(k)
@@ -158,8 +158,8 @@ func setDelegated(t *targetsMeta, roles order.Roles) error {
 	return nil
 }
 
-// operatorRoles gives every role to the operator's keys, each of which signs
-// alone; ending a halt takes two of them if there are two.
+// operatorRoles assigns every role to the operator keys with a threshold of one. Clearing a halt
+// needs two keys if there are at least two.
 func operatorRoles(keys []envelope.Key) order.Roles {
 	var roles order.Roles
 	for _, name := range roleNames {
@@ -176,7 +176,7 @@ func operatorRole(name string, keys []envelope.Key) envelope.Keys {
 	return k
 }
 
-// checkKeys says what is wrong with the keys that somebody wants for a role.
+// checkKeys validates the keys and threshold requested for a role.
 func checkKeys(role string, k envelope.Keys) error {
 	if len(k.Keys) == 0 || len(k.Keys) > MaxKeys {
 		return fmt.Errorf("%w: %s has %d keys, want 1 to %d", ErrInvalid, role, len(k.Keys), MaxKeys)

@@ -11,24 +11,23 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// A RootChange says which keys a new root names.
+// A RootChange specifies the keys of a new root.
 type RootChange struct {
-	// Owner are the new owner's keys, all of them; empty keeps the old.
+	// Owner is the complete new list of owner keys. Empty keeps the old keys.
 	Owner []envelope.Key
-	// OwnerThreshold is how many of them must sign; zero keeps the old number.
+	// OwnerThreshold is the number of owners that must sign. Zero keeps the old threshold.
 	OwnerThreshold int
-	// Operator are the new operator's keys, all of them; empty keeps the old. In
-	// the delegated roles they take the places of the old; keys there that were
-	// never an operator's, such as a bench's, stay.
+	// Operator is the complete new list of operator keys. Empty keeps the old keys. The new keys
+	// also replace the old ones in the delegated roles. Other keys in those roles, such as a test
+	// bench's, stay.
 	Operator []envelope.Key
 }
 
-// RotateRoot adds a root to the chain of b, with new keys or just a new expiry,
-// and signs targets, snapshot and timestamp again under it. The root wants the
-// signatures of the old owners and of the new; what signers cannot give, CoSign
-// can add. Old roots stay in the chain, so that a robot that was away follows
-// it. Rotating the operator's keys also makes robots forget the versions that
-// the old keys signed: that is the cure when a stolen key has raced them ahead.
+// RotateRoot appends a root with new keys, or only a new expiry, to the chain of b. It then
+// re-signs the targets, snapshot and timestamp. Both the old and the new owners must sign the root,
+// and CoSign can add missing signatures later. Old roots stay in the chain, so that a robot that
+// was offline can follow it. Rotating the operator keys also makes robots forget the versions that
+// the old keys signed, which recovers from a fast-forward attack with a stolen key.
 func RotateRoot(b *Bundle, change RootChange, signers Signers, now time.Time) (*Bundle, error) {
 	set, p, err := reopen(b)
 	if err != nil {
@@ -61,7 +60,7 @@ func RotateRoot(b *Bundle, change RootChange, signers Signers, now time.Time) (*
 	return p.signAndFinish(signers, at)
 }
 
-// setRootRoles makes root name these keys, and no others.
+// setRootRoles replaces all keys and roles of root.
 func setRootRoles(root *rootMeta, owner []envelope.Key, threshold int, operator []envelope.Key) error {
 	if err := checkKeys("owner", envelope.Keys{Keys: owner, Threshold: uint(max(0, threshold))}); err != nil {
 		return err
@@ -100,15 +99,15 @@ func setRootRoles(root *rootMeta, owner []envelope.Key, threshold int, operator 
 	return nil
 }
 
-// replaceOperator puts the new operator's keys in the places of the old. A role that
-// only operators held gets the threshold it would have from Init; another keeps
-// its own, as far as its keys go.
+// replaceOperator replaces the old operator keys with the new ones in all roles. A role that only
+// operators held gets the threshold that Init would set. Other roles keep their threshold, capped
+// at their number of keys.
 func replaceOperator(roles order.Roles, old, operator []envelope.Key) order.Roles {
 	for _, name := range roleNames {
 		k := roleField(&roles, name)
 		others := slices.DeleteFunc(slices.Clone(k.Keys), func(key envelope.Key) bool { return slices.Contains(old, key) })
 		switch {
-		case len(others) == len(k.Keys): // no operator's role, or nobody's
+		case len(others) == len(k.Keys): // the role has no operator key
 		case len(others) == 0:
 			*k = operatorRole(name, operator)
 		default:

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// Listed is a release that the owner's keys vouch for.
+// Listed is a release that the owners have signed.
 type Listed struct {
 	Ref       manifest.Ref
 	Component string
@@ -25,25 +25,25 @@ func byCounter(a, b Listed) int {
 	return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Ref.Counter, b.Ref.Counter))
 }
 
-// A Set is a verified bundle. It never changes and may be shared.
+// A Set is a verified bundle. It is immutable and safe for concurrent use.
 type Set struct {
-	bundle    *Bundle
-	ref       order.TrustRef
-	pin       manifest.Digest
-	roles     order.Roles
-	owner     envelope.Keys // of role targets
-	operator  envelope.Keys // of role timestamp
-	holders   map[envelope.Key]string
-	publisher envelope.Key // of the timestamp
-	releases  []Listed     // sorted by byCounter
-	files     map[string]*metadata.TargetFiles
-	signedAt  time.Time
-	expires   time.Time
-	owners    time.Time // when the first part expires that owners sign
-	floor     time.Time
+	bundle       *Bundle
+	ref          order.TrustRef
+	pin          manifest.Digest
+	roles        order.Roles
+	owner        envelope.Keys // keys of role targets
+	operator     envelope.Keys // keys of role timestamp
+	holders      map[envelope.Key]string
+	publisher    envelope.Key // signer of the timestamp
+	releases     []Listed     // sorted by byCounter
+	files        map[string]*metadata.TargetFiles
+	signedAt     time.Time
+	expires      time.Time
+	ownerExpires time.Time // earliest expiry of the parts that owners sign
+	floor        time.Time
 }
 
-// newSet reads what a verified bundle says.
+// newSet builds the Set for a verified bundle.
 func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, error) {
 	s := &Set{bundle: b.clone(), pin: pin, floor: floor, files: p.targets.Signed.Targets}
 	s.ref = order.TrustRef{
@@ -69,12 +69,12 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 		}
 	}
 	s.signedAt = p.signedAt()
-	s.owners = earlier(p.root().Signed.Expires, p.targets.Signed.Expires).UTC()
-	s.expires = earlier(s.owners, earlier(p.snapshot.Signed.Expires, p.timestamp.Signed.Expires)).UTC()
+	s.ownerExpires = earlier(p.root().Signed.Expires, p.targets.Signed.Expires).UTC()
+	s.expires = earlier(s.ownerExpires, earlier(p.snapshot.Signed.Expires, p.timestamp.Signed.Expires)).UTC()
 	return s, nil
 }
 
-// rootRole returns the keys that r gives to a top-level role.
+// rootRole returns the keys that r assigns to a top-level role.
 func rootRole(r *rootMeta, name string) (envelope.Keys, error) {
 	role := r.Signed.Roles[name]
 	held, err := holders(r.Signed.Keys, role.KeyIDs)
@@ -84,10 +84,10 @@ func rootRole(r *rootMeta, name string) (envelope.Keys, error) {
 	return keysOf(held, role.Threshold), nil
 }
 
-// signedAt is the newest time at which any part that counts says it was signed. An earlier
-// root is not later than the newest, unless that corrects a clock: see Redate.
+// signedAt returns the latest signing time of the current parts. It ignores older roots, which have
+// a later time only after Redate has corrected a wrong clock.
 func (p *parts) signedAt() time.Time {
-	at, _ := signedAt(p.targets) // parse has refused those that do not read
+	at, _ := signedAt(p.targets) // parse has validated the times
 	t, _ := signedAt(p.root())
 	at = later(at, t)
 	if p.timestamp != nil {
@@ -115,14 +115,14 @@ func earlier(a, b time.Time) time.Time {
 // Bundle returns a copy of the bundle that was verified.
 func (s *Set) Bundle() *Bundle { return s.bundle.clone() }
 
-// Root is the trust root's id: the digest of root version 1.
+// Root returns the ID of the trust root, which is the digest of root version 1.
 func (s *Set) Root() manifest.Digest { return s.pin }
 
-// Ref names the set by its versions and the bundle's digest.
+// Ref returns the set's versions and the bundle's digest.
 func (s *Set) Ref() order.TrustRef { return s.ref }
 
-// Roles says which keys may sign which kind of document, as targets delegate
-// them. Keys are sorted; a role that is not delegated accepts nothing.
+// Roles returns the keys that may sign each kind of document, as delegated by the targets. The keys
+// are sorted. A role that is not delegated accepts no document.
 func (s *Set) Roles() order.Roles {
 	out := s.roles
 	for _, name := range roleNames {
@@ -142,18 +142,19 @@ func (s *Set) Operator() envelope.Keys {
 	return envelope.Keys{Keys: slices.Clone(s.operator.Keys), Threshold: s.operator.Threshold}
 }
 
-// SignedAt is the newest time at which any part was signed, by the signers' own
-// clock: the present is not earlier. Zero if no part says so.
+// SignedAt returns the latest signing time of any part, by the signer's clock. It serves as a lower
+// bound for the current time. It is zero if no part records a time.
 func (s *Set) SignedAt() time.Time { return s.signedAt }
 
-// Expires is when the first part expires.
+// Expires returns the earliest expiry of any part.
 func (s *Set) Expires() time.Time { return s.expires }
 
-// OwnerExpires is when the first part expires that only the owner's keys renew.
-func (s *Set) OwnerExpires() time.Time { return s.owners }
+// OwnerExpires returns the earliest expiry of the parts that only owners can renew.
+func (s *Set) OwnerExpires() time.Time { return s.ownerExpires }
 
-// Expired reports whether some part has expired at the latest of at, the floor
-// given to Open, and SignedAt. It is for a person to renew; nothing is refused for it.
+// Expired reports whether any part has expired. It uses the latest of at, SignedAt and the floor
+// given to Open as the current time. Expiry is only a reminder to renew, and never causes a
+// rejection.
 func (s *Set) Expired(at time.Time) bool {
 	return later(later(at, s.floor), s.signedAt).After(s.expires)
 }

@@ -14,23 +14,21 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// Signers are the private keys at hand. A key without the role for what is to
-// be signed is passed over.
+// Signers holds the available private keys. A key that lacks the role for a document is skipped.
 type Signers struct {
-	Owner    []ed25519.PrivateKey // root, targets
-	Operator []ed25519.PrivateKey // snapshot, timestamp
+	Owner    []ed25519.PrivateKey // sign root and targets
+	Operator []ed25519.PrivateKey // sign snapshot and timestamp
 }
 
-// lifetimes of what is signed. Root and targets wait for people to meet; the
-// operator renews the rest along the way.
+// Lifetimes of the metadata. Root and targets last long, because renewing them needs several
+// people. The operator renews the rest during normal work.
 const (
 	ownerLifetime    = 365 * 24 * time.Hour
 	operatorLifetime = 30 * 24 * time.Hour
 )
 
-// sign puts the signatures of those keys that are holders onto m, and returns
-// how many are new. Signatures are sorted by key id, so that the bytes do not
-// depend on who signed first.
+// sign signs m with those keys that are in held, and returns the number of new signatures. It sorts
+// the signatures by key ID, so that the bytes do not depend on the signing order.
 func sign[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]string, keys []ed25519.PrivateKey) (int, error) {
 	msg, err := payload(m)
 	if err != nil {
@@ -45,7 +43,7 @@ func sign[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]strin
 		if !ok {
 			continue
 		}
-		sig := ed25519.Sign(priv, msg) // deterministic: an equal one is the same
+		sig := ed25519.Sign(priv, msg) // deterministic, so signing again gives the same bytes
 		if slices.ContainsFunc(m.Signatures, func(s metadata.Signature) bool { return s.KeyID == id && bytes.Equal(s.Signature, sig) }) {
 			continue
 		}
@@ -57,7 +55,7 @@ func sign[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]strin
 	return n, nil
 }
 
-// signedBy returns which holders have signed m, sorted.
+// signedBy returns the sorted keys in held that have validly signed m.
 func signedBy[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]string) ([]envelope.Key, error) {
 	msg, err := payload(m)
 	if err != nil {
@@ -75,11 +73,11 @@ func signedBy[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]s
 	return sorted(out), nil
 }
 
-// A Need is a role whose signatures a document wants.
+// A Need describes the signatures that a document requires from one role.
 type Need struct {
 	Document string         // "root 2", "targets 7"
-	Keys     envelope.Keys  // who may sign, and how many must
-	Signed   []envelope.Key // who has, sorted
+	Keys     envelope.Keys  // the keys that may sign, and the threshold
+	Signed   []envelope.Key // the keys that have signed, sorted
 }
 
 // Met reports whether enough keys have signed.
@@ -98,8 +96,8 @@ func need[T metadata.Roles](document string, m *metadata.Metadata[T], root *root
 	return Need{Document: document, Keys: keys, Signed: signed}, err
 }
 
-// needs returns what the newest root and the targets want of the owners: a root
-// wants the owners named by the root before it, and its own.
+// needs returns the owner signatures that the newest root and the targets require. A root requires
+// both the owners of the previous root and its own.
 func (p *parts) needs() ([]Need, error) {
 	root, n := p.root(), len(p.roots)
 	name := fmt.Sprintf("root %d", n)
@@ -115,18 +113,18 @@ func (p *parts) needs() ([]Need, error) {
 	return append(out, d), err
 }
 
-// lacking returns the needs that are not met.
-func (p *parts) lacking() ([]Need, error) {
+// unmetNeeds returns the needs that are not met.
+func (p *parts) unmetNeeds() ([]Need, error) {
 	all, err := p.needs()
 	return slices.DeleteFunc(all, Need.Met), err
 }
 
-// signOwner signs the newest root and the targets where signatures are lacking,
-// and returns how many it added. What has enough stays as it is, byte for byte:
-// one more signature would change the digest that pins it.
+// signOwner signs the newest root and the targets if they lack signatures, and returns the number
+// added. A document with enough signatures stays unchanged, because another signature would change
+// the digest that pins it.
 func (p *parts) signOwner(keys []ed25519.PrivateKey) (int, error) {
 	root, n, added := p.root(), len(p.roots), 0
-	lacking, err := p.lacking()
+	lacking, err := p.unmetNeeds()
 	if err != nil {
 		return 0, err
 	}
@@ -162,9 +160,8 @@ func (p *parts) signOwner(keys []ed25519.PrivateKey) (int, error) {
 	return added, nil
 }
 
-// bump makes the next snapshot of the targets and the next timestamp of that
-// snapshot, and signs both.
-func (p *parts) bump(keys []ed25519.PrivateKey, at time.Time) error {
+// renewSnapshot creates and signs the next snapshot and timestamp for the current targets.
+func (p *parts) renewSnapshot(keys []ed25519.PrivateKey, at time.Time) error {
 	expires := at.Add(operatorLifetime)
 	snapshot, timestamp := metadata.Snapshot(expires), metadata.Timestamp(expires)
 	if p.snapshot != nil {
@@ -193,7 +190,7 @@ func (p *parts) bump(keys []ed25519.PrivateKey, at time.Time) error {
 	return nil
 }
 
-// signRole signs m, which must get as many signatures as the role wants.
+// signRole signs m, and fails unless the signatures reach the role's threshold.
 func signRole[T metadata.Roles](m *metadata.Metadata[T], root *rootMeta, role string, keys []ed25519.PrivateKey) error {
 	r := root.Signed.Roles[role]
 	held, err := holders(root.Signed.Keys, r.KeyIDs)
@@ -207,8 +204,8 @@ func signRole[T metadata.Roles](m *metadata.Metadata[T], root *rootMeta, role st
 	return err
 }
 
-// current reports whether the snapshot binds these very targets.
-func (p *parts) current() bool {
+// snapshotIsCurrent reports whether the snapshot pins the current targets.
+func (p *parts) snapshotIsCurrent() bool {
 	if p.snapshot == nil {
 		return false
 	}

@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// Bounds of fields that name none: far above what a simulation can bear, far below
-// what overflows when added up.
+// Default bounds for fields without min and max tags. They are far above what a simulation can
+// handle, and low enough that sums cannot overflow.
 const (
 	maxTime   = 365 * 24 * time.Hour
 	maxNumber = 1 << 40
-	maxLength = 1 << 20 // of a coordinate, in metres
+	maxLength = 1 << 20 // for coordinates, in metres
 )
 
-// Check walks the struct at v and calls bad for each value that its tags or its own
-// Check refuse, with the path that Document.At understands.
+// Check validates the struct at v. It calls bad for each value that violates its tags or fails its
+// own Check method, with a path that Document.At accepts.
 func Check(v any, bad func(path, message string)) {
 	check(reflect.ValueOf(v).Elem(), "", "", bad)
 }
@@ -56,12 +56,12 @@ func check(v reflect.Value, path string, tag reflect.StructTag, bad func(path, m
 			bad(path, fmt.Sprintf("%q: want %s", v.String(), orList(words)))
 		}
 	default:
-		bounds(v, path, tag, bad)
+		checkBounds(v, path, tag, bad)
 	}
 }
 
-// bounds checks a number, time, size or share.
-func bounds(v reflect.Value, path string, tag reflect.StructTag, bad func(path, message string)) {
+// checkBounds checks a number, duration, size or percentage against its bounds.
+func checkBounds(v reflect.Value, path string, tag reflect.StructTag, bad func(path, message string)) {
 	low, high := reflect.New(v.Type()).Elem(), reflect.New(v.Type()).Elem()
 	switch {
 	case v.Type() == durationType:
@@ -76,8 +76,8 @@ func bounds(v reflect.Value, path string, tag reflect.StructTag, bad func(path, 
 	default:
 		return
 	}
-	bound(low, tag.Get("min"))
-	bound(high, tag.Get("max"))
+	parseBound(low, tag.Get("min"))
+	parseBound(high, tag.Get("max"))
 	if less(v, low) || less(high, v) {
 		message := fmt.Sprintf("%s is out of bounds: want %s to %s", show(v), show(low), show(high))
 		if hint := tag.Get("below"); hint != "" && less(v, low) {
@@ -87,8 +87,8 @@ func bounds(v reflect.Value, path string, tag reflect.StructTag, bad func(path, 
 	}
 }
 
-// bound reads a bound in the notation of v.
-func bound(v reflect.Value, text string) {
+// parseBound parses a bound in the notation of v's type and stores it in v.
+func parseBound(v reflect.Value, text string) {
 	if text == "" {
 		return
 	}
@@ -98,7 +98,8 @@ func bound(v reflect.Value, text string) {
 	}
 }
 
-// less compares two numbers of one type; what is not a number is not in order.
+// less compares two numbers of the same type. It returns true for NaN, so that NaN is out of
+// bounds.
 func less(a, b reflect.Value) bool {
 	if a.CanInt() {
 		return a.Int() < b.Int()
@@ -117,7 +118,7 @@ func join(path, key string) string {
 	return path + "." + key
 }
 
-// orList is "a, b or c".
+// orList formats words as "a, b or c".
 func orList(words []string) string {
 	if len(words) < 2 {
 		return strings.Join(words, "")

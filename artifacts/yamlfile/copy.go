@@ -2,8 +2,7 @@ package yamlfile
 
 import "reflect"
 
-// Clone is a copy of the struct at v that shares nothing with it. Lists without
-// items are nil in it, as in what Decode gives.
+// Clone returns a deep copy of the struct at v. Empty slices become nil, as with Decode.
 func Clone[T any](v *T) *T {
 	c := new(T)
 	deepCopy(reflect.ValueOf(c).Elem(), reflect.ValueOf(v).Elem())
@@ -43,8 +42,8 @@ func deepCopy(to, from reflect.Value) {
 	}
 }
 
-// Each calls do for each value of type T in the struct at v, in the order of the
-// fields, with its path. What do changes is changed in v, except in maps.
+// Each calls do with the path and address of each value of type T in the struct at v, in field
+// order. do may modify the value. Maps are not visited.
 func Each[T any](v any, do func(path string, value *T)) {
 	each(reflect.ValueOf(v).Elem(), "", reflect.TypeFor[T](), func(path string, v reflect.Value) {
 		do(path, v.Addr().Interface().(*T))

@@ -12,9 +12,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// Encode writes the struct at v in canonical form, so that Decode gives an equal
-// one back: keys in the order of the fields, none that has its default, a value on
-// one line if it fits into 100 columns, top-level lists one item a line.
+// Encode returns the struct at v in canonical form, which Decode turns back into an equal struct.
+// Keys are in field order, and keys with their default value are omitted. A value is on one line if
+// it fits in 100 columns. Top-level lists have one item per line.
 func (f Format) Encode(v any) []byte {
 	n := f.encode(reflect.ValueOf(v).Elem(), field{})
 	if n == nil || len(n.entries) == 0 {
@@ -25,7 +25,8 @@ func (f Format) Encode(v any) []byte {
 	return []byte(w.b.String())
 }
 
-// encode is the node of v; a struct without a key of its own is an empty mapping.
+// encode returns the node for v. A struct whose fields all have their defaults becomes an empty
+// mapping.
 func (f Format) encode(v reflect.Value, fd field) *node {
 	t := v.Type()
 	switch {
@@ -76,7 +77,7 @@ func (f Format) encodeStruct(v reflect.Value, toggle string) *node {
 	return n
 }
 
-// isDefault reports whether v is what an absent key means.
+// isDefault reports whether v equals the value of an absent key.
 func (f Format) isDefault(fd field, v reflect.Value) bool {
 	if fd.def == nil && (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) {
 		return v.IsNil() || v.Len() == 0 && !f.Settings
@@ -117,7 +118,7 @@ func FormatDuration(d time.Duration) string {
 
 func formatNumber(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
 
-// textOf is v in its own notation.
+// textOf formats v with its MarshalText or String method.
 func textOf(v reflect.Value) string {
 	m, ok := addressable(v).Addr().Interface().(encoding.TextMarshaler)
 	if !ok {
@@ -130,7 +131,7 @@ func textOf(v reflect.Value) string {
 	return string(text)
 }
 
-// addressable is v, or a copy of it that has an address.
+// addressable returns v, or an addressable copy of v.
 func addressable(v reflect.Value) reflect.Value {
 	if v.CanAddr() {
 		return v

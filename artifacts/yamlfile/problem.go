@@ -10,22 +10,22 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// maxProblems bounds how many complaints one document gets: the first few are
-// read, the rest often follow from them.
+// maxProblems bounds the problems reported for one document. Later problems often follow from the
+// first few.
 const maxProblems = 20
 
-// A Problem is one complaint about a document.
+// A Problem is one error in a document.
 type Problem struct {
 	File string
-	// Line and Column count from 1, columns in characters. Both are 0 where there
-	// is no document, only a struct.
+	// Line and Column count from 1, and columns count characters. Both are 0 for a struct that was
+	// not decoded from a document.
 	Line, Column int
 	Path         string // such as faults[2].pick; may be empty
 	Message      string
-	Source       string // the line itself, without its end
+	Source       string // the text of the line, without its line end
 }
 
-// Error is the place, the message, the line, and a caret under the column:
+// Error returns the position, the message, the line, and a caret under the column:
 //
 //	demo.yaml:3:1: unknown field "sede"; did you mean seed?
 //	    3 | sede: 4
@@ -47,7 +47,7 @@ func (p *Problem) Error() string {
 	return fmt.Sprintf("%s\n%5d | %s%s\n      | %s^", head, p.Line, before, rest, indent)
 }
 
-// A Document remembers where the values of a decoded struct stood.
+// A Document records the source positions of a decoded struct's values.
 type Document struct {
 	File    string
 	lines   []string
@@ -65,8 +65,7 @@ func (doc *Document) problem(line, col int, format string, args ...any) *Problem
 	return p
 }
 
-// At is a complaint about the value at path, or about the nearest one around it
-// that the document has.
+// At returns a Problem at the value at path, or at its nearest ancestor that the document contains.
 func (doc *Document) At(path, message string) *Problem {
 	if doc == nil || doc.root == nil {
 		return &Problem{File: "scenario", Path: path, Message: message}
@@ -111,7 +110,7 @@ func (doc *Document) Has(path string) bool {
 	return whole
 }
 
-// locate follows path from n as far as the document goes, and says whether that is all of it.
+// locate follows path from n as far as possible, and reports whether it reached the end.
 func locate(n *node, path string) (at *node, whole bool) {
 	for path != "" {
 		var next *node
@@ -121,7 +120,7 @@ func locate(n *node, path string) (at *node, whole bool) {
 			if i, err := strconv.Atoi(index); err == nil && i >= 0 && i < len(n.items) {
 				next = n.items[i]
 			} else if n.kind != list {
-				continue // a list of one, written bare
+				continue // a single item without brackets
 			}
 		} else {
 			path = strings.TrimPrefix(path, ".")
@@ -139,7 +138,7 @@ func locate(n *node, path string) (at *node, whole bool) {
 	return n, true
 }
 
-// Join makes one error of many, at most maxProblems; nil of none.
+// Join combines at most maxProblems problems into one error. It returns nil for an empty list.
 func Join(list []*Problem) error {
 	var errs []error
 	for i, p := range list {

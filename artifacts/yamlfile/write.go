@@ -10,11 +10,10 @@ import (
 	"unicode/utf8"
 )
 
-// width is how many columns a line may have before its value is broken up.
+// width is the longest line, in columns, before a value is split over several lines.
 const width = 100
 
-// bareFlow and bareBlock are texts that need no quotes: in a flow, and on a line of
-// their own.
+// bareFlow matches text that needs no quotes in flow style, and bareBlock in block style.
 var (
 	bareFlow  = regexp.MustCompile(`^(--?[A-Za-z]|[A-Za-z0-9_./])[A-Za-z0-9_./%+=()@ -]*$`)
 	bareBlock = regexp.MustCompile(`^(--?[A-Za-z]|[A-Za-z0-9_./])[A-Za-z0-9_./%+=()@,;'!? -]*$`)
@@ -23,8 +22,8 @@ var (
 // A writer lays out nodes.
 type writer struct{ b strings.Builder }
 
-// block writes a mapping, each entry on its own lines; the first one goes where the
-// writer stands, so that it can follow a dash.
+// block writes a mapping in block style. The first entry starts at the current position, so that it
+// can follow a dash.
 func (w *writer) block(n *node, indent int) {
 	for i, e := range n.entries {
 		if i > 0 {
@@ -36,7 +35,7 @@ func (w *writer) block(n *node, indent int) {
 	}
 }
 
-// value writes what follows "key:", on the same line if it fits from column at.
+// value writes the value after "key:". It stays on the same line if it fits from column at.
 func (w *writer) value(n *node, indent, at int) {
 	line := oneLine(n, bareBlock)
 	switch {
@@ -65,7 +64,7 @@ func (w *writer) value(n *node, indent, at int) {
 
 func (w *writer) pad(n int) { w.b.WriteString(strings.Repeat(" ", n)) }
 
-// oneLine is n on one line; a scalar by itself is bare if bare says so.
+// oneLine formats n on one line. If n is a scalar that matches bare, it needs no quotes.
 func oneLine(n *node, bare *regexp.Regexp) string {
 	var parts []string
 	switch n.kind {
@@ -83,8 +82,7 @@ func oneLine(n *node, bare *regexp.Regexp) string {
 	return scalar(n, bare)
 }
 
-// scalar is one word or text, in quotes where YAML, or another reader of it, would
-// see something else.
+// scalar formats a scalar, with quotes if any YAML reader could misinterpret it.
 func scalar(n *node, bare *regexp.Regexp) string {
 	if n.kind == plain {
 		return n.text

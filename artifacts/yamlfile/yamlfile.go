@@ -2,28 +2,28 @@
 // plans and scenarios.
 //
 // The type of a field decides how a value is read. A string keeps the text as typed, so 010, 1.10
-// and no stay as they are. Numbers are decimal. An unknown or repeated key, a second document and
-// a value of the wrong form are errors that name the file, the line and the expected form.
-// Anchors, aliases and merge keys are expanded within fixed limits.
+// and no stay as they are. Numbers are decimal. An unknown or repeated key, a second document and a
+// value of the wrong form are errors that name the file, the line and the expected form. Anchors,
+// aliases and merge keys are expanded within fixed limits.
 //
 // A field has these tags:
 //
-//	yaml:"name"        its key; "name,one" lets a list of one be written bare;
-//	                   ",inline" on an embedded struct means its fields
-//	default:"20MiB"    YAML that an absent key stands for
-//	also:"watch"       another key for it
+//	yaml:"name"        its key; "name,one" allows a single list item without brackets;
+//	                   ",inline" on an embedded struct inlines its fields
+//	default:"20MiB"    the YAML value of an absent key
+//	also:"watch"       an alternative key
 //	unit:"rate"        an integer is bytes per second: 200KiB/s
 //	toggle:"enabled"   a section's boolean key: true unless set, and "section: false" sets it
 //	example:"a: 1"     other keys of that section, for errors
 //	legacy:"verbatim"  mode Legacy keeps the text of this field too
-//	oneof:"lan mesh"   the words a string may be
+//	oneof:"lan mesh"   the allowed values of a string
 //	min:"1" max:"64"   bounds, in the field's own notation
-//	below:"advice"     what to say besides of a value under min
+//	below:"advice"     a hint to add to the error for a value below min
 //
-// Without bounds a number or time is at least 0 and at most a generous maximum.
-// Types with a notation of their own implement encoding.TextUnmarshaler and either
-// TextMarshaler or fmt.Stringer, or Numbers for a list of numbers. Decode and Encode undo each
-// other: a key is printed only if its value is not its default.
+// Without bounds, a number or duration must be between 0 and a generous maximum. Types with a
+// notation of their own implement encoding.TextUnmarshaler and either TextMarshaler or
+// fmt.Stringer, or Numbers for a list of numbers. Decode and Encode are inverses, and Encode omits
+// keys that have their default value.
 package yamlfile
 
 import (
@@ -58,25 +58,25 @@ type Format struct {
 
 // Numbers is a value written as a list of numbers, such as a point.
 type Numbers interface {
-	// Numbers returns what SetNumbers takes.
+	// Numbers returns the list that SetNumbers accepts.
 	Numbers() []float64
-	// SetNumbers reads the list; its error says what is wanted instead.
+	// SetNumbers sets the value from a list. Its error describes the expected list.
 	SetNumbers(list []float64) error
 }
 
-// Checker is a value that knows what is impossible about itself.
+// Checker is a value that can validate itself.
 type Checker interface{ Check() error }
 
 // A field is one key of a struct.
 type field struct {
-	index  []int // for FieldByIndex; more than one through inlined structs
+	index  []int // for FieldByIndex; longer than one inside inlined structs
 	key    string
-	one    bool // a list of one may be written bare
+	one    bool // a single list item needs no brackets
 	rate   bool
 	toggle string
-	def    *node // of the default tag, or nil
+	def    *node // the parsed default tag, or nil
 	tag    reflect.StructTag
-	// absent is what an absent key means; it is shared, so nobody changes it.
+	// absent returns the value of an absent key. The value is shared and must not be modified.
 	absent func() reflect.Value
 }
 
@@ -105,7 +105,7 @@ func fieldsOf(t reflect.Type) []field {
 			fd.rate, fd.toggle = f.Tag.Get("unit") == "rate", f.Tag.Get("toggle")
 			fd.absent = sync.OnceValue(func() reflect.Value {
 				v := reflect.New(f.Type).Elem()
-				blank(fd, v)
+				setAbsent(fd, v)
 				return v
 			})
 			list = append(list, fd)
@@ -145,9 +145,8 @@ func isMapping(t reflect.Type) bool {
 	return t.Kind() == reflect.Struct && !isText(t) && !isNumbers(t)
 }
 
-// Fill gives every field of the struct at v that is zero its default, in structs
-// inside it too, but not behind nil pointers. It is for values made in Go; Decode
-// has done so already.
+// Fill sets every zero field of the struct at v to its default, including nested structs but not
+// nil pointers. It is for values built in Go code, because Decode applies the defaults itself.
 func Fill(v any) { fill(reflect.ValueOf(v).Elem()) }
 
 func fill(v reflect.Value) {
@@ -169,14 +168,14 @@ func fill(v reflect.Value) {
 	}
 }
 
-// blank sets v to what an absent key means.
-func blank(f field, v reflect.Value) {
+// setAbsent sets v to the value of an absent key.
+func setAbsent(f field, v reflect.Value) {
 	v.SetZero()
 	if f.def != nil {
 		decodeDefault(f, v)
 	} else if isMapping(v.Type()) {
 		for _, in := range fieldsOf(v.Type()) {
-			blank(in, v.FieldByIndex(in.index))
+			setAbsent(in, v.FieldByIndex(in.index))
 		}
 	}
 }

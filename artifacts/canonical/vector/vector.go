@@ -1,10 +1,9 @@
-// Package vector keeps golden bytes of documents, for tests alone.
+// Package vector checks encoded documents against golden test vectors. Only tests use it.
 //
-// A vector is a text file under the test's testdata: a line "expect:" with what
-// the document is, then its bytes in hexadecimal. Another implementation can read
-// it, and a change of format shows as a change of the file. Run a test with
-// -update to write the files, then read the difference: once robots are in the
-// field, there must be none.
+// A vector is a text file in the test's testdata. Its first line is "expect:" and a description,
+// followed by the document's bytes in hexadecimal. Other implementations can read the file, and any
+// format change shows up in it. Run a test with -update to write the files, and then review the
+// diff. The vectors of released formats must never change.
 package vector
 
 import (
@@ -20,8 +19,8 @@ var update = flag.Bool("update", false, "write golden vectors instead of compari
 
 const width = 64 // hexadecimal digits on one line
 
-// Check compares got with the bytes in testdata/name.txt, which says expect, and
-// returns the bytes of the file.
+// Check compares got with the vector in testdata/name.txt, whose description must equal expect. It
+// returns the vector's bytes.
 func Check(t testing.TB, name, expect string, got []byte) []byte {
 	t.Helper()
 	path := filepath.Join("testdata", name+".txt")

@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Battery is a file system of its own that can lose its power. cut returns the folder as the
-// next start would find it if that had happened now: what nobody synced is not there. Without
-// the right, or the programs, to make and mount one the test is skipped.
+// Battery mounts a file system on which a test can simulate a power cut. cut returns a copy of the
+// directory as it would be after a power cut at that moment, without unsynced data. The test is
+// skipped if it lacks the privileges or programs to create and mount a file system.
 func Battery(t *testing.T) (dir string, cut func() (after string)) {
 	image := filepath.Join(t.TempDir(), "image")
 	require.NoError(t, os.WriteFile(image, nil, 0o600))
@@ -23,7 +23,7 @@ func Battery(t *testing.T) (dir string, cut func() (after string)) {
 	if out, err := exec.CommandContext(t.Context(), "mkfs.ext4", "-q", image).CombinedOutput(); err != nil {
 		t.Skipf("a file system cannot be made here: %v: %s", err, out)
 	}
-	// Nothing is written before it must be, not even what ext4 takes for a replaced file.
+	// These options delay all writes until a sync, even for a file that is replaced by a rename.
 	top, err := mount(t, image, "loop,commit=600,noauto_da_alloc")
 	if err != nil {
 		t.Skip("a file system cannot be mounted here: ", err)

@@ -1,7 +1,6 @@
 //go:build linux
 
-// Package durabletest makes a disk that can be filled, for tests of what is written
-// then.
+// Package durabletest provides file systems for tests of full disks and power cuts.
 package durabletest
 
 import (
@@ -14,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Disk is a small file system of its own, and how to fill it. Without the right to
-// mount one the test is skipped.
+// Disk mounts a small file system, and returns its directory and a function that fills it. The test
+// is skipped if it lacks the privilege to mount.
 func Disk(t *testing.T, bytes string) (dir string, fill func()) {
 	dir = t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+bytes); err != nil {

@@ -9,16 +9,17 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// TakenOut says since when the signatures on e, which count no more, have not counted: the version and date of the
-// root that took out an operator who signed it. That answer stays the same however often the metadata is renewed.
-// Of other keys the roots say nothing: then it is the newest root, and the date of the targets.
+// TakenOut reports when the signatures on e, which are not valid any more, were revoked. If a
+// former operator signed e, it returns the version and signing time of the root that removed that
+// operator. This result does not change when the metadata is renewed. The roots do not record other
+// keys, so for those it returns the newest root's version and the signing time of the targets.
 func (s *Set) TakenOut(e *envelope.Envelope) (root uint64, at time.Time) {
-	p, err := takeApart(s.bundle, false)
-	if err != nil { // it was taken apart before
+	p, err := parseBundle(s.bundle, false)
+	if err != nil { // unreachable: the bundle has been parsed before
 		return s.ref.Root, s.signedAt
 	}
 	root = s.ref.Root
-	at, _ = signedAt(p.targets) // parse has refused dates that do not read
+	at, _ = signedAt(p.targets) // parse has validated the time
 	for i := len(p.roots) - 2; i >= 0; i-- {
 		operators, err := rootRole(p.roots[i], metadata.TIMESTAMP)
 		operators.Keys = slices.DeleteFunc(operators.Keys, func(k envelope.Key) bool { return slices.Contains(s.operator.Keys, k) })

@@ -10,39 +10,39 @@ import (
 )
 
 const (
-	// maxMakers bounds the memory of a build: a maker takes some 50 MiB.
-	maxMakers = 4
-	// pendingPieces is how many pieces wait at most until segments are made of all of them.
+	// maxEncoders bounds the memory of a build. An encoder uses about 50 MiB.
+	maxEncoders = 4
+	// pendingPieces is the largest number of pieces that are encoded as one batch.
 	pendingPieces = 8
-	// chunkSavePermille is what zstd must save of a chunk for the wire to use it; see
-	// packages bundle and artifacts.
+	// chunkSavePermille is the minimum saving for which a chunk is sent compressed; see packages
+	// bundle and artifacts.
 	chunkSavePermille = 50
 )
 
-// buildWidth is how many makers work at a time: the machine serves images meanwhile, and
-// its owner works with it.
-func buildWidth() int { return min(max(1, processors.All/2), maxMakers) }
+// buildWidth returns the number of parallel encoders. It leaves half of the processors for serving
+// images and for the user's own work.
+func buildWidth() int { return min(max(1, processors.All/2), maxEncoders) }
 
-// A maker makes segments of pieces, one after the other.
-type maker struct {
-	m           *manifest.Manifest // the new image's
+// An encoder turns pieces into segments, one at a time.
+type encoder struct {
+	m           *manifest.Manifest // manifest of the new image
 	layout      *manifest.Layout
 	reference   *reference
-	best, plain *zstd.Encoder // of frames, and as chunks are sent
+	best, plain *zstd.Encoder // best compresses frames; plain estimates the transfer size of chunks
 	packed      []byte
-	next        int   // chunk after the last one that was drafted
-	end         int64 // place in the reference where that stopped
+	next        int   // the chunk after the last drafted one
+	end         int64 // position in the reference where that draft ended
 }
 
-// A madeSegment is a segment that pays, with its frame.
-type madeSegment struct {
+// An encodedSegment is a worthwhile segment with its frame.
+type encodedSegment struct {
 	Segment
 	frame []byte
-	wire  int64 // what its chunks take on the wire as they are
+	wire  int64 // transfer size of its chunks without a pack
 }
 
-func newMaker(m *manifest.Manifest, l *manifest.Layout, g *reference) (*maker, error) {
-	k := &maker{m: m, layout: l, reference: g}
+func newEncoder(m *manifest.Manifest, l *manifest.Layout, g *reference) (*encoder, error) {
+	k := &encoder{m: m, layout: l, reference: g}
 	var err error
 	k.best, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false),
 		zstd.WithEncoderLevel(zstd.SpeedBestCompression), zstd.WithWindowSize(MaxRawBytes))
@@ -52,15 +52,15 @@ func newMaker(m *manifest.Manifest, l *manifest.Layout, g *reference) (*maker, e
 	return k, err
 }
 
-// make makes the segments of p that pay.
-func (k *maker) make(p *piece) error {
+// encode creates the worthwhile segments of p.
+func (k *encoder) encode(p *piece) error {
 	k.next, k.end = int(p.runs[0].First), p.at
 	return k.segment(p, p.runs, p.data)
 }
 
-// segment makes a segment of these chunks, or two of its halves if one would need too
-// much of the old image. What does not pay is left out.
-func (k *maker) segment(p *piece, runs []Run, data []byte) error {
+// segment encodes these chunks as one segment, or splits them in half if the segment would need too
+// much of the old image. It drops segments that save too little.
+func (k *encoder) segment(p *piece, runs []Run, data []byte) error {
 	d, wire := k.draft(p.win, runs, data)
 	ranges, base, ops, ok := d.base()
 	if !ok {
@@ -82,16 +82,16 @@ func (k *maker) segment(p *piece, runs []Run, data []byte) error {
 		return nil
 	}
 	made := make([]byte, len(data))
-	if err := unpack(raw, base, made); err != nil || string(made) != string(data) {
+	if err := applyPayload(raw, base, made); err != nil || string(made) != string(data) {
 		return fmt.Errorf("build pack: a segment of %d bytes does not make what it should; this is a bug: %v", len(made), err)
 	}
-	p.made = append(p.made, madeSegment{Segment{Runs: runs, Base: ranges, Stored: uint32(len(frame)), Raw: uint32(len(raw))}, frame, wire})
+	p.segments = append(p.segments, encodedSegment{Segment{Runs: runs, Base: ranges, Stored: uint32(len(frame)), Raw: uint32(len(raw))}, frame, wire})
 	return nil
 }
 
-// draft finds the chunks of runs, whose bytes data is, in the old image. wire is what they
-// take on the wire as they are.
-func (k *maker) draft(win *window, runs []Run, data []byte) (d *segmentDraft, wire int64) {
+// draft matches data, the bytes of the chunks in runs, against the old image. wire is their
+// transfer size without a pack.
+func (k *encoder) draft(win *window, runs []Run, data []byte) (d *segmentDraft, wire int64) {
 	d = &segmentDraft{win: win}
 	for _, r := range runs {
 		size := 0
@@ -100,7 +100,7 @@ func (k *maker) draft(win *window, runs []Run, data []byte) (d *segmentDraft, wi
 			wire += k.wire(chunk)
 			size += len(chunk)
 		}
-		at := min(max(win.toWindow(k.expect(int(r.First))), 0), len(win.old))
+		at := min(max(win.toWindow(k.expectedStart(int(r.First))), 0), len(win.old))
 		ops := win.diff(data[:size], at)
 		last := ops[len(ops)-1]
 		k.next, k.end = int(r.First+r.Count), win.reference.starts[win.first]+int64(last.pos+last.add)
@@ -110,8 +110,8 @@ func (k *maker) draft(win *window, runs []Run, data []byte) (d *segmentDraft, wi
 	return d, wire
 }
 
-// wire is what a chunk takes on the wire as it is.
-func (k *maker) wire(chunk []byte) int64 {
+// wire returns the transfer size of a chunk without a pack.
+func (k *encoder) wire(chunk []byte) int64 {
 	k.packed = k.plain.EncodeAll(chunk, k.packed[:0])
 	if limit := len(chunk) - len(chunk)*chunkSavePermille/1000; len(k.packed) <= limit {
 		return int64(len(k.packed))
@@ -119,8 +119,8 @@ func (k *maker) wire(chunk []byte) int64 {
 	return int64(len(chunk))
 }
 
-// wireOf is what the chunks of p take on the wire as they are.
-func (k *maker) wireOf(p *piece) (wire int64) {
+// wireOf returns the transfer size of the chunks of p without a pack.
+func (k *encoder) wireOf(p *piece) (wire int64) {
 	data := p.data
 	for _, r := range p.runs {
 		for _, c := range k.m.Chunks[r.First : r.First+r.Count] {
@@ -131,19 +131,20 @@ func (k *maker) wireOf(p *piece) (wire int64) {
 	return wire
 }
 
-// expect is the place of the reference where the chunk n is likely to begin: where the
-// chunk before it ended, or as far into the file of the same name.
-func (k *maker) expect(n int) int64 {
+// expectedStart returns the likely position of chunk n in the reference. That is the end of the
+// previous chunk, or else the same offset in the file of the same name.
+func (k *encoder) expectedStart(n int) int64 {
 	if n == k.next {
 		return k.end
 	}
-	if at, ok := k.reference.like(k.m, k.layout, n); ok {
+	if at, ok := k.reference.sameFilePosition(k.m, k.layout, n); ok {
 		return at
 	}
 	return k.end
 }
 
-// halves cuts runs in two of about as many chunks; two is nil for a single chunk.
+// halves splits runs into two lists with about the same number of chunks. two is nil for a single
+// chunk.
 func halves(runs []Run) (one, two []Run) {
 	total := uint32(0)
 	for _, r := range runs {

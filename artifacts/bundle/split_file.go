@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// A file is what a bundle is read from: one file, or the parts that "split" has made of it for a stick
-// whose file system holds no file of 4 GiB.
+// A file is the storage of a bundle: a single file, or the parts that split(1) made of it for a USB
+// stick whose file system limits files to 4 GiB.
 type file interface {
 	io.ReaderAt
 	io.Closer
@@ -27,13 +27,14 @@ func (f wholeFile) size() (int64, error) {
 	return info.Size(), nil
 }
 
-// A partedFile is NAME.1, NAME.2 and so on, or NAME.001 and so on, one after the other.
-type partedFile struct {
+// A splitFile is the concatenation of NAME.1, NAME.2 and so on, or of NAME.001 and so on.
+type splitFile struct {
 	parts []*os.File
-	ends  []int64 // of each part, in the whole
+	ends  []int64 // end offset of each part in the concatenation
 }
 
-// openFile opens a file, or its parts where there are only those: by its name, or by that of the first.
+// openFile opens a bundle file. For a split bundle, path is either the name of the first part or
+// the name without the part number.
 func openFile(path string) (file, error) {
 	if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 { // opening it may block
 		return nil, fmt.Errorf("%w: %s is a pipe: save the release to a file first", ErrNotBundle, path)
@@ -60,7 +61,7 @@ func partName(whole string, digits, number int) string {
 	return fmt.Sprintf("%s.%0*d", whole, digits, number)
 }
 
-// cutPart is what a part is of, if its name is that of one.
+// cutPart splits the name of a part into the bundle's name and the part number.
 func cutPart(path string) (whole, number string, ok bool) {
 	i := strings.LastIndexByte(path, '.')
 	if i < 0 || !strings.HasSuffix(path[:i], ".star") || i+1 == len(path) || strings.Trim(path[i+1:], "0123456789") != "" {
@@ -69,9 +70,9 @@ func cutPart(path string) (whole, number string, ok bool) {
 	return path[:i], path[i+1:], true
 }
 
-// openParts takes first over.
+// openParts opens all parts of a split bundle. It takes ownership of first.
 func openParts(whole string, digits int, first *os.File) (file, error) {
-	p := &partedFile{}
+	p := &splitFile{}
 	end := int64(0)
 	for next := first; ; {
 		p.parts = append(p.parts, next)
@@ -91,18 +92,18 @@ func openParts(whole string, digits int, first *os.File) (file, error) {
 	}
 }
 
-// has begins what is wrong with the length of f.
-func has(f file) string {
-	if p, ok := f.(*partedFile); ok {
+// sizeSubject returns the start of an error message about the size of f.
+func sizeSubject(f file) string {
+	if p, ok := f.(*splitFile); ok {
 		return fmt.Sprintf("its parts 1 to %d have together", len(p.parts))
 	}
 	return "the file has"
 }
 
-func (p *partedFile) size() (int64, error) { return p.ends[len(p.ends)-1], nil }
+func (p *splitFile) size() (int64, error) { return p.ends[len(p.ends)-1], nil }
 
 // ReadAt implements io.ReaderAt.
-func (p *partedFile) ReadAt(b []byte, at int64) (n int, err error) {
+func (p *splitFile) ReadAt(b []byte, at int64) (n int, err error) {
 	begin := int64(0)
 	for i, end := range p.ends {
 		if at < end && n < len(b) {
@@ -122,7 +123,7 @@ func (p *partedFile) ReadAt(b []byte, at int64) (n int, err error) {
 }
 
 // Close closes all parts.
-func (p *partedFile) Close() error {
+func (p *splitFile) Close() error {
 	var errs []error
 	for _, f := range p.parts {
 		errs = append(errs, f.Close())

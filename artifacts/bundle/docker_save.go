@@ -14,19 +14,19 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// savedFile lists the images in what docker save writes, and crane, kaniko, jib and nix after it
+// savedFile lists the images in an archive written by docker save, or by crane, kaniko, jib or nix
 // (moby, image/spec/v1.2.md, "Combined Image JSON + Filesystem Changeset Format").
 const savedFile = "manifest.json"
 
-// A savedImage is one image in such an archive. Its files lie anywhere there.
+// A savedImage is one image in savedFile. Its files can be anywhere in the archive.
 type savedImage struct {
 	Config   string
 	RepoTags []string // "nav:1.5"
-	Layers   []string // the lowest first, each a tar file, which may be compressed
+	Layers   []string // tar files, possibly compressed; the base layer comes first
 }
 
-// savedImages reads that list, or returns nil for an archive of anything else: many trees have a
-// manifest.json.
+// savedImages parses savedFile. It returns nil if the archive is not a saved image, because many
+// other trees also have a manifest.json.
 func savedImages(open blobs) []savedImage {
 	r, err := open(savedFile)
 	if err != nil || r.Size() > maxDocument {
@@ -44,10 +44,10 @@ func savedImages(open blobs) []savedImage {
 	return all
 }
 
-// openSaved lists the image that is wanted of an archive of docker save.
+// openSaved lists the selected image of an archive written by docker save.
 func (t *tree) openSaved(a *archiveSource, open blobs, all []savedImage) error {
 	c := &imageSelector{open: open, platform: t.platform, tag: t.tag}
-	var sums [][]string // of the layers of each image, unpacked
+	var sums [][]string // for each image, the digests of its uncompressed layers
 	for i, s := range all {
 		r, err := open(s.Config)
 		if err != nil {
@@ -60,10 +60,10 @@ func (t *tree) openSaved(a *archiveSource, open blobs, all []savedImage) error {
 		sums = append(sums, d.RootFS.DiffIDs)
 		l := candidate{descriptor: descriptor{Digest: strconv.Itoa(i)}, platform: d.ociPlatform, tags: s.RepoTags}
 		if t.tag == "" || slices.ContainsFunc(s.RepoTags, func(tag string) bool { return tag == t.tag || strings.HasSuffix(tag, ":"+t.tag) }) {
-			c.listed = append(c.listed, l)
+			c.candidates = append(c.candidates, l)
 		}
 	}
-	if len(c.listed) == 0 {
+	if len(c.candidates) == 0 {
 		var have []string
 		for _, s := range all {
 			have = append(have, s.RepoTags...)
@@ -75,33 +75,34 @@ func (t *tree) openSaved(a *archiveSource, open blobs, all []savedImage) error {
 	if err != nil {
 		return fmt.Errorf("image %s: %w", t.path, err)
 	}
-	n, err := strconv.Atoi(l.Digest) // as listed above
+	n, err := strconv.Atoi(l.Digest) // the index stored above
 	if err != nil {
 		return err
 	}
 	layer := func(i int) (*io.SectionReader, error) {
 		r, err := open(all[n].Layers[i])
 		if err == nil {
-			r, err = a.unpack(r)
+			r, err = a.decompress(r)
 		}
 		if err != nil {
 			return nil, err
 		}
-		return r, wholeLayer(r, sums[n], i, all[n].Layers)
+		return r, verifyLayer(r, sums[n], i, all[n].Layers)
 	}
 	if !t.container {
-		return t.stack(a, len(all[n].Layers), layer)
+		return t.flattenLayers(a, len(all[n].Layers), layer)
 	}
 	config, err := open(all[n].Config)
 	if err != nil {
 		return fmt.Errorf("image %s: %w", t.path, err)
 	}
-	return t.contain(a, config, len(all[n].Layers), layer)
+	return t.addContainerImage(a, config, len(all[n].Layers), layer)
 }
 
-// wholeLayer holds a layer against its digest in the image's config, where that has one, or in its own
-// name: after "podman import root.tar.xz" the config has the digest of the packed file.
-func wholeLayer(r *io.SectionReader, sums []string, i int, layers []string) error {
+// verifyLayer checks a layer against its digest in the image's config, if there is one. It also
+// accepts the digest in the layer's file name, because after "podman import root.tar.xz" the config
+// has the digest of the compressed file.
+func verifyLayer(r *io.SectionReader, sums []string, i int, layers []string) error {
 	if len(sums) == 0 {
 		return nil
 	}

@@ -11,17 +11,17 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// algorithm names the cut. Where it cuts decides what two releases share, so it is
-// pinned by name; readers do not depend on it. cutPoint is the same function at
-// twice the speed, and a test holds it against the library's.
+// algorithm is the name of the content-defined chunking algorithm. It is pinned because the chunk
+// boundaries determine what two releases share. Readers do not depend on it. cutPoint computes the
+// same boundaries twice as fast as the library, and a test compares the two.
 const algorithm = "fastcdc-v1.0.0"
 
-// shortMask and longMask are what the fingerprint must lack for a cut before and
-// after AverageChunkBytes: 16 bits are the average's logarithm, two more and two
-// fewer pull lengths towards it (FastCDC §3.4, normalisation level 2).
+// shortMask and longMask are the fingerprint bits that must be zero for a boundary before and after
+// AverageChunkBytes. The average size corresponds to 16 bits. Using two more and two fewer bits
+// pulls chunk sizes towards the average (FastCDC §3.4, normalisation level 2).
 var shortMask, longMask = spacedMask(18), spacedMask(14)
 
-// spacedMask has so many ones, evenly spaced from the highest bit down.
+// spacedMask returns a mask with the given number of one bits, evenly spaced from the highest bit.
 func spacedMask(ones int) (mask uint64) {
 	for i := range ones {
 		mask |= 1 << (63 - i*(64/ones))
@@ -29,26 +29,25 @@ func spacedMask(ones int) (mask uint64) {
 	return mask
 }
 
-// openFlags keep a name that was a file when it was listed from being followed as a
-// link, or waited on as a pipe, when it is read.
+// openFlags guard against a file being replaced after it was listed: open must not follow a link or
+// block on a pipe.
 const openFlags = unix.O_NOFOLLOW | unix.O_NONBLOCK
 
-// BuildImage reads a directory tree, or one file, and lists it. Equal trees give
-// equal manifests: of modes only the owner's right to execute is kept, and of times
-// and owners nothing. A file is listed under its own name, also if it is an archive:
-// only Build looks into those, for robots need not carry what reads them.
+// BuildImage reads a directory tree or a single file and returns its manifest. Equal trees produce
+// equal manifests: only the owner's execute bit is kept, and no times or owners. A single file is
+// listed under its own name, even if it is an archive. Only Build looks inside archives, so that
+// robots need not link the archive readers.
 //
-// Devices, pipes, sockets, set-id files and links that leave the tree are errors
-// that name the path. progress, which may be nil, is told how many bytes of how
-// many are read. Memory does not grow with the bytes of the image, only with its
-// names and chunks.
+// Devices, pipes, sockets, set-id files and links that leave the tree cause errors that name the
+// path. If progress is not nil, it is called with the bytes read so far and the total. Memory use
+// grows with the number of entries and chunks, not with the content.
 func BuildImage(ctx context.Context, path string, progress func(done, total int64)) (*manifest.Manifest, error) {
-	t, err := openOf(ctx, path, (*tree).openFolder)
+	t, err := openOf(ctx, path, (*tree).openDirectory)
 	if err != nil {
 		return nil, err
 	}
 	var read int64
-	m, err := t.cut(ctx, nil, func(b *block) error {
+	m, err := t.chunk(ctx, nil, func(b *block) error {
 		if read += int64(len(b.data)); progress != nil {
 			progress(read, t.bytes)
 		}
@@ -57,9 +56,9 @@ func BuildImage(ctx context.Context, path string, progress func(done, total int6
 	return m, errors.Join(err, t.close())
 }
 
-// cut reads t and lists it. pack and take are as in chunkStream; take is called before
-// the tree is known not to have changed meanwhile.
-func (t *tree) cut(ctx context.Context, pack func() packer, take func(*block) error) (*manifest.Manifest, error) {
+// chunk reads t and returns its manifest. pack and take are as in chunkStream. take is called
+// before the final check that the tree has not changed.
+func (t *tree) chunk(ctx context.Context, pack func() compressor, take func(*block) error) (*manifest.Manifest, error) {
 	m := &manifest.Manifest{Format: manifest.FormatOf(t.entries), PieceBytes: manifest.PieceBytesFor(t.bytes), Entries: t.entries}
 	s := t.stream(ctx)
 	err := chunkStream(ctx, s, pack, func(b *block) error {
@@ -69,7 +68,7 @@ func (t *tree) cut(ctx context.Context, pack func() packer, take func(*block) er
 	if err = errors.Join(err, s.close()); err != nil {
 		return nil, err
 	}
-	if err := t.from.same(); err != nil {
+	if err := t.from.checkUnchanged(); err != nil {
 		return nil, err
 	}
 	if err := m.Check(); err != nil {
@@ -78,8 +77,8 @@ func (t *tree) cut(ctx context.Context, pack func() packer, take func(*block) er
 	return m, nil
 }
 
-// cutPoint returns the length of the first chunk of data, which holds
-// MaxChunkBytes or all that is left of the stream.
+// cutPoint returns the length of the first chunk of data. data must hold at least MaxChunkBytes, or
+// the rest of the stream.
 func cutPoint(data []byte) int {
 	n := min(len(data), manifest.MaxChunkBytes)
 	if n <= manifest.MinChunkBytes {
@@ -96,7 +95,7 @@ func cutPoint(data []byte) int {
 	return n
 }
 
-// gears holds the table of the fingerprint, shifted left by 3, 2, 1 and 0 bits.
+// gears holds the gear table of the fingerprint, shifted left by 3, 2, 1 and 0 bits.
 var gears = func() (g [4][256]uint64) {
 	for i := range g {
 		for b, v := range fastcdc.G {
@@ -106,8 +105,8 @@ var gears = func() (g [4][256]uint64) {
 	return g
 }()
 
-// scan rolls the fingerprint over data until it has no bit of mask, and returns it
-// and where that was, or -1.
+// scan rolls the fingerprint over data until all bits of mask are zero, and returns that position.
+// If there is no such position, it returns the final fingerprint and -1.
 func scan(print uint64, data []byte, mask uint64) (uint64, int) {
 	for i := 0; i < len(data); {
 		var passed int
@@ -122,12 +121,12 @@ func scan(print uint64, data []byte, mask uint64) (uint64, int) {
 	return print, -1
 }
 
-// skimBytes is how many bytes skim passes at once.
+// skimBytes is the number of bytes that skim processes per iteration.
 const skimBytes = 8
 
-// skim rolls the fingerprint over the start of data where there is surely no cut. It shifts
-// once for four bytes (Xia et al. 2020, §3.7, shift once for two), and so lacks the highest
-// bits in between: where it stops, there need not be a cut.
+// skim rolls the fingerprint over a prefix of data that certainly contains no boundary. It shifts
+// once per four bytes (Xia et al. 2020, §3.7, shift once per two). The intermediate values
+// therefore lack their highest bits, so skim may also stop where there is no boundary.
 func skim(print uint64, data []byte, mask uint64) (_ uint64, passed int) {
 	g := &gears
 	m3, m2, m1 := mask<<3, mask<<2, mask<<1

@@ -12,47 +12,47 @@ import (
 )
 
 const (
-	// maxDocument bounds an index, manifest or config, as registries do.
+	// maxDocument bounds the size of an OCI index, manifest or config, as registries do.
 	maxDocument = 4 << 20
-	// maxNested bounds indexes within indexes.
+	// maxNested bounds the nesting depth of indexes.
 	maxNested = 4
-	// tagAnnotation is the tag of an image in a layout's index (image-spec, annotations.md), and
-	// nameAnnotation all of its name, "docker.io/library/nav:1.5", where docker or buildx wrote it.
+	// tagAnnotation holds the tag of an image in a layout's index (image-spec, annotations.md).
+	// nameAnnotation holds its full name, such as "docker.io/library/nav:1.5", in layouts written
+	// by docker or buildx.
 	tagAnnotation  = "org.opencontainers.image.ref.name"
 	nameAnnotation = "io.containerd.image.name"
 )
 
 var (
-	// ErrPlatforms is returned for an OCI layout that does not hold exactly one image for
-	// the platform that is wanted. The text names those it holds.
+	// ErrPlatforms is returned for an OCI layout that does not contain exactly one image for the
+	// requested platform. The error text lists the available platforms.
 	ErrPlatforms = errors.New("it holds images for other platforms, or several")
-	// ErrTags is returned for an OCI layout that holds several images for the platform, or
-	// none with the tag that is wanted. The text names the tags: build PATH:TAG.
+	// ErrTags is returned for an OCI layout that contains several images for the platform, or none
+	// with the requested tag. The error text lists the tags to use in PATH:TAG.
 	ErrTags = errors.New("name the image by its tag, PATH:TAG")
 
 	errNoLayers = errors.New("it holds no image with layers")
 )
 
-// maxListed bounds the images that a layout lists, in all its indexes.
+// maxListed bounds the number of images in all indexes of a layout.
 const maxListed = 1000
 
-// An imageSelector is which image of a layout is wanted. Empty fields are the only one there
-// is.
+// An imageSelector selects one image of a layout. An empty platform or tag matches any image.
 type imageSelector struct {
 	open          blobs
 	platform, tag string
-	listed        []candidate // that may be it, each digest once
-	notice        string      // what was chosen that nobody asked for
+	candidates    []candidate // without duplicate digests
+	notice        string      // describes an implicit choice, for a warning
 }
 
 // A candidate is one image of a layout.
 type candidate struct {
 	descriptor
 	platform ociPlatform
-	tags     []string // under which the layout lists it
+	tags     []string // the tags under which the layout lists it
 }
 
-// pick returns the manifest that is wanted, from the layout's index.
+// pick returns the manifest of the selected image, given the layout's index.
 func (c *imageSelector) pick(index *io.SectionReader) (*document, error) {
 	d, err := readDocument(index)
 	if err != nil {
@@ -60,7 +60,7 @@ func (c *imageSelector) pick(index *io.SectionReader) (*document, error) {
 	}
 	tagged := d.Manifests
 	if c.tag != "" {
-		tagged = slices.DeleteFunc(slices.Clone(tagged), func(m descriptor) bool { return !m.isCalled(c.tag) })
+		tagged = slices.DeleteFunc(slices.Clone(tagged), func(m descriptor) bool { return !m.hasTag(c.tag) })
 	}
 	if err := c.list(tagged, "", 0); err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (c *imageSelector) pick(index *io.SectionReader) (*document, error) {
 		if err := c.list(d.Manifests, "", 0); err != nil {
 			return nil, err
 		}
-		return nil, fmt.Errorf("it holds none of that tag, but %s: %w", tags(c.listed), ErrTags)
+		return nil, fmt.Errorf("it holds none of that tag, but %s: %w", tags(c.candidates), ErrTags)
 	}
 	m, err := c.choose()
 	if err != nil {
@@ -79,28 +79,28 @@ func (c *imageSelector) pick(index *io.SectionReader) (*document, error) {
 	return c.read(&m.descriptor)
 }
 
-// called is the name of an image as people typed it: "nav:1.5", or its tag alone.
-func (d *descriptor) called() string {
+// displayName returns the name of an image as users type it: "nav:1.5", or only its tag.
+func (d *descriptor) displayName() string {
 	return cmp.Or(strings.TrimPrefix(strings.TrimPrefix(d.Annotations[nameAnnotation], "docker.io/"), "library/"), d.Annotations[tagAnnotation])
 }
 
-// isCalled reports whether a tag is that of the image, with or without its name.
-func (d *descriptor) isCalled(tag string) bool {
-	return tag == d.Annotations[tagAnnotation] || tag == d.Annotations[nameAnnotation] || tag == d.called()
+// hasTag reports whether tag identifies the image, with or without the repository name.
+func (d *descriptor) hasTag(tag string) bool {
+	return tag == d.Annotations[tagAnnotation] || tag == d.Annotations[nameAnnotation] || tag == d.displayName()
 }
 
-// list takes in what an index lists, and what indexes in it list; these are under its tag.
+// list adds the images of an index as candidates. Images in a nested index inherit its tag.
 func (c *imageSelector) list(all []descriptor, tag string, depth int) error {
 	if depth > maxNested {
 		return fmt.Errorf("indexes %d deep are not read here", depth)
 	}
 	for _, d := range all {
-		if d.Platform.OS == "unknown" { // it says where another came from (attestations)
+		if d.Platform.OS == "unknown" { // an attestation, not an image
 			continue
 		}
 		own := tag
 		if depth == 0 {
-			own = d.called()
+			own = d.displayName()
 		}
 		platform := d.Platform
 		if platform.unknown() || strings.Contains(d.MediaType, ".index.") || strings.Contains(d.MediaType, ".list.") {
@@ -125,8 +125,8 @@ func (c *imageSelector) list(all []descriptor, tag string, depth int) error {
 	return nil
 }
 
-// configPlatform is the platform in the config of an image: most tools list a single image
-// without one.
+// configPlatform returns the platform from an image's config. Most tools omit the platform from the
+// index if there is only one image.
 func (c *imageSelector) configPlatform(m *document) (ociPlatform, error) {
 	if m.Config.Digest == "" {
 		return ociPlatform{}, nil
@@ -136,35 +136,35 @@ func (c *imageSelector) configPlatform(m *document) (ociPlatform, error) {
 		return ociPlatform{}, err
 	}
 	config, err := readDocument(r)
-	if err != nil { // it is no image's: what else a layout holds has configs of its own
+	if err != nil { // not an image: other artifacts have their own config formats
 		return ociPlatform{}, nil
 	}
 	return config.ociPlatform, nil
 }
 
 func (c *imageSelector) add(l candidate, tag string) error {
-	i := slices.IndexFunc(c.listed, func(o candidate) bool { return o.Digest == l.Digest })
+	i := slices.IndexFunc(c.candidates, func(o candidate) bool { return o.Digest == l.Digest })
 	if i < 0 {
-		i, c.listed = len(c.listed), append(c.listed, l)
+		i, c.candidates = len(c.candidates), append(c.candidates, l)
 	}
-	if len(c.listed) > maxListed {
+	if len(c.candidates) > maxListed {
 		return fmt.Errorf("it holds more than %d images", maxListed)
 	}
-	if tag != "" && !slices.Contains(c.listed[i].tags, tag) {
-		c.listed[i].tags = append(c.listed[i].tags, tag)
+	if tag != "" && !slices.Contains(c.candidates[i].tags, tag) {
+		c.candidates[i].tags = append(c.candidates[i].tags, tag)
 	}
 	return nil
 }
 
-// choose returns the one image for the platform. Where only one is listed it need not
-// say its platform, but if it does it must be the one that is wanted.
+// choose returns the single image for the platform. If the layout has only one image, that image
+// need not declare a platform, but a declared platform must match.
 func (c *imageSelector) choose() (*candidate, error) {
 	want := parsePlatform(c.platform)
 	var fit []candidate
 	var have []string
-	for _, l := range c.listed {
+	for _, l := range c.candidates {
 		have = append(have, l.platform.String())
-		if c.platform == "" || want.distance(l.platform) >= 0 || l.platform.unknown() && len(c.listed) == 1 {
+		if c.platform == "" || want.distance(l.platform) >= 0 || l.platform.unknown() && len(c.candidates) == 1 {
 			fit = append(fit, l)
 		}
 	}
@@ -178,7 +178,7 @@ func (c *imageSelector) choose() (*candidate, error) {
 		fit = near
 	}
 	switch {
-	case len(c.listed) == 0:
+	case len(c.candidates) == 0:
 		return nil, errNoLayers
 	case len(fit) == 1:
 		return &fit[0], nil
@@ -190,7 +190,7 @@ func (c *imageSelector) choose() (*candidate, error) {
 	return nil, fmt.Errorf("%w (%s), and %d of them are for %s", ErrPlatforms, strings.Join(have, ", "), len(fit), c.platform)
 }
 
-// tags lists the tags of images, and what these are for.
+// tags formats the tags of the images with their platforms.
 func tags(all []candidate) string {
 	var out []string
 	for _, l := range all {

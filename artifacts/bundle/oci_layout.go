@@ -33,9 +33,8 @@ func isLayout(dir string, info fs.FileInfo) bool {
 	return true
 }
 
-// isCopy reports whether a directory is how skopeo leaves a container image there with
-// dir:, in a form of its own.
-func isCopy(dir string, info fs.FileInfo) bool {
+// isSkopeoDir reports whether a directory is a container image in skopeo's own dir: format.
+func isSkopeoDir(dir string, info fs.FileInfo) bool {
 	if !info.IsDir() {
 		return false
 	}
@@ -46,7 +45,7 @@ func isCopy(dir string, info fs.FileInfo) bool {
 	return err == nil && strings.HasPrefix(string(text), "Directory Transport Version:")
 }
 
-// A descriptor names a blob (image-spec, descriptor.md).
+// A descriptor refers to a blob (image-spec, descriptor.md).
 type descriptor struct {
 	MediaType   string            `json:"mediaType"`
 	Digest      string            `json:"digest"`
@@ -55,14 +54,14 @@ type descriptor struct {
 	Annotations map[string]string `json:"annotations"`
 }
 
-// A document is an index, a manifest, or the config that a manifest names: the first has
-// manifests, the second layers, the last says a platform.
+// A document is an OCI index, manifest or config. An index has Manifests, a manifest has Layers and
+// Config, and a config has RootFS and a platform.
 type document struct {
 	Manifests []descriptor `json:"manifests"`
 	Layers    []descriptor `json:"layers"`
 	Config    descriptor   `json:"config"`
 	RootFS    struct {
-		DiffIDs []string `json:"diff_ids"` // digests of the layers, unpacked
+		DiffIDs []string `json:"diff_ids"` // digests of the uncompressed layers
 	} `json:"rootfs"`
 	ociPlatform
 }
@@ -70,7 +69,7 @@ type document struct {
 // blobs opens a file of a layout.
 type blobs func(name string) (*io.SectionReader, error)
 
-// openLayout lists the image in a layout that is a directory.
+// openLayout lists the image in an OCI layout directory.
 func (t *tree) openLayout(real string) error {
 	a := &archiveSource{ctx: t.ctx, path: t.path}
 	t.from = a
@@ -93,7 +92,7 @@ func (t *tree) openLayout(real string) error {
 	})
 }
 
-// openLayers lists the image of a layout: its layers one over the other.
+// openLayers selects an image of a layout and lists its layers.
 func (t *tree) openLayers(a *archiveSource, open blobs) error {
 	index, err := open(indexFile)
 	if err != nil {
@@ -113,29 +112,29 @@ func (t *tree) openLayers(a *archiveSource, open blobs) error {
 		if err != nil {
 			return nil, err
 		}
-		return a.unpack(blob)
+		return a.decompress(blob)
 	}
 	if !t.container {
-		return t.stack(a, len(d.Layers), layer)
+		return t.flattenLayers(a, len(d.Layers), layer)
 	}
 	config, err := d.Config.open(open)
 	if err != nil {
 		return fmt.Errorf("image %s: %w", t.path, err)
 	}
-	return t.contain(a, config, len(d.Layers), layer)
+	return t.addContainerImage(a, config, len(d.Layers), layer)
 }
 
-// notice says what was chosen that nobody asked for.
+// notice adds a warning if c selected an image implicitly.
 func (t *tree) notice(c *imageSelector) {
 	if c.notice != "" {
 		t.notes = append(t.notes, Warning{Name: t.path, What: c.notice, Advice: "a variant's label platform= names another"})
 	}
 }
 
-// stack lists a container image of n layers, one over the other. layer returns one of them,
-// unpacked.
-func (t *tree) stack(a *archiveSource, n int, blob func(i int) (*io.SectionReader, error)) error {
-	t.packed, t.contained = true, true
+// flattenLayers lists the tree that results from applying the n layers of a container image in
+// order. blob returns layer i, decompressed.
+func (t *tree) flattenLayers(a *archiveSource, n int, blob func(i int) (*io.SectionReader, error)) error {
+	t.packed, t.flattened = true, true
 	names := map[string]*archiveEntry{}
 	for i := range n {
 		l := &layer{names: map[string]*archiveEntry{}, from: a, faults: &t.faults}
@@ -146,13 +145,13 @@ func (t *tree) stack(a *archiveSource, n int, blob func(i int) (*io.SectionReade
 		if err != nil {
 			return fmt.Errorf("image %s: layer %d of %d: %w", t.path, i+1, n, err)
 		}
-		l.over(names)
+		l.applyTo(names)
 		if len(names) > maxArchiveEntries {
 			return fmt.Errorf("image %s: %w", t.path, errNames)
 		}
 	}
-	t.confine(names)
-	return t.fill(a, names)
+	t.adaptSystemRoot(names)
+	return t.addArchiveEntries(a, names)
 }
 
 // open verifies the blob and returns it.
@@ -176,14 +175,14 @@ func (d *descriptor) open(open blobs) (*io.SectionReader, error) {
 	return b, nil
 }
 
-// relative is the way from a directory to another path, both in the image.
+// relative returns the relative path from dir to to. Both are paths in the image.
 func relative(dir, to string) string {
 	if dir == "." {
 		dir = ""
 	}
 	rel, err := filepath.Rel("/"+dir, "/"+to)
 	if err != nil {
-		return to // both are absolute: it cannot be
+		return to // unreachable: both paths are absolute
 	}
 	return filepath.ToSlash(rel)
 }

@@ -1,0 +1,130 @@
+package bundle
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io/fs"
+	"maps"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+)
+
+// capabilityXattr is the extended attribute for file capabilities (capabilities(7), "File
+// capabilities"). capabilityRecord is the PAX record in which tar stores it.
+const (
+	capabilityXattr  = "security.capability"
+	capabilityRecord = "SCHILY.xattr." + capabilityXattr
+)
+
+// capabilityNames is indexed by capability number (linux/capability.h).
+var capabilityNames = strings.Fields(`CHOWN DAC_OVERRIDE DAC_READ_SEARCH FOWNER FSETID KILL SETGID SETUID SETPCAP LINUX_IMMUTABLE
+	NET_BIND_SERVICE NET_BROADCAST NET_ADMIN NET_RAW IPC_LOCK IPC_OWNER SYS_MODULE SYS_RAWIO SYS_CHROOT SYS_PTRACE SYS_PACCT SYS_ADMIN
+	SYS_BOOT SYS_NICE SYS_RESOURCE SYS_TIME SYS_TTY_CONFIG MKNOD LEASE AUDIT_WRITE AUDIT_CONTROL SETFCAP MAC_OVERRIDE MAC_ADMIN SYSLOG
+	WAKE_ALARM BLOCK_SUSPEND AUDIT_READ PERFMON BPF CHECKPOINT_RESTORE`)
+
+// capabilitiesIn returns the permitted set in a capability attribute, in systemd's notation:
+// "CAP_NET_RAW CAP_SYS_NICE". The attribute consists of a version and flags word, the low halves of
+// the permitted and inheritable sets, and then their high halves.
+func capabilitiesIn(attribute []byte) string {
+	if len(attribute) < 12 {
+		return ""
+	}
+	set := uint64(binary.LittleEndian.Uint32(attribute[4:]))
+	if len(attribute) >= 20 {
+		set |= uint64(binary.LittleEndian.Uint32(attribute[12:])) << 32
+	}
+	var out []string
+	for ; set != 0; set &= set - 1 {
+		n := bits.TrailingZeros64(set)
+		name := fmt.Sprint(n)
+		if n < len(capabilityNames) {
+			name = capabilityNames[n]
+		}
+		out = append(out, "CAP_"+name)
+	}
+	return strings.Join(out, " ")
+}
+
+// capabilities returns the capabilities of a file, or "".
+func (t *tree) capabilities(e *manifest.Entry) string {
+	switch s := t.from.(type) {
+	case *archiveSource:
+		return capabilitiesIn([]byte(s.entries[e.Path].capability))
+	case *directorySource:
+		value := make([]byte, 64)
+		n, err := unix.Getxattr(t.displayPath(e.Path), capabilityXattr, value)
+		if err != nil { // no capabilities, or no extended attributes on this file system
+			return ""
+		}
+		return capabilitiesIn(value[:n])
+	}
+	return ""
+}
+
+// warnCapabilities warns about files with capabilities, once for each distinct set.
+func (w *warnings) warnCapabilities(t *tree) {
+	for _, set := range slices.Sorted(maps.Keys(w.withCapabilities)) {
+		// In a root file system, capabilities belong to system tools, as set-id bits do.
+		w.add(Warning{Name: w.withCapabilities[set][0], Fails: !t.system, What: fmt.Sprintf("has file capabilities (%s), which an image does not keep%s", set, andMore(w.withCapabilities[set], ", as do")),
+			Advice: "give them to the program by its systemd unit: AmbientCapabilities=" + set})
+	}
+}
+
+// andMore formats the names of a warning after the first.
+func andMore(names []string, words string) string {
+	if len(names) == 1 {
+		return ""
+	}
+	return fmt.Sprintf("%s %d more: %s", words, len(names)-1, strings.Join(names[1:min(len(names), shownNames)], ", "))
+}
+
+// modes collects the permissions and owners of a tree that its image does not preserve.
+type modes struct {
+	dirs    []string       // directories with set-id or sticky bits
+	private []string       // files that are not world-readable
+	public  int            // number of world-readable files
+	owners  map[int]string // first file of each owner, by user ID
+}
+
+// own records the owner of a file.
+func (m *modes) own(p string, user int) {
+	if _, known := m.owners[user]; known {
+		return
+	}
+	if m.owners == nil {
+		m.owners = map[int]string{}
+	}
+	m.owners[user] = p
+}
+
+func (m *modes) add(p string, mode fs.FileMode) {
+	switch {
+	case mode.IsDir() && mode&(fs.ModeSetuid|fs.ModeSetgid|fs.ModeSticky) != 0:
+		m.dirs = append(m.dirs, p)
+	case mode.IsRegular() && mode&0o004 == 0:
+		m.private = append(m.private, p)
+	case mode.IsRegular():
+		m.public++
+	}
+}
+
+// warnModes warns about lost permissions and owners. If no file at all is world-readable, the cause
+// is the builder's umask, and there is no warning about it.
+func (w *warnings) warnModes(t *tree) {
+	if o := t.modes.owners; len(o) > 1 {
+		users := slices.Sorted(maps.Keys(o))
+		w.warn(t.displayPath(o[users[1]]), fmt.Sprintf("belongs to user %d, and other files to user %d: an image keeps no owners", users[1], users[0]),
+			"on robots all belongs to whoever runs starlingd; what the program writes, it keeps in $STARLING_DATA")
+	}
+	if n := t.modes.dirs; len(n) > 0 {
+		w.warn(t.displayPath(n[0]), "has a set-id or sticky bit, which an image does not keep"+andMore(n, ", as do"), "directories that need one, the program can make when it starts, in $STARLING_DATA")
+	}
+	if n := t.modes.private; len(n) > 0 && t.modes.public > 0 {
+		w.warn(t.displayPath(n[0]), "may be read by everybody on a robot, and not by everybody here"+andMore(n, ", as may"), "keep secrets in the robot's own configuration")
+	}
+}
