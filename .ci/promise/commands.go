@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Commands are the command lines that a tree understands: one for each form of a command's
-// arguments, one for each flag, and one for its shorthand. What is hidden is promised only
-// if it is deprecated. Other names of commands, and those that the annotation "formerly" of a
-// flag lists, count as well.
+// Commands returns the command lines that a command tree accepts: one for each form of a command's
+// arguments, one for each flag, and one for each shorthand. Hidden commands and flags are included
+// only if they are deprecated. Command aliases and the names in a flag's "formerly" annotation are
+// included too.
 func Commands(root *cobra.Command) (lines []string) {
 	for _, c := range root.Commands() {
 		if c.Hidden && c.Deprecated == "" {
@@ -25,7 +25,7 @@ func Commands(root *cobra.Command) (lines []string) {
 			}
 		}
 	}
-	// One with others below it only groups them, unless it has flags of its own.
+	// A command with subcommands is only a group, unless it has flags of its own.
 	if root.Runnable() && (!root.HasSubCommands() || root.HasParent() && root.LocalNonPersistentFlags().HasFlags()) {
 		lines = append(lines, forms(root)...)
 	}
@@ -47,9 +47,9 @@ func Commands(root *cobra.Command) (lines []string) {
 	return lines
 }
 
-// forms are the command with as many arguments as it takes, named as its usage names them:
-// "show [ID]" gives "show" and "show ID", "show RELEASE|FILE" one line for each. The last
-// argument is repeated once if more are taken.
+// forms returns the command with each number of arguments that it accepts, named as in its usage
+// line. "show [ID]" gives "show" and "show ID", and "show RELEASE|FILE" gives one line for each
+// alternative. The last argument is repeated once if the command accepts more.
 func forms(c *cobra.Command) (lines []string) {
 	var names []string
 	for _, word := range strings.Fields(c.Use)[1:] {
@@ -74,7 +74,7 @@ func forms(c *cobra.Command) (lines []string) {
 	return lines
 }
 
-// with adds an argument to each line, in each of its forms. NAME=yes|no is one form.
+// with appends each alternative of an argument to each line. NAME=yes|no counts as one alternative.
 func with(lines []string, name string) (out []string) {
 	forms := []string{name}
 	if !strings.Contains(name, "=") {

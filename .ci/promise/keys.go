@@ -13,9 +13,9 @@ import (
 	"time"
 )
 
-// Keys are the keys of a document by the tags of its type, with the kind of each value, as
-// jq would find them: "starling.status/v1 .warnings[].code string". The tag is json for what
-// is written, or yaml for what is read.
+// Keys returns the keys of a document as jq paths, derived from the struct tags of its type. Each
+// line includes the kind of the value: "starling.status/v1 .warnings[].code string". tag is json
+// for output documents and yaml for input files.
 func Keys(tag, document string, of any) []string {
 	w := walker{tag: tag, textual: reflect.TypeFor[encoding.TextMarshaler]()}
 	if tag == "yaml" {
@@ -27,9 +27,9 @@ func Keys(tag, document string, of any) []string {
 
 type walker struct {
 	tag     string
-	textual reflect.Type // the interface of types that are strings
+	textual reflect.Type // the interface of types that are encoded as strings
 	lines   []string
-	in      []reflect.Type // the structs above the one at hand
+	in      []reflect.Type // the enclosing structs, to detect recursion
 }
 
 func (w *walker) walk(path string, t reflect.Type) {
@@ -69,7 +69,7 @@ func (w *walker) fields(path string, t reflect.Type) {
 	}
 }
 
-// kind is what a value looks like to users; empty if there is more below it.
+// kind returns the kind of value that users see for t, or "" for a composite type.
 func (w *walker) kind(t reflect.Type) string {
 	switch {
 	case reflect.PointerTo(t).Implements(w.textual), w.tag == "yaml" && t == reflect.TypeFor[time.Duration]():
@@ -92,11 +92,11 @@ func (w *walker) kind(t reflect.Type) string {
 	return ""
 }
 
-// schema is how the sources name a document.
+// schema matches the schema name of a document in source code.
 var schema = regexp.MustCompile(`"(starling\.[a-z-]+/v[0-9]+)"`)
 
-// CheckSchemas fails the test if the sources in dir name a document of which lines hold no
-// keys.
+// CheckSchemas fails the test if the source files in dir mention a schema that has no keys in
+// lines.
 func CheckSchemas(t testing.TB, dir string, lines []string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*.go"))

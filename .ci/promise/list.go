@@ -1,16 +1,17 @@
-// Package promise keeps lists of what people and their programs depend on: commands and
-// flags, routes, JSON keys, exit codes, the keys of a configuration. They may only grow.
+// Package promise checks backward compatibility. It keeps lists of the interfaces that users and
+// their programs depend on: commands, flags, routes, JSON keys, exit codes and configuration keys.
+// The lists may only grow.
 //
-// A test makes the lines from the code and hands them to Check:
+// A test derives the lines from the code and passes them to Check:
 //
 //	promise.Check(t, *update, "routes", []string{"GET /v1/status"})
 //
-// Two files in its testdata hold what was promised: released/routes.txt what the release
-// offers, which nothing writes; since/routes.txt what came after it, to which -update
-// adds, and from which it takes nothing away.
+// Two files in the test's testdata hold the list. released/routes.txt has the lines of the release
+// and is never rewritten. since/routes.txt has the later additions. The -update flag adds lines to
+// it but never removes any.
 //
-// The package serves tests alone. It lies here because it is no part of the module's API,
-// and no folder above all those tests may be called internal.
+// Only tests use this package. It is under .ci because it is not part of the module's API, and
+// there is no internal directory that all those tests can import from.
 package promise
 
 import (
@@ -23,8 +24,8 @@ import (
 	"testing"
 )
 
-// Check fails the test for each line that was promised and is not offered any more, and
-// for those that are offered and in no list yet; with update it adds the latter.
+// Check fails the test for each listed line that is not in offered, and for each offered line that
+// is not listed yet. With update, it adds the new lines to the list instead.
 func Check(t testing.TB, update bool, name string, offered []string) {
 	t.Helper()
 	offered = slices.Compact(slices.Sorted(slices.Values(offered)))
@@ -57,7 +58,7 @@ func Check(t testing.TB, update bool, name string, offered []string) {
 	}
 }
 
-// read is the lines of a list; none if there is no such file.
+// read returns the lines of a list, or none if the file does not exist.
 func read(t testing.TB, file string) []string {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -78,7 +79,7 @@ func write(t testing.TB, file string, lines []string) {
 	}
 }
 
-// here is the test's package as one names it in the module's root.
+// here returns the path of the test's package, relative to the module root.
 func here(t testing.TB) string {
 	t.Helper()
 	dir, err := os.Getwd()

@@ -1,12 +1,13 @@
-// Package audit is the form in which deciding robots, base nodes and operators' nodes write down what they
-// have verified and when: who belonged, what was decided and on which evidence, what each robot said it ran.
+// Package audit defines the format of the audit log. Voters, base stations and operator nodes
+// record in it what they verified and when: the membership, decisions and their evidence, and the
+// release that each robot reported.
 //
-// An audit is a row of segments, and a segment a row of records, of which each ends with a digest of itself and
-// of the one before. A segment can be read alone: it begins with an Opening, which names the last record of the
-// segment before, and goes on with copies of those earlier records that still hold.
+// An audit log is a sequence of segments, and a segment is a hash chain of records. Each segment
+// can be read on its own. It begins with an Opening, which has the digest of the previous segment's
+// last record, followed by copies of the earlier records that are still current.
 //
-// Documents in records carry their own signatures. That they were there at a time, and that nothing else was, is
-// only the recorder's word, which it gives by signing a Head.
+// The documents in records carry their own signatures. Their times and the completeness of the log
+// rest only on the recorder, which attests to them by signing a Head.
 package audit
 
 import (
@@ -20,9 +21,10 @@ import (
 )
 
 const (
-	// Format is that of segments and messages.
+	// Format is the format number of segments and messages.
 	Format = 1
-	// MaxBytes and MaxSegments bound one machine's audit: the oldest segments go.
+	// MaxBytes and MaxSegments bound one machine's audit log. Beyond them, the oldest segments are
+	// deleted.
 	MaxBytes, MaxSegments = 64 << 20, 256
 	// MaxOpeningBytes bounds the record of an Opening.
 	MaxOpeningBytes = 512
@@ -30,16 +32,17 @@ const (
 	headBytes = 4 + 1 + 8 + 1 // length of name and data, kind, time, length of name
 )
 
-// A Kind says what a record holds. Readers pass by those that they do not know.
+// A Kind is the type of a record. Readers skip unknown kinds.
 type Kind uint8
 
-// The kinds, with what Name and Data are. A record ends what an earlier one of its kind and name said.
+// The kinds of records, with the meaning of Data and Name. A record supersedes earlier records of
+// the same kind and name.
 const (
 	Opened   Kind = 1  // an Opening
-	Started  Kind = 2  // the recorder listens from here on; before, it did not
-	Beat     Kind = 3  // it has listened until here
-	Missed   Kind = 4  // it has dropped something since the record before, for want of time or space
-	Trust    Kind = 5  // a trust.Bundle; the name changes with the keys that count
+	Started  Kind = 2  // recording starts here, after a gap
+	Beat     Kind = 3  // heartbeat: recording was active until here
+	Missed   Kind = 4  // events were dropped since the previous record, for lack of time or space
+	Trust    Kind = 5  // a trust.Bundle; the name changes with the set of valid keys
 	Roster   Kind = 6  // an envelope
 	Genesis  Kind = 7  // an envelope
 	Seats    Kind = 8  // a join.Proof of an order that changes the electorate, named by its pointer
@@ -47,15 +50,15 @@ const (
 	Halt     Kind = 10 // an envelope
 	Release  Kind = 11 // a manifest.Release, named by its digest
 	Plan     Kind = 12 // an envelope, named by the digest of its release
-	Builder  Kind = 13 // an envelope, named so too
+	Builder  Kind = 13 // an envelope, named by the digest of its release
 	Settings Kind = 14 // manifest.SettingsFile as read from the image; the name is "RELEASE/VARIANT"
-	Switch   Kind = 15 // the first health report that names a release as running; "INDEX/COMPONENT"
-	Report   Kind = 16 // a later one that says something new
-	Presence Kind = 17 // a Contact; "INDEX"
+	Switch   Kind = 15 // the first health report in which a release runs; the name is "INDEX/COMPONENT"
+	Report   Kind = 16 // a later health report that differs from the previous one
+	Presence Kind = 17 // a Contact; the name is "INDEX"
 	Decision Kind = 18 // a rollout.Decision that a voter has applied, named by its pointer
 )
 
-// A Record is one thing that a recorder has learnt.
+// A Record is one event in the audit log.
 type Record struct {
 	Kind Kind
 	Time time.Time // by the recorder's clock, to the millisecond
@@ -66,45 +69,46 @@ type Record struct {
 // An Opening is the first record of a segment.
 type Opening struct {
 	Format uint            `cbor:"0,keyasint"`
-	Root   manifest.Digest `cbor:"1,keyasint"` // of the swarm's trust
+	Root   manifest.Digest `cbor:"1,keyasint"` // digest of the swarm's trust root
 	Number uint64          `cbor:"2,keyasint"` // 1, 2, …
-	// Previous is the digest of the last record of the segment before; zero if there is none.
+	// Previous is the digest of the previous segment's last record, or zero if there is none.
 	Previous manifest.Digest `cbor:"3,keyasint"`
-	// Carried is how many of the next records are copies, with the times that they had.
+	// Carried is the number of following records that are copies, with their original times.
 	Carried uint `cbor:"4,keyasint"`
-	// Decided is the last decision that was written down before.
+	// Decided is the last decision recorded before this segment.
 	Decided order.Pointer `cbor:"5,keyasint"`
 }
 
-// A Contact says whether a robot's reports arrive.
+// A Contact records whether a robot's reports are arriving.
 type Contact struct {
-	// Silent says that none has since Last, in Unix milliseconds.
+	// Silent is true if no report has arrived since Last, in Unix milliseconds.
 	Silent bool  `cbor:"0,keyasint"`
 	Last   int64 `cbor:"1,keyasint"`
-	// Thinned says that it tells of so many changes that not all are written down.
+	// Thinned is true if the robot reports so many changes that not all are recorded.
 	Thinned bool `cbor:"2,keyasint"`
 }
 
-// Append adds a record to a segment's bytes. It takes the digest of the record before, zero for the
-// first, and returns that of this one.
+// Append appends a record to a segment's bytes. before is the digest of the previous record, or
+// zero for the first. It also returns the digest of the new record.
 func Append(to []byte, before manifest.Digest, r Record) ([]byte, manifest.Digest) {
 	start := len(to)
 	to = binary.BigEndian.AppendUint32(to, uint32(len(r.Name)+len(r.Data)))
 	to = binary.BigEndian.AppendUint64(append(to, byte(r.Kind)), uint64(r.Time.UnixMilli()))
 	to = append(append(append(to, byte(len(r.Name))), r.Name...), r.Data...)
-	sum := link(before, to[start:])
+	sum := chainDigest(before, to[start:])
 	return append(to, sum[:]...), sum
 }
 
-func link(before manifest.Digest, record []byte) manifest.Digest {
+func chainDigest(before manifest.Digest, record []byte) manifest.Digest {
 	h := sha256.New()
 	h.Write(before[:])
 	h.Write(record)
 	return manifest.Digest(h.Sum(nil))
 }
 
-// Parse returns the records of a segment as far as their chain holds, the digest of the last of them, and how
-// many bytes follow that are cut off or damaged. The records share their Data with segment.
+// Parse returns the records of a segment up to the first break in the hash chain, the digest of the
+// last record, and the number of truncated or damaged bytes after it. The records' Data aliases
+// segment.
 func Parse(segment []byte) (all []Record, last manifest.Digest, unreadable int) {
 	for len(segment) >= headBytes+sha256.Size {
 		length, name := uint64(binary.BigEndian.Uint32(segment)), uint64(segment[headBytes-1])
@@ -112,7 +116,7 @@ func Parse(segment []byte) (all []Record, last manifest.Digest, unreadable int) 
 		if name > length || end+sha256.Size > uint64(len(segment)) {
 			break
 		}
-		sum := link(last, segment[:end])
+		sum := chainDigest(last, segment[:end])
 		if !bytes.Equal(sum[:], segment[end:end+sha256.Size]) {
 			break
 		}

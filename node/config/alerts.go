@@ -14,40 +14,48 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Alerts says what people are told, and by which ways beside the log. An operator's node and a base watch the whole swarm; a
-// robot watches itself, if it has a way.
+// Alerts configures which alerts are sent, and to which channels besides the log. An operator's
+// node and a base station monitor the whole swarm. A robot monitors itself if it has an alert
+// channel.
 type Alerts struct {
-	// Command is run for each message, a list of words; it gets JSON on its standard input.
+	// Command is a command to run for each message, as a list of words. It receives JSON on its
+	// standard input.
 	Command []string `yaml:"command"`
 	// Webhook is a URL to which each message is posted as JSON.
 	Webhook string `yaml:"webhook"`
-	// WebhookHeaders are sent with it: "Authorization: Bearer TOKEN".
+	// WebhookHeaders are request headers for the webhook, such as "Authorization: Bearer TOKEN".
 	WebhookHeaders Variables `yaml:"webhook_headers" legacy:"verbatim"`
-	// Disable has rules that are off, a list: silent, battery, disk, threshold, held, quorum, lies, trust, or all.
+	// Disable lists the rules to turn off: silent, battery, disk, threshold, held, quorum, lies,
+	// trust, or all.
 	Disable []string `yaml:"disable"`
-	// Ignore has robots of which nothing is told, a list of names.
+	// Ignore lists the names of robots that cause no alerts.
 	Ignore []string `yaml:"ignore"`
-	// SilentFor is how long a robot is silent before that is told; zero is 10 m.
+	// SilentFor is how long a robot must be silent before an alert is sent. The default is 10m.
 	SilentFor time.Duration `yaml:"silent_for"`
-	// HeldFor is how long a rollout is held before that is told; zero is at once.
+	// HeldFor is how long a rollout must be held before an alert is sent. By default it is sent at
+	// once.
 	HeldFor time.Duration `yaml:"held_for"`
-	// QuorumFor is how long no further deciding robot may fail before that is told; zero is 2 m.
+	// QuorumFor is how long the swarm must be unable to lose another voter before an alert is sent.
+	// The default is 2m.
 	QuorumFor time.Duration `yaml:"quorum_for"`
-	// BatteryBelow is the charge below which a battery is low; empty is 15%.
+	// BatteryBelow is the charge below which a battery counts as low. The default is 15%.
 	BatteryBelow AlertLevel `yaml:"battery_below"`
-	// DiskAbove is the use above which a disk is full; empty is 95%.
+	// DiskAbove is the usage above which a disk counts as full. The default is 95%.
 	DiskAbove AlertLevel `yaml:"disk_above"`
-	// AskEvery is how often each robot is asked for its battery, disk and thresholds, at most; zero is 5 m.
+	// AskEvery is the shortest interval at which each robot is polled for its battery, disk and
+	// thresholds. The default is 5m.
 	AskEvery time.Duration `yaml:"ask_every"`
-	// QuietTime is the least time between two messages of one rule that say the same of different robots; zero is 5 m.
-	// News waits a twentieth of it for more, and an alert is over when all is well for a fifth of it.
+	// QuietTime is the shortest interval between two messages of one rule that report the same
+	// problem for different robots. The default is 5m. A new alert waits 1/20 of this time, so that
+	// it can be grouped with others. An alert is resolved after its condition has been clear for
+	// 1/5 of this time.
 	QuietTime time.Duration `yaml:"quiet_time"`
 }
 
-// alertRules are what Disable may name.
+// alertRules lists the valid values for Disable.
 var alertRules = []string{"silent", "battery", "disk", "threshold", "held", "quorum", "lies", "trust", "all"}
 
-// An AlertLevel is a share in hundredths, above 0 and below 100.
+// An AlertLevel is a percentage above 0 and below 100.
 type AlertLevel float64
 
 // UnmarshalText reads "15%".
@@ -66,7 +74,7 @@ func (l *AlertLevel) UnmarshalText(text []byte) error {
 // String formats l as UnmarshalText reads it.
 func (l AlertLevel) String() string { return formatNumber(float64(l)) + "%" }
 
-// WithDefaults is a with what it does not say.
+// WithDefaults returns a with defaults for its unset fields.
 func (a Alerts) WithDefaults() Alerts {
 	a.SilentFor, a.QuorumFor = cmp.Or(a.SilentFor, 10*time.Minute), cmp.Or(a.QuorumFor, 2*time.Minute)
 	a.AskEvery, a.QuietTime = cmp.Or(a.AskEvery, 5*time.Minute), cmp.Or(a.QuietTime, 5*time.Minute)
@@ -74,10 +82,11 @@ func (a Alerts) WithDefaults() Alerts {
 	return a
 }
 
-// resolve makes a command's path relative to the file.
+// resolve resolves a relative command path against base, the file's directory, and normalises the
+// other values.
 func (a *Alerts) resolve(base string) {
 	if len(a.Command) > 0 && strings.Contains(a.Command[0], "/") && !filepath.IsAbs(a.Command[0]) {
-		if path, err := filepath.Abs(filepath.Join(base, a.Command[0])); err == nil { // else it is not found, and that is told
+		if path, err := filepath.Abs(filepath.Join(base, a.Command[0])); err == nil { // otherwise running the command fails and is reported
 			a.Command[0] = path
 		}
 	}

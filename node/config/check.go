@@ -13,9 +13,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A fault is something that cannot be.
+// A fault is an invalid setting.
 type fault struct {
-	at   string // the key that says it, such as components/app/grace; "" is none
+	at   string // path of the key, such as components/app/grace; may be empty
 	text string
 }
 
@@ -39,7 +39,7 @@ func (c *Config) faults() (all faults) {
 		all.bad("", "dir is missing: say where the node keeps its state, such as dir: /var/lib/starling")
 	}
 	if c.Name != "" && !manifest.ValidName(c.Name) {
-		all.bad("name", "name %q: want 1 to 32 of a-z 0-9 . - _%s", c.Name, inSmall(c.Name))
+		all.bad("name", "name %q: want 1 to 32 of a-z 0-9 . - _%s", c.Name, lowerCaseHint(c.Name))
 	}
 	for key, addr := range map[string]string{"gossip": c.Listen.Gossip, "bulk": c.Listen.Bulk, "control": c.Listen.Control} {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
@@ -69,7 +69,7 @@ func (c *Config) faults() (all faults) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
 		if !manifest.ValidName(name) {
-			all.bad("components/"+name, "component %q: want 1 to 32 of a-z 0-9 . - _%s", name, inSmall(name))
+			all.bad("components/"+name, "component %q: want 1 to 32 of a-z 0-9 . - _%s", name, lowerCaseHint(name))
 		}
 		comp := c.Components[name]
 		for _, f := range comp.faults() {
@@ -79,7 +79,8 @@ func (c *Config) faults() (all faults) {
 	return all
 }
 
-// faults are not among Config's, because a program that embeds a node may use its own logger.
+// faults is separate from Config.faults, because a program that embeds a node may use its own
+// logger.
 func (l Log) faults() (all faults) {
 	if new(slog.Level).UnmarshalText([]byte(l.Level)) != nil {
 		all.bad("log/level", "log.level %q: want debug, info, warn or error", l.Level)
@@ -90,8 +91,8 @@ func (l Log) faults() (all faults) {
 	return all
 }
 
-// inSmall offers a name in small letters, if those make it one.
-func inSmall(name string) string {
+// lowerCaseHint suggests the lower-case form of name, if that is valid.
+func lowerCaseHint(name string) string {
 	if small := strings.ToLower(name); manifest.ValidName(small) {
 		return ": write " + small
 	}

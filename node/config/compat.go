@@ -45,8 +45,8 @@ func (s *source) loadCompatibly() (*Config, *yamlfile.Document, error) {
 	return c, doc, nil
 }
 
-// keepIdentity keeps the names and paths that an earlier release made of the file, if they are
-// in use. Otherwise "dir: 010" would lose the state in the directory 8.
+// keepIdentity keeps the names and paths as an earlier release parsed them, if they are in use.
+// Otherwise "dir: 010" would lose the state in the directory 8.
 func (c *Config) keepIdentity(legacy *Config) (kept faults) {
 	if legacy.Name != c.Name {
 		c.formerName = legacy.Name

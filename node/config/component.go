@@ -12,8 +12,9 @@ import (
 	machine "github.com/starling-swarm/starling/node/update"
 )
 
-// checkTrial refuses times in which no release can ever commit: each would be thrown out, and
-// blamed. What is not said counts with its default, and all in whole seconds, rounded up.
+// checkTrial rejects timings with which no release could ever commit, so that every release would
+// be rolled back and blamed. Unset values use their defaults, and times are rounded up to whole
+// seconds.
 func (c *Component) checkTrial() error {
 	if c.MinHealthy < 0 || c.HealthyDeadline < 0 || c.Grace < 0 {
 		return errors.New("no time may be negative")
@@ -38,7 +39,7 @@ func ifDefault(said time.Duration) string {
 	return ""
 }
 
-// checkRun refuses a command that no slot can hold.
+// checkRun rejects a relative command that points outside the slot.
 func (c *Component) checkRun() error {
 	if len(c.Run) > 0 && !filepath.IsAbs(c.Run[0]) && !filepath.IsLocal(c.Run[0]) {
 		return fmt.Errorf("run %q: want a path within the release, or an absolute one", c.Run[0])
@@ -46,7 +47,7 @@ func (c *Component) checkRun() error {
 	return nil
 }
 
-// checkShared refuses what two components cannot both have.
+// checkShared rejects components that use the same systemd unit.
 func (c *Config) checkShared() (errs []error) {
 	units := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
@@ -59,8 +60,8 @@ func (c *Config) checkShared() (errs []error) {
 	return errs
 }
 
-// absolute makes paths absolute that programs, probes and scripts are told: these run in
-// folders of their own.
+// absolute makes the components' paths absolute, because programs, probes and scripts receive them
+// and run in other working directories.
 func (c *Config) absolute() error {
 	for name, comp := range c.Components {
 		for _, p := range []*string{&comp.Dir, &comp.Script, &comp.Hooks} {

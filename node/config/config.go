@@ -1,9 +1,9 @@
-// Package config reads the configuration of a node: a YAML file, then the
-// environment, then flags, each overriding the one before.
+// Package config reads the configuration of a node. The sources are a YAML file, the environment
+// and flags, and each overrides the previous one.
 //
-// The file of a robot can be four lines long; every default is safe. An unknown
-// key is an error that shows the line and marks the column, because a misspelt
-// safety setting must not be silently off.
+// Every default is safe, so a robot's file can be as short as four lines. An unknown key is an
+// error that shows the line and column, because a misspelt safety setting must not be ignored
+// silently.
 package config
 
 import (
@@ -14,58 +14,59 @@ import (
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
-// ErrConfig is wrapped by every complaint about a configuration.
+// ErrConfig is wrapped by every configuration error.
 var ErrConfig = errors.New("config")
 
-// Config is what a node is told. The zero value with Dir set is a robot that
-// knows no swarm yet.
+// Config is the configuration of a node. The zero value with Dir set describes a robot that has not
+// joined a swarm yet.
 type Config struct {
-	// Dir holds all state: key, orders, records, slots. It must be on a disk that
-	// keeps what was synced. Relative paths in the file are relative to the file. If
-	// "starling join" has made the directory, the state is in node below it.
+	// Dir is the directory for all state: the key, orders, records and slots. Its disk must persist
+	// synced data. Relative paths in the file are relative to the file's directory. If "starling
+	// join" created the directory, the state is in its subdirectory node.
 	Dir string `yaml:"dir"`
-	// Swarm, if given, must be the name of the swarm that the invite is for.
+	// Swarm is the name of the swarm. If it is set, it must match the invite.
 	Swarm string `yaml:"swarm"`
-	// Name is what the robot wishes to be called; empty is the host name. The
-	// operator's node adds a number if it is taken.
+	// Name is the name that the robot requests when it joins. The default is the host name. The
+	// operator's node appends a number if the name is taken.
 	Name string `yaml:"name"`
-	// Join is the invite file; it is needed until the robot has joined.
+	// Join is the path of the invite file. It is needed until the robot has joined.
 	Join string `yaml:"join"`
-	// Listen are the addresses to listen at.
+	// Listen holds the addresses to listen on.
 	Listen Listen `yaml:"listen"`
-	// Advertise is the host that others reach this robot at; empty is found out
-	// from the route to the first peer.
+	// Advertise is the host at which other members reach this robot. By default it is derived from
+	// the route to the first peer.
 	Advertise string `yaml:"advertise"`
-	// Profile sets timers for the links: "lan" (default), "mesh", "narrow" or
+	// Profile selects the timers for the kind of network: "lan" (default), "mesh", "narrow" or
 	// "local".
 	Profile string `yaml:"profile"`
-	// Components are the parts of the robot's software by name; empty is one
-	// component "app" with the defaults.
+	// Components are the parts of the robot's software, by name. The default is one component "app"
+	// with default settings.
 	Components map[string]Component `yaml:"components"`
-	// Measure has sources of metrics, and thresholds.
+	// Measure configures metric sources and thresholds.
 	Measure Measure `yaml:"measure"`
-	// Reserve is disk space that images never use, so that the node's own records can
-	// always be written. Zero is 64 MiB.
+	// Reserve is disk space that images never use, so that the node can always write its own
+	// records. The default is 64 MiB.
 	Reserve Bytes `yaml:"reserve"`
-	// Store bounds the image cache: images that were imported, and packs.
+	// Store limits the image cache, which holds imported images and delta packs.
 	Store Store `yaml:"store"`
-	// Transfer says how images may use this machine's links.
+	// Transfer limits how image transfers use this machine's network links.
 	Transfer Transfer `yaml:"transfer"`
-	// Network is for networks that allow less than usual.
+	// Network adapts the node to restrictive networks.
 	Network Network `yaml:"network"`
-	// Alerts says what people are told, and how.
+	// Alerts configures alert rules and channels.
 	Alerts Alerts `yaml:"alerts"`
 	// Scraped lets Prometheus scrape this node.
 	Scraped Prometheus `yaml:"prometheus" toggle:"enabled" example:"listen: HOST:PORT"`
-	// API is the unix socket of the local API; empty is api.sock in Dir.
+	// API is the Unix socket of the local API. The default is api.sock in Dir.
 	API string `yaml:"api"`
-	// APIGroup is a group of this machine that may use the local API as the robot's program
-	// needs it: to look, for the update lock and for the conditions. Empty is nobody but the
-	// owner.
+	// APIGroup is a Unix group that may use the parts of the local API that the robot's program
+	// needs: reading the status, the update lock and the conditions. By default only the socket's
+	// owner has access.
 	APIGroup string `yaml:"api_group"`
-	// Base makes this a computer without a program, which helps to decide and hands out images.
+	// Base makes this machine a base station, which runs no program but can vote and uploads images
+	// to robots.
 	Base bool `yaml:"base"`
-	// Log says what is logged and how.
+	// Log sets the log level and format.
 	Log Log `yaml:"log"`
 
 	tolerated  error
@@ -73,106 +74,113 @@ type Config struct {
 	formerName string
 }
 
-// Listen are addresses HOST:PORT or :PORT. Port 0 picks a free port once and keeps it.
+// Listen holds addresses in the form HOST:PORT or :PORT. Port 0 picks a free port once and keeps
+// it.
 type Listen struct {
 	Gossip  string `yaml:"gossip"`  // membership, UDP and TCP; default ":7946"
 	Bulk    string `yaml:"bulk"`    // images and metadata, TCP; default ":7947"
 	Control string `yaml:"control"` // decisions, reports, the freeze of updates, TCP; default ":7948"
 }
 
-// A Component says how one part of the robot's software is installed and watched.
+// A Component configures how one part of the robot's software is installed and monitored.
 type Component struct {
 	// Driver is "dirslot" (default), "data" for files without a program, such as models and maps,
 	// or "exec".
 	Driver string `yaml:"driver"`
-	// Dir holds the slots; empty is slots/NAME in the node's Dir.
+	// Dir is the directory for the slots. The default is slots/NAME in the node's Dir.
 	Dir string `yaml:"dir"`
-	// Run is the command of the program, a list of words, relative to the slot; it
-	// overrides what the release says.
+	// Run is the program's command, as a list of words, relative to the slot. It overrides the
+	// release's command.
 	Run []string `yaml:"run"`
-	// Unit is the systemd unit that runs the program; "starling adopt" enters it.
+	// Unit is the systemd unit that runs the program. "starling adopt" sets it.
 	Unit string `yaml:"unit"`
 	// Script is the driver script of driver "exec".
 	Script string `yaml:"script"`
-	// Can is what that script offers to a release that requires it, a list: atomic (a switch is whole through a
-	// power cut), ab (the release before stays whole), reboot (a switch takes one).
+	// Can lists the capabilities that the script offers to releases that require them: atomic (a
+	// switch survives a power cut), ab (the previous release stays intact), reboot (a switch needs
+	// a reboot).
 	Can []string `yaml:"can"`
-	// Reload is a command, a list of words, that tells who uses the files of driver "data" that
-	// others lie in current there.
+	// Reload is a command, as a list of words, for driver "data". It notifies the programs that use
+	// the files after the link current has changed.
 	Reload []string `yaml:"reload"`
-	// Env has variables that are true of this machine, for the program and its probes: "LIDAR: /dev/ttyUSB1".
-	// They count more than the release's.
+	// Env holds environment variables specific to this machine, for the program and its probes,
+	// such as "LIDAR: /dev/ttyUSB1". They override the release's variables.
 	Env Variables `yaml:"env" legacy:"verbatim"`
-	// Limits bound the program.
+	// Limits restrict the program's resources.
 	Limits Limits `yaml:"limits"`
-	// User runs the program, in place of root or of the one that the release names.
+	// User is the account that runs the program, instead of root or the release's user.
 	User string `yaml:"user"`
-	// Groups are further groups of the program; if the release names some, those that both name.
+	// Groups are supplementary groups of the program. If the release also lists groups, only those
+	// in both lists apply.
 	Groups []string `yaml:"groups"`
-	// Devices are all that the program may open, such as [/dev/ttyUSB0, /dev/video*]; if the release names some,
-	// those that both name.
+	// Devices are the only devices that the program may open, such as [/dev/ttyUSB0, /dev/video*].
+	// If the release also lists devices, only those in both lists apply.
 	Devices []string `yaml:"devices"`
-	// Service has further properties of the systemd service that the program is, where systemd runs the node:
-	// "Nice: -5", "LimitRTPRIO: 99" (systemd.exec(5)).
+	// Service holds additional properties of the program's systemd service, such as "Nice: -5" or
+	// "LimitRTPRIO: 99" (systemd.exec(5)). They apply if systemd runs the node.
 	Service map[string]string `yaml:"service"`
-	// Container is for releases that are container images.
+	// Container configures releases that are container images.
 	Container Container `yaml:"container"`
-	// RestoreData has $STARLING_DATA copied before another release runs, and put back on the way
-	// back. It needs room for the copy.
+	// RestoreData copies $STARLING_DATA before another release starts, and restores the copy on a
+	// rollback. It needs disk space for the copy.
 	RestoreData bool `yaml:"restore_data"`
-	// Hooks is a directory with hooks.d layout.
+	// Hooks is a directory of hook scripts, in the hooks.d layout.
 	Hooks string `yaml:"hooks"`
-	// Grace is how long the program has to stop before it is killed; zero is 10 s.
+	// Grace is how long the program has to stop before it is killed. The default is 10s.
 	Grace time.Duration `yaml:"grace"`
-	// MinHealthy is how long a release must run on trial without a failed probe until
-	// it is kept; zero is 1 m, and 1 s for driver "data". It counts where no plan rules: for the first install, and
-	// for a robot that catches up.
+	// MinHealthy is how long a release on trial must run without a failed probe before it is
+	// committed. The default is 1m, or 1s for driver "data". It applies only where no rollout plan
+	// does: to the first install, and to a robot that catches up.
 	MinHealthy time.Duration `yaml:"min_healthy"`
-	// HealthyDeadline is how long after its start a release on trial that has not proved
-	// itself goes back; zero is 15 m. It must exceed MinHealthy.
+	// HealthyDeadline is how long after its start a release on trial is rolled back if it has not
+	// become healthy. The default is 15m. It must exceed MinHealthy.
 	HealthyDeadline time.Duration `yaml:"healthy_deadline"`
-	// Probes say whether the program is well, beside those of the release; without any it is as long as it runs.
+	// Probes are health checks, in addition to those of the release. Without any probes, the
+	// program counts as healthy while it runs.
 	Probes []Probe `yaml:"probes"`
-	// Gate is the update lock: the application says when the robot may switch.
+	// Gate is the update lock, with which the application controls when the robot may switch
+	// releases.
 	Gate Gate `yaml:"gate"`
 }
 
-// Container says how releases that are container images run here.
+// Container configures how this machine runs releases that are container images.
 type Container struct {
-	// Engine is "podman", "docker" or the path of such a program; empty is the first of them that
-	// is here.
+	// Engine is "podman", "docker" or the path of such a program. The default is the first of them
+	// that is installed.
 	Engine string `yaml:"engine"`
-	// Options are added to its command run, a list of words: "--ipc=host".
+	// Options are extra arguments for the engine's run command, as a list of words, such as
+	// "--ipc=host".
 	Options []string `yaml:"options"`
 }
 
-// A Probe asks one question of the program again and again. Just one of Exec,
-// HTTP and File is set.
+// A Probe is a periodic health check of the program. Exactly one of Exec, HTTP and File is set.
 type Probe struct {
-	Name string   `yaml:"name"` // what reports and messages call it
-	Exec []string `yaml:"exec"` // a command, a list of words; exit code 0 is well
-	HTTP string   `yaml:"http"` // a URL; a 2xx answer is well
-	File string   `yaml:"file"` // a file that exists, under $STARLING_DATA if relative
-	// Contains is text that File must hold.
+	Name string   `yaml:"name"` // the probe's name in reports and messages
+	Exec []string `yaml:"exec"` // a command, as a list of words; exit code 0 means healthy
+	HTTP string   `yaml:"http"` // a URL; a 2xx response means healthy
+	File string   `yaml:"file"` // a file that must exist; a relative path starts at $STARLING_DATA
+	// Contains is text that File must contain.
 	Contains string `yaml:"contains"`
-	// MaxAge is how long ago File may have been written.
+	// MaxAge is the longest allowed time since File was last written.
 	MaxAge  time.Duration `yaml:"max_age"`
-	Every   time.Duration `yaml:"every"`   // time from one question to the next; zero is 2 s
-	Timeout time.Duration `yaml:"timeout"` // how long an answer may take; zero is 5 s
-	// FailAfter is how many failures in a row are one failure of the program; zero is 3.
+	Every   time.Duration `yaml:"every"`   // the interval between checks; the default is 2s
+	Timeout time.Duration `yaml:"timeout"` // how long to wait for a response; the default is 5s
+	// FailAfter is the number of consecutive failed checks after which the program is unhealthy.
+	// The default is 3.
 	FailAfter int `yaml:"fail_after"`
-	// StartAfter is how long the program has to come up; failures before do not count.
+	// StartAfter is how long the program has to start up. Failed checks during this time are
+	// ignored.
 	StartAfter time.Duration `yaml:"start_after"`
 }
 
 // A Gate is the robot's update lock: see "starling lock".
 type Gate struct {
-	// Mode is "permit" (the robot switches only while the application permits it), "hold"
-	// (it switches unless the application holds it) or empty (it always may).
+	// Mode is "permit" (the robot switches only while the application permits it), "hold" (it
+	// switches unless the application holds the lock) or empty (it may always switch).
 	Mode string `yaml:"mode"`
 }
 
-// Log says what is logged, and how.
+// Log sets the level and format of the node's log.
 type Log struct {
 	Level  string `yaml:"level"`  // "debug", "info" (default), "warn" or "error"
 	Format string `yaml:"format"` // "text" (default) or "json"

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// resolve makes paths of the file relative to it and fills in defaults.
+// resolve resolves relative paths against base, the file's directory, and fills in the defaults.
 func (c *Config) resolve(base string) {
 	abs := func(p *string) {
 		if *p != "" && !filepath.IsAbs(*p) {
@@ -36,7 +36,7 @@ func (c *Config) resolve(base string) {
 			abs(p)
 		}
 		comp.Driver, comp.Gate.Mode = human.Word(comp.Driver), human.Word(comp.Gate.Mode)
-		if comp.Driver == "" || comp.Driver == "container" || comp.Driver == "compose" || comp.Driver == "unit" && comp.Unit != "" { // the release says which it is
+		if comp.Driver == "" || comp.Driver == "container" || comp.Driver == "compose" || comp.Driver == "unit" && comp.Unit != "" { // the release selects among these
 			comp.Driver = "dirslot"
 		}
 		if comp.Grace == 0 {
@@ -53,12 +53,12 @@ func (c *Config) resolve(base string) {
 	c.fill()
 }
 
-// StateDir is where the state of the robot is that dir belongs to: in dir/node if it has
-// joined a swarm there, as "starling join --dir" does, and not in dir itself.
+// StateDir returns the directory that holds the robot's state. That is dir/node if only that
+// subdirectory has a membership, as after "starling join --dir". Otherwise it is dir.
 func StateDir(dir string) string {
 	joined := func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, "membership"))
-		_, copied := os.Stat(filepath.Join(dir, "membership.copy")) // the disk may have lost the one
+		_, copied := os.Stat(filepath.Join(dir, "membership.copy")) // in case the disk has lost the original
 		return err == nil || copied == nil
 	}
 	if below := filepath.Join(dir, "node"); dir != "" && !joined(dir) && joined(below) {

@@ -8,9 +8,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
-// Set returns the file data with one more key, or another value of it: path is
-// "components", "app", "unit". All else stays as a person wrote it, comments too. Where
-// that cannot be, the error wraps ErrConfig and says what to write by hand.
+// Set returns the file data with the key at path, such as "components", "app", "unit", added or
+// changed. Everything else stays as it was written, including comments. If that is impossible, the
+// error wraps ErrConfig and describes the edit to make by hand.
 func Set(data []byte, value string, path ...string) ([]byte, error) {
 	out, err := yamlfile.Set(data, value, path...)
 	if err != nil {
@@ -19,11 +19,11 @@ func Set(data []byte, value string, path ...string) ([]byte, error) {
 	return out, nil
 }
 
-// Word writes a path or a name as a value of the file, with quotes if it needs them.
+// Word formats a path or a name as a YAML value, with quotes if it needs them.
 func Word(s string) string { return yamlfile.Quote(s) }
 
-// Absolute returns the file data with every path in it absolute, so that the file can lie
-// elsewhere than in base.
+// Absolute returns the file data with its relative paths resolved against base, so that the file
+// can be moved to another directory.
 func Absolute(data []byte, base string) ([]byte, error) {
 	c, err := Parse(data)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
-// EnvPrefix starts the environment variables that override the file: the path of
-// the key in capitals, joined by underscores (STARLING_LISTEN_GOSSIP).
+// EnvPrefix is the prefix of the environment variables that override the file. The key's path
+// follows in upper case, joined by underscores (STARLING_LISTEN_GOSSIP).
 const EnvPrefix = "STARLING_"
 
 // variableOf returns the variable for a key such as listen.gossip or listen/gossip.

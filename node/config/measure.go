@@ -16,45 +16,50 @@ import (
 	"github.com/starling-swarm/starling/node/internal/pick"
 )
 
-// Measure says where metrics come from, beside the machine's own, and which values are too much. A release
-// may say the same. See [metrics](metrics.md).
+// Measure configures metric sources, in addition to the machine's built-in metrics, and thresholds.
+// A release can have the same section. See [metrics](metrics.md).
 type Measure struct {
-	// Every is how often the machine measures itself and reads its sources; zero is 10 s, and 1 s with
-	// profile "local".
+	// Every is the interval at which the machine samples its own metrics and reads its sources. The
+	// default is 10s, or 1s with profile "local".
 	Every time.Duration `yaml:"every"`
-	// Sources give values, 16 of them at most.
+	// Sources lists at most 16 sources of metrics.
 	Sources []Source `yaml:"sources"`
-	// Thresholds judge values on the robot, without any connection; 16 at most.
+	// Thresholds lists at most 16 thresholds. The robot evaluates them itself, even when it is
+	// offline.
 	Thresholds []Threshold `yaml:"thresholds"`
 }
 
-// A Source of metrics says Prometheus text, a JSON object or one number. Just one of Exec, HTTP and File is set.
+// A Source provides metrics as Prometheus text, a JSON object or a single number. Exactly one of
+// Exec, HTTP and File is set.
 type Source struct {
-	Name string   `yaml:"name"` // what messages call it, and the metric if it says one number
+	Name string   `yaml:"name"` // the source's name in messages; also names the metric of a single number
 	HTTP string   `yaml:"http"` // a URL, such as that of an exporter
-	File string   `yaml:"file"` // a file, which counts each time that it has been written anew
-	Exec []string `yaml:"exec"` // a command, a list of words, which prints the values
-	// Pick names metrics and says what each is: "replans: sum(replans_total)". Without it each number is a
-	// metric of its own name, 32 at most.
+	File string   `yaml:"file"` // a file; each rewrite counts as a new reading
+	Exec []string `yaml:"exec"` // a command that prints the values, as a list of words
+	// Pick defines at most 32 metrics by name and expression, such as "replans:
+	// sum(replans_total)". Without it, each number becomes a metric under its own name.
 	Pick    map[string]string `yaml:"pick"`
-	Every   time.Duration     `yaml:"every"`   // time from one reading to the next; zero is that of measure
-	Timeout time.Duration     `yaml:"timeout"` // how long an answer may take; zero is 5 s
-	// MaxAge is how long File may stay as it is before status warns; zero is 5 m, or three readings if they take longer.
+	Every   time.Duration     `yaml:"every"`   // the interval between readings; the default is measure.every
+	Timeout time.Duration     `yaml:"timeout"` // how long to wait for a response; the default is 5s
+	// MaxAge is how long File may stay unchanged before the status shows a warning. The default is
+	// 5m, or three intervals if that is longer.
 	MaxAge time.Duration `yaml:"max_age"`
 }
 
-// A Threshold is breached when all values of a metric have been too high, or too low, for some time.
+// A Threshold is breached when all values of a metric have been too high or too low for a given
+// time.
 type Threshold struct {
-	Name   string        `yaml:"name"`   // what alerts call it; empty is its metric and bound
-	Metric string        `yaml:"metric"` // the name of what is judged
-	Above  Bound         `yaml:"above"`  // higher values are too high: 80, 0.5, 15% (which is 15) or 2GiB
-	Below  Bound         `yaml:"below"`  // lower values are too low
-	For    time.Duration `yaml:"for"`    // how long they must be so, and then good again; zero has one value breach it
-	// Then is "alert" (the default), or "fail": it counts as a failed probe too, and a release on trial goes back.
+	Name   string        `yaml:"name"`   // its name in alerts; the default is the metric and the bound
+	Metric string        `yaml:"metric"` // the name of the metric to check
+	Above  Bound         `yaml:"above"`  // the upper bound: 80, 0.5, 15% (which means 15) or 2GiB
+	Below  Bound         `yaml:"below"`  // the lower bound
+	For    time.Duration `yaml:"for"`    // how long a breach or a recovery must last; by default one value is enough
+	// Then is "alert" (the default) or "fail". With "fail", a breach also counts as a failed probe,
+	// so a release on trial is rolled back.
 	Then string `yaml:"then"`
 }
 
-// A Bound is a number, or none.
+// A Bound is an optional number.
 type Bound struct {
 	Value float64
 	Set   bool
@@ -101,7 +106,7 @@ func (b Bound) pointer() *float64 {
 	return &b.Value
 }
 
-// Manifest is m in the form in which releases say it.
+// Manifest converts m to the form used in releases.
 func (m *Measure) Manifest() manifest.Measure {
 	out := manifest.Measure{Every: m.Every}
 	for _, s := range m.Sources {
@@ -117,7 +122,7 @@ func (m *Measure) Manifest() manifest.Measure {
 	return out
 }
 
-// faults are those of the key measure.
+// faults validates the measure section.
 func (m *Measure) faults() (all faults) {
 	bad := func(at, format string, args ...any) {
 		all.bad(strings.TrimSuffix("measure/"+at, "/"), "measure: "+format, args...)
@@ -127,11 +132,11 @@ func (m *Measure) faults() (all faults) {
 	from := map[string]string{} // the source of each metric
 	for i, s := range m.Sources {
 		at, p := fmt.Sprintf("sources/%d/", i), Probe{Exec: s.Exec, HTTP: s.HTTP}
-		if s.HTTP != "" && p.noURL() != "" {
-			bad(at+"http", "source %q: %s", s.Name, strings.Replace(p.noURL(), "8080/healthz", "9100/metrics", 1))
+		if s.HTTP != "" && p.urlProblem() != "" {
+			bad(at+"http", "source %q: %s", s.Name, strings.Replace(p.urlProblem(), "8080/healthz", "9100/metrics", 1))
 		}
 		if len(s.Exec) == 1 && strings.ContainsFunc(filepath.Base(s.Exec[0]), unicode.IsSpace) || len(s.Exec) == 1 && strings.Contains(s.Exec[0], " /") {
-			bad(at+"exec", "source %q: %s", s.Name, p.oneWord())
+			bad(at+"exec", "source %q: %s", s.Name, p.unsplitCommandProblem())
 		}
 		for _, metric := range slices.Sorted(maps.Keys(s.Pick)) {
 			if err := pick.Check(metric, s.Pick[metric]); err != nil {
@@ -154,9 +159,10 @@ func (m *Measure) faults() (all faults) {
 	return all
 }
 
-// resolve makes the files and commands of a robot's sources relative to its configuration's folder.
+// resolve resolves the relative files and commands of the sources against base, the file's
+// directory.
 func (m *Measure) resolve(base string) {
-	if whole, err := filepath.Abs(base); err == nil { // else the source fails, and says which file it misses
+	if whole, err := filepath.Abs(base); err == nil { // otherwise the source fails later and names the missing file
 		base = whole
 	}
 	for i := range m.Sources {

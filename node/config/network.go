@@ -1,10 +1,10 @@
 package config
 
-// Network switches off what a customer's network may not want.
+// Network turns off features that a restrictive network may not allow.
 type Network struct {
-	// Unmarked leaves packets without a class (DSCP CS6 for control, CS1 for images).
+	// Unmarked turns off the DSCP marking of packets (CS6 for control, CS1 for images).
 	Unmarked bool `yaml:"unmarked"`
-	// Hidden sends and answers no multicast DNS: robots whose addresses have all changed
-	// then find each other only when a person names one (starling node reach ADDRESS).
+	// Hidden turns off multicast DNS. If the addresses of all robots change, they then find each
+	// other only after "starling node reach ADDRESS".
 	Hidden bool `yaml:"hidden"`
 }

@@ -18,17 +18,17 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// hopeless says why a probe can never succeed, with the key that is to blame, and what must change
-// before it can; both are empty of a good one.
-func (p *Probe) hopeless(c *Component) (key, never, yet string) {
-	if key, never = p.senseless(); never != "" {
+// diagnose checks the probe on this machine. never explains why it can never succeed, and key is
+// the key at fault. yet is a warning. Both texts are empty for a good probe.
+func (p *Probe) diagnose(c *Component) (key, never, yet string) {
+	if key, never = p.diagnoseStatic(); never != "" {
 		return key, never, ""
 	}
 	switch {
 	case len(p.Exec) > 0:
-		key, never = "exec", p.noProgram(c)
+		key, never = "exec", p.commandProblem(c)
 	case filepath.IsAbs(p.File):
-		never, yet = p.noFile()
+		never, yet = p.fileProblem()
 	}
 	least, end := cmp.Or(c.MinHealthy, machine.DefaultMinHealthy), cmp.Or(c.HealthyDeadline, machine.DefaultHealthyDeadline)
 	switch {
@@ -40,25 +40,25 @@ func (p *Probe) hopeless(c *Component) (key, never, yet string) {
 	return key, never, yet
 }
 
-// senseless is hopeless as far as it is so on every machine.
-func (p *Probe) senseless() (key, never string) {
+// diagnoseStatic is the part of diagnose that does not depend on the machine.
+func (p *Probe) diagnoseStatic() (key, never string) {
 	switch {
 	case p.File == "" && (p.Contains != "" || p.MaxAge != 0):
 		return "file", "contains and max_age are about a file: name it with file, in a probe of its own"
 	case p.MaxAge < 0:
 		return "max_age", "no file is younger than nothing: write how old it may be, such as max_age: 10s"
 	case p.HTTP != "":
-		return "http", p.noURL()
+		return "http", p.urlProblem()
 	}
 	return "file", ""
 }
 
-func (p *Probe) oneWord() string {
+func (p *Probe) unsplitCommandProblem() string {
 	return fmt.Sprintf("%q is one word, and a command is a list of them: write [%s]", p.Exec[0], strings.Join(append(strings.Fields(p.Exec[0]), p.Exec[1:]...), ", "))
 }
 
-// noURL says why nothing can answer at the probe's URL; "" if something can.
-func (p *Probe) noURL() string {
+// urlProblem explains why the probe's URL is invalid, or returns "".
+func (p *Probe) urlProblem() string {
 	good := func(text string) bool {
 		u, err := url.Parse(text)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
@@ -80,12 +80,13 @@ func (p *Probe) noURL() string {
 	return fmt.Sprintf("%q is no URL of a web server: write one such as http://127.0.0.1:8080/healthz", p.HTTP)
 }
 
-// noProgram says why the probe's command cannot be run; "" if it can, or comes with a release.
-func (p *Probe) noProgram(c *Component) string {
+// commandProblem explains why the probe's command cannot run. It returns "" if the command can run
+// or is part of a release.
+func (p *Probe) commandProblem(c *Component) string {
 	name := p.Exec[0]
 	if words := strings.Fields(name); len(words) > 1 {
 		if _, err := exec.LookPath(words[0]); err == nil || strings.Contains(name, " -") {
-			return p.oneWord()
+			return p.unsplitCommandProblem()
 		}
 	}
 	if !strings.Contains(name, "/") {
@@ -101,7 +102,7 @@ func (p *Probe) noProgram(c *Component) string {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return fmt.Sprintf("%v; install it first, or bring it with the release and write ./%s", err, filepath.Base(name))
-	case err != nil: // the node may see more than who asks
+	case err != nil: // the node may have more permissions than the caller
 		return ""
 	case info.IsDir():
 		return name + " is a folder: name the program in it"
@@ -111,8 +112,9 @@ func (p *Probe) noProgram(c *Component) string {
 	return ""
 }
 
-// noFile says why the probe's file can never be there, or what is not there yet.
-func (p *Probe) noFile() (never, yet string) {
+// fileProblem explains why the probe's file can never exist, or warns that its directory is
+// missing.
+func (p *Probe) fileProblem() (never, yet string) {
 	if info, err := os.Stat(p.File); err == nil && info.IsDir() && p.Contains != "" {
 		return p.File + " is a folder, which contains no text: name a file in it", ""
 	}

@@ -12,19 +12,19 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Limits bound the program with all that it starts. Of these and the release's the lower one counts; zero says
-// nothing.
+// Limits apply to the program together with its child processes. If the release also sets a limit,
+// the lower one applies. Zero means unset.
 type Limits struct {
-	Memory Bytes `yaml:"memory"` // above it the program is killed, and nothing else
+	Memory Bytes `yaml:"memory"` // the memory limit; exceeding it kills only the program
 	CPU    Cores `yaml:"cpu"`    // processor time: 1.5 cores, or 150%
-	Tasks  int64 `yaml:"tasks"`  // processes and threads
-	Log    Bytes `yaml:"log"`    // what is kept of its output, and as much of the past; 8 MiB if nobody says it
+	Tasks  int64 `yaml:"tasks"`  // the number of processes and threads
+	Log    Bytes `yaml:"log"`    // the output to keep, plus the same amount of older output; the default is 8 MiB
 }
 
 // Cores is processor time, in hundredths of a core.
 type Cores int64
 
-// maxCores tells a number of cores from a share that has lost its sign.
+// maxCores distinguishes a number of cores from a percentage without its percent sign.
 const maxCores = 48
 
 // UnmarshalText reads "1.5" or "150%".
@@ -47,10 +47,10 @@ func (c *Cores) UnmarshalText(text []byte) error {
 // String formats c as UnmarshalText reads it.
 func (c Cores) String() string { return strconv.FormatInt(int64(c), 10) + "%" }
 
-// Variables are an environment. Each value is the text that was written: 1.10 stays 1.10.
+// Variables are environment variables. Each value is the text as written, so 1.10 stays 1.10.
 type Variables map[string]string
 
-// Settings are what c says of its program, in the form in which releases say it.
+// Settings returns the program settings of c, in the form used in releases.
 func (c *Component) Settings() manifest.Settings {
 	s := manifest.Settings{
 		Env: c.Env, User: c.User, Groups: c.Groups, Devices: c.Devices,
@@ -62,8 +62,8 @@ func (c *Component) Settings() manifest.Settings {
 	return s
 }
 
-// ownKeys are the words of systemd and of engines that have a key here. Passed on as they are, they could widen
-// what a release allows.
+// ownKeys maps systemd properties and engine options to the configuration keys that replace them.
+// Passing them through could grant more than a release allows.
 var ownKeys = map[string]string{
 	"MemoryMax": "limits.memory", "MemoryLimit": "limits.memory", "--memory": "limits.memory", "-m": "limits.memory",
 	"CPUQuota": "limits.cpu", "--cpus": "limits.cpu", "--cpu-quota": "limits.cpu", "TasksMax": "limits.tasks", "--pids-limit": "limits.tasks",
@@ -71,10 +71,10 @@ var ownKeys = map[string]string{
 	"DeviceAllow": "devices", "DevicePolicy": "devices",
 }
 
-// nodeKeys are those by which the node knows how the program fares.
+// nodeKeys lists the properties and options that the node sets in order to supervise the program.
 var nodeKeys = []string{"Type", "Restart", "RemainAfterExit", "KillMode", "ExecStart", "--restart", "--rm", "--name"}
 
-// programFaults are those of the keys that say how the program runs.
+// programFaults validates the keys that control how the program runs.
 func (c *Component) programFaults() (all faults) {
 	s := c.Settings()
 	s.Check(all.bad)

@@ -6,16 +6,17 @@ import (
 	"strconv"
 )
 
-// Prometheus may read the page /metrics of this node. "prometheus: true" is enough.
+// Prometheus serves the page /metrics on this node. "prometheus: true" is enough to enable it.
 type Prometheus struct {
-	// Enabled switches it on; where the file has other keys of this section and not this one, it is true.
+	// Enabled turns the page on. It defaults to true if the file has other keys in this section.
 	Enabled bool `yaml:"enabled"`
-	// Listen is HOST:PORT, or :PORT for every interface; whoever reaches it may read, without a key. Empty is 127.0.0.1:7949.
+	// Listen is HOST:PORT, or :PORT for all interfaces. The page needs no authentication. The
+	// default is 127.0.0.1:7949.
 	Listen string `yaml:"listen"`
 }
 
-// UnmarshalYAML reads true or false in the place of the keys, too. It serves programs that
-// decode a Config with a YAML library of their own.
+// UnmarshalYAML also accepts true or false instead of a mapping. It serves programs that decode a
+// Config with a YAML library of their own.
 func (p *Prometheus) UnmarshalYAML(read func(any) error) error {
 	if read(&p.Enabled) == nil {
 		return nil
@@ -27,7 +28,7 @@ func (p *Prometheus) UnmarshalYAML(read func(any) error) error {
 	return err
 }
 
-// Address is where to listen.
+// Address returns the address to listen on.
 func (p Prometheus) Address() string { return cmp.Or(p.Listen, "127.0.0.1:7949") }
 
 func (p Prometheus) faults() (all faults) {

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
-// releaseFile has the keys of a Component that a release may bring along.
+// releaseFile holds the keys that a release's settings file may have.
 type releaseFile struct {
 	Env     Variables `yaml:"env"`
 	Limits  Limits    `yaml:"limits"`
@@ -20,8 +20,8 @@ type releaseFile struct {
 	Measure Measure   `yaml:"measure"`
 }
 
-// ParseRelease reads the settings of a release as people write them. Errors wrap ErrConfig, and show the lines
-// of the file called name.
+// ParseRelease parses the YAML settings of a release. Errors wrap ErrConfig and refer to lines of
+// the file called name.
 func ParseRelease(name string, data []byte) (manifest.Settings, error) {
 	var f releaseFile
 	src := source{path: name, data: data}
@@ -38,9 +38,9 @@ func ParseRelease(name string, data []byte) (manifest.Settings, error) {
 	all := f.Measure.faults()
 	s.Check(all.bad)
 	for i, p := range f.Probes {
-		key, never := p.senseless()
+		key, never := p.diagnoseStatic()
 		if len(p.Exec) == 1 && strings.Contains(p.Exec[0], " ") {
-			key, never = "exec", p.oneWord()
+			key, never = "exec", p.unsplitCommandProblem()
 		}
 		if never != "" {
 			all.bad(fmt.Sprintf("probes/%d/%s", i, key), "probe %q: %s", p.Name, never)

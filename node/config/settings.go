@@ -12,8 +12,8 @@ type Setting struct {
 	Values []string
 }
 
-// Settings reads a YAML file of keys with values, in their order, as people save it. Errors show
-// the line and mark the column.
+// Settings parses a flat YAML file and returns its keys and values in order. Errors show the line
+// and mark the column.
 func Settings(data []byte) ([]Setting, error) {
 	pairs, err := yamlfile.Pairs("", data)
 	if err != nil {
@@ -26,7 +26,8 @@ func Settings(data []byte) ([]Setting, error) {
 	return out, nil
 }
 
-// Line is the line on which such a file has a key, from 1; 0 if it has none.
+// Line returns the line number of a key in a flat YAML file, counting from 1. It returns 0 if the
+// key is missing.
 func Line(data []byte, key string) int {
 	pairs, _ := yamlfile.Pairs("", data) // Settings reports the error
 	for _, p := range pairs {

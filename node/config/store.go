@@ -9,29 +9,30 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// Store bounds the image cache. Beyond High the cached images that nobody needs are
-// removed, the oldest first, until Low holds. What the swarm runs, goes to or may go
-// back to is never removed, nor what is in a slot.
+// Store limits the image cache. When usage exceeds High, unused cached images are removed, oldest
+// first, until usage falls to Low. Images that the swarm runs, is updating to or may roll back to
+// are never removed, and neither are images in a slot.
 type Store struct {
-	// High is a share of the disk that is in use by whatever, such as 85%, or bytes that
-	// cached images take, such as 20GiB; "off" removes nothing. Empty is 85%.
+	// High is either the total usage of the disk, such as 85%, or the size of the cached images,
+	// such as 20GiB. "off" removes nothing. The default is 85%.
 	High Mark `yaml:"high"`
-	// Low is of the same kind and below High. Empty is ten hundredths of the disk less,
-	// or four fifths of the bytes.
+	// Low is in the same unit as High, and below it. The default is 10 percentage points less, or
+	// 80% of the size.
 	Low Mark `yaml:"low"`
 }
 
-// defaultHigh leaves room for a robot's data and logs, and starts before file systems
-// grow slow.
+// defaultHigh, in thousandths, leaves disk space for a robot's data and logs. It starts the cleanup
+// before file systems become slow.
 const defaultHigh = 850
 
-// A Mark is a share of a disk, in thousandths, or a number of bytes. Off is neither.
+// A Mark is a watermark: either a fraction of a disk, in thousandths, or a number of bytes. The
+// zero value means off.
 type Mark struct {
 	Permille int
 	Bytes    int64
 }
 
-// off is what stands for "off" until fill: no share of a disk.
+// off represents "off" until fill runs, so that it differs from an unset Mark.
 var off = Mark{Permille: -1}
 
 // UnmarshalText reads "85%", "20GiB" or "off".
@@ -72,7 +73,7 @@ func (m Mark) String() string {
 
 func (m Mark) isZero() bool { return m == Mark{} }
 
-// fill puts in what is not said.
+// fill applies the defaults.
 func (s *Store) fill() {
 	if s.High.isZero() {
 		s.High = Mark{Permille: defaultHigh}

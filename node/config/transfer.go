@@ -11,19 +11,19 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// Transfer says how images may use this machine's links. Of what the swarm needs to decide
-// and to be seen it limits only what Control names. The plan of a rollout may narrow it
-// further while that is open, but never widens it.
+// Transfer limits how image transfers use this machine's network links. Only Control limits the
+// swarm's consensus and status traffic. The plan of an active rollout can tighten these limits but
+// never loosen them.
 type Transfer struct {
-	// MaxRate limits what goes over the links in a second.
+	// MaxRate limits the bandwidth.
 	MaxRate MaxRate `yaml:"max_rate"`
-	// Interfaces are those by which image bytes may leave and enter, such as [wlan0];
-	// empty is all.
+	// Interfaces lists the network interfaces that may carry image data, such as [wlan0]. The
+	// default is all interfaces.
 	Interfaces []string `yaml:"interfaces"`
-	// OnlyWhen are conditions that must all hold for images to be fetched: charging and
-	// still, which the application says ("starling condition set"), and idle, which
-	// holds while every update lock is open. While one does not, the robot still
-	// serves others, at a tenth of Up.
+	// OnlyWhen lists conditions that must all hold for the robot to download images. The
+	// application sets charging and still with "starling condition set". idle holds while every
+	// update lock is open. While a condition is false, the robot still uploads to others, at a
+	// tenth of Up.
 	OnlyWhen []string `yaml:"only_when"`
 	// CongestionControl selects the TCP congestion control for connections to other members:
 	// auto (default) is BBR if the kernel permits it and otherwise the host's default, system is
@@ -32,17 +32,19 @@ type Transfer struct {
 	CongestionControl string `yaml:"congestion_control"`
 }
 
-// MaxRate has rates such as 200KiB/s or 2Mbit/s. A size counts per second, and zero is no limit.
+// MaxRate holds rates such as 200KiB/s or 2Mbit/s. A size means that many bytes per second, and
+// zero means no limit.
 type MaxRate struct {
-	Up   Bytes `yaml:"up" unit:"rate"`   // all images that are sent
-	Down Bytes `yaml:"down" unit:"rate"` // all images that are taken in
-	Peer Bytes `yaml:"peer" unit:"rate"` // images that are sent to any one member
-	// Control is for all but images and documents: gossip, votes, orders, reports. What keeps
-	// the swarm together never waits for it; reports and acknowledgements do.
+	Up   Bytes `yaml:"up" unit:"rate"`   // total upload rate for images
+	Down Bytes `yaml:"down" unit:"rate"` // total download rate for images
+	Peer Bytes `yaml:"peer" unit:"rate"` // upload rate for images to any single member
+	// Control limits all traffic other than images and documents: gossip, votes, orders and
+	// reports. Traffic that keeps the swarm together is never delayed by this limit, but reports
+	// and acknowledgements are.
 	Control Bytes `yaml:"control" unit:"rate"`
 }
 
-// checkTransfer says what of Transfer makes no sense with the components.
+// checkTransfer validates Transfer, also against the components.
 func (c *Config) checkTransfer() (errs []error) {
 	gated := slices.ContainsFunc(slices.Collect(maps.Values(c.Components)), func(comp Component) bool { return comp.Gate.Mode != "" })
 	for _, w := range c.Transfer.OnlyWhen {

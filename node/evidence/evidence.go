@@ -1,12 +1,12 @@
-// Package evidence is the form in which a machine gives up what it knows after an accident: files, a list
-// of their digests, and its signature on that.
+// Package evidence defines the format in which a machine provides its data after an accident:
+// files, a list of their digests, and its signature on that list.
 //
-// The list is what sha256sum writes. What is signed, with ed25519, is the name of a Domain, a zero byte
-// and the SHA-256 of the list, so that it can pass for no other document.
+// The list is in the format of sha256sum. The ed25519 signature covers the name of a Domain, a zero
+// byte and the SHA-256 of the list, so that it is not valid for any other document.
 //
-// On their way the files are one stream of frames, each a length of four bytes and that many bytes as
-// join.Packer packs them. A file is a frame with its name, frames with its contents, and an empty one. List and
-// signature are the last files.
+// The files are transferred as one stream of frames. Each frame is a four-byte length followed by
+// data encoded with join.Packer. A file consists of a frame with its name, frames with its
+// contents, and an empty frame. The list and the signature are the last files.
 package evidence
 
 import (
@@ -22,52 +22,55 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// The files that every machine gives.
+// The files that every machine provides.
 const (
 	AboutFile     = "about.json"     // an About; it comes first
-	GapsFile      = "missing.txt"    // what it could not give, a line for each
-	ListFile      = "SHA256SUMS"     // of all others
+	GapsFile      = "missing.txt"    // one line for each item that could not be provided
+	ListFile      = "SHA256SUMS"     // digests of all other files
 	SignatureFile = "SHA256SUMS.sig" // "KEY SIGNATURE", in hexadecimal
 )
 
 const (
-	// MaxFiles bounds the files of one machine, and MaxBytes their contents together.
+	// MaxFiles bounds the files of one machine, and MaxBytes their total size.
 	MaxFiles, MaxBytes = 1024, 4 << 30
-	// MaxStreamBytes bounds the stream, which is packed.
+	// MaxStreamBytes bounds the compressed stream.
 	MaxStreamBytes = 256 << 20
 )
 
-// A Domain says what a signature is for.
+// A Domain separates signatures by their purpose.
 type Domain string
 
 const (
-	// Given is a machine's word for its own files.
+	// Given is the domain of a machine's signature on its own files.
 	Given Domain = "starling/evidence/1"
-	// Collected is the word of the node that has put the files of several into one archive.
+	// Collected is the domain for the node that combines the files of several machines into one
+	// archive.
 	Collected Domain = "starling/evidence-collected/1"
 )
 
-// ErrDamaged is wrapped when a stream, a list or a signature is not what it should be.
+// ErrDamaged is wrapped by errors for a malformed stream, list or signature.
 var ErrDamaged = errors.New("not as it was signed")
 
-// About says who gives the files, and of whom.
+// About identifies the machine that provides the files, and the member that they concern.
 type About struct {
 	Swarm string       `json:"swarm"`
 	Node  string       `json:"node"`
 	Key   envelope.Key `json:"key"`
-	// Of is the member that they are about: Node, or one that Node has heard.
+	// Of is the member that the files concern: Node itself, or a member whose reports Node has
+	// received.
 	Of   string    `json:"of"`
 	Time time.Time `json:"time"` // by Node's clock
-	// Request is the random word of whoever asked: the files were signed after it was chosen.
+	// Request is the requester's nonce. It proves that the files were signed after the request.
 	Request string `json:"request"`
 }
 
 var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.+-]{0,80}(/[A-Za-z0-9][A-Za-z0-9_.+-]{0,80}){0,3}$`)
 
-// ValidName reports whether a file may be called so: unpacked, it stays in its folder.
+// ValidName reports whether name is a valid file name, which cannot escape its directory when
+// extracted.
 func ValidName(name string) bool { return namePattern.MatchString(name) }
 
-// Listed is the line of a list for one file.
+// Listed returns the line of ListFile for one file.
 func Listed(name string, sum manifest.Digest) string {
 	return hex.EncodeToString(sum[:]) + "  " + name + "\n"
 }
@@ -79,7 +82,8 @@ func (d Domain) Sign(key ed25519.PrivateKey, list manifest.Digest) []byte {
 	return fmt.Appendf(nil, "%s %x\n", envelope.KeyOf(key), ed25519.Sign(key, d.signed(list)))
 }
 
-// Verify returns the key that has signed a list. Whose that is, a roster says.
+// Verify checks the signature on a list and returns the signing key. Use a roster to identify its
+// owner.
 func (d Domain) Verify(list manifest.Digest, signature []byte) (key envelope.Key, err error) {
 	who, digits, _ := strings.Cut(strings.TrimSuffix(string(signature), "\n"), " ")
 	sig, err := hex.DecodeString(digits)

@@ -15,23 +15,24 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// frameBytes bounds what one frame holds, unpacked.
+// frameBytes bounds the decompressed content of one frame.
 const frameBytes = 64 << 10
 
-// A Writer makes the stream. One goroutine uses it.
+// A Writer writes the stream. It is not safe for concurrent use.
 type Writer struct {
 	put        func(frame []byte, vital bool) error
 	packer     join.Packer
 	list, gaps strings.Builder
 	files      int
 	bytes      int64
-	sum        hash.Hash // of the file at hand
+	sum        hash.Hash // hash of the current file
 	vital      bool
-	err        error // of a vital frame
+	err        error // errors from vital frames
 }
 
-// NewWriter hands each frame to put, whole or not at all. put may refuse those that are not vital, when it
-// has no room: the file ends there, and GapsFile says so.
+// NewWriter returns a Writer that passes each frame to put, which must store it completely or not
+// at all. When it runs out of space, put may reject frames that are not vital. The current file
+// then ends there, and GapsFile records the truncation.
 func NewWriter(put func(frame []byte, vital bool) error) *Writer { return &Writer{put: put} }
 
 func (w *Writer) frame(data []byte, vital bool) error {
@@ -45,7 +46,7 @@ func (w *Writer) frame(data []byte, vital bool) error {
 	return err
 }
 
-// contents takes those of the file at hand.
+// contents is the io.Writer for the current file.
 type contents struct{ *Writer }
 
 func (c contents) Write(p []byte) (n int, err error) {
@@ -63,32 +64,33 @@ func (c contents) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// Lacks notes something that cannot be given.
+// Lacks records in GapsFile that an item cannot be provided.
 func (w *Writer) Lacks(what, why string) {
 	w.gaps.WriteString(strings.ReplaceAll(what+": "+why, "\n", "; ") + "\n")
 }
 
-// File adds a file. If fill fails, what it has written is kept, and its error is noted.
+// File adds a file. If fill fails, its partial output is kept and its error is recorded in
+// GapsFile.
 func (w *Writer) File(name string, fill func(io.Writer) error) {
 	if !ValidName(name) || !w.vital && w.files >= MaxFiles-3 {
 		w.Lacks(name, "no such name, or no more files, may be given")
 		return
 	}
 	w.files, w.sum = w.files+1, sha256.New()
-	_ = w.frame([]byte(name), true) // Close tells
+	_ = w.frame([]byte(name), true) // Close returns the error
 	out := bufio.NewWriterSize(contents{w}, frameBytes)
 	err := fill(out)
-	if refused := out.Flush(); refused != nil { // says more than a command whose output was closed
+	if refused := out.Flush(); refused != nil { // more informative than a command's broken pipe
 		err = refused
 	}
 	if err != nil {
 		w.Lacks(name, "not whole: "+err.Error())
 	}
-	_ = w.frame(nil, true) // likewise
+	_ = w.frame(nil, true) // Close returns the error
 	w.list.WriteString(Listed(name, manifest.Digest(w.sum.Sum(nil))))
 }
 
-// Bytes adds a file that is at hand.
+// Bytes adds a file with the given contents.
 func (w *Writer) Bytes(name string, data []byte) {
 	w.File(name, func(to io.Writer) error {
 		_, err := to.Write(data)
@@ -96,7 +98,7 @@ func (w *Writer) Bytes(name string, data []byte) {
 	})
 }
 
-// Close adds what is missing, the list and the signature. After an error the stream is useless.
+// Close adds GapsFile, ListFile and SignatureFile. After an error the stream is unusable.
 func (w *Writer) Close(key ed25519.PrivateKey) error {
 	w.vital = true
 	w.Bytes(GapsFile, []byte(w.gaps.String()))
@@ -106,8 +108,9 @@ func (w *Writer) Close(key ed25519.PrivateKey) error {
 	return w.err
 }
 
-// Read copies each file of a stream to what create returns for it. It keeps the bounds, and verifies nothing. A
-// stream that breaks off is io.ErrUnexpectedEOF, unless it does so between two files.
+// Read copies each file of a stream to the writer that create returns for it. It enforces the size
+// limits but verifies no digest or signature. It returns io.ErrUnexpectedEOF for a truncated
+// stream, unless the stream ends between two files.
 func Read(r io.Reader, create func(name string) (io.Writer, error)) error {
 	var packer join.Packer
 	var to io.Writer // nil between two files

@@ -10,18 +10,19 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// Counters are the time, so a thief can sign one that no other follows. When his key is taken out, his token
-// counts as one of that moment: what it says stays, tokens from before do not undo it, and the next one does.
+// Counters are timestamps, so an attacker with a stolen key can sign a counter that no later token
+// can exceed. When the key is revoked, its token's counter is lowered to the time of revocation.
+// The token stays in effect and older tokens cannot override it, but the next token can.
 
-// Keys are those that count, as a trust.Set knows them.
+// Keys provides the currently valid keys. *trust.Set implements it.
 type Keys interface {
 	Roles() order.Roles
-	// TakenOut is since when the signatures on e have not counted.
+	// TakenOut reports when the signatures on e were revoked.
 	TakenOut(e *envelope.Envelope) (root uint64, at time.Time)
 }
 
-// Ceiling is the highest counter that a token can have which was verified once. While its signatures count, and
-// for no token at all, that is the highest there is.
+// Ceiling returns the highest counter that a previously verified token may have. It returns
+// math.MaxUint64 while the token's signatures are still valid, or if there is no token.
 func Ceiling(sealed []byte, swarm string, keys Keys) uint64 {
 	e, err := envelope.Decode(sealed, envelope.Halt)
 	if err != nil {
@@ -31,20 +32,20 @@ func Ceiling(sealed []byte, swarm string, keys Keys) uint64 {
 		return math.MaxUint64
 	}
 	_, at := keys.TakenOut(e)
-	return CounterAt(at.Add(time.Second)) // dates are cut to whole seconds
+	return CounterAt(at.Add(time.Second)) // signing times are truncated to whole seconds
 }
 
-// CounterAt is the counter of a token that is signed at this time.
+// CounterAt returns the counter for a token signed at the given time.
 func CounterAt(at time.Time) uint64 {
-	return uint64(max(at.Sub(time.Unix(0, 0)), 1)) // Sub stops at the year 2262
+	return uint64(max(at.Sub(time.Unix(0, 0)), 1)) // Sub saturates in the year 2262
 }
 
-// Lower brings the counter down to a Ceiling. The token proves nothing to others any more, and is not handed on.
-// What could not be written down holds until the next Load.
+// Lower reduces the counter to a Ceiling. It drops the token's envelope, which peers would reject.
+// If the file cannot be written, the change lasts until the next Load.
 func (f *File) Lower(ceiling uint64) error {
-	if f.now.Token.Counter <= ceiling {
+	if f.current.Token.Counter <= ceiling {
 		return nil
 	}
-	f.now.Token.Counter, f.now.Sealed = ceiling, []byte{}
-	return durable.WriteVital(f.path, canonical.Encode(f.now), 0o600)
+	f.current.Token.Counter, f.current.Sealed = ceiling, []byte{}
+	return durable.WriteVital(f.path, canonical.Encode(f.current), 0o600)
 }

@@ -1,12 +1,14 @@
-// Package halt is the stop that needs no quorum: a token signed by one estop key
-// freezes every robot it reaches, in any partition.
+// Package halt implements the update freeze, which needs no quorum. A token signed by one estop key
+// freezes updates on every robot that it reaches, in any network partition.
 //
-// A halted robot downloads nothing, arms nothing, activates nothing new. It does not
-// stop motors, and a trial that has begun runs to its own commit or revert. Only what the
-// swarm takes back it still leaves. Tokens carry a counter; the highest wins, and clearing a halt
-// is a token with a higher counter and the signatures that role estop-clear
-// asks for. The token is kept in a file. A file that was written at joining and
-// cannot be read later means halted, until somebody ends the halt anew.
+// A halted robot does not download, arm or activate new releases. The halt does not stop motors,
+// and a trial that has begun still ends in a commit or a rollback. A halted robot also still rolls
+// back a release that the swarm has rolled back.
+//
+// Each token has a counter, and the highest counter wins. Clearing a halt takes a token with a
+// higher counter, signed by role estop-clear. The token is stored in a file that is created when
+// the robot joins. If that file later becomes unreadable, the robot is halted until a new token
+// clears the halt.
 package halt
 
 import (
@@ -27,10 +29,10 @@ import (
 const Format = 1
 
 var (
-	// ErrUnreadable is returned when the file is gone or damaged: the robot is
-	// halted until somebody signs a newer token (starling halt --clear).
+	// ErrUnreadable is returned when the file is missing or damaged. The robot is halted until it
+	// receives a newer token (starling halt --clear).
 	ErrUnreadable = errors.New("halt: the file that says whether updates are frozen is missing or unreadable, so they are frozen on this robot")
-	// ErrOld is returned for a token that is not newer than the one known.
+	// ErrOld is returned for a token that is not newer than the current token.
 	ErrOld = errors.New("halt: token is not newer than the one known")
 )
 
@@ -40,7 +42,7 @@ type Token struct {
 	Swarm   string `cbor:"1,keyasint"`
 	Counter uint64 `cbor:"2,keyasint"` // the highest wins; 0 is the token written at joining
 	Halted  bool   `cbor:"3,keyasint"`
-	Reason  string `cbor:"4,keyasint"` // for people, at most 100 bytes
+	Reason  string `cbor:"4,keyasint"` // for display, at most 100 bytes
 }
 
 // Seal puts t into an unsigned envelope.
@@ -72,16 +74,16 @@ func Open(data []byte, swarm string, roles order.Roles) (*Token, error) {
 	return &t, nil
 }
 
-// stored is the halt file: the newest token, and the envelope that proves it to
-// others (empty for the first).
+// stored is the content of the halt file: the newest token, and its signed envelope for forwarding
+// to peers. The initial token has no envelope.
 type stored struct {
 	Format uint   `cbor:"0,keyasint"`
 	Token  Token  `cbor:"1,keyasint"`
 	Sealed []byte `cbor:"2,keyasint"`
 }
 
-// whole compares the token with the envelope that it came in: a flipped bit must not end a halt.
-func (s *stored) whole() error {
+// checkIntegrity compares the token with its envelope, so that a flipped bit cannot clear a halt.
+func (s *stored) checkIntegrity() error {
 	if len(s.Sealed) == 0 {
 		return nil
 	}
@@ -92,21 +94,20 @@ func (s *stored) whole() error {
 	return err
 }
 
-// A File is the robot's memory of the newest token. It is not safe for
-// concurrent use.
+// A File stores the robot's newest token. It is not safe for concurrent use.
 type File struct {
-	path string
-	now  stored
-	bad  error
-	// lost is when bad was found, as a counter: nanoseconds since 1970, as whoever signs a
-	// token counts. heard is the highest counter of those that Stale has held for old.
-	lost, heard uint64
-	// unsaved says that now could not be written: it is tried again.
+	path    string
+	current stored
+	loadErr error
+	// lostAt is the time at which the file was found unreadable, as a counter (Unix nanoseconds).
+	// highestStale is the highest counter that Stale has rejected.
+	lostAt, highestStale uint64
+	// unsaved is true if the current token could not be written. Accept then takes it again.
 	unsaved bool
 }
 
-// Create writes the first file, which halts nothing, when a robot joins. It
-// leaves a file that is there alone.
+// Create writes the initial file, which does not halt, when a robot joins. It leaves an existing
+// file unchanged.
 func Create(path, swarm string) error {
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -115,69 +116,70 @@ func Create(path, swarm string) error {
 	return durable.WriteVital(path, canonical.Encode(first), 0o600)
 }
 
-// Load reads the file. It always returns a File; one that could not be read
-// counts as halted, and Err says why.
+// Load reads the file and always returns a File. An unreadable file counts as halted, and Err
+// returns the reason.
 func Load(path string) *File {
 	f := &File{path: path}
 	data, err := os.ReadFile(path)
 	if err == nil {
-		err = canonical.DecodeFormat(data, 2<<10, "halt file", Format, &f.now)
+		err = canonical.DecodeFormat(data, 2<<10, "halt file", Format, &f.current)
 	}
 	if err == nil {
-		err = f.now.whole()
+		err = f.current.checkIntegrity()
 	}
 	if err != nil {
-		f.now = stored{} // nothing of it counts, its counter neither
-		f.bad, f.lost = fmt.Errorf("%w: %v", ErrUnreadable, err), uint64(max(time.Now().UnixNano(), 0))
+		f.current = stored{} // discard everything, including the counter
+		f.loadErr, f.lostAt = fmt.Errorf("%w: %v", ErrUnreadable, err), uint64(max(time.Now().UnixNano(), 0))
 	}
 	return f
 }
 
-// Stale reports whether t, which ends a halt, may be older than the token that was lost here
-// with the file: members hand on the newest that they know, and the halt may have reached only
-// this robot. One that is signed after the loss is not; nor, where clocks differ, the next one.
+// Stale reports whether t, a token that clears a halt, may be older than the token that was lost
+// with the file. Members forward the newest token that they know, and the lost halt may have
+// reached only this robot. A token signed after the loss is not stale. To tolerate clock skew,
+// neither is a token that is newer than one already rejected.
 func (f *File) Stale(t *Token) bool {
-	if f.bad == nil || t.Halted || t.Counter > f.lost || (f.heard > 0 && t.Counter > f.heard) {
+	if f.loadErr == nil || t.Halted || t.Counter > f.lostAt || (f.highestStale > 0 && t.Counter > f.highestStale) {
 		return false
 	}
-	f.heard = max(f.heard, t.Counter)
+	f.highestStale = max(f.highestStale, t.Counter)
 	return true
 }
 
-// Err is why the file counts as unreadable, or nil.
-func (f *File) Err() error { return f.bad }
+// Err returns the reason why the file is unreadable, or nil.
+func (f *File) Err() error { return f.loadErr }
 
 // Halted reports whether the robot is halted, and why.
 func (f *File) Halted() (bool, string) {
-	if f.bad != nil {
-		return true, f.bad.Error()
+	if f.loadErr != nil {
+		return true, f.loadErr.Error()
 	}
-	return f.now.Token.Halted, f.now.Token.Reason
+	return f.current.Token.Halted, f.current.Token.Reason
 }
 
-// Counter is the newest token's.
-func (f *File) Counter() uint64 { return f.now.Token.Counter }
+// Counter returns the counter of the newest token.
+func (f *File) Counter() uint64 { return f.current.Token.Counter }
 
-// Sealed is the envelope of the newest token, to hand to others; nil before the
-// first.
-func (f *File) Sealed() []byte { return f.now.Sealed }
+// Sealed returns the envelope of the newest token, for forwarding to peers. It is empty until the
+// first signed token arrives.
+func (f *File) Sealed() []byte { return f.current.Sealed }
 
-// Accept takes a verified token and writes it down before it returns. It returns
-// ErrOld for one that is not newer.
+// Accept stores a verified token on disk before it returns. It returns ErrOld for a token that is
+// not newer.
 func (f *File) Accept(t *Token, sealed []byte) error {
-	if n := f.now.Token.Counter; f.bad == nil && (t.Counter < n || (t.Counter == n && !f.unsaved)) {
-		return fmt.Errorf("%w: %d, known is %d", ErrOld, t.Counter, f.now.Token.Counter)
+	if n := f.current.Token.Counter; f.loadErr == nil && (t.Counter < n || (t.Counter == n && !f.unsaved)) {
+		return fmt.Errorf("%w: %d, known is %d", ErrOld, t.Counter, f.current.Token.Counter)
 	}
 	next := stored{Format: Format, Token: *t, Sealed: sealed}
 	if err := durable.WriteVital(f.path, canonical.Encode(next), 0o600); err != nil {
-		// A stop counts although it could not be written; and a file that is
-		// gone means halted, where the old one would not.
+		// A halt takes effect even if it cannot be written. Remove the old file, because a missing
+		// file means halted after a restart.
 		if t.Halted {
-			f.now, f.bad, f.unsaved = next, nil, true
+			f.current, f.loadErr, f.unsaved = next, nil, true
 			err = errors.Join(err, os.Remove(f.path))
 		}
 		return err
 	}
-	f.now, f.bad, f.unsaved = next, nil, false
+	f.current, f.loadErr, f.unsaved = next, nil, false
 	return nil
 }

@@ -16,12 +16,12 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// keptInvites is how many invites a book holds before those go that count no longer, the
-// first to expire first. A robot with one of them hears that nobody knows it.
+// keptInvites is the number of invites above which a book removes expired ones, oldest first. A
+// robot that presents a removed invite is refused with Unknown.
 const keptInvites = 256
 
-// A Book is the operator's invites and who used them: one file each, in a
-// directory. It is not safe for concurrent use, but another process may List and Withdraw.
+// A Book stores the operator's invites and their uses, with one file per invite in a directory. It
+// is not safe for concurrent use, but another process may call List and Withdraw.
 type Book struct {
 	dir string
 }
@@ -30,23 +30,25 @@ type Book struct {
 type Entry struct {
 	Invite Invite         `json:"invite"`
 	Used   []envelope.Key `json:"used"`
-	// Withdrawn is when it was taken back; zero is not.
+	// Withdrawn is the time at which the invite was withdrawn, or zero.
 	Withdrawn time.Time `json:"withdrawn,omitzero"`
-	// Replaces is the name that its one robot gets, whatever that has Wished; empty is none.
+	// Replaces, if not empty, is the member name that the invite's single robot receives. Wished is
+	// the name that this robot requested.
 	Replaces member.ID `json:"replaces,omitempty"`
 	Wished   string    `json:"wished,omitempty"`
-	// Start is the generation of the swarm at the last use, and Earlier how many of Used came in those before.
+	// Start is the swarm's generation at the last use. Earlier is the number of keys in Used that
+	// date from earlier generations.
 	Start   uint32 `json:"start,omitempty"`
 	Earlier int    `json:"earlier,omitempty"`
 }
 
-// UsedEarlier reports whether a robot's use was counted before the swarm was last started anew.
+// UsedEarlier reports whether a robot used the invite before the swarm's last re-bootstrap.
 func (e *Entry) UsedEarlier(robot envelope.Key) bool {
 	i := slices.Index(e.Used, robot)
 	return i >= 0 && i < e.Earlier
 }
 
-// Refusal is what a robot that has not used the invite would be told.
+// Refusal returns the refusal that a new robot would get for this invite, or None.
 func (e *Entry) Refusal(now time.Time) Refusal {
 	switch {
 	case !e.Withdrawn.IsZero():
@@ -59,7 +61,7 @@ func (e *Entry) Refusal(now time.Time) Refusal {
 	return None
 }
 
-// OpenBook uses dir, which is made if it is not there.
+// OpenBook opens the book in dir, creating the directory if necessary.
 func OpenBook(dir string) (*Book, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open the book of invites: %w", err)
@@ -69,7 +71,7 @@ func OpenBook(dir string) (*Book, error) {
 
 func (b *Book) file(id string) string { return filepath.Join(b.dir, id+".json") }
 
-// Add writes a new invite down. Only then may it be handed out.
+// Add stores a new invite. The invite must not be distributed before Add has succeeded.
 func (b *Book) Add(i *Invite) error {
 	if err := b.save(&Entry{Invite: *i}); err != nil {
 		return err
@@ -77,7 +79,7 @@ func (b *Book) Add(i *Invite) error {
 	return b.trim(time.Now())
 }
 
-// trim removes invites that have expired, or that cannot be read, while there are too many.
+// trim removes expired and unreadable invites while the book has more than keptInvites.
 func (b *Book) trim(now time.Time) error {
 	files, err := os.ReadDir(b.dir)
 	if err != nil {
@@ -129,9 +131,8 @@ func (b *Book) Entries() ([]Entry, error) {
 	return out, nil
 }
 
-// Use checks a request of the robot with this key and writes the use down before
-// it returns the invite. A robot that asks again, because it did not hear the
-// answer, is not counted twice.
+// Use verifies a request from the robot with this key, and stores the use before it returns the
+// invite. A robot that retries after a lost response is not counted twice.
 func (b *Book) Use(r *Request, robot envelope.Key, now time.Time) (*Invite, Refusal, error) {
 	e, why, err := b.UseEntry(r, robot, now)
 	if e == nil {
@@ -140,12 +141,13 @@ func (b *Book) Use(r *Request, robot envelope.Key, now time.Time) (*Invite, Refu
 	return &e.Invite, why, err
 }
 
-// UseEntry is Use, and returns all that the book has of the invite.
+// UseEntry is like Use, but returns the invite's whole entry.
 func (b *Book) UseEntry(r *Request, robot envelope.Key, now time.Time) (*Entry, Refusal, error) {
 	return b.UseIn(0, r, robot, now)
 }
 
-// UseIn is UseEntry in a generation of the swarm, for UsedEarlier. The time before the first counts as the first.
+// UseIn is like UseEntry, and also tracks the swarm's generation for UsedEarlier. Uses before the
+// first generation count as part of the first.
 func (b *Book) UseIn(generation uint32, r *Request, robot envelope.Key, now time.Time) (*Entry, Refusal, error) {
 	if strings.ContainsAny(r.Invite, "/\\.") {
 		return nil, Unknown, nil

@@ -15,21 +15,23 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// ErrBookBusy says that another process writes in the book just now: try again.
+// ErrBookBusy means that another process is writing to the book. The caller should retry.
 var ErrBookBusy = errors.New("join: the book of invites is being written")
 
-// lock keeps other processes from changing entries: a use that the node writes down must not undo
-// a withdrawal, nor that a use. It does not wait.
+// lock prevents other processes from changing entries, so that a use and a withdrawal cannot
+// overwrite each other. It does not block.
 func (b *Book) lock() (unlock func(), err error) {
 	l := flock.New(b.dir, flock.SetFlag(os.O_RDONLY))
 	if alone, err := l.TryLock(); err == nil && !alone {
 		return nil, ErrBookBusy
 	}
-	// Where folders cannot be locked (NFS), robots are let in all the same.
+	// If directories cannot be locked, as on NFS, continue without the lock so that robots can
+	// still join.
 	return func() { _ = l.Close() }, nil // open for reading only
 }
 
-// List is Entries for people: an entry that cannot be read, and so lets nobody in, hides no other.
+// List is like Entries, but does not fail on an unreadable entry. It returns the IDs of such
+// entries, which admit no robot, as damaged.
 func (b *Book) List() (entries []Entry, damaged []string, err error) {
 	files, err := os.ReadDir(b.dir)
 	if err != nil {
@@ -49,9 +51,9 @@ func (b *Book) List() (entries []Entry, damaged []string, err error) {
 	return entries, damaged, nil
 }
 
-// Withdraw makes an invite let nobody in from now on, and returns its entry. It may be called
-// while a node uses the book, and waits for that. A damaged entry is removed, and nil returned.
-// The error wraps fs.ErrNotExist if there is no such invite.
+// Withdraw invalidates an invite and returns its entry. It may be called while a node uses the
+// book, and waits for the lock. For a damaged entry, it removes the file and returns nil. The error
+// wraps fs.ErrNotExist if there is no such invite.
 func (b *Book) Withdraw(ctx context.Context, id string, now time.Time) (*Entry, error) {
 	if strings.ContainsAny(id, "/\\.") {
 		return nil, fmt.Errorf("invite %q: %w", id, fs.ErrNotExist)
@@ -80,13 +82,13 @@ func (b *Book) withdraw(e *Entry, now time.Time) error {
 		return nil
 	}
 	if e.Withdrawn = now.UTC().Truncate(time.Second); e.Invite.Expires.After(e.Withdrawn) {
-		e.Invite.Expires = e.Withdrawn // which is all that older builds look at
+		e.Invite.Expires = e.Withdrawn // older builds check only the expiry
 	}
 	return b.save(e)
 }
 
-// AddReplacing is Add for an invite whose robot gets this name. Earlier ones for the name that could
-// still be used are withdrawn; it returns their ids.
+// AddReplacing is like Add, for an invite whose robot takes over the given name. It withdraws
+// earlier invites for that name that are still usable, and returns their IDs.
 func (b *Book) AddReplacing(i *Invite, name member.ID, now time.Time) (withdrawn []string, err error) {
 	unlock, err := b.lock()
 	if err != nil {
@@ -112,8 +114,8 @@ func (b *Book) AddReplacing(i *Invite, name member.ID, now time.Time) (withdrawn
 	return withdrawn, b.trim(now)
 }
 
-// Overruled reports whether the robot with this key wished for this name when it joined, and got
-// that of the member which it replaces.
+// Overruled reports whether the robot with this key requested this name when it joined, but
+// received the name of the member that it replaces.
 func (b *Book) Overruled(robot envelope.Key, name string) (bool, error) {
 	all, _, err := b.List()
 	for _, e := range all {

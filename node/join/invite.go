@@ -1,15 +1,15 @@
-// Package join is how a robot comes into a swarm.
+// Package join defines how a robot joins a swarm.
 //
-// An operator writes an invite: a small file with the swarm's id and trust root,
-// where to find the operator's node, a secret token, the labels that the robot
-// will have, and how often and until when it may be used. The robot proves that
-// it holds the token without showing it: it sends an HMAC over the swarm, the
-// operator's key, its own key, the name it wishes and a nonce. The connection
-// proves both keys, so a relay in between learns nothing that it could use. The
-// operator's node counts the use and answers with the signed roster, in which
-// the robot now stands, and with the gossip key.
+// An operator creates an invite. This small file contains the swarm's ID and trust root, the
+// addresses of the operator's node, a secret token, the robot's labels, an expiry time and a number
+// of uses. The robot proves that it has the token without revealing it. It sends an HMAC over the
+// swarm, the operator's key, its own key, its requested name and a nonce. The connection
+// authenticates both keys, so a man in the middle cannot reuse the proof. The operator's node
+// records the use and adds the robot to the signed roster. The robot then receives that roster and
+// the gossip key.
 //
-// The package holds the documents and the book of invites; the node moves them.
+// The package contains the message formats and the book of invites. Package node sends the
+// messages.
 package join
 
 import (
@@ -42,17 +42,17 @@ const (
 	Protocol = "/starling/join/1"
 )
 
-// ErrInvite is wrapped by every complaint about an invite: ask the operator for
-// a new one with "starling invite".
+// ErrInvite is wrapped by every error about an invite. The operator can create a new invite with
+// "starling invite".
 var ErrInvite = errors.New("join: invite")
 
-// An Invite lets robots in. Whoever holds the file can use it: keep it private.
+// An Invite allows robots to join. Anyone who has the file can use it, so it must be kept secret.
 type Invite struct {
 	Format   uint              `json:"format"`
-	ID       string            `json:"id"` // names the invite in the operator's book
+	ID       string            `json:"id"` // identifies the invite in the operator's book
 	Swarm    string            `json:"swarm"`
-	Root     manifest.Digest   `json:"trust_root"` // of the swarm's first TUF root
-	Operator envelope.Key      `json:"operator"`   // key of the node that answers
+	Root     manifest.Digest   `json:"trust_root"` // digest of the swarm's first TUF root
+	Operator envelope.Key      `json:"operator"`   // key of the operator's node
 	Addrs    []string          `json:"addresses"`  // host:port of its bulk listener
 	Token    []byte            `json:"token"`
 	Labels   map[string]string `json:"labels"`
@@ -60,8 +60,8 @@ type Invite struct {
 	NoVote   bool              `json:"no_vote"`
 	Expires  time.Time         `json:"expires"`
 	Uses     int               `json:"uses"` // how many robots may use it
-	// Profile is what the operator's node calls its timers: "lan", "mesh", "narrow" or "local".
-	// All of a swarm must have the same; empty is not known.
+	// Profile is the timer profile of the operator's node: "lan", "mesh", "narrow" or "local". All
+	// members of a swarm must use the same profile. Empty means unknown.
 	Profile string `json:"profile,omitempty"`
 }
 
@@ -88,8 +88,8 @@ func (i *Invite) Encode() []byte {
 	return append(b, '\n')
 }
 
-// Parse reads an invite file, or an invite as text, as people save and paste them. It does
-// not look at the clock: the operator's node decides whether the invite still counts.
+// Parse parses an invite file or the text form of an invite, and tolerates the damage from saving
+// and pasting. It does not check the expiry, which is up to the operator's node.
 func Parse(data []byte) (*Invite, error) {
 	if len(data) > MaxInviteBytes {
 		return nil, fmt.Errorf("%w file of %d bytes, the limit is %d", ErrInvite, len(data), MaxInviteBytes)
@@ -123,7 +123,8 @@ func Parse(data []byte) (*Invite, error) {
 	return &i, i.check()
 }
 
-// cutFile is the invite file in a message, without the words around it; ok is false if there is none.
+// cutFile returns the part of a message from the start of the invite's JSON. ok is false if there
+// is no JSON invite.
 func cutFile(data []byte) (file []byte, ok bool) {
 	at := bytes.IndexByte(data, '{')
 	if at < 0 || len(bytes.TrimSpace(data[:at])) > 0 && !bytes.Contains(data[at:], []byte("trust_root")) {
@@ -133,7 +134,7 @@ func cutFile(data []byte) (file []byte, ok bool) {
 	if json.NewDecoder(bytes.NewReader(file)).Decode(new(json.RawMessage)) == nil {
 		return file, true
 	}
-	var mended []byte // a mail quotes with > before each line, and a chat rounds the quotes
+	var mended []byte // undo email quoting and the typographic quotes of chat programs
 	for line := range bytes.Lines(file) {
 		mended = append(mended, bytes.TrimLeft(line, "> |")...)
 	}
@@ -165,7 +166,7 @@ func (i *Invite) check() error {
 	return nil
 }
 
-// proof is the robot's word that it holds the token.
+// proof returns the HMAC with which a robot proves that it has the token.
 func (i *Invite) proof(r *Request, robot envelope.Key) []byte {
 	m := hmac.New(sha256.New, i.Token)
 	m.Write([]byte("starling/join/1\x00"))

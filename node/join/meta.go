@@ -12,35 +12,35 @@ import (
 )
 
 const (
-	// MetaProtocol hands a member what it missed; DocumentProtocol hands a member
-	// one document by its digest.
+	// MetaProtocol sends a member the metadata that it lacks. DocumentProtocol sends a member one
+	// document, identified by its digest.
 	MetaProtocol     = "/starling/meta/1"
 	DocumentProtocol = "/starling/document/1"
 
 	// MetaFormat is the newest format of MetaRequest, MetaReply and DocumentRequest.
 	MetaFormat = 1
-	// MaxMetaRequestBytes and MaxMetaReplyBytes bound the two: a reply may hold
-	// the trust metadata, a full roster and a chain of orders.
+	// MaxMetaRequestBytes and MaxMetaReplyBytes bound the messages. A reply may hold the trust
+	// metadata, a full roster and a chain of orders.
 	MaxMetaRequestBytes = 1 << 10
 	MaxMetaReplyBytes   = 2 << 20
 	// MaxAddresses bounds the addresses in a reply.
 	MaxAddresses = 64
 )
 
-// A MetaRequest says what a robot knows, so that only the rest is sent. Zero
-// values ask for everything.
+// A MetaRequest lists the metadata that a robot already has, so that only the rest is sent. Zero
+// values request everything.
 type MetaRequest struct {
 	Format  uint            `cbor:"0,keyasint"`
 	Trust   manifest.Digest `cbor:"1,keyasint"`
 	Roster  manifest.Digest `cbor:"2,keyasint"`
 	Genesis manifest.Digest `cbor:"3,keyasint"`
 	Order   order.Pointer   `cbor:"4,keyasint"`
-	Voters  uint32          `cbor:"5,keyasint"` // version of the electorate known
+	Voters  uint32          `cbor:"5,keyasint"` // version of the known electorate
 	Halt    uint64          `cbor:"6,keyasint"`
-	Gossip  uint32          `cbor:"7,keyasint"` // number of the newest gossip key known
+	Gossip  uint32          `cbor:"7,keyasint"` // number of the newest known gossip key
 }
 
-// An Address is where a member was last heard.
+// An Address is the last known address of a member.
 type Address struct {
 	_       struct{} `cbor:",toarray"`
 	Member  member.Index
@@ -57,39 +57,38 @@ type Proof struct {
 	Certificate []byte
 }
 
-// A MetaReply is what the asker missed; what it knows is left empty. Nothing in
-// it is trusted because of who sent it: each part proves itself.
+// A MetaReply holds the metadata that the requester lacks. Other fields are empty. The requester
+// verifies each part and does not rely on the sender.
 type MetaReply struct {
 	Format  uint   `cbor:"0,keyasint"`
 	Trust   []byte `cbor:"1,keyasint"` // trust.Bundle
 	Roster  []byte `cbor:"2,keyasint"` // envelope
 	Genesis []byte `cbor:"3,keyasint"` // envelope
-	// Chain are the orders that changed the electorate after the one known,
-	// oldest first, at most order.MaxChain.
+	// Chain lists the orders that changed the electorate after the requester's version, oldest
+	// first. It has at most order.MaxChain orders.
 	Chain []Proof `cbor:"4,keyasint"`
 	Order []Proof `cbor:"5,keyasint"` // the newest, or none
 	Halt  []byte  `cbor:"6,keyasint"` // envelope
-	// GossipKeys are the keys of the gossip encryption, newest first, of which the
-	// first has number GossipKey.
+	// GossipKeys lists the gossip encryption keys, newest first. GossipKey is the number of the
+	// first.
 	GossipKeys [][]byte  `cbor:"7,keyasint"`
 	GossipKey  uint32    `cbor:"8,keyasint"`
 	Addresses  []Address `cbor:"9,keyasint"`
 }
 
-// A DocumentRequest asks for one document. Envelopes go by the digest of what
-// they sign, others by the digest of their bytes, and a notice of a pack by the two
-// images it leads between; the answer is the bytes, or nothing if the other does not
-// have it.
+// A DocumentRequest requests one document. Digest is the digest of the signed content for
+// envelopes, delta.Name of the two images for a pack notice, and the digest of the bytes otherwise.
+// The response is the document, or empty if the peer does not have it.
 type DocumentRequest struct {
 	Format uint            `cbor:"0,keyasint"`
 	Kind   DocumentKind    `cbor:"1,keyasint"`
 	Digest manifest.Digest `cbor:"2,keyasint"`
 }
 
-// A DocumentKind says what sort of document a digest names.
+// A DocumentKind is the type of a requested document.
 type DocumentKind string
 
-// The kinds of documents that members keep for each other.
+// The kinds of documents that members store and serve to each other.
 const (
 	PlanDocument     DocumentKind = "plan"     // envelope
 	ReportDocument   DocumentKind = "report"   // envelope
@@ -98,12 +97,12 @@ const (
 	ReleaseDocument  DocumentKind = "release"  // manifest.Release
 	ManifestDocument DocumentKind = "manifest" // manifest.Manifest
 	DeltaDocument    DocumentKind = "delta"    // envelope of a delta.Notice
-	// ProvenanceDocument is the builder's word for a release, by the digest that the
-	// release names: that of the whole envelope.
+	// ProvenanceDocument is the provenance of a release. It is requested by the digest in the
+	// release, which covers the whole envelope.
 	ProvenanceDocument DocumentKind = "provenance"
 )
 
-// Limit is the size of the largest document of kind k; zero for an unknown kind.
+// Limit returns the largest size of a document of kind k, or zero for an unknown kind.
 func (k DocumentKind) Limit() int {
 	switch k {
 	case PlanDocument:
@@ -126,7 +125,8 @@ func (k DocumentKind) Limit() int {
 	return 0
 }
 
-// Digest is what names the document data of kind k, or an error if it is none.
+// Digest returns the digest under which the document data of kind k is requested, or an error if
+// data is malformed.
 func (k DocumentKind) Digest(data []byte) (manifest.Digest, error) {
 	var kind envelope.Kind
 	switch k {
@@ -156,7 +156,7 @@ func DecodeMetaRequest(data []byte) (*MetaRequest, error) {
 	return &r, canonical.DecodeFormat(data, MaxMetaRequestBytes, "meta request", MetaFormat, &r)
 }
 
-// DecodeMetaReply parses a reply; nothing in it is verified.
+// DecodeMetaReply parses a reply without verifying it.
 func DecodeMetaReply(data []byte) (*MetaReply, error) {
 	var r MetaReply
 	if err := canonical.DecodeFormat(data, MaxMetaReplyBytes, "meta reply", MetaFormat, &r); err != nil {

@@ -10,29 +10,30 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// PackedDocumentProtocol is DocumentProtocol with answers as Packer.Pack makes them: the
-// manifest of a tree of many small files goes in a third of its bytes.
+// PackedDocumentProtocol is like DocumentProtocol, but its responses are compressed with
+// Packer.Pack. The manifest of a tree with many small files shrinks to a third.
 const PackedDocumentProtocol = "/starling/document/2"
 
-// How a packed document begins.
+// The first byte of a packed document selects its encoding.
 const (
 	rawDocument  = 0
 	zstdDocument = 1
 )
 
 const (
-	// packedFrom is the size from which on packing is tried.
-	packedFrom = 4 << 10
-	// maxRatio and ratioFree bound what comes out of a packed document: whoever sends few
-	// bytes makes nobody hold many. What would shrink more goes as it is.
+	// minCompressBytes is the smallest size for which compression is tried.
+	minCompressBytes = 4 << 10
+	// maxRatio and ratioFree bound the decompressed size relative to the compressed size, as a
+	// defence against decompression bombs. A document that would compress better is sent
+	// uncompressed.
 	maxRatio, ratioFree = 8, 64 << 10
 )
 
-// MaxPackedBytes is the longest answer for a document of at most limit bytes.
+// MaxPackedBytes returns the largest response size for a document of at most limit bytes.
 func MaxPackedBytes(limit int) int { return 1 + limit }
 
-// A Packer packs and unpacks documents. Its zero value is ready, and it is safe for
-// concurrent use; it works on one document each way at a time, to need little memory.
+// A Packer compresses and decompresses documents. The zero value is ready for use, and it is safe
+// for concurrent use. To save memory, it processes one document at a time in each direction.
 type Packer struct {
 	once sync.Once
 	enc  *zstd.Encoder
@@ -51,13 +52,13 @@ func (p *Packer) ready() error {
 	return p.err
 }
 
-// Pack is data as the answer to a DocumentRequest, packed if that makes it
-// shorter. No data stays no data: the document is not here.
+// Pack encodes data as the response to a DocumentRequest, compressed if that is shorter. Empty
+// data, which means that the document is not available, stays empty.
 func (p *Packer) Pack(data []byte) ([]byte, error) {
 	if len(data) == 0 {
 		return nil, nil
 	}
-	if len(data) >= packedFrom {
+	if len(data) >= minCompressBytes {
 		if err := p.ready(); err != nil {
 			return nil, err
 		}
@@ -71,12 +72,11 @@ func (p *Packer) Pack(data []byte) ([]byte, error) {
 
 func fitsRatio(packed int, raw uint64) bool { return raw <= maxRatio*uint64(packed)+ratioFree }
 
-// ErrPacking is returned for an answer that is no packed document, or one of more bytes
-// than are let in.
+// ErrPacking is returned for a response that is malformed or exceeds the size limit.
 var ErrPacking = errors.New("join: not a packed document")
 
-// Unpack is the inverse of Pack, for a document of at most limit bytes.
-// It holds no more than about eight times the answer. Errors wrap ErrPacking.
+// Unpack is the inverse of Pack, for a document of at most limit bytes. It allocates at most about
+// eight times the size of the response. Errors wrap ErrPacking.
 func (p *Packer) Unpack(answer []byte, limit int) ([]byte, error) {
 	if len(answer) == 0 {
 		return nil, nil

@@ -22,32 +22,32 @@ const (
 // A Request is what a robot sends to the operator's node.
 type Request struct {
 	Format   uint     `cbor:"0,keyasint"`
-	Invite   string   `cbor:"1,keyasint"` // its id
-	Name     string   `cbor:"2,keyasint"` // wished for
+	Invite   string   `cbor:"1,keyasint"` // the invite's ID
+	Name     string   `cbor:"2,keyasint"` // the requested name
 	Platform string   `cbor:"3,keyasint"` // "linux/arm64"
 	Level    uint     `cbor:"4,keyasint"` // newest feature level it can read
 	Nonce    [16]byte `cbor:"5,keyasint"`
 	Proof    []byte   `cbor:"6,keyasint"` // HMAC-SHA-256 under the invite's token
 }
 
-// A Refusal says why a robot was not let in.
+// A Refusal is the reason why a robot was not admitted.
 type Refusal uint8
 
 // The refusals. None is success.
 const (
 	None      Refusal = 0
-	Unknown   Refusal = 1 // no such invite, or the proof is wrong: the two are not told apart
+	Unknown   Refusal = 1 // no such invite, or a wrong proof; deliberately indistinguishable
 	ExpiredAt Refusal = 2
 	UsedUp    Refusal = 3
-	KeyInUse  Refusal = 4 // a revoked key, or one that a live robot uses: a cloned card?
+	KeyInUse  Refusal = 4 // the key is revoked or in use, possibly by a cloned SD card
 	Full      Refusal = 5 // the roster is full
-	Wait      Refusal = 6 // let in, but the swarm does not know it yet: ask again
-	// Withdrawn is known to the book alone: see Sent.
+	Wait      Refusal = 6 // admitted, but the swarm does not have the new roster yet; retry
+	// Withdrawn is used only in the book and never sent; see Sent.
 	Withdrawn Refusal = 7
 )
 
-// Sent is the refusal as a Reply has it. An invite that is withdrawn has expired at that moment,
-// which robots of every age understand.
+// Sent returns the refusal to put in a Reply. A withdrawn invite is reported as expired, which
+// robots of every version understand.
 func (r Refusal) Sent() Refusal {
 	if r == Withdrawn {
 		return ExpiredAt
@@ -55,7 +55,7 @@ func (r Refusal) Sent() Refusal {
 	return r
 }
 
-// Text says what a refusal means and what to do.
+// Text explains the refusal and what to do about it.
 func (r Refusal) Text() string {
 	switch r {
 	case None:
@@ -76,18 +76,18 @@ func (r Refusal) Text() string {
 	return fmt.Sprintf("refused with code %d; update starling", uint8(r))
 }
 
-// A Reply is the answer. Roster, trust and orders follow by the meta protocol,
-// which the robot may open as soon as it is in the roster.
+// A Reply is the response to a Request. The robot then fetches the roster, trust metadata and
+// orders with MetaProtocol, which it may use as soon as it is in the roster.
 type Reply struct {
 	Format  uint         `cbor:"0,keyasint"`
 	Refusal Refusal      `cbor:"1,keyasint"`
 	Index   member.Index `cbor:"2,keyasint"`
 	ID      member.ID    `cbor:"3,keyasint"`
-	// Roster is the digest of the roster's envelope that has the robot in it.
+	// Roster is the digest of the roster envelope that includes the robot.
 	Roster manifest.Digest `cbor:"4,keyasint"`
 }
 
-// Request makes the robot's request with a fresh nonce.
+// Request returns the robot's join request, with a fresh nonce.
 func (i *Invite) Request(robot envelope.Key, name, platform string, level uint) (*Request, error) {
 	r := &Request{Format: ProtocolFormat, Invite: i.ID, Name: name, Platform: platform, Level: level}
 	if _, err := rand.Read(r.Nonce[:]); err != nil {
@@ -97,8 +97,7 @@ func (i *Invite) Request(robot envelope.Key, name, platform string, level uint) 
 	return r, nil
 }
 
-// Proves reports whether r, which came from the robot with this key, shows that
-// it holds the invite's token.
+// Proves reports whether r proves that the robot with this key has the invite's token.
 func (i *Invite) Proves(r *Request, robot envelope.Key) bool {
 	return hmac.Equal(i.proof(r, robot), r.Proof)
 }
@@ -106,7 +105,7 @@ func (i *Invite) Proves(r *Request, robot envelope.Key) bool {
 // Encode returns the request's bytes.
 func (r *Request) Encode() []byte { return canonical.Encode(r) }
 
-// DecodeRequest parses a request; nothing in it is verified.
+// DecodeRequest parses a request without verifying it.
 func DecodeRequest(data []byte) (*Request, error) {
 	var r Request
 	if err := canonical.DecodeFormat(data, MaxRequestBytes, "join request", ProtocolFormat, &r); err != nil {

@@ -16,20 +16,20 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// textMark starts an invite as a line of text. The rest is its length and checksum, and then
-// a textInvite, in letters and digits that cannot be taken for others (Crockford's base 32):
-// the mark never stands in it.
+// textMark is the prefix of an invite in text form. A length, a checksum and a textInvite follow in
+// Crockford's base 32, which avoids characters that are easily confused. The prefix cannot occur in
+// that alphabet.
 const textMark = "starling"
 
 var letters = base32.NewEncoding("0123456789abcdefghjkmnpqrstvwxyz").WithPadding(base32.NoPadding)
 
-// textHead is the length of what follows, then the start of its SHA-256.
+// textHead is the size of the header: the length of the body and the first bytes of its SHA-256.
 const textHead = 2 + 4
 
-// maxExpires is in the year 9999, the last that the invite file can write.
+// maxExpires is the end of the year 9999, the latest time that an invite file can represent.
 const maxExpires = 253402300799
 
-// textInvite is an Invite in few bytes.
+// textInvite is the compact encoding of an Invite.
 type textInvite struct {
 	Format   uint              `cbor:"0,keyasint"`
 	ID       []byte            `cbor:"1,keyasint"`
@@ -46,7 +46,8 @@ type textInvite struct {
 	Profile  string            `cbor:"12,keyasint,omitempty"`
 }
 
-// Text is the invite as one line of letters and digits, to paste or to type. Parse reads it.
+// Text returns the invite as one line of letters and digits, for pasting or typing. Parse accepts
+// it.
 func (i *Invite) Text() (string, error) {
 	id, err := hex.DecodeString(i.ID)
 	if err != nil {
@@ -60,8 +61,8 @@ func (i *Invite) Text() (string, error) {
 	return textMark + letters.EncodeToString(append(head, body...)), nil
 }
 
-// parseText reads a line of text wherever it is in data: wrapped, quoted, in capitals, or
-// with the words around it that were copied as well.
+// parseText finds and parses an invite in text form. The text may be wrapped, quoted, in upper case
+// or surrounded by other words.
 func parseText(data []byte) (*Invite, error) {
 	text := strings.Map(func(c rune) rune {
 		if c > unicode.MaxASCII || !unicode.IsLetter(c) && !unicode.IsDigit(c) {
@@ -69,7 +70,7 @@ func parseText(data []byte) (*Invite, error) {
 		}
 		return unicode.ToLower(c)
 	}, string(data))
-	parts := strings.Split(text, textMark)[1:] // the command that it was copied with has the word too
+	parts := strings.Split(text, textMark)[1:] // a pasted command also contains the prefix
 	if len(parts) == 0 {
 		return nil, fmt.Errorf("%w: this is neither an invite file nor a line that starts with %s", ErrInvite, textMark)
 	}
@@ -82,10 +83,10 @@ func parseText(data []byte) (*Invite, error) {
 			longest = part
 		}
 	}
-	return parseLetters(longest) // for what is wrong with it
+	return parseLetters(longest) // to report its error
 }
 
-// parseLetters reads what stands behind the mark, and perhaps more words.
+// parseLetters parses the text after textMark, and ignores trailing words.
 func parseLetters(text string) (*Invite, error) {
 	text = strings.NewReplacer("o", "0", "i", "1", "l", "1").Replace(text)
 	head, err := letters.DecodeString(text[:min(len(text), letters.EncodedLen(textHead))])

@@ -34,7 +34,7 @@ func CheckRunnable(path string, env []string) (c *Config, notes []string, err er
 	}
 	var all faults
 	names := slices.Sorted(maps.Keys(c.Components))
-	if c.Base { // it runs no program
+	if c.Base { // a base runs no program
 		names = nil
 	}
 	for _, name := range names {
@@ -42,7 +42,7 @@ func CheckRunnable(path string, env []string) (c *Config, notes []string, err er
 		for i := range comp.Probes {
 			p := &comp.Probes[i]
 			at := fmt.Sprintf("components/%s/probes/%d/", name, i)
-			key, never, yet := p.hopeless(&comp)
+			key, never, yet := p.diagnose(&comp)
 			if never != "" {
 				all.bad(at+key, "components.%s: probe %q can never succeed, and no release would be kept: %s", name, p.Name, never)
 			}
