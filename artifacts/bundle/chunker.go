@@ -11,11 +11,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// algorithm is the name of the content-defined chunking algorithm. It is pinned because the chunk
-// boundaries determine what two releases share. Readers do not depend on it. cutPoint computes the
-// same boundaries twice as fast as the library, and a test compares the two.
-const algorithm = "fastcdc-v1.0.0"
-
 // shortMask and longMask are the fingerprint bits that must be zero for a boundary before and after
 // AverageChunkBytes. The average size corresponds to 16 bits. Using two more and two fewer bits
 // pulls chunk sizes towards the average (FastCDC §3.4, normalisation level 2).
@@ -79,6 +74,10 @@ func (t *tree) chunk(ctx context.Context, pack func() compressor, take func(*blo
 
 // cutPoint returns the length of the first chunk of data. data must hold at least MaxChunkBytes, or
 // the rest of the stream.
+//
+// It computes the boundaries of the library's fastcdc-v1.0.0 at twice the speed, and a test compares
+// the two. The algorithm must not change, because the boundaries determine what two releases share.
+// Readers do not depend on it.
 func cutPoint(data []byte) int {
 	n := min(len(data), manifest.MaxChunkBytes)
 	if n <= manifest.MinChunkBytes {

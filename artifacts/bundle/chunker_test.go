@@ -21,7 +21,7 @@ import (
 
 // slowCut is the library's cut, which ours must not differ from in a byte.
 func slowCut(t *testing.T, data []byte) (lengths []uint32) {
-	c, err := chunkers.NewChunker(algorithm, bytes.NewReader(data), &chunkers.ChunkerOpts{
+	c, err := chunkers.NewChunker("fastcdc-v1.0.0", bytes.NewReader(data), &chunkers.ChunkerOpts{
 		MinSize: manifest.MinChunkBytes, NormalSize: manifest.AverageChunkBytes, MaxSize: manifest.MaxChunkBytes,
 	})
 	require.NoError(t, err)
