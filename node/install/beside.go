@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 
+	"github.com/starling-swarm/starling/node/install/internal/container"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -13,12 +14,12 @@ import (
 // overlaps reports whether l may start beside what runs. Data cannot be copied while it is written.
 func (d *DirSlot) overlaps(l *launch) bool {
 	p := d.payload()
-	return l.settings.Beside && l.image != nil && !d.cfg.RestoreData && p != nil && p.container != "" && p.slot != l.Slot && p.alive()
+	return l.settings.Beside && l.image != nil && !d.cfg.RestoreData && p != nil && p.container != "" && p.Slot != l.Slot && p.Alive()
 }
 
 // startBeside makes l the payload, and lets the one before run on unwatched.
 func (d *DirSlot) startBeside(ctx context.Context, l *launch) error {
-	if err := d.stopContainers(ctx, l.Slot); err != nil {
+	if err := d.containers.Stop(ctx, l.Slot); err != nil {
 		return err
 	}
 	if err := d.dropCopies(); err != nil {
@@ -36,10 +37,10 @@ func (d *DirSlot) returnTo(ctx context.Context, before *process) error {
 	if p := d.payload(); p != nil {
 		p.drop()
 	}
-	if err := d.stopContainers(ctx, before.slot.Other()); err != nil {
+	if err := d.containers.Stop(ctx, before.Slot.Other()); err != nil {
 		return err
 	}
-	if err := d.Switch(before.slot); err != nil {
+	if err := d.Switch(before.Slot); err != nil {
 		return err
 	}
 	d.notePid(before)
@@ -49,8 +50,8 @@ func (d *DirSlot) returnTo(ctx context.Context, before *process) error {
 
 // endBeside ends what runs beside the slot that is committed.
 func (d *DirSlot) endBeside(ctx context.Context, s update.Slot) error {
-	if at, ok := d.read(linkCurrent); !ok || at != s || containerIn(d.SlotDir(s)) == nil {
+	if at, ok := d.read(linkCurrent); !ok || at != s || container.ImageIn(d.SlotDir(s)) == nil {
 		return nil
 	}
-	return d.stopContainers(ctx, s.Other())
+	return d.containers.Stop(ctx, s.Other())
 }

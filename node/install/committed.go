@@ -5,12 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -41,8 +40,8 @@ func (d *DirSlot) Commit(ctx context.Context, p Payload) error {
 	if err := d.slots.Commit(ctx, p); err != nil {
 		return err
 	}
-	d.dropImages(ctx, p.Slot)
-	if err := d.dropVolumes(ctx, p.Slot); err != nil {
+	d.containers.PruneImages(ctx, p.Slot)
+	if err := d.containers.PruneVolumes(ctx, p.Slot); err != nil {
 		d.log.Warn("unused volumes not removed; retrying at the next commit", "err", err)
 	}
 	return nil
@@ -54,25 +53,13 @@ func (d *DirSlot) known(p Payload) Payload {
 	if len(p.Run) > 0 || !p.Release.IsZero() {
 		return p
 	}
-	f, err := d.readCommitted(p.Slot)
-	if err != nil {
+	var f committedFile
+	if err := fsutil.ReadJSON(d.committedPath(p.Slot), maxCommittedFile, &f); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		d.log.Warn("what the slot ran is not known", "slot", p.Slot, "err", err)
 		return p
 	}
 	p.Run, p.Release.Version = f.Run, f.Version
 	return p
-}
-
-func (d *DirSlot) readCommitted(s update.Slot) (f committedFile, err error) {
-	in, err := os.Open(d.committedPath(s))
-	if errors.Is(err, fs.ErrNotExist) {
-		return f, nil
-	}
-	if err != nil {
-		return f, err
-	}
-	defer in.Close()
-	return f, json.NewDecoder(io.LimitReader(in, maxCommittedFile)).Decode(&f)
 }
 
 // committedPath is the file that says what a slot ran when it was committed.

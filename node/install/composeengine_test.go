@@ -159,8 +159,10 @@ func TestComponentKeepsItsEngine(t *testing.T) {
 
 func TestImagesAndVolumesFollowTheSlots(t *testing.T) {
 	h := newFakeHost(t, "docker")
-	volume := func(service string) string { return h.d.project() + "_" + composefile.VolumeName(service, "/state") }
-	h.prints("docker.volume", fmt.Sprintln(volume("nav"), volume("old"), h.d.project()+"_named", "other-"+volume("old")))
+	volume := func(service string) string {
+		return h.d.containers.Project() + "_" + composefile.VolumeName(service, "/state")
+	}
+	h.prints("docker.volume", fmt.Sprintln(volume("nav"), volume("old"), h.d.containers.Project()+"_named", "other-"+volume("old")))
 	h.update(h.release(update.A, "nav: {IMAGE}, old: {IMAGE}"))
 	h.update(h.release(update.B, "nav: {IMAGE}"))
 	require.Empty(t, h.calls("docker (rmi|volume rm)"), "a rollback needs them")
@@ -185,7 +187,7 @@ func TestServicesRestartAndStopInOrder(t *testing.T) {
 
 func TestVolumesAndDevicesOfAContainer(t *testing.T) {
 	h := newFakeHost(t, "docker")
-	h.d.cfg.ContainerOptions = []string{"-v", "/x:/a/:ro", "--mount=type=bind,src=/x,dst=/b", "--tmpfs=/c:size=1m"}
+	h.d.containers.Options = []string{"-v", "/x:/a/:ro", "--mount=type=bind,src=/x,dst=/b", "--tmpfs=/c:size=1m"}
 	h.d.cfg.Settings.Devices = []string{"/dev/null"}
 	for name, text := range map[string]string{
 		containerList: `[{"Config":"image.json","RepoTags":["localhost/starling:1"]}]`,
@@ -196,7 +198,7 @@ func TestVolumesAndDevicesOfAContainer(t *testing.T) {
 	h.prints("docker.inspect", "0") // the container's process has ended already
 	require.NoError(t, h.d.Activate(bounded(t), Payload{Slot: update.A}, false))
 	require.Contains(t, h.calls("docker run")[0],
-		"size=1m --volume "+h.d.project()+"_"+containerVolume("/state")+":/state --device=/dev/null:/dev/null ")
+		"size=1m --volume "+h.d.containers.Project()+"_"+composefile.VolumeName(manifest.ContainerDriver, "/state")+":/state --device=/dev/null:/dev/null ")
 }
 
 func TestRestartsFollowThePolicyAndKeepTheOutput(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -17,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/container"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -72,7 +74,7 @@ func (r robot) writeContainer(slot update.Slot, script string) Payload {
 		"rootfs": map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + manifest.Sum(layer).String()}},
 	})
 	require.NoError(r.t, err)
-	list, err := json.Marshal([]containerImage{{
+	list, err := json.Marshal([]container.Image{{
 		Config: "image.json", RepoTags: []string{"localhost/starling:" + manifest.Sum(config).String()[:24]}, Layers: []string{name},
 	}})
 	require.NoError(r.t, err)
@@ -86,18 +88,18 @@ func (r robot) writeContainer(slot update.Slot, script string) Payload {
 func (r robot) writeCompose(slot update.Slot, script string) Payload {
 	p := r.writeContainer(slot, script)
 	dir := filepath.Join(r.root, "app", slot.String())
-	image, images := containerIn(dir), filepath.Join(dir, manifest.ComposeImages)
+	image, images := container.ImageIn(dir), filepath.Join(dir, manifest.ComposeImages)
 	config := p.Release.Digest.String() + ".json"
 	require.NoError(r.t, errors.Join(
 		os.Rename(filepath.Join(dir, image.Config), filepath.Join(dir, config)), os.Rename(dir, dir+".new"), os.Mkdir(dir, 0o755), os.Rename(dir+".new", images)))
 	image.Config = config
-	list, err := json.Marshal([]*containerImage{image})
+	list, err := json.Marshal([]*container.Image{image})
 	require.NoError(r.t, err)
 	for name, text := range map[string]string{
 		manifest.ComposeImages + "/" + containerList: string(list), manifest.ComposeServices: `["nav"]`,
 		"compose.yaml": `services:
   nav:
-    image: ` + image.tag() + `
+    image: ` + image.Tag() + `
     pid: host
     environment: {STARLING_DATA: "${STARLING_DATA}", STARLING_CACHE: "${STARLING_CACHE}", STARLING_VERSION: "${STARLING_VERSION}", RATE: "${RATE}"}
     volumes: ["${STARLING_DATA}:${STARLING_DATA}", "${STARLING_CACHE}:${STARLING_CACHE}"]
@@ -197,7 +199,7 @@ func TestContainer(t *testing.T) {
 	require.NoError(t, d.Commit(bounded(t), r.write(update.B, "exec sleep 60")))
 	tags, err := exec.Command("podman", "images", "--format", "{{.Repository}}:{{.Tag}}").Output()
 	require.NoError(t, err)
-	require.Equal(t, containerIn(d.SlotDir(update.A)).tag()+"\n", string(tags))
+	require.Equal(t, container.ImageIn(d.SlotDir(update.A)).Tag()+"\n", string(tags))
 	require.NoError(t, d.Stop(bounded(t)))
 	names, err := exec.Command("podman", "ps", "--all", "--quiet").Output()
 	require.NoError(t, err)
@@ -285,3 +287,20 @@ func TestAnEngineThatDoesNotAnswer(t *testing.T) {
 	}
 	require.True(t, running(pid))
 }
+
+func TestContainersOfAComposeFileGetTheirGrace(t *testing.T) {
+	needEngine(t)
+	r := robot{t: t, root: t.TempDir(), composed: true}
+	d := r.driver()
+	if !d.Capabilities().Compose {
+		t.Skip("needs a compose tool")
+	}
+	p := r.write(update.A, fmt.Sprintf(`trap 'sleep %.0f; : >"$STARLING_DATA/parked"; exit' TERM; `, 2*d.cfg.Grace.Seconds())+ready)
+	require.NoError(t, os.WriteFile(filepath.Join(d.SlotDir(update.A), manifest.ComposeGrace), []byte("50"), 0o644))
+	require.NoError(t, d.Activate(bounded(t), p, false))
+	r.up()
+	require.NoError(t, d.Stop(bounded(t)))
+	require.FileExists(t, filepath.Join(d.cfg.Data, "parked"))
+}
+
+const containerList, serviceLabel = "manifest.json", "com.docker.compose.service"

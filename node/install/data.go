@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/command"
 )
 
 // DataConfig says where a component lies that holds no program, and who uses it.
@@ -80,14 +81,14 @@ func (d *Data) reload(ctx context.Context, p Payload) error {
 	if err != nil {
 		return err
 	}
-	c := call{
-		name: "reload " + filepath.Base(d.cfg.Reload[0]), argv: d.cfg.Reload, dir: d.dir, by: d.cfg.Launcher,
-		env: variables(s, []string{
+	c := command.Script{
+		Name: "reload " + filepath.Base(d.cfg.Reload[0]), Argv: d.cfg.Reload, Dir: d.dir, Launcher: d.cfg.Launcher,
+		Env: variables(s, []string{
 			"STARLING_SLOT=" + d.SlotDir(p.Slot), "STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + p.Release.Version,
 			"STARLING_VERB=reload", // else it would be taken for a payload
 		}),
 	}
-	_, err = c.run(ctx)
+	_, err = c.Run(ctx)
 	return err
 }
 

@@ -14,6 +14,9 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -69,10 +72,10 @@ func (d *DirSlot) dataOf(s update.Slot) string { return d.cfg.Data + dataOf + s.
 // takeData gives the payload in a slot what it had left, if that is aside. Nothing runs meanwhile. It
 // may be cut off and called again, for this slot or the other.
 func (d *DirSlot) takeData(s update.Slot) error {
-	if missing(d.dataOf(s)) {
+	if fsutil.Missing(d.dataOf(s)) {
 		return nil
 	}
-	if !missing(d.cfg.Data) { // else it was cut off here
+	if !fsutil.Missing(d.cfg.Data) { // else it was cut off here
 		other := d.dataOf(s.Other())
 		if err := os.RemoveAll(other); err != nil {
 			return err
@@ -90,9 +93,9 @@ func (d *DirSlot) takeData(s update.Slot) error {
 
 // copyTree has cp do it: it knows about owners, links, holes and extended attributes.
 func (d *DirSlot) copyTree(ctx context.Context, from, to string, options ...string) error {
-	out := &tail{max: MaxStderr}
-	if err := d.cfg.Launcher.run(ctx, job{argv: append(append([]string{"cp", "-a"}, options...), from, to), quiet: true, stdout: out, stderr: out}); err != nil {
-		return fmt.Errorf("cp: %w: %s", err, plain(lastLine(string(out.data))))
+	out := &command.Tail{Max: MaxStderr}
+	if err := command.Run(ctx, d.cfg.Launcher, command.Job{Argv: append(append([]string{"cp", "-a"}, options...), from, to), Quiet: true, Stdout: out, Stderr: out}); err != nil {
+		return fmt.Errorf("cp: %w: %s", err, outcome.Printable(outcome.LastLine(string(out.Data))))
 	}
 	return nil
 }
@@ -149,7 +152,7 @@ func syncDisk(path string) error {
 // copies reports whether a switch is preceded by a copy of the data: one to a newer release, or to an
 // older one that has left none.
 func (d *DirSlot) copies(from update.Slot, p Payload, back bool) bool {
-	older := p.Release.Counter < d.installed(from).Counter && !missing(d.dataOf(p.Slot))
+	older := p.Release.Counter < d.installed(from).Counter && !fsutil.Missing(d.dataOf(p.Slot))
 	return d.cfg.RestoreData && !back && !older
 }
 
@@ -159,7 +162,7 @@ func (d *DirSlot) mayKeepData(ctx context.Context, p Payload, back bool) error {
 		return nil
 	}
 	if err := d.roomToCopy(ctx, d.cfg.Data); err != nil {
-		return refuse("no room to copy the program's data: "+err.Error(), ErrLater)
+		return outcome.Refuse("no room to copy the program's data: "+err.Error(), ErrLater)
 	}
 	return nil
 }
@@ -182,7 +185,7 @@ func (d *DirSlot) keepData(ctx context.Context, p Payload, back bool) error {
 	if err := d.Start(ctx, Payload{Slot: from}); err != nil {
 		return fmt.Errorf("start again what ran, for the program's data was not copied: %w", err)
 	}
-	return refuse("the program's data was not copied: "+strings.ReplaceAll(err.Error(), "\n", "; "), ErrLater)
+	return outcome.Refuse("the program's data was not copied: "+strings.ReplaceAll(err.Error(), "\n", "; "), ErrLater)
 }
 
 // An installedFile says which release lies in a slot: data that another one left there is not for it.
@@ -224,7 +227,7 @@ func (d *DirSlot) noteInstalled(p Payload) error {
 	}
 	if err != nil {
 		d.log.Warn("what a slot holds is not written down", "slot", p.Slot, "err", err)
-		if err := os.Remove(d.installedPath(p.Slot)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := fsutil.Remove(d.installedPath(p.Slot)); err != nil {
 			return err
 		}
 	}

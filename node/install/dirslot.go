@@ -15,6 +15,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/container"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/internal/proc"
+	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -73,10 +79,13 @@ type DirSlot struct {
 	turns  chan Turn     // likewise
 	comes  chan *process // sent by Start and Find, read by Run; one deep, newest replaces older
 
+	containers *container.Runtime
+	service    unit.Service // runs the payload if systemd is the launcher
+
 	logLimit atomic.Int64 // what the payload's settings say, in bytes; 0 is nothing
 
-	mu   sync.Mutex
-	proc *process // guarded by mu: the payload, or nil
+	mu      sync.Mutex
+	current *process // guarded by mu: the payload, or nil
 }
 
 // NewDirSlot checks cfg and makes the component's folders.
@@ -85,14 +94,9 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	if err != nil {
 		return nil, err
 	}
-	def := func(p *string, name string) {
-		if *p == "" {
-			*p = filepath.Join(s.dir, name)
-		}
-	}
-	def(&cfg.Data, "data")
-	def(&cfg.Cache, "cache")
-	def(&cfg.Log, "log")
+	cfg.Data = cmp.Or(cfg.Data, filepath.Join(s.dir, "data"))
+	cfg.Cache = cmp.Or(cfg.Cache, filepath.Join(s.dir, "cache"))
+	cfg.Log = cmp.Or(cfg.Log, filepath.Join(s.dir, "log"))
 	if cfg.LogBytes <= 0 {
 		cfg.LogBytes = DefaultLogBytes
 	}
@@ -106,8 +110,15 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 		slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component),
 		exited: make(chan Exit), turns: make(chan Turn), comes: make(chan *process, 1),
 	}
+	name := "starling-" + command.InstanceName(s.component, s.dir)
+	d.service = unit.Service{Name: name + ".service", Enabled: command.UsesSystemd(cfg.Launcher)}
+	d.containers = &container.Runtime{
+		Dir: s.dir, Name: name, Engine: cfg.Engine, Options: cfg.ContainerOptions, Mounts: []string{cfg.Data, cfg.Cache},
+		Grace: cfg.Grace, Launcher: cfg.Launcher, Log: d.log, LogFile: cfg.Log, AppendLog: d.appendToLog,
+		Describe: d.slotSpec, CurrentSlot: func() update.Slot { return d.links(d.log).Link }, Stopping: d.Stopping,
+	}
 	folders := []string{cfg.Cache, cfg.Data}
-	if missing(cfg.Data) && !(missing(d.dataOf(update.A)) && missing(d.dataOf(update.B))) {
+	if fsutil.Missing(cfg.Data) && !(fsutil.Missing(d.dataOf(update.A)) && fsutil.Missing(d.dataOf(update.B))) {
 		folders = folders[:1] // Start gives it back
 	}
 	for _, dir := range folders {
@@ -127,8 +138,8 @@ func (d *DirSlot) Exited() <-chan Exit { return d.exited }
 // Output is the file that the program's output goes to, or the command that shows it.
 func (d *DirSlot) Output() string {
 	if p := d.payload(); p != nil && p.container != "" {
-		if e, err := d.engine(); err == nil {
-			return filepath.Base(e.path) + " logs " + p.container
+		if engine, err := d.containers.EnginePath(); err == nil {
+			return filepath.Base(engine) + " logs " + p.container
 		}
 	}
 	return d.cfg.Log
@@ -138,7 +149,7 @@ func (d *DirSlot) Output() string {
 func (d *DirSlot) payload() *process {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.proc
+	return d.current
 }
 
 // Find reads the links, and adopts the payload that runs: the one that the pid file names if it
@@ -149,7 +160,7 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	if err != nil {
 		d.log.Warn("pid file unreadable, looking for the payload among all that runs", "err", err)
 	}
-	if p == nil || !p.alive() {
+	if p == nil || !p.Alive() {
 		p = d.search(f)
 	}
 	if p == nil {
@@ -161,17 +172,17 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 		}
 		return f, nil
 	}
-	if s, err := settingsIn(d.SlotDir(p.slot), d.cfg.Settings); err == nil { // else a probe says it
+	if s, err := settingsIn(d.SlotDir(p.Slot), d.cfg.Settings); err == nil { // else a probe says it
 		d.logLimit.Store(s.Limits.LogBytes)
 	}
 	d.took(p)
-	f.Running, f.Slot = true, p.slot
-	d.log.Info("payload adopted", "pid", p.pid, "slot", p.slot)
-	others := func(*process) []proc {
-		return slices.DeleteFunc(payloads(d.places()), func(x proc) bool { return x.main == 0 || x.main == p.pid })
+	f.Running, f.Slot = true, p.Slot
+	d.log.Info("payload adopted", "pid", p.PID, "slot", p.Slot)
+	others := func(*process) []proc.Process {
+		return slices.DeleteFunc(proc.Payloads(d.places()), func(x proc.Process) bool { return x.Main == 0 || x.Main == p.PID })
 	}
 	if second := others(p); len(second) > 0 {
-		d.log.Warn("a second payload runs, and is ended", "processes", named(second))
+		d.log.Warn("a second payload runs, and is ended", "processes", proc.Names(second))
 		if err := d.end(ctx, nil, d.cfg.Grace, others); err != nil {
 			return f, fmt.Errorf("a second payload: %w", err)
 		}
@@ -182,21 +193,21 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 // search finds a payload that no pid file names, the one in the current slot if there are
 // several, and writes the file.
 func (d *DirSlot) search(f Found) *process {
-	var found *proc
-	for _, x := range payloads(d.places()) {
-		if x.main != x.pid && (x.main != 0 || !leads(x.pid)) {
+	var found *proc.Process
+	for _, x := range proc.Payloads(d.places()) {
+		if x.Main != x.PID && (x.Main != 0 || !proc.LeadsSession(x.PID)) {
 			continue
 		}
-		if found == nil || f.Linked && x.slot == f.Link && found.slot != f.Link {
+		if found == nil || f.Linked && x.Slot == f.Link && found.Slot != f.Link {
 			found = &x
 		}
 	}
 	if found == nil {
 		return nil
 	}
-	p := newProcess(found.pid, found.started, found.slot, nil)
-	if d.inService(found.pid) {
-		p.unit = d.serviceName()
+	p := newProcess(found.PID, found.Started, found.Slot, nil)
+	if d.service.Contains(found.PID) {
+		p.unit = d.service.Name
 	}
 	if err := d.writePid(p); err != nil {
 		d.log.Warn("pid file not written", "err", err)
@@ -208,7 +219,7 @@ func (d *DirSlot) search(f Found) *process {
 func (d *DirSlot) took(p *process) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.proc = p
+	d.current = p
 	d.hand(p)
 }
 
@@ -240,8 +251,8 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 	if err := d.noteInstalled(p); err != nil {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
 	}
-	err = d.installContainer(ctx, l)
-	d.dropImages(ctx, p.Slot) // of what was in the slot: releases that fail in a row come to no commit
+	err = d.containers.Install(ctx, d.containerSpec(l), p.Rollback)
+	d.containers.PruneImages(ctx, p.Slot) // of what was in the slot: releases that fail in a row come to no commit
 	if err != nil {
 		return err
 	}
@@ -270,7 +281,7 @@ func (d *DirSlot) Run(ctx context.Context) error {
 
 // watch tells of p's end, unless p is stopped first.
 func (d *DirSlot) watch(ctx context.Context, p *process) error {
-	if p.wait(ctx) != nil {
+	if p.Wait(ctx) != nil {
 		return nil // ctx ended; the payload goes on
 	}
 	p.remember()
@@ -278,32 +289,32 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 		return nil
 	}
 	if p.container != "" {
-		return d.tell(ctx, p, d.containerExit(ctx, p))
+		return d.tell(ctx, p, d.containers.Exit(ctx, p.Slot, p.container))
 	}
 	e := p.exit()
 	if p.unit != "" {
-		s := settled(ctx, p)
+		s := unit.AwaitSettled(ctx, p.unit, p.PID, p.isDropped)
 		if d.turned(ctx, p, s) {
 			return nil
 		}
-		if s["ActiveState"] == "failed" || s["SubState"] == "exited" {
-			e = s.exit()
-			e.Slot = p.slot
+		if s.HasExit() {
+			e = s.Exit()
+			e.Slot = p.Slot
 		}
 	}
 	if left := d.family(p); len(left) > 0 {
-		e.Left = named(left)
+		e.Left = proc.Names(left)
 		d.log.Warn("what the payload had started ends with it", "processes", e.Left)
 		if err := d.end(ctx, p, d.cfg.Grace, d.family); err != nil {
 			d.log.Error("what the payload had started still runs", "err", err)
 		}
 	}
-	e.Why = cmp.Or(e.Why, p.why(e))
+	e.Why = cmp.Or(e.Why, outcome.Diagnose(e, p.program))
 	var err error
-	if e.Said, err = lastWords(d.cfg.Log, p.logAt, d.SlotDir(p.slot)); err != nil {
+	if e.Said, err = outcome.SummarizeLog(d.cfg.Log, p.logAt, d.SlotDir(p.Slot)); err != nil {
 		d.log.Warn("payload log not read", "err", err)
 	}
-	if composeIn(d.SlotDir(p.slot)) != "" && e.Code == 0 { // so it ends whatever has become of them
+	if container.ComposeFile(d.SlotDir(p.Slot)) != "" && e.Code == 0 { // so it ends whatever has become of them
 		e.Reason, e.Why = "all services have ended", ""
 	}
 	e.Log = d.cfg.Log
@@ -315,7 +326,7 @@ func (d *DirSlot) tell(ctx context.Context, p *process, e Exit) error {
 	if p.isDropped() {
 		return nil
 	}
-	d.log.Warn("payload ended", "pid", p.pid, "slot", p.slot, "err", e.Reason, "said", e.Said)
+	d.log.Warn("payload ended", "pid", p.PID, "slot", p.Slot, "err", e.Reason, "said", e.Said)
 	select {
 	case d.exited <- e:
 	case <-p.dropped:

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/proc"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -106,7 +107,7 @@ func (r robot) up() int {
 }
 
 func running(pid int) bool {
-	_, ok := lookAt(pid)
+	_, ok := proc.Lookup(pid)
 	return ok
 }
 
@@ -194,7 +195,7 @@ func TestPidReuse(t *testing.T) {
 		_ = stranger.Wait()
 	})
 	pid := stranger.Process.Pid
-	started, ok := lookAt(pid)
+	started, ok := proc.Lookup(pid)
 	require.True(t, ok)
 	for name, f := range map[string]pidFile{
 		"another start time": {Pid: pid, Started: started + "0", Slot: "a"},
@@ -215,35 +216,13 @@ func TestPidReuse(t *testing.T) {
 		require.NoError(t, err)
 		require.False(t, found.Running, text)
 	}
-	started, ok = lookAt(1)
+	started, ok = proc.Lookup(1)
 	require.True(t, ok)
 	require.NoError(t, os.WriteFile(d.pidPath(), []byte(`{"pid":1,"started":"`+started+`","slot":"a"}`), 0o644))
 	p, err := d.readPid()
 	require.NoError(t, os.Remove(d.pidPath())) // before anybody believes it
 	require.Nil(t, p, "init is no payload")
 	require.Error(t, err)
-}
-
-// A signal is for a process, not for whoever has its number by now.
-func TestASignalIsNotForStrangers(t *testing.T) {
-	for _, ours := range []bool{false, true} {
-		cat := exec.CommandContext(bounded(t), "cat")
-		in, err := cat.StdinPipe()
-		require.NoError(t, err)
-		require.NoError(t, cat.Start())
-		p := proc{pid: cat.Process.Pid}
-		p.started, _ = lookAt(p.pid)
-		if !ours {
-			p.started += "0"
-		}
-		p.signal(syscall.SIGKILL)
-		require.NoError(t, in.Close())
-		require.Equal(t, ours, cat.Wait() != nil, "else it ends well")
-	}
-	// Who was left of a session counts as long as it is still the same one.
-	p := newProcess(1<<30, "ended", update.A, nil)
-	p.left.Store(&[]proc{{pid: os.Getpid(), started: "somebody before"}})
-	require.Empty(t, p.session())
 }
 
 func TestExit(t *testing.T) {
@@ -287,11 +266,11 @@ func TestGroupDies(t *testing.T) {
 	require.NoError(t, d.Start(bounded(t), r.write(update.A, `(trap '' TERM; `+strings.ReplaceAll(ready, "$$", "0")+`) & exit 0`)))
 	r.up()
 	d.mu.Lock()
-	leader := d.proc.pid
+	leader := d.current.PID
 	d.mu.Unlock()
 	require.NoError(t, d.Start(bounded(t), r.write(update.B, ready)), "what a payload left behind is stopped before the next")
 	r.up()
-	require.Empty(t, session(leader))
+	require.Empty(t, proc.Session(leader))
 }
 
 // TestGateScript cuts the supervisor between fork and pid file: no payload runs.
@@ -408,4 +387,11 @@ func TestCapabilities(t *testing.T) {
 	require.Equal(t, "ab", c.Missing([]string{"atomic", "ab"}))
 	require.Equal(t, "teleport", c.Missing([]string{"teleport"}))
 	require.False(t, errors.Is(ErrLater, ErrUnsafe))
+}
+
+func TestAReusedPidIsNoSessionMember(t *testing.T) {
+	// Who was left of a session counts as long as it is still the same one.
+	p := newProcess(1<<30, "ended", update.A, nil)
+	p.left.Store(&[]proc.Process{{PID: os.Getpid(), Started: "somebody before"}})
+	require.Empty(t, p.sessionMembers())
 }

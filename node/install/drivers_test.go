@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 )
 
 // Every driver keeps one contract, which contract_test.go states. Here is how each is set up.
@@ -55,8 +58,8 @@ func dataDriver(r robot) (Driver, error) {
 }
 
 func unitDriver(r robot) (Driver, error) {
-	name, units := "test-"+placeName("app", r.root)+".service", "/run/systemd/system"
-	if missing(filepath.Join(units, name)) {
+	name, units := "test-"+command.InstanceName("app", r.root)+".service", "/run/systemd/system"
+	if fsutil.Missing(filepath.Join(units, name)) {
 		writeExecutable(r.t, filepath.Join(units, name), "[Service]\nTasksMax=100\nMemoryMax=1G\nCPUQuota=150%\nExecStart="+r.root+"/app/current/run\n")
 	}
 	return NewUnit(UnitConfig{Root: r.root, Component: "app", Unit: name, UnitDirs: []string{units}, Launcher: r.launcher()})

@@ -1,33 +1,22 @@
 package install
 
 import (
-	"os"
 	"slices"
 	"strings"
+
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/container"
 )
-
-// environ is the environment of this process without some variables, and without what opens an operator's
-// keys.
-func environ(without ...string) []string {
-	return slices.DeleteFunc(os.Environ(), func(kv string) bool {
-		name, _, _ := strings.Cut(kv, "=")
-		return name == "STARLING_PASSPHRASE" || slices.Contains(without, name)
-	})
-}
-
-// notForPayloads is what systemd says to this process alone.
-var notForPayloads = []string{"NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES", "PWD",
-	"INVOCATION_ID", "JOURNAL_STREAM", "SYSTEMD_EXEC_PID", "MEMORY_PRESSURE_WATCH", "MEMORY_PRESSURE_WRITE"}
 
 // environ is the payload's environment: ours, what programs expect of a service where that says
 // nothing, and the words that tell a payload where it is.
 func (d *DirSlot) environ(l *launch) []string {
 	if l.compose != nil {
-		return l.compose.env
+		return l.compose.Env()
 	}
-	env := environ(notForPayloads...)
-	if l.as.uid != 0 {
-		env = environ(append([]string{"HOME", "USER", "LOGNAME"}, notForPayloads...)...)
+	env := command.Environ(command.SystemdVariables...)
+	if l.as.UID != 0 {
+		env = command.Environ(append([]string{"HOME", "USER", "LOGNAME"}, command.SystemdVariables...)...)
 	}
 	env = append(env, d.variables(l)...)
 	said := func(names ...string) bool {
@@ -48,7 +37,7 @@ func (d *DirSlot) environ(l *launch) []string {
 	if cache := d.pythonCache(l.Slot); cache != "" && !said("PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE") {
 		env = append(env, "PYTHONPYCACHEPREFIX="+cache)
 	}
-	if composeIn(l.dir) != "" { // else podman-compose says what it did long after what came of it
+	if container.ComposeFile(l.dir) != "" { // else podman-compose says what it did long after what came of it
 		env = append(env, "PYTHONUNBUFFERED=1")
 	}
 	return append(env, "PWD="+l.dir)

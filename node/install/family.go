@@ -2,12 +2,11 @@ package install
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/node/install/internal/proc"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -27,79 +26,39 @@ func (d *DirSlot) places() map[string]update.Slot {
 }
 
 // all is what runs of this component's payloads: of p, which may be nil, and of any other.
-func (d *DirSlot) all(p *process) []proc { return join(payloads(d.places()), p.session()) }
+func (d *DirSlot) all(p *process) []proc.Process {
+	return proc.Union(proc.Payloads(d.places()), p.sessionMembers())
+}
 
 // family is what runs of p alone.
-func (d *DirSlot) family(p *process) []proc {
-	if p.pid <= 1 { // it names nobody
+func (d *DirSlot) family(p *process) []proc.Process {
+	if p.PID <= 1 { // it names nobody
 		return nil
 	}
-	return join(slices.DeleteFunc(payloads(d.places()), func(x proc) bool { return x.main != p.pid }), p.session())
+	return proc.Union(slices.DeleteFunc(proc.Payloads(d.places()), func(x proc.Process) bool { return x.Main != p.PID }), p.sessionMembers())
 }
 
 // session is what runs in p's session. The number is p's for as long as p is in the process
 // table; after that it may be a stranger's, and only those count who were seen there.
-func (p *process) session() []proc {
-	if p == nil || p.pid <= 1 { // it names nobody
+func (p *process) sessionMembers() []proc.Process {
+	if p == nil || p.PID <= 1 { // it names nobody
 		return nil
 	}
-	if started, _ := lookAt(p.pid); started == p.started {
-		return session(p.pid)
+	if started, _ := proc.Lookup(p.PID); started == p.Started {
+		return proc.Session(p.PID)
 	}
 	left := p.left.Load()
 	if left == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(*left), func(x proc) bool { return !x.alive() })
+	return slices.DeleteFunc(slices.Clone(*left), func(x proc.Process) bool { return !x.Alive() })
 }
 
-func join(a, b []proc) []proc {
-	for _, x := range b {
-		if !slices.ContainsFunc(a, func(y proc) bool { return x.pid == y.pid }) {
-			a = append(a, x)
-		}
+// terminate stops the processes that list returns for p, and then reaps p, which may be nil.
+func (d *DirSlot) end(ctx context.Context, p *process, grace time.Duration, list func(*process) []proc.Process) error {
+	err := proc.Terminate(ctx, grace, func() []proc.Process { return list(p) })
+	if err == nil && p != nil {
+		p.collect()
 	}
-	return a
-}
-
-// end stops what which lists, SIGTERM first and SIGKILL after the grace, and returns when
-// nothing of it runs.
-func (d *DirSlot) end(ctx context.Context, p *process, grace time.Duration, which func(*process) []proc) error {
-	if d.ended(ctx, p, syscall.SIGTERM, grace, which) {
-		return nil
-	}
-	// The kill is sent whatever ctx says; that it worked must be known.
-	if d.ended(context.WithoutCancel(ctx), p, syscall.SIGKILL, killWait, which) {
-		return nil
-	}
-	return errors.New("it does not die: " + named(which(p)))
-}
-
-// ended sends sig to each once, also to who comes meanwhile, and reports whether all end
-// within the limit.
-func (d *DirSlot) ended(ctx context.Context, p *process, sig syscall.Signal, limit time.Duration, which func(*process) []proc) bool {
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	tick := time.NewTicker(goneEvery)
-	defer tick.Stop()
-	for told := []proc(nil); ; {
-		if !slices.ContainsFunc(told, proc.alive) {
-			if told = which(p); len(told) == 0 {
-				if p != nil {
-					p.collect()
-				}
-				return true
-			}
-			for _, x := range told {
-				x.signal(sig)
-			}
-		}
-		select {
-		case <-tick.C:
-		case <-deadline.C:
-			return false
-		case <-ctx.Done():
-			return false
-		}
-	}
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/durable/durabletest"
+	"github.com/starling-swarm/starling/node/install/internal/proc"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -29,17 +31,19 @@ func (r robot) ended(pid int) {
 func TestAStrangersSessionIsLeftAlone(t *testing.T) {
 	out, err := exec.CommandContext(bounded(t), "setsid", "-f", "-w", "sh", "-c", "sleep 300 >/dev/null 2>&1 </dev/null & echo $$ $!").Output()
 	require.NoError(t, err)
-	session, stranger, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
+	sid, stranger, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
 	pid, err := strconv.Atoi(stranger)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, syscall.Kill(pid, syscall.SIGKILL)) }()
-	leader, err := strconv.Atoi(session)
+	leader, err := strconv.Atoi(sid)
 	require.NoError(t, err)
 	r := robot{t: t, root: t.TempDir()}
 	r.ended(leader)
-	for name, started := range map[string]string{"another boot": "f00/1234", "this boot": bootID() + "/1234"} {
+	self, _ := proc.Lookup(os.Getpid())
+	boot, _, _ := strings.Cut(self, "/")
+	for name, started := range map[string]string{"another boot": "f00/1234", "this boot": boot + "/1234"} {
 		d := r.driver()
-		require.NoError(t, os.WriteFile(d.pidPath(), []byte(`{"pid":`+session+`,"started":"`+started+`","slot":"a"}`), 0o644))
+		require.NoError(t, os.WriteFile(d.pidPath(), []byte(`{"pid":`+sid+`,"started":"`+started+`","slot":"a"}`), 0o644))
 		found, err := d.Find(bounded(t))
 		require.NoError(t, err)
 		require.False(t, found.Running, name)
@@ -54,7 +58,7 @@ func TestThePayloadIsFoundWithoutItsPidFile(t *testing.T) {
 	d := r.driver()
 	require.NoError(t, d.Activate(bounded(t), r.write(update.B, ready), false))
 	pid := r.up()
-	require.True(t, leads(pid), "a Ctrl-C at the daemon's terminal is not for it")
+	require.True(t, proc.LeadsSession(pid), "a Ctrl-C at the daemon's terminal is not for it")
 	for name, damage := range map[string]func(string) error{
 		"gone": os.Remove, "empty": func(path string) error { return os.Truncate(path, 0) },
 		"rotten": func(path string) error { return os.WriteFile(path, []byte("rotten"), 0o644) },
@@ -72,7 +76,7 @@ func TestThePayloadIsFoundWithoutItsPidFile(t *testing.T) {
 		require.Equal(t, Found{Linked: true, Link: update.B, Running: true, Slot: update.B}, found, name)
 		p, err := next.readPid()
 		require.NoError(t, err, name)
-		require.Equal(t, pid, p.pid, "the file names it again")
+		require.Equal(t, pid, p.PID, "the file names it again")
 	}
 	// A driver that has not looked ends it before it starts another.
 	require.NoError(t, os.Remove(d.pidPath()))
@@ -93,7 +97,7 @@ func TestASecondPayloadIsEnded(t *testing.T) {
 	p := r.write(update.B, ready)
 	l, err := d.prepare(t.Context(), p)
 	require.NoError(t, err)
-	proc, err := d.spawn(l)
+	spawned, err := d.spawn(l)
 	require.NoError(t, err)
 	second := r.up()
 	require.NoError(t, os.Remove(d.pidPath()))
@@ -102,7 +106,7 @@ func TestASecondPayloadIsEnded(t *testing.T) {
 	require.Equal(t, update.A, found.Slot)
 	require.True(t, running(first))
 	require.False(t, running(second))
-	proc.collect()
+	spawned.collect()
 }
 
 // What a payload has started ends with it, also in a session of its own, and is named.
@@ -149,11 +153,11 @@ func TestAnOlderDaemonsPayloadIsAdopted(t *testing.T) {
 		found, err := d.Find(bounded(t))
 		require.NoError(t, err)
 		require.True(t, found.Running, by)
-		require.Equal(t, pid, d.proc.pid, by)
-		require.Len(t, session(pid), 9, "by %s", by)
+		require.Equal(t, pid, d.current.PID, by)
+		require.Len(t, proc.Session(pid), 9, "by %s", by)
 	}
 	require.NoError(t, d.Stop(bounded(t)))
-	require.Empty(t, session(pid))
+	require.Empty(t, proc.Session(pid))
 }
 
 // A hook knows the slot as a payload does, and is none: it is neither adopted nor ended.
@@ -250,7 +254,7 @@ func TestAReadOnlyDiskStartsAPayload(t *testing.T) {
 	next := r.driver()
 	require.NoError(t, next.Start(bounded(t), p))
 	for ctx := bounded(t); ; { // it cannot write that it is up
-		if _, main, _ := marks(next.proc.pid, next.places()); main == next.proc.pid {
+		if slices.ContainsFunc(proc.Payloads(next.places()), func(p proc.Process) bool { return p.PID == next.current.PID && p.Main == p.PID }) {
 			break
 		}
 		require.NoError(t, ctx.Err())

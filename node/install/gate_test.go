@@ -1,8 +1,6 @@
 package install
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -98,93 +96,5 @@ func FuzzLeases(f *testing.F) {
 				require.LessOrEqual(t, time.Duration(l.Seconds)*time.Second, MaxLease)
 			}
 		}
-	})
-}
-
-// scripted is a prober that answers by the clock.
-type scripted func(since time.Duration) error
-
-func (s scripted) at(begin time.Time) Prober { return asked{s, begin} }
-
-type asked struct {
-	f     scripted
-	begin time.Time
-}
-
-func (a asked) Probe(context.Context) error { return a.f(time.Since(a.begin)) }
-
-func TestProbes(t *testing.T) {
-	bad := errors.New("no answer")
-	for name, c := range map[string]struct {
-		start time.Duration
-		f     scripted
-		want  []string // the first results, with their times
-	}{
-		"well":                      {0, func(time.Duration) error { return nil }, []string{"0s ok", "2s ok", "4s ok"}},
-		"fails three times":         {0, func(time.Duration) error { return bad }, []string{"4s probe web: no answer", "6s probe web: no answer"}},
-		"time to come up":           {10 * time.Second, func(time.Duration) error { return bad }, []string{"14s probe web: no answer"}},
-		"up early, then fails":      {time.Hour, func(d time.Duration) error { return map[bool]error{true: bad}[d > 0] }, []string{"0s ok", "6s probe web: no answer"}},
-		"two failures are no three": {0, func(d time.Duration) error { return map[bool]error{true: bad}[d%(6*time.Second) != 0] }, []string{"0s ok", "6s ok", "12s ok"}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				begin := time.Now()
-				p, err := NewProbes([]Watch{{Name: "web", Prober: c.f.at(begin), StartAfter: c.start}})
-				require.NoError(t, err)
-				ctx, cancel := context.WithCancel(t.Context())
-				done := make(chan error, 1)
-				go func() { done <- p.Run(ctx) }()
-				for _, want := range c.want {
-					r := <-p.Results()
-					got := time.Since(begin).String() + " " + r.Reason
-					if r.OK {
-						got += "ok"
-					}
-					require.Equal(t, want, got)
-				}
-				cancel()
-				require.NoError(t, <-done)
-			})
-		})
-	}
-}
-
-// TestProbesFold lets one of two probes be unwell: that is not health, and not yet
-// failure.
-func TestProbesFold(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		begin := time.Now()
-		limps := scripted(func(d time.Duration) error {
-			if d < 3*time.Second {
-				return errors.New("limps")
-			}
-			return nil
-		})
-		p, err := NewProbes([]Watch{
-			{Name: "ok", Prober: scripted(func(time.Duration) error { return nil }).at(begin)},
-			{Name: "limps", Prober: limps.at(begin)},
-		})
-		require.NoError(t, err)
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- p.Run(ctx) }()
-		r := <-p.Results()
-		require.True(t, r.OK)
-		require.Equal(t, 4*time.Second, time.Since(begin))
-		cancel()
-		require.NoError(t, <-done)
-	})
-	_, err := NewProbes([]Watch{{Name: "x", Prober: FileProbe{}}, {Name: "x", Prober: FileProbe{}}, {Name: "y"}})
-	require.ErrorContains(t, err, `two probes are called "x"`)
-	require.ErrorContains(t, err, `probe "y"`)
-	synctest.Test(t, func(t *testing.T) {
-		p, err := NewProbes(nil)
-		require.NoError(t, err)
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- p.Run(ctx) }()
-		require.True(t, (<-p.Results()).OK, "without probes a payload is well as long as it runs")
-		cancel()
-		require.NoError(t, <-done)
 	})
 }

@@ -14,6 +14,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/probe"
 )
 
 // A Point is a moment at which hooks run.
@@ -89,15 +92,15 @@ func (h Hooks) Run(ctx context.Context, in HookInput) error {
 	in.API = Protocol
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() || !hookName.MatchString(e.Name()) })
 	for _, e := range entries {
-		c := call{
-			name: string(in.Point) + "/" + e.Name(), argv: []string{filepath.Join(dir, e.Name())},
-			dir: h.Dir, input: in, timeout: h.Timeout, by: h.Launcher, quiet: in.Point == Healthy,
-			env: []string{
+		c := command.Script{
+			Name: string(in.Point) + "/" + e.Name(), Argv: []string{filepath.Join(dir, e.Name())},
+			Dir: h.Dir, Input: in, Timeout: h.Timeout, Launcher: h.Launcher, Quiet: in.Point == Healthy,
+			Env: []string{
 				"STARLING_POINT=" + string(in.Point), "STARLING_COMPONENT=" + in.Component,
 				"STARLING_VERSION=" + in.Version, "STARLING_SLOT=" + in.SlotDir,
 			},
 		}
-		if _, err := c.run(ctx); err != nil {
+		if _, err := c.Run(ctx); err != nil {
 			return err
 		}
 	}
@@ -140,13 +143,13 @@ func (h Hooks) Check() (faults []string) {
 // HealthWatches has the hooks of point Healthy count as a probe, if there is their folder. run runs them; "later"
 // and "unsafe now" are neither well nor failed.
 func (h Hooks) HealthWatches(run func(context.Context) error) []Watch {
-	if h.Dir == "" || missing(filepath.Join(h.Dir, string(Healthy))) {
+	if h.Dir == "" || fsutil.Missing(filepath.Join(h.Dir, string(Healthy))) {
 		return nil
 	}
-	return []Watch{{Name: "of hooks", Timeout: cmp.Or(h.Timeout, DefaultScriptTimeout), Prober: proberFunc(func(ctx context.Context) error {
+	return []Watch{{Name: "of hooks", Timeout: cmp.Or(h.Timeout, DefaultScriptTimeout), Prober: probe.Func(func(ctx context.Context) error {
 		err := run(ctx)
 		if errors.Is(err, ErrLater) || errors.Is(err, ErrUnsafe) {
-			return errNotYet
+			return ErrNotYet
 		}
 		return err
 	})}}

@@ -27,28 +27,28 @@ package install
 
 import (
 	"context"
-	"errors"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/update"
 )
 
 var (
 	// ErrLater is wrapped when a script asks to be called again: defer, and blame
 	// nobody.
-	ErrLater = errors.New("install: asked to come back later")
+	ErrLater = outcome.ErrLater
 	// ErrUnsafe is wrapped when a script says that the robot is in no state for
 	// this: defer, and say so to a person.
-	ErrUnsafe = errors.New("install: unsafe now")
+	ErrUnsafe = outcome.ErrUnsafe
 	// ErrStopped is wrapped when somebody has stopped the payload by hand. Nothing was
 	// started, and nothing is before they start it.
-	ErrStopped = errors.New("install: stopped by hand")
+	ErrStopped = outcome.ErrStopped
 	// ErrUnable is wrapped when this robot cannot start the payload, whatever the release:
 	// its unit is missing, or masked. Blame nobody, and tell a person.
-	ErrUnable = errors.New("install: cannot be started here")
+	ErrUnable = outcome.ErrUnable
 	// ErrNoCommand is returned by Start when neither the release nor the
 	// configuration says what to run.
-	ErrNoCommand = errors.New("install: nothing says what to run")
+	ErrNoCommand = outcome.ErrNoCommand
 )
 
 // Capabilities are what a driver can do. A plan may demand some of them, and a
@@ -100,39 +100,6 @@ type Payload struct {
 	Rollback bool
 }
 
-// An Exit is a payload's end that nobody had asked for.
-type Exit struct {
-	Slot update.Slot
-	// Code is the exit status, or -1 if a signal ended it or nobody can know it
-	// (an adopted process is not our child).
-	Code int
-	// Reason is for people: "exit status 3", "signal: killed", "gone".
-	Reason string
-	// Why says what to look for, where the driver knows: "run has Windows' line ends; save it
-	// with Unix ones".
-	Why string
-	// Said is what the payload wrote last that tells something, at most MaxSaid bytes; Log is
-	// where all of it is: a path, or a command that shows it. Empty if not known.
-	Said, Log string
-	// Left are the processes that it had started and that still ran: "camera (pid 812)". They
-	// were ended.
-	Left string
-	// Again says that somebody else has started it again already: systemd, for a unit with
-	// Restart=always.
-	Again bool
-}
-
-// ByHand begins the reason of every payload that somebody has stopped, so that whoever reads
-// a report far away knows it from others.
-const ByHand = "stopped by hand"
-
-// A Turn is what somebody else did to a payload: a person with systemctl, or the system.
-type Turn struct {
-	On     bool        // started, or stopped and started; else stopped on purpose
-	Slot   update.Slot // where it runs from
-	Reason string      // of a stop: ByHand, and what starts it again
-}
-
 // An Attended driver has a payload that others stop and start too. What they have stopped
 // stays stopped: Start and Activate return ErrStopped until they have started it. Who stops it
 // while either is at work is told by Turns, after it.
@@ -153,17 +120,6 @@ type Mover interface {
 	// Move makes p.Slot current. Nothing runs before and after.
 	Move(ctx context.Context, p Payload) error
 }
-
-// A refusal is an error in somebody else's words, with what it means to us.
-type refusal struct {
-	text  string
-	means []error
-}
-
-func refuse(text string, means ...error) error { return &refusal{text, means} }
-
-func (e *refusal) Error() string   { return e.text }
-func (e *refusal) Unwrap() []error { return e.means }
 
 // A Found is what a driver sees when it looks.
 type Found struct {
@@ -219,3 +175,19 @@ type Driver interface {
 	// Run watches the payload until ctx ends. The payload goes on.
 	Run(ctx context.Context) error
 }
+
+// An Exit describes a payload that exited although no stop was requested. Its fields hold the slot,
+// the exit code (-1 if unknown), a readable reason, a diagnosis and the last significant log line.
+type Exit = outcome.Exit
+
+// A Turn reports that an operator or the system started (On) or stopped a payload, bypassing the
+// driver.
+type Turn = outcome.Turn
+
+const (
+	// ByHand is the prefix of the reason for every manual stop, so that remote readers of a report can
+	// recognize it.
+	ByHand = outcome.ByHand
+	// MaxSaid is the maximum length of Exit.Said, in bytes.
+	MaxSaid = outcome.MaxSaid
+)

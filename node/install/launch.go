@@ -13,19 +13,24 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/container"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
 )
 
 // A launch is all that the start of a payload takes. It is made before anything is stopped.
 type launch struct {
 	Payload
-	dir      string          // of the slot, behind its links
-	image    *containerImage // nil unless it is a container
-	compose  *composeRelease // nil unless it is a compose file
-	engine   *engine         // nil unless it is one of these two
-	argv     []string        // of a container: what that is given to run, if anything
+	dir      string             // of the slot, behind its links
+	image    *container.Image   // nil unless it is a container
+	compose  *container.Compose // nil unless it is a compose file
+	engine   *container.Engine  // nil unless it is one of these two
+	argv     []string           // of a container: what that is given to run, if anything
 	settings manifest.Settings
-	as       account
+	as       command.Account
 }
 
 // name is what people call the payload.
@@ -42,9 +47,9 @@ func (l *launch) name() string {
 // prepare makes the launch of p, or says why it cannot be started.
 func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 	if d.Stopping(ctx) {
-		return nil, refuse(d.byHand(), ErrStopped)
+		return nil, outcome.Refuse(d.byHand(), ErrStopped)
 	}
-	if err := d.formerUnit(ctx, ""); err != nil {
+	if err := unit.CheckFormerUnits(ctx, d.dir, ""); err != nil {
 		return nil, err
 	}
 	l, err := d.settle(d.known(p))
@@ -54,17 +59,14 @@ func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 	if l.argv, err = d.command(l); err != nil {
 		return nil, err
 	}
-	if !isEngines(l.dir) {
+	if !container.NeedsEngine(l.dir) {
 		return l, nil
 	}
-	if l.engine, err = d.engineOf(ctx, l.dir); err != nil {
-		return nil, err
-	}
-	if err := l.engine.answers(ctx); err != nil || l.image != nil {
+	if l.engine, err = d.containers.ReadyEngine(ctx, l.dir); err != nil || l.image != nil {
 		return l, err
 	}
-	l.compose = d.composeRelease(l)
-	return l, l.compose.useEngine(ctx, l.engine)
+	l.compose = d.containers.Compose(d.containerSpec(l))
+	return l, l.compose.SelectTool(ctx, l.engine)
 }
 
 // settle is a launch without its command.
@@ -73,20 +75,20 @@ func (d *DirSlot) settle(p Payload) (l *launch, err error) {
 	if l.dir, err = filepath.EvalSymlinks(d.SlotDir(p.Slot)); err != nil {
 		return nil, fmt.Errorf("slot %s: %w", p.Slot, err)
 	}
-	l.image = containerIn(l.dir)
+	l.image = container.ImageIn(l.dir)
 	if l.settings, err = settingsIn(l.dir, d.cfg.Settings); err != nil {
 		return nil, err
 	}
-	if composeIn(l.dir) != "" && l.settings.Confines() { // they would confine compose, and no service
-		return nil, refuse("robot.yaml has limits or a user, which a compose file cannot heed", ErrUnable, ErrLater)
+	if container.ComposeFile(l.dir) != "" && l.settings.Confines() { // they would confine compose, and no service
+		return nil, outcome.Refuse("robot.yaml has limits or a user, which a compose file cannot heed", ErrUnable, ErrLater)
 	}
 	for _, o := range d.cfg.ContainerOptions {
 		if name, _, _ := strings.Cut(o, "="); l.image != nil && l.settings.Devices != nil && (name == "--device" || name == "--privileged") {
-			return nil, refuse("its devices are listed: take "+name+" out of robot.yaml", ErrUnable, ErrLater)
+			return nil, outcome.Refuse("its devices are listed: take "+name+" out of robot.yaml", ErrUnable, ErrLater)
 		}
 	}
 	if os.Getuid() == 0 || l.image != nil { // else it runs as this user, who is no more than another
-		l.as, err = accountOf(l.settings)
+		l.as, err = command.LookupAccount(l.settings)
 	}
 	return l, err
 }
@@ -100,7 +102,7 @@ func (d *DirSlot) command(l *launch) (argv []string, err error) {
 	if l.image != nil {
 		return argv, nil
 	}
-	if composeIn(l.dir) != "" {
+	if container.ComposeFile(l.dir) != "" {
 		return nil, nil // see prepareCompose
 	}
 	if len(argv) == 0 || argv[0] == "" {
@@ -126,11 +128,11 @@ func (d *DirSlot) command(l *launch) (argv []string, err error) {
 func (d *DirSlot) furnish(l *launch) {
 	d.logLimit.Store(l.settings.Limits.LogBytes)
 	owner := l.as
-	if owner.user == "" && l.image != nil {
-		owner = imageAccount(l.dir)
+	if owner.User == "" && l.image != nil {
+		owner = container.ImageAccount(l.dir)
 	}
 	if err := d.give(owner, l.Slot); err != nil {
-		d.log.Warn("the payload's user does not own its folders", "user", owner.user, "err", err)
+		d.log.Warn("the payload's user does not own its folders", "user", owner.User, "err", err)
 	}
 }
 
@@ -139,23 +141,23 @@ func (d *DirSlot) furnish(l *launch) {
 const givenFile = "given"
 
 // give gives the payload's user its folders, and the log, which it opens anew as /dev/stderr.
-func (d *DirSlot) give(to account, slot update.Slot) error {
+func (d *DirSlot) give(to command.Account, slot update.Slot) error {
 	given := filepath.Join(d.dir, givenFile)
-	again := missing(given)
+	again := fsutil.Missing(given)
 	switch {
-	case os.Getuid() != 0, to.uid == 0 && again:
+	case os.Getuid() != 0, to.UID == 0 && again:
 		return nil
-	case to.uid == 0:
+	case to.UID == 0:
 		return errors.Join(os.Remove(given), durable.SyncDir(d.dir))
 	}
-	err := errors.Join(to.own(d.cfg.Data, ".", again), to.own(d.cfg.Cache, ".", again))
+	err := errors.Join(to.Chown(d.cfg.Data, ".", again), to.Chown(d.cfg.Cache, ".", again))
 	if err == nil && again {
 		err = durable.WriteFile(given, nil, 0o644)
 	}
 	if python := d.pythonCache(slot); python != "" { // Install has made it, as root
-		err = errors.Join(err, to.own(d.cfg.Cache, pythonFolder, false), to.own(d.cfg.Cache, filepath.Join(pythonFolder, filepath.Base(python)), false))
+		err = errors.Join(err, to.Chown(d.cfg.Cache, pythonFolder, false), to.Chown(d.cfg.Cache, filepath.Join(pythonFolder, filepath.Base(python)), false))
 	}
-	return errors.Join(err, to.ownLog(d.cfg.Log))
+	return errors.Join(err, to.ChownLog(d.cfg.Log))
 }
 
 // logBytes bounds the payload's log.

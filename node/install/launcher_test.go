@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/internal/procgroup"
 	"github.com/starling-swarm/starling/node/internal/systemd"
 )
@@ -19,8 +21,8 @@ import (
 func TestCalls(t *testing.T) { calls(t, Launcher{}) }
 
 func shell(t *testing.T, by Launcher, script string, args ...string) (string, error) {
-	c := call{name: "s", argv: append([]string{"sh", "-c", script, "sh"}, args...), dir: "/usr", env: []string{"ODD=a \"$b\"\n%i"}, input: 7, by: by, quiet: true}
-	out, err := c.run(bounded(t))
+	c := command.Script{Name: "s", Argv: append([]string{"sh", "-c", script, "sh"}, args...), Dir: "/usr", Env: []string{"ODD=a \"$b\"\n%i"}, Input: 7, Launcher: by, Quiet: true}
+	out, err := c.Run(bounded(t))
 	return strings.TrimSpace(string(out)), err
 }
 
@@ -57,10 +59,10 @@ func calls(t *testing.T, by Launcher) {
 	defer cancel()
 	done := make(chan error, 1)
 	go func() {
-		_, err := (&call{argv: []string{"sh", "-c", `sleep 600 & echo $! >"$0.new"; mv "$0.new" "$0"; wait`, file}, by: by}).run(ctx)
+		_, err := (&command.Script{Argv: []string{"sh", "-c", `sleep 600 & echo $! >"$0.new"; mv "$0.new" "$0"; wait`, file}, Launcher: by}).Run(ctx)
 		done <- err
 	}()
-	require.Eventually(t, func() bool { return !missing(file) }, patience, goneEvery)
+	require.Eventually(t, func() bool { return !fsutil.Missing(file) }, patience, 10*time.Millisecond)
 	cancel()
 	require.ErrorIs(t, next(t, done), context.Canceled)
 	pid, err := os.ReadFile(file)
@@ -71,7 +73,8 @@ func calls(t *testing.T, by Launcher) {
 func TestSystemdCalls(t *testing.T) {
 	needSystemd(t)
 	require.NoError(t, CheckSystemd(bounded(t)))
-	by := SystemdLauncher("app", t.TempDir())
+	dir := t.TempDir()
+	by, prefix := SystemdLauncher("app", dir), "starling-call-"+command.InstanceName("app", dir)+"-"
 	calls(t, by)
 	out, err := shell(t, by, "echo $PPID; cat /proc/self/cgroup")
 	require.NoError(t, err)
@@ -79,17 +82,17 @@ func TestSystemdCalls(t *testing.T) {
 
 	_, err = shell(t, by, "systemctl daemon-reload && systemctl daemon-reexec && exit 3")
 	require.EqualError(t, err, "s: exit status 3", "systemd is updated meanwhile")
-	_, err = shell(t, by, `systemctl stop "$1*"`, by.calls())
+	_, err = shell(t, by, `systemctl stop "$1*"`, prefix)
 	require.ErrorIs(t, err, ErrLater, "a hook that somebody stops has not consented")
 
 	// One whose caller has died; no process has this number.
-	require.NoError(t, exec.Command("systemd-run", "--unit="+by.calls()+"99999999-x", "sleep", "600").Run())
+	require.NoError(t, exec.Command("systemd-run", "--unit="+prefix+"99999999-x", "sleep", "600").Run())
 	require.NoError(t, by.Sweep(bounded(t)))
 	require.Eventually(t, func() bool {
-		left, err := systemd.Units(t.Context(), by.calls()+"*")
+		left, err := systemd.Units(t.Context(), prefix+"*")
 		return err == nil && len(left) == 0
 	}, patience, 50*time.Millisecond)
-	files, err := filepath.Glob(filepath.Join(systemd.RunDir, by.calls()+"*"))
+	files, err := filepath.Glob(filepath.Join(systemd.RunDir, prefix+"*"))
 	require.NoError(t, err)
 	require.Empty(t, files)
 }
@@ -98,7 +101,7 @@ func TestSystemdCalls(t *testing.T) {
 func BenchmarkCall(b *testing.B) {
 	for name, by := range map[string]Launcher{"child": {}, "service": SystemdLauncher("app", b.TempDir())} {
 		b.Run(name, func(b *testing.B) {
-			if by.services() {
+			if command.UsesSystemd(by) {
 				needSystemd(b)
 			}
 			for b.Loop() {

@@ -125,17 +125,3 @@ func keepEnd(in *os.File, path string, max int64) error {
 	}
 	return nil
 }
-
-// poll looks now and then whether the process still runs.
-func (p *process) poll(ctx context.Context) error {
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for p.alive() {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
-	}
-	return nil
-}

@@ -3,6 +3,8 @@ package install
 import (
 	"context"
 	"io"
+
+	"github.com/starling-swarm/starling/node/install/internal/command"
 )
 
 // A Logging driver says where its payload's output is kept, so that people can read it from afar.
@@ -26,15 +28,15 @@ type Log struct {
 
 // Run calls the log's Program, and returns when that or ctx has ended.
 func (l Log) Run(ctx context.Context, stdout, stderr io.Writer, args ...string) error {
-	return l.Launcher.run(ctx, job{argv: append([]string{l.Program}, args...), quiet: true, stdout: stdout, stderr: stderr})
+	return command.Run(ctx, l.Launcher, command.Job{Argv: append([]string{l.Program}, args...), Quiet: true, Stdout: stdout, Stderr: stderr})
 }
 
 // Logs are the container that runs, if one does, and the file: that has the last words of containers too.
 func (d *DirSlot) Logs() []Log {
 	file := Log{File: d.cfg.Log}
 	if p := d.payload(); p != nil && p.container != "" {
-		if e, err := d.engine(); err == nil {
-			return []Log{{Container: p.container, Program: e.path, Launcher: e.by}, file}
+		if engine, err := d.containers.EnginePath(); err == nil {
+			return []Log{{Container: p.container, Program: engine, Launcher: d.cfg.Launcher}, file}
 		}
 	}
 	return []Log{file}

@@ -13,7 +13,7 @@ func TestDriversSayWhereTheOutputIs(t *testing.T) {
 	require.NoError(t, err)
 	file := Log{File: filepath.Join(root, "app", "log")}
 	require.Equal(t, []Log{file}, Logging(d).Logs())
-	d.proc = &process{container: "starling-app-a"}
+	d.current = &process{container: "starling-app-a"}
 	require.Equal(t, []Log{{Container: "starling-app-a", Program: "/bin/sh"}, file}, d.Logs())
 
 	u, err := NewUnit(UnitConfig{Root: root, Component: "nav", Unit: "nav.service"})

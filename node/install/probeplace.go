@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/probe"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -46,20 +47,10 @@ func (at ProbePlace) Watches(s manifest.Settings) (out []Watch) {
 func (at ProbePlace) released(env map[string]string) []Watch {
 	s, err := settingsIn(at.Slot, manifest.Settings{Env: env})
 	if err != nil {
-		return unwatchable(err)
+		return probe.Failing(err)
 	}
 	return at.Watches(s)
 }
-
-// unwatchable is a probe that fails: a payload is not well because its probes are lost.
-func unwatchable(err error) []Watch {
-	return []Watch{{Name: "settings", Prober: proberFunc(func(context.Context) error { return err })}}
-}
-
-type proberFunc func(context.Context) error
-
-// Probe calls f.
-func (f proberFunc) Probe(ctx context.Context) error { return f(ctx) }
 
 // Watches are the probes of the release, which run as its program does: as its user, or in its container. What
 // an image or a compose file says of its health is asked too.
@@ -68,37 +59,36 @@ func (d *DirSlot) Watches() []Watch {
 	if p == nil {
 		return nil
 	}
-	l, err := d.settle(Payload{Slot: p.slot})
+	l, err := d.settle(Payload{Slot: p.Slot})
 	if err != nil {
-		return unwatchable(err)
+		return probe.Failing(err)
 	}
 	all := d.asProgram(p, l, l.settings)
 	if p.container != "" {
 		// An engine may take long to say how it has ended. Meanwhile it must not count as well.
-		return append(all, Watch{Name: "container", Prober: proberFunc(func(context.Context) error {
-			if !p.alive() {
-				return errNotYet
+		return append(all, Watch{Name: "container", Prober: probe.Func(func(context.Context) error {
+			if !p.Alive() {
+				return ErrNotYet
 			}
 			return nil
 		})})
 	}
-	return append(all, d.composeWatches(p.slot)...)
+	return append(all, d.containers.ComposeWatches(p.Slot)...)
 }
 
 // asProgram are the probes of s, whose commands run as p does.
 func (d *DirSlot) asProgram(p *process, l *launch, s manifest.Settings) []Watch {
 	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.Watches(s)
 	if p.container != "" {
-		return d.containerWatches(p, all)
+		return d.containers.Watches(p.Slot, p.container, all)
 	}
 	for i := range all {
-		if command, is := all[i].Prober.(ExecProbe); is {
-			command.as = l.as
-			command.Env = append(slices.Clone(command.Env), "STARLING_VERB=probe") // else it would be taken for a payload
-			if cache := d.pythonCache(p.slot); cache != "" {
-				command.Env = append(command.Env, "PYTHONPYCACHEPREFIX="+cache)
+		if check, is := all[i].Prober.(ExecProbe); is {
+			check.Env = append(slices.Clone(check.Env), "STARLING_VERB=probe") // else it would be taken for a payload
+			if cache := d.pythonCache(p.Slot); cache != "" {
+				check.Env = append(check.Env, "PYTHONPYCACHEPREFIX="+cache)
 			}
-			all[i].Prober = command
+			all[i].Prober = probe.WithAccount(check, l.as)
 		}
 	}
 	return all

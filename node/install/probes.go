@@ -2,42 +2,46 @@ package install
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
-	"sync/atomic"
-	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/starling-swarm/starling/node/install/internal/probe"
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Probes asks all watches of one payload, and folds their answers into one: well
-// when every probe was well last time it was asked, failed when one has failed
-// FailAfter times in a row. In between it says nothing: silence is not health.
+// The defaults of a Watch.
+const (
+	DefaultProbeEvery   = probe.DefaultProbeEvery   // interval between checks
+	DefaultProbeTimeout = probe.DefaultProbeTimeout // timeout of one check
+	DefaultFailAfter    = probe.DefaultFailAfter    // consecutive failures that fail the payload
+)
+
+type (
+	// A Prober runs one health check. Its Probe method returns nil if the payload is healthy.
+	Prober = probe.Prober
+	// An ExecProbe runs the command Argv. Exit code 0 means healthy.
+	ExecProbe = probe.ExecProbe
+	// An HTTPProbe sends a GET request to URL. A 2xx response means healthy.
+	HTTPProbe = probe.HTTPProbe
+	// A FileProbe checks the age and contents of the file at Path, which the payload writes.
+	FileProbe = probe.FileProbe
+	// A Watch is a named Prober with its interval, timeout, failure threshold and start period.
+	Watch = probe.Watch
+	// A ProbeAnswer is a probe's latest success, or its latest failure that reached Watch.FailAfter.
+	ProbeAnswer = probe.ProbeAnswer
+)
+
+// Probes runs all watches of one payload and combines their results. The payload is healthy when
+// the latest check of every watch passed, and failed when a watch has failed FailAfter times in a
+// row. In between, no result is sent.
 type Probes struct {
-	watches []Watch
+	monitor *probe.Monitor
 	more    Watching // may be nil
-	// results is sent by Run, unbuffered, and never closed.
-	results chan update.Probe
-	last    atomic.Pointer[lastAnswers] // of the run under way; nil while there is none
 }
 
-// NewProbes checks the watches. Without any the payload is well as long as it runs.
+// NewProbes validates the watches. Without watches, a payload is healthy as long as it runs.
 func NewProbes(watches []Watch) (*Probes, error) {
-	p := &Probes{watches: append([]Watch(nil), watches...), results: make(chan update.Probe)}
-	var errs []error
-	seen := map[string]bool{}
-	for i := range p.watches {
-		w := &p.watches[i]
-		errs = append(errs, w.fill())
-		if seen[w.Name] {
-			errs = append(errs, fmt.Errorf("install: two probes are called %q", w.Name))
-		}
-		seen[w.Name] = true
-	}
-	return p, errors.Join(errs...)
+	m, err := probe.NewMonitor(watches)
+	return &Probes{monitor: m}, err
 }
 
 // A Watching driver knows of more questions to put to what it has started, besides those that the
@@ -49,122 +53,21 @@ type Watching interface {
 // Also has the probes ask what the driver adds, if it is Watching, at each start. Call it before Run.
 func (p *Probes) Also(d Driver) { p.more, _ = d.(Watching) }
 
-// Results carries the folded answers, at each round, while Run runs.
-func (p *Probes) Results() <-chan update.Probe { return p.results }
-
-// answer is one probe's, counted.
-type answer struct {
-	watch  int
-	well   bool
-	failed string // the reason, when FailAfter was reached
-}
-
 // Run asks until ctx ends. Call it anew for each start of the payload: the time to
 // come up counts from here.
 func (p *Probes) Run(ctx context.Context) error { return p.RunWith(ctx, nil) }
 
-// RunWith is Run with further watches for this start.
+// RunWith is Run with additional watches for this start of the payload.
 func (p *Probes) RunWith(ctx context.Context, further []Watch) error {
-	watches := slices.Concat(p.watches, further)
 	if p.more != nil {
-		watches = append(watches, p.more.Watches()...)
+		further = slices.Concat(further, p.more.Watches())
 	}
-	for i := range watches {
-		if err := watches[i].fill(); err != nil {
-			return err
-		}
-	}
-	if len(watches) == 0 {
-		return p.always(ctx)
-	}
-	last := newLastAnswers(watches)
-	p.last.Store(last)
-	defer p.last.CompareAndSwap(last, nil)
-	answers := make(chan answer) // sent by each follow, read by fold
-	g, ctx := errgroup.WithContext(ctx)
-	for i := range watches {
-		g.Go(func() error { return follow(ctx, i, &watches[i], answers) })
-	}
-	g.Go(func() error { return p.fold(ctx, last, answers) })
-	return g.Wait()
+	return p.monitor.Run(ctx, further)
 }
 
-// always is well without asking.
-func (p *Probes) always(ctx context.Context) error {
-	tick := time.NewTicker(DefaultProbeEvery)
-	defer tick.Stop()
-	for p.tell(ctx, update.Probe{OK: true}) {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-	}
-	return nil
-}
+// Results returns the channel on which Run sends the combined results.
+func (p *Probes) Results() <-chan update.Probe { return p.monitor.Results() }
 
-// follow asks one probe again and again.
-func follow(ctx context.Context, i int, w *Watch, out chan<- answer) error {
-	begin := time.Now()
-	tick := time.NewTicker(w.Every)
-	defer tick.Stop()
-	failures, up := 0, false
-	for {
-		err := w.ask(ctx)
-		if ctx.Err() != nil {
-			return nil
-		}
-		a := answer{watch: i, well: err == nil}
-		switch {
-		case err == nil:
-			failures, up = 0, true
-		case errors.Is(err, errNotYet), !up && time.Since(begin) < w.StartAfter:
-		default:
-			if failures++; failures >= w.FailAfter || errors.Is(err, errAtOnce) {
-				a.failed = fmt.Sprintf("probe %s: %v", w.Name, err)
-				failures = w.FailAfter // stays failed until it is well
-			}
-		}
-		select {
-		case out <- a:
-		case <-ctx.Done():
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-// fold makes one verdict of the probes' last answers.
-func (p *Probes) fold(ctx context.Context, last *lastAnswers, in <-chan answer) error {
-	well := make([]bool, len(last.of)) // by watch; what it said last
-	for {
-		var a answer
-		select {
-		case <-ctx.Done():
-			return nil
-		case a = <-in:
-		}
-		last.note(a)
-		well[a.watch] = a.well
-		r := update.Probe{OK: true, Reason: a.failed}
-		for _, w := range well {
-			r.OK = r.OK && w
-		}
-		if (r.OK || a.failed != "") && !p.tell(ctx, r) {
-			return nil
-		}
-	}
-}
-
-func (p *Probes) tell(ctx context.Context, r update.Probe) bool {
-	select {
-	case p.results <- r:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+// Last returns the latest result of each probe since the payload started. While Run is not active,
+// it returns the configured probes without results.
+func (p *Probes) Last() []ProbeAnswer { return p.monitor.Last() }

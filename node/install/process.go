@@ -9,64 +9,26 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
+	"github.com/starling-swarm/starling/node/install/internal/proc"
+	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
 )
 
-const (
-	// maxPidFile bounds the pid file, in bytes.
-	maxPidFile = 4 << 10
-	// goneEvery is how often a stopped session is looked at until it is empty.
-	goneEvery = 10 * time.Millisecond
-	// killWait is how long a killed session may take to vanish: a process in an
-	// uninterruptible read of a broken disk does not.
-	killWait = 10 * time.Second
-)
-
-// payloadPid is the variable that names a payload's process to all that it starts.
-const payloadPid = "STARLING_PID"
+// maxPidFile bounds the pid file, in bytes.
+const maxPidFile = 4 << 10
 
 // gateScript is what a payload's process runs first: it waits for a line on stdin, and
 // becomes the payload when it has come. So the pid file names the process before
 // the payload runs, and a supervisor that dies in between leaves none.
-const gateScript = `read -r go && export ` + payloadPid + `=$$ && exec "$@" </dev/null`
-
-// A proc is a process as the system lists it.
-type proc struct {
-	pid     int
-	started string      // boot and start time: with pid, it names one process for ever
-	name    string      // of its program, for people
-	slot    update.Slot // of the payload that it is, or that has started it
-	main    int         // pid of that payload; 0 if it is not known
-}
-
-// alive reports whether the process still is the one we mean, and runs.
-func (p proc) alive() bool {
-	started, running := lookAt(p.pid)
-	return running && started == p.started
-}
-
-// named lists processes for people: "camera (pid 812), sh (pid 814)".
-func named(all []proc) string {
-	words := make([]string, len(all))
-	for i, p := range all {
-		words[i] = fmt.Sprintf("%s (pid %d)", p.name, p.pid)
-	}
-	slices.Sort(words)
-	return strings.Join(words, ", ")
-}
+const gateScript = `read -r go && export ` + proc.PayloadPIDVar + `=$$ && exec "$@" </dev/null`
 
 // A process is a payload: a child of ours, or one that was adopted.
 type process struct {
-	pid     int
-	started string // as in proc
-	slot    update.Slot
+	proc.Process
 	cmd     *exec.Cmd // nil if adopted
 	logAt   int64     // size of the log when it was started
 	program string    // what was started; empty if adopted
@@ -75,7 +37,7 @@ type process struct {
 	// unit is the systemd service whose main process it is, and invocation which run of it; empty if it is none.
 	unit, invocation string
 
-	left atomic.Pointer[[]proc] // what ran in its session when it had ended; nil before
+	left atomic.Pointer[[]proc.Process] // what ran in its session when it had ended; nil before
 
 	reap    sync.Once // cmd.Wait, once the process has ended
 	waitErr error     // set by reap
@@ -85,7 +47,7 @@ type process struct {
 }
 
 func newProcess(pid int, started string, slot update.Slot, cmd *exec.Cmd) *process {
-	return &process{pid: pid, started: started, slot: slot, cmd: cmd, dropped: make(chan struct{})}
+	return &process{Process: proc.Process{PID: pid, Started: started, Slot: slot}, cmd: cmd, dropped: make(chan struct{})}
 }
 
 // drop says that the end of p is nobody's news.
@@ -100,19 +62,16 @@ func (p *process) isDropped() bool {
 	}
 }
 
-// alive reports whether the process still is the one we mean, and runs.
-func (p *process) alive() bool { return proc{pid: p.pid, started: p.started}.alive() }
-
 // remember notes who is left in p's session; call it after wait, and before exit: who is there
 // keeps the number from being given away.
 func (p *process) remember() {
-	all := session(p.pid)
+	all := proc.Session(p.PID)
 	p.left.Store(&all)
 }
 
 // exit says how p ended; call it after wait.
 func (p *process) exit() Exit {
-	e := Exit{Slot: p.slot, Code: -1, Reason: "gone"}
+	e := Exit{Slot: p.Slot, Code: -1, Reason: "gone"}
 	if p.cmd == nil {
 		return e
 	}
@@ -134,7 +93,7 @@ func (p *process) collect() {
 
 // spawn starts the payload behind its gate, writes the pid file, opens the gate.
 func (d *DirSlot) spawn(l *launch) (*process, error) {
-	if s := l.settings; len(limitProperties(s.Limits)) > 0 || s.Devices != nil || s.Confines() && l.as.credential() == nil {
+	if s := l.settings; len(unit.LimitProperties(s.Limits)) > 0 || s.Devices != nil || s.Confines() && l.as.Credential() == nil {
 		d.log.Warn("the program is less confined than its settings say: limits and devices need systemd, another user needs root")
 	}
 	out, logAt, err := d.openLog()
@@ -145,7 +104,7 @@ func (d *DirSlot) spawn(l *launch) (*process, error) {
 	// No context: a payload outlives whoever started it.
 	cmd := exec.Command("/bin/sh", append([]string{"-c", gateScript, "payload"}, l.argv...)...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = l.dir, d.environ(l), out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: l.as.credential()}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: l.as.Credential()}
 	gate, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -153,12 +112,12 @@ func (d *DirSlot) spawn(l *launch) (*process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	started, running := lookAt(cmd.Process.Pid)
+	started, running := proc.Lookup(cmd.Process.Pid)
 	p := newProcess(cmd.Process.Pid, started, l.Slot, cmd)
 	p.logAt, p.program = logAt, l.argv[0]
 	if !running {
 		err = errors.New("it ended before it began")
-	} else if err = d.writePid(p); err != nil && marksTell { // a hint: its environment names it as well
+	} else if err = d.writePid(p); err != nil && proc.FindsByEnvironment { // a hint: its environment names it as well
 		d.log.Warn("pid file not written; the payload runs, and is found without it", "err", err)
 		err = nil
 	}
@@ -186,7 +145,7 @@ type pidFile struct {
 }
 
 func (d *DirSlot) writePid(p *process) error {
-	data, err := json.Marshal(pidFile{Pid: p.pid, Started: p.started, Slot: p.slot.String(), LogAt: p.logAt, Container: p.container, Unit: p.unit, Invocation: p.invocation})
+	data, err := json.Marshal(pidFile{Pid: p.PID, Started: p.Started, Slot: p.Slot.String(), LogAt: p.logAt, Container: p.container, Unit: p.unit, Invocation: p.invocation})
 	if err != nil {
 		return err
 	}
@@ -199,7 +158,7 @@ func (d *DirSlot) writePid(p *process) error {
 
 // notePid writes down a payload that systemd or the engine knows as well, unless it has ended.
 func (d *DirSlot) notePid(p *process) {
-	if !p.alive() {
+	if !p.Alive() {
 		return
 	}
 	if err := d.writePid(p); err != nil {
@@ -228,11 +187,4 @@ func (d *DirSlot) readPid() (*process, error) {
 	p := newProcess(f.Pid, f.Started, slot, nil)
 	p.logAt, p.container, p.unit, p.invocation = max(f.LogAt, 0), f.Container, f.Unit, f.Invocation
 	return p, nil
-}
-
-func (d *DirSlot) removePid() error {
-	if err := os.Remove(d.pidPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -154,7 +156,7 @@ func (s ScriptStatus) stopped() string {
 	if s.Running != "" || s.Stopped == "" {
 		return ""
 	}
-	return ByHand + ": " + plain(s.Stopped)
+	return ByHand + ": " + outcome.Printable(s.Stopped)
 }
 
 func optionalSlot(text string) (update.Slot, bool, error) {
@@ -193,7 +195,7 @@ func (d *Script) Activate(ctx context.Context, p Payload, back bool) error {
 	if !d.may.Swap(false) { // Run may not have seen it yet
 		if st, err := d.status(ctx); err == nil && st.stopped() != "" {
 			d.expect(true) // Run tells the rest
-			return refuse(st.stopped(), ErrStopped)
+			return outcome.Refuse(st.stopped(), ErrStopped)
 		}
 	}
 	d.expect(false)
@@ -325,12 +327,12 @@ func (d *Script) call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 		in.Slot, in.SlotDir = p.Slot.String(), d.SlotDir(p.Slot)
 		in.Version, in.Release, in.Run = p.Release.Version, p.Release.Digest, p.Run
 	}
-	c := call{
-		name: filepath.Base(d.cfg.Path) + " " + string(v), argv: []string{d.cfg.Path, string(v)},
-		dir: d.cfg.Root, input: in, timeout: d.cfg.Timeout, by: d.cfg.Launcher, quiet: v == VerbStatus,
-		env: variables(s, []string{"STARLING_VERB=" + string(v), "STARLING_COMPONENT=" + d.cfg.Component, "STARLING_SLOT=" + in.Slot}),
+	c := command.Script{
+		Name: filepath.Base(d.cfg.Path) + " " + string(v), Argv: []string{d.cfg.Path, string(v)},
+		Dir: d.cfg.Root, Input: in, Timeout: d.cfg.Timeout, Launcher: d.cfg.Launcher, Quiet: v == VerbStatus,
+		Env: variables(s, []string{"STARLING_VERB=" + string(v), "STARLING_COMPONENT=" + d.cfg.Component, "STARLING_SLOT=" + in.Slot}),
 	}
-	return c.run(ctx)
+	return c.Run(ctx)
 }
 
 var _ Attended = (*Script)(nil)

@@ -3,8 +3,6 @@ package install
 import (
 	"context"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -121,57 +119,6 @@ func TestScriptStoppedByHand(t *testing.T) {
 	require.NoError(t, d.Start(bounded(t), Payload{}))
 }
 
-func TestScriptExitCodes(t *testing.T) {
-	run := func(script string, timeout time.Duration) error {
-		path := writeExecutable(t, filepath.Join(t.TempDir(), "s"), script)
-		c := call{name: "s", argv: []string{path}, timeout: timeout, input: struct{}{}}
-		_, err := c.run(bounded(t))
-		return err
-	}
-	require.NoError(t, run("exit 0", 0))
-	require.ErrorIs(t, run("exit 21", 0), ErrLater)
-	require.ErrorIs(t, run("exit 22", 0), ErrUnsafe)
-	require.EqualError(t, run("echo one >&2; echo two >&2; exit 7", 0), "s: exit status 7: two")
-	require.EqualError(t, run("sleep 60", 50*time.Millisecond), "s: timed out after 50ms")
-
-	var e *ScriptError
-	require.ErrorAs(t, run("yes | head -c 100000 >&2; exit 1", 0), &e)
-	require.Len(t, e.Stderr, MaxStderr)
-	ctx, cancel := context.WithCancel(bounded(t))
-	cancel()
-	c := call{name: "s", argv: []string{"/bin/sleep", "60"}, input: struct{}{}}
-	_, err := c.run(ctx)
-	require.ErrorIs(t, err, context.Canceled)
-}
-
-// TestScriptGroupDies has a script leave a child behind; it ends with the script.
-func TestScriptGroupDies(t *testing.T) {
-	dir := t.TempDir()
-	path := writeExecutable(t, filepath.Join(dir, "s"), `sleep 60 & echo $! > `+dir+`/pid; wait`)
-	var pid int
-	for timeout := 100 * time.Millisecond; pid == 0; timeout *= 2 { // until it comes so far in time
-		c := call{name: "s", argv: []string{path}, timeout: timeout, input: struct{}{}}
-		_, err := c.run(bounded(t))
-		require.ErrorContains(t, err, "timed out")
-		if data, err := os.ReadFile(dir + "/pid"); err == nil && len(data) > 0 {
-			_, err = fmt.Sscan(string(data), &pid)
-			require.NoError(t, err)
-		}
-	}
-	require.Eventually(t, func() bool { return !running(pid) }, patience, time.Millisecond)
-
-	// So does what a script leaves behind that has ended well.
-	path = writeExecutable(t, filepath.Join(dir, "s"), `sleep 60 >/dev/null 2>&1 & echo $! > `+dir+`/pid`)
-	c := call{name: "s", argv: []string{path}, input: struct{}{}}
-	_, err := c.run(bounded(t))
-	require.NoError(t, err)
-	data, err := os.ReadFile(dir + "/pid")
-	require.NoError(t, err)
-	_, err = fmt.Sscan(string(data), &pid)
-	require.NoError(t, err)
-	require.Eventually(t, func() bool { return !running(pid) }, patience/2, time.Millisecond)
-}
-
 func TestHooks(t *testing.T) {
 	dir := t.TempDir()
 	h := Hooks{Dir: dir}
@@ -197,52 +144,4 @@ func TestHooks(t *testing.T) {
 	require.NoError(t, os.Chmod(filepath.Join(dir, "quiesce", "10-first"), 0o644))
 	require.Error(t, h.Run(bounded(t), in), "a hook that cannot run is no consent")
 	require.Error(t, Hooks{Dir: dir + "/out"}.Run(bounded(t), in), "nor is a folder that cannot be read")
-}
-
-func TestProbers(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case "/ok":
-			fmt.Fprint(w, strings.Repeat("x", 1<<20))
-		case "/moved":
-			http.Redirect(w, r, "/ok", http.StatusFound)
-		default:
-			http.Error(w, "motor 3 is hot\nmore", http.StatusServiceUnavailable)
-		}
-	}))
-	defer srv.Close()
-	file := filepath.Join(t.TempDir(), "state")
-	require.NoError(t, os.WriteFile(file, []byte("mode=flying\n"), 0o644))
-	old := filepath.Join(t.TempDir(), "old")
-	require.NoError(t, os.WriteFile(old, nil, 0o644))
-	require.NoError(t, os.Chtimes(old, time.Time{}, time.Now().Add(-time.Hour)))
-	ahead := filepath.Join(t.TempDir(), "ahead")
-	require.NoError(t, os.WriteFile(ahead, nil, 0o644))
-	require.NoError(t, os.Chtimes(ahead, time.Time{}, time.Now().Add(time.Hour)))
-	for name, c := range map[string]struct {
-		p    Prober
-		want string // of the error; empty is well
-	}{
-		"exec":         {ExecProbe{Argv: []string{"true"}}, ""},
-		"exec fails":   {ExecProbe{Argv: []string{"sh", "-c", "echo no fix >&2; exit 1"}}, "no fix"},
-		"exec empty":   {ExecProbe{}, "nothing says what to run"},
-		"http":         {HTTPProbe{URL: srv.URL + "/ok"}, ""},
-		"http fails":   {HTTPProbe{URL: srv.URL + "/bad"}, "503 Service Unavailable: motor 3 is hot"},
-		"http moved":   {HTTPProbe{URL: srv.URL + "/moved"}, "302"},
-		"file":         {FileProbe{Path: file, Contains: "mode=flying", MaxAge: time.Hour}, ""},
-		"file differs": {FileProbe{Path: file, Contains: "mode=idle"}, "not \"mode=idle\""},
-		"file old":     {FileProbe{Path: old, MaxAge: time.Minute}, "old, at most 1m0s is well"},
-		"file ahead":   {FileProbe{Path: ahead, MaxAge: time.Minute}, "before the clock went back"},
-		"file missing": {FileProbe{Path: file + "x"}, "is not there"},
-	} {
-		err := c.p.Probe(bounded(t))
-		if c.want == "" {
-			require.NoError(t, err, name)
-		} else {
-			require.ErrorContains(t, err, c.want, name)
-		}
-	}
-	w := Watch{Name: "slow", Prober: ExecProbe{Argv: []string{"sleep", "60"}}, Timeout: 50 * time.Millisecond}
-	require.NoError(t, w.fill())
-	require.EqualError(t, w.ask(bounded(t)), "no answer within 50ms")
 }

@@ -1,37 +1,14 @@
 package install
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"maps"
-	"os"
-	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
-	"time"
 
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/node/internal/systemd"
+	"github.com/starling-swarm/starling/node/install/internal/proc"
+	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Where systemd runs this process, it runs the payload too: as a service that is there for as long as the
-// payload is. So each has its own cgroup and limits, a restart or a sandbox of the daemon is nothing to the
-// payload, and what the payload has started ends with it. systemd-run asks for it over D-Bus: it knows all
-// properties that people may write.
-
-// serviceScript is what such a payload's process runs first: as gateScript, without a gate, for systemd knows
-// the process.
-const serviceScript = "export " + payloadPid + "=$$\n"
-
-// serviceName is how systemd calls the payload.
-func (d *DirSlot) serviceName() string { return d.hostedName() + ".service" }
-
-// startService has systemd start the payload. What systemd refuses is no fault of a release without
-// settings: a shell starts its program.
+// startService starts the payload as a transient systemd service.
 func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error) {
 	out, logAt, err := d.openLog()
 	if err != nil {
@@ -40,133 +17,72 @@ func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error)
 	if err := out.Close(); err != nil {
 		return nil, err
 	}
-	name := d.serviceName()
-	files, err := systemd.WriteFiles(name, serviceScript, l.argv, d.environ(l))
-	marks, unmarked := d.markProperties(l)
-	if err := cmp.Or(err, unmarked); err != nil {
-		return nil, refuse("tell systemd what to run: "+err.Error(), ErrUnable)
+	spec := unit.ServiceSpec{
+		Component: d.component, Dir: l.dir, Argv: l.argv, Env: d.environ(l), LogFile: out.Name(), Grace: d.cfg.Grace,
+		Overrides: d.cfg.Service, Account: l.as, Settings: l.settings, Devices: devicesOf(l.settings),
 	}
-	grace := d.cfg.Grace
-	if l.compose != nil {
-		grace, marks = l.compose.stopTimeout(grace), append(marks, l.compose.shutdownProperties(name)...)
+	if c := l.compose; c != nil {
+		spec.StopScript, spec.Grace, spec.Properties = c.StopScript(spec.Grace), c.StopTimeout(spec.Grace), c.ShutdownProperties(d.service.Name)
 	}
-	properties := append(marks,
-		"Description=Starling runs "+d.component, "WorkingDirectory="+l.dir, "EnvironmentFile="+files.Environment,
-		"StandardOutput=append:"+out.Name(), "StandardError=inherit", "IgnoreSIGPIPE=no",
-		fmt.Sprintf("TimeoutStopSec=%dms", max(grace.Milliseconds(), 1)),
-		"RemainAfterExit=yes", // else systemd forgets how it ended
-	)
-	for _, k := range slices.Sorted(maps.Keys(d.cfg.Service)) {
-		properties = append(properties, k+"="+d.cfg.Service[k])
-	}
-	if command := noSwapCommand(l.settings.Limits, memoryCgroupV1); command != "" {
-		properties = append(properties, "ExecStartPre=-"+command) // as root: see markProperties
-	}
-	args := []string{"--quiet", "--unit=" + name, "--service-type=exec"}
-	for _, p := range append(properties, l.properties()...) {
-		args = append(args, "--property="+p)
-	}
-	args = append(args, "--", systemd.Shell, files.Script)
-	d.forgetService(ctx)
-	before, err := serviceState(ctx, name)
+	s, err := d.service.Start(ctx, spec)
 	if err != nil {
-		return nil, refuse(err.Error(), ErrUnable)
-	}
-	said, refused := systemdTool(ctx, "systemd-run", args...).CombinedOutput()
-	s, err := serviceState(ctx, name)
-	if err != nil {
-		return nil, refuse(err.Error(), ErrUnable)
-	}
-	if refused != nil && s.number("ExecMainPID") != 0 && s.number("ExecMainPID") == before.number("ExecMainPID") {
-		return nil, refuse("systemd still holds the last run: systemctl status "+name, ErrUnable)
-	}
-	// A program that ends at once may do so before systemd has seen it start.
-	if status := s.number("ExecMainStatus"); refused != nil && (s.number("ExecMainPID") == 0 || firstOfSystemd <= status && status <= lastOfSystemd) {
-		text := plain(firstLine(said)) + " (systemd-run: " + refused.Error() + ")"
-		if status != 0 {
-			text = fmt.Sprintf("systemd says %d: journalctl -u %s", status, name)
-		}
-		if !missing(filepath.Join(l.dir, manifest.SettingsFile)) { // the one before may run
-			return nil, errors.New(text)
-		}
-		return nil, refuse(text, ErrUnable)
+		return nil, err
 	}
 	p := d.serviceProcess(s, l.Slot, logAt)
 	p.program = l.argv[0]
 	return p, nil
 }
 
-// With these exit codes systemd says that it could not set a process up (systemd.exec(5)).
-const firstOfSystemd, lastOfSystemd = 200, 245
-
 // serviceProcess is the main process of the payload's service, which may have ended. It is written down.
-func (d *DirSlot) serviceProcess(s unitState, slot update.Slot, logAt int64) *process {
-	pid := int(s.number("ExecMainPID"))
-	started, _ := lookAt(pid)
+func (d *DirSlot) serviceProcess(s unit.State, slot update.Slot, logAt int64) *process {
+	pid := int(s.Number("ExecMainPID"))
+	started, _ := proc.Lookup(pid)
 	p := newProcess(pid, started, slot, nil)
-	p.unit, p.invocation, p.logAt = d.serviceName(), s["InvocationID"], logAt
+	p.unit, p.invocation, p.logAt = d.service.Name, s["InvocationID"], logAt
 	d.notePid(p)
 	return p
 }
 
-// forgetService frees the name of a service that has failed.
-func (d *DirSlot) forgetService(ctx context.Context) {
-	_, _ = systemctl(ctx, "reset-failed", d.serviceName()) // an error says that there is none
-}
+// byHand says what has happened, and what a person does about it: systemd has forgotten the service.
+func (d *DirSlot) byHand() string { return ByHand + ": starling program start " + d.component }
 
-// serviceState asks systemd how a service is.
-func serviceState(ctx context.Context, name string) (unitState, error) {
-	out, err := systemctl(ctx, "show", "--property=ExecMainPID,"+strings.Join(unitProperties, ","), name)
-	return properties(string(out)), err
-}
+// Turns tells of a service that somebody has stopped or restarted with systemctl.
+func (d *DirSlot) Turns() <-chan Turn { return d.turns }
 
-// serviceEvery is how often systemd is asked about a service that is ending.
-const serviceEvery = 200 * time.Millisecond
+// Stopping reports whether somebody is stopping the payload's service, or has.
+func (d *DirSlot) Stopping(context.Context) bool { return d.service.Stopping() }
 
-// settled is the state that p's service comes to after p's end: it has ended, or runs anew. It is nil if
-// systemd does not say, or nobody cares.
-func settled(ctx context.Context, p *process) unitState {
-	tick := time.NewTicker(serviceEvery)
-	defer tick.Stop()
-	for !p.isDropped() {
-		s, err := serviceState(ctx, p.unit)
-		if err != nil {
-			return nil
-		}
-		anew := s["SubState"] == "running" && s.number("MainPID") != int64(p.pid)
-		if s.number("Job") == 0 && (s.down() || s["SubState"] == "exited" || anew) {
-			return s
-		}
-		select { // it ends what the payload has started, or has not seen the end yet
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
-	}
-	return nil
-}
+// Allow makes as if nobody had stopped the service.
+func (d *DirSlot) Allow(context.Context) error { return d.service.Allow() }
 
-// stopService ends the payload's service and all that is in it.
-func (d *DirSlot) stopService(ctx context.Context) error {
-	name := d.serviceName()
-	s, err := serviceState(ctx, name)
-	if err != nil || s.down() {
-		return err
-	}
-	if !d.Stopping(ctx) { // else that stop goes on counting
-		if err := d.unmark(markWanted); err != nil {
-			return err
-		}
-	}
-	_, err = systemctl(ctx, "stop", name)
-	return err
-}
-
-// inService reports whether a process that was found without its pid file is that of the service.
-func (d *DirSlot) inService(pid int) bool {
-	if !d.cfg.Launcher.services() {
+// turned tells what a person has done to p's service, which is in state s since p has ended. It reports
+// whether there was such a thing.
+func (d *DirSlot) turned(ctx context.Context, p *process, s unit.State) bool {
+	t := Turn{Slot: p.Slot, On: s.RestartedSince(p.invocation)}
+	if p.isDropped() || !t.On && !d.Stopping(ctx) {
 		return false
 	}
-	cgroup, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
-	return err == nil && strings.Contains(string(cgroup), "/"+d.serviceName())
+	if !t.On {
+		t.Reason = d.byHand()
+		d.service.ResetFailed(ctx) // or systemctl start would run it, and nobody watch
+		if err := d.containers.StopCompose(ctx); err != nil {
+			d.log.Error("containers still run, though their service was stopped", "err", err)
+		}
+	} else {
+		next := d.serviceProcess(s, p.Slot, p.logAt)
+		d.mu.Lock()
+		if d.current == p {
+			d.current, p = next, next
+			d.hand(next)
+		}
+		d.mu.Unlock()
+	}
+	select {
+	case d.turns <- t:
+	case <-p.dropped:
+	case <-ctx.Done():
+	}
+	return true
 }
+
+var _ Attended = (*DirSlot)(nil)

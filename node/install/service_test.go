@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -57,7 +58,7 @@ func TestSystemdService(t *testing.T) {
 	said, err := os.ReadFile(filepath.Join(d.cfg.Data, "odd"))
 	require.NoError(t, err)
 	require.Equal(t, odd, string(said))
-	shown, err := systemctl(bounded(t), "show", "--property=Environment", d.serviceName())
+	shown, err := unit.Systemctl(bounded(t), "show", "--property=Environment", d.service.Name)
 	require.NoError(t, err)
 	require.NotContains(t, string(shown), "two words", "anybody may read that")
 	stop()
@@ -93,9 +94,9 @@ func TestSystemdServiceByHand(t *testing.T) {
 		d := r.driver()
 		stop := r.run(d)
 		byHand := func(verb string) Turn {
-			_, err := systemctl(bounded(t), "daemon-reload")
+			_, err := unit.Systemctl(bounded(t), "daemon-reload")
 			require.NoError(t, err)
-			_, err = systemctl(bounded(t), verb, d.serviceName())
+			_, err = unit.Systemctl(bounded(t), verb, d.service.Name)
 			require.NoError(t, err)
 			return next(t, d.Turns())
 		}

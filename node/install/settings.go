@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -71,62 +70,6 @@ func devicesOf(s manifest.Settings) (out []string) {
 	for _, pattern := range s.Devices {
 		found, _ := filepath.Glob(pattern) // Settings.Check has seen that it is one
 		out = append(out, found...)
-	}
-	return out
-}
-
-// limitProperties are limits in systemd's words (systemd.resource-control(5)).
-func limitProperties(l manifest.Limits) (out []string) {
-	if l.MemoryBytes > 0 { // else it would go on in the swap, and slow down everything
-		out = append(out, fmt.Sprintf("MemoryMax=%d", l.MemoryBytes), "MemorySwapMax=0")
-	}
-	if l.CPUPercent > 0 {
-		out = append(out, fmt.Sprintf("CPUQuota=%d%%", l.CPUPercent))
-	}
-	if l.Tasks > 0 {
-		out = append(out, fmt.Sprintf("TasksMax=%d", l.Tasks))
-	}
-	return out
-}
-
-// properties confine a service as the launch says.
-func (l *launch) properties() []string {
-	out := limitProperties(l.settings.Limits)
-	if l.as.user != "" {
-		out = append(out, "User="+l.as.user)
-	}
-	for _, g := range l.as.groupNumbers() {
-		out = append(out, "SupplementaryGroups="+g)
-	}
-	if l.settings.Devices != nil {
-		out = append(out, "DevicePolicy=closed")
-	}
-	for _, device := range devicesOf(l.settings) {
-		out = append(out, "DeviceAllow="+device+" rw")
-	}
-	return out
-}
-
-// options confine a container likewise.
-func (l *launch) options() (out []string) {
-	limits := l.settings.Limits
-	if n := limits.MemoryBytes; n > 0 {
-		out = append(out, fmt.Sprintf("--memory=%d", n), fmt.Sprintf("--memory-swap=%d", n))
-	}
-	if n := min(limits.CPUPercent, 100*int64(runtime.NumCPU())); n > 0 { // docker refuses more than there are
-		out = append(out, fmt.Sprintf("--cpus=%d.%02d", n/100, n%100))
-	}
-	if limits.Tasks > 0 {
-		out = append(out, fmt.Sprintf("--pids-limit=%d", limits.Tasks))
-	}
-	if l.as.user != "" {
-		out = append(out, fmt.Sprintf("--user=%d:%d", l.as.uid, l.as.gid))
-	}
-	for _, g := range l.as.groupNumbers() {
-		out = append(out, "--group-add="+g)
-	}
-	for _, device := range devicesOf(l.settings) {
-		out = append(out, "--device="+device+":"+device) // else podman names it after a link's target
 	}
 	return out
 }

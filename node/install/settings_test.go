@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -41,7 +43,7 @@ func TestAReleaseBoundsItsLog(t *testing.T) {
 	require.Eventually(t, func() bool {
 		info, err := os.Stat(d.cfg.Log + ".1")
 		return err == nil && info.Size() == 16<<10
-	}, patience, goneEvery)
+	}, patience, 10*time.Millisecond)
 }
 
 func TestUser(t *testing.T) {
@@ -107,18 +109,18 @@ func runsAsUser(t *testing.T, r robot) {
 func TestSystemdLimits(t *testing.T) {
 	needSystemd(t)
 	r := robot{t: t, root: t.TempDir(), service: map[string]string{}, own: manifest.Settings{Limits: manifest.Limits{MemoryBytes: 1 << 30, CPUPercent: 150, Tasks: 100}}}
-	unit, err := unitDriver(r)
+	own, err := unitDriver(r)
 	require.NoError(t, err)
 	service := r.driver()
 	a, b := r.write(update.A, ready), r.write(update.B, ready)
 	r.settle(update.B, manifest.Settings{Limits: manifest.Limits{MemoryBytes: 64 << 20, CPUPercent: 200, Tasks: 50}})
-	for name, d := range map[string]Driver{service.serviceName(): service, unit.(*Unit).cfg.Unit: unit} {
+	for name, d := range map[string]Driver{service.service.Name: service, own.(*Unit).cfg.Unit: own} {
 		limits := func(p Payload) []string {
 			require.NoError(t, d.Activate(bounded(t), p, false))
 			r.up()
-			out, err := systemctl(bounded(t), "show", name)
+			out, err := unit.Systemctl(bounded(t), "show", name)
 			require.NoError(t, err)
-			s := properties(string(out))
+			s := unit.ParseState(string(out))
 			return []string{s["MemoryMax"], s["CPUQuotaPerSecUSec"], s["TasksMax"]}
 		}
 		require.Equal(t, []string{"67108864", "1.500000s", "50"}, limits(b), name)

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -77,7 +77,7 @@ func (s *slots) Move(_ context.Context, p Payload) error { return s.Switch(p.Slo
 func (s *slots) point(link string, slot update.Slot) error {
 	path := filepath.Join(s.dir, link)
 	tmp := path + ".tmp"
-	if err := os.Remove(tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := fsutil.Remove(tmp); err != nil {
 		return fmt.Errorf("point %s to %s: %w", link, slot, err)
 	}
 	if err := os.Symlink(slot.String(), tmp); err != nil {

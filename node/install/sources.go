@@ -4,22 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/internal/probe"
 )
 
-// maxSourceBytes bounds what a web server or a file may say of metrics; a command has MaxStdout.
-const maxSourceBytes = 4 << 20
-
 // ErrNotYet is wrapped by a Prober that was asked too early: the payload is not well yet, and has not failed.
-var ErrNotYet = errNotYet
+var ErrNotYet = outcome.ErrNotYet
 
 // A Source is one of metrics, and the way to it.
 type Source struct {
@@ -45,9 +40,9 @@ type Measuring interface {
 func MachineMeasures(m manifest.Measure, dir string, by Launcher) Measures {
 	all := ProbePlace{Slot: dir, Data: dir, Launcher: by}.Watches(asProbes(m, nil))
 	for i := range all {
-		if command, is := all[i].Prober.(ExecProbe); is {
-			command.Env = nil // it belongs to no component
-			all[i].Prober = command
+		if check, is := all[i].Prober.(ExecProbe); is {
+			check.Env = nil // it belongs to no component
+			all[i].Prober = check
 		}
 	}
 	out, _ := measuresOf(m, all) // each of these can be read
@@ -63,27 +58,22 @@ func asProbes(m manifest.Measure, env map[string]string) manifest.Settings {
 	return s
 }
 
-// A reader is a Prober that can say what it was told.
-type reader interface {
-	read(context.Context) ([]byte, time.Time, error)
-}
-
 // measuresOf reads the sources of m by the first watches, which were made of asProbes.
 func measuresOf(m manifest.Measure, all []Watch) (Measures, error) {
 	out := Measures{Every: m.Every, Thresholds: m.Thresholds}
 	for i, s := range m.Sources {
-		r, is := all[i].Prober.(reader)
-		if !is {
+		read := probe.Reader(all[i].Prober)
+		if read == nil {
 			return Measures{}, all[i].Prober.Probe(context.Background()) // unwatchable, which only says why
 		}
-		out.Sources = append(out.Sources, Source{s, r.read})
+		out.Sources = append(out.Sources, Source{s, read})
 	}
 	return out, nil
 }
 
 // measureIn is that of the release in a slot's folder; zero if it has none.
 func measureIn(dir string) (manifest.Measure, error) {
-	data, _, err := FileProbe{Path: filepath.Join(dir, manifest.MeasureFile)}.read(context.Background()) // a file heeds none
+	data, _, err := probe.Reader(FileProbe{Path: filepath.Join(dir, manifest.MeasureFile)})(context.Background()) // a file heeds none
 	if errors.Is(err, fs.ErrNotExist) {
 		return manifest.Measure{}, nil
 	}
@@ -112,11 +102,11 @@ func (d *DirSlot) Measures() (Measures, error) {
 	if p == nil {
 		return Measures{}, nil
 	}
-	m, err := measureIn(d.SlotDir(p.slot))
+	m, err := measureIn(d.SlotDir(p.Slot))
 	if err != nil || len(m.Sources) == 0 {
 		return Measures{Every: m.Every, Thresholds: m.Thresholds}, err
 	}
-	l, err := d.settle(Payload{Slot: p.slot})
+	l, err := d.settle(Payload{Slot: p.Slot})
 	if err != nil {
 		return Measures{}, err
 	}
@@ -131,54 +121,3 @@ func (d *Data) Measures() (Measures, error) { return d.probePlace().measured(d.c
 
 // Measures are those of the release.
 func (d *Script) Measures() (Measures, error) { return d.probePlace().measured(d.cfg.Settings.Env) }
-
-// whole is what a source has said, unless that was cut off at limit.
-func whole(data []byte, limit int, err error) ([]byte, time.Time, error) {
-	if err == nil && len(data) >= limit {
-		err = fmt.Errorf("it says %d KiB or more: have it say less", limit>>10)
-	}
-	return data, time.Time{}, err
-}
-
-func (p ExecProbe) read(ctx context.Context) ([]byte, time.Time, error) {
-	data, err := p.run(ctx)
-	return whole(data, MaxStdout, err)
-}
-
-func (p HTTPProbe) read(ctx context.Context) ([]byte, time.Time, error) {
-	data, err := p.get(ctx, maxSourceBytes)
-	return whole(data, maxSourceBytes, err)
-}
-
-func (c containerCheck) read(ctx context.Context) ([]byte, time.Time, error) {
-	out, complaints := &head{max: MaxStdout}, &tail{max: MaxStderr}
-	err := c.engine.call(ctx, nil, out, complaints, c.args...)
-	if last := plain(lastLine(string(complaints.data))); err != nil && last != "" {
-		err = fmt.Errorf("%w: %s", err, last)
-	}
-	return whole(out.data, MaxStdout, err)
-}
-
-func (p FileProbe) read(context.Context) ([]byte, time.Time, error) {
-	in, err := os.OpenFile(p.Path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait for a writer
-	if err != nil {
-		return nil, time.Time{}, err
-	}
-	defer in.Close()
-	st, err := in.Stat()
-	if err != nil {
-		return nil, time.Time{}, err
-	}
-	if !st.Mode().IsRegular() {
-		return nil, time.Time{}, fmt.Errorf("%s is no plain file", p.Path)
-	}
-	if p.leadsToPrivate(st) {
-		return nil, time.Time{}, fmt.Errorf("%s is a link to a file that not everybody may read: name that file itself", p.Path)
-	}
-	data, err := io.ReadAll(io.LimitReader(in, maxSourceBytes))
-	data, written, err := whole(data, maxSourceBytes, err)
-	if !strings.HasPrefix(p.Path, "/sys/") && !strings.HasPrefix(p.Path, "/proc/") { // the kernel makes those as they are read
-		written = st.ModTime()
-	}
-	return data, written, err
-}

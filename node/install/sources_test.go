@@ -45,7 +45,7 @@ func TestSourcesOfARelease(t *testing.T) {
 		case "/metrics":
 			fmt.Fprint(w, strings.Repeat("# more than a probe reads\n", 4000), "the_last 1")
 		case "/endless":
-			fmt.Fprint(w, strings.Repeat("#", maxSourceBytes+1))
+			fmt.Fprint(w, strings.Repeat("#", 4<<20+1))
 		default:
 			http.Redirect(w, q, "/metrics", http.StatusFound)
 		}
@@ -69,23 +69,4 @@ func TestSourcesOfARelease(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(d.SlotDir(update.A), manifest.MeasureFile), nil, 0o644))
 	_, err = d.Measures()
 	require.ErrorIs(t, err, manifest.ErrInvalid, "damaged is not none")
-}
-
-// A program cannot have the node read out what only the node may read.
-func TestALinkToAPrivateFileTellsNothing(t *testing.T) {
-	dir := t.TempDir()
-	key, link := filepath.Join(dir, "key"), filepath.Join(dir, "health")
-	require.NoError(t, os.WriteFile(key, []byte("secret 1"), 0o600))
-	require.NoError(t, os.Symlink(key, link))
-	p := FileProbe{Path: link, Contains: "ok"}
-	require.EqualError(t, p.Probe(t.Context()), `health does not say "ok"`)
-	data, _, err := p.read(t.Context())
-	require.ErrorContains(t, err, "is a link to a file that not everybody may read")
-	require.Empty(t, data)
-
-	data, _, err = FileProbe{Path: key}.read(t.Context())
-	require.NoError(t, err, "a program's own file may be private")
-	require.Equal(t, "secret 1", string(data))
-	require.NoError(t, os.Chmod(key, 0o644))
-	require.EqualError(t, p.Probe(t.Context()), `health says "secret 1", not "ok"`)
 }

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/starling-swarm/starling/node/install/internal/container"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -53,33 +56,33 @@ func (d *DirSlot) Start(ctx context.Context, p Payload) error {
 // start stops nothing.
 func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 	if d.Stopping(ctx) { // since the launch was prepared: the link has moved, so this is no "later"
-		return refuse(d.byHand(), ErrUnable)
+		return outcome.Refuse(d.byHand(), ErrUnable)
 	}
 	if err := d.takeData(l.Slot); err != nil {
 		return fmt.Errorf("give %s its data: %w", l.name(), err)
 	}
 	if l.compose != nil {
-		if err := d.prepareCompose(ctx, l); err != nil {
+		if l.argv, err = d.containers.PrepareCompose(ctx, l.Slot, l.compose); err != nil {
 			return err
 		}
 	}
 	d.furnish(l)
-	var proc *process
+	var p *process
 	switch {
 	case l.image != nil:
-		proc, err = d.startContainer(ctx, l)
-	case d.cfg.Launcher.services():
-		proc, err = d.startService(ctx, l)
+		p, err = d.startContainer(ctx, l)
+	case d.service.Enabled:
+		p, err = d.startService(ctx, l)
 	default:
-		if proc, err = d.spawn(l); err != nil {
+		if p, err = d.spawn(l); err != nil {
 			err = fmt.Errorf("start %s from slot %s: %w", l.name(), l.Slot, err)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	d.took(proc)
-	d.log.Info("payload started", "pid", proc.pid, "slot", l.Slot, "release", l.Release.Version)
+	d.took(p)
+	d.log.Info("payload started", "pid", p.PID, "slot", l.Slot, "release", l.Release.Version)
 	return nil
 }
 
@@ -87,8 +90,8 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 // the grace. It ends payloads of this component that were not adopted, too.
 func (d *DirSlot) Stop(ctx context.Context) error {
 	d.mu.Lock()
-	p := d.proc
-	d.proc = nil
+	p := d.current
+	d.current = nil
 	d.mu.Unlock()
 	if p == nil {
 		p, _ = d.readPid() // unreadable names nobody; Find has said so
@@ -98,11 +101,11 @@ func (d *DirSlot) Stop(ctx context.Context) error {
 	}
 	if err := d.endAll(ctx, p); err != nil {
 		d.mu.Lock()
-		d.proc = p
+		d.current = p
 		d.mu.Unlock()
 		return fmt.Errorf("stop the payload: %w", err)
 	}
-	if err := d.removePid(); err != nil { // it names a process that has ended, and so nobody
+	if err := fsutil.Remove(d.pidPath()); err != nil { // it names a process that has ended, and so nobody
 		d.log.Debug("pid file not removed", "err", err)
 	}
 	return nil
@@ -110,25 +113,25 @@ func (d *DirSlot) Stop(ctx context.Context) error {
 
 // endAll ends what an engine or systemd runs for this component, and then all processes that are left.
 func (d *DirSlot) endAll(ctx context.Context, p *process) error {
-	err := d.stopComposed(ctx)
-	if p != nil && p.container != "" || d.contained() {
-		err = errors.Join(err, d.stopContainers(ctx, update.A, update.B))
+	err := d.containers.StopCompose(ctx)
+	if p != nil && p.container != "" || d.containers.HasContainer() {
+		err = errors.Join(err, d.containers.Stop(ctx, update.A, update.B))
 	}
 	// Containers are removed before the link leaves them: the program that has followed needs no engine.
-	engaged := isEngines(filepath.Join(d.dir, linkCurrent)) || p != nil && isEngines(d.SlotDir(p.slot))
+	engaged := container.NeedsEngine(filepath.Join(d.dir, linkCurrent)) || p != nil && container.NeedsEngine(d.SlotDir(p.Slot))
 	if err != nil && engaged {
 		return err
 	}
 	if err != nil {
 		d.log.Info("the engine of the other slot's release does not answer", "err", err)
 	}
-	if d.cfg.Launcher.services() || p != nil && p.unit != "" && p.alive() {
-		if err := d.stopService(ctx); err != nil {
+	if d.service.Enabled || p != nil && p.unit != "" && p.Alive() {
+		if err := d.service.Stop(ctx); err != nil {
 			return err
 		}
 	}
 	if err := d.end(ctx, p, d.cfg.Grace, d.all); err != nil || !engaged {
 		return err
 	}
-	return d.stopComposed(ctx) // what compose was still starting
+	return d.containers.StopCompose(ctx) // what compose was still starting
 }

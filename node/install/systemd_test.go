@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -25,7 +27,7 @@ func TestSystemd(t *testing.T) {
 	const stays = "while :; do sleep 0.1; done"
 	byHand := func(verb ...string) func(*testing.T, *Unit) {
 		return func(t *testing.T, d *Unit) {
-			_, err := systemctl(bounded(t), append(verb, d.cfg.Unit)...)
+			_, err := unit.Systemctl(bounded(t), append(verb, d.cfg.Unit)...)
 			require.NoError(t, err)
 		}
 	}
@@ -34,11 +36,11 @@ func TestSystemd(t *testing.T) {
 	stopWhile := func(state string) func(*testing.T, *Unit) {
 		return func(t *testing.T, d *Unit) {
 			require.Eventually(t, func() bool {
-				s, err := d.look(t.Context())
-				return err == nil && s["ActiveState"] == state && missing(filepath.Join(d.dir, runEnded))
-			}, patience, settleTime)
+				s, err := d.supervisor.State(t.Context())
+				return err == nil && s["ActiveState"] == state && fsutil.Missing(filepath.Join(d.dir, "ended"))
+			}, patience, 100*time.Millisecond)
 			byHand("stop", "--no-block")(t, d)
-			require.Eventually(t, func() bool { return d.Stopping(t.Context()) }, patience, settleTime)
+			require.Eventually(t, func() bool { return d.Stopping(t.Context()) }, patience, 100*time.Millisecond)
 		}
 	}
 	activate := func(t *testing.T, d *Unit) <-chan error {
@@ -71,7 +73,7 @@ func TestSystemd(t *testing.T) {
 			}
 			c.then(t, d)
 			if c.stopped {
-				require.Equal(t, Turn{Slot: update.B, Reason: d.byHand()}, next(t, d.Turns()))
+				require.Equal(t, Turn{Slot: update.B, Reason: d.supervisor.StopReason()}, next(t, d.Turns()))
 				require.ErrorIs(t, d.Start(bounded(t), Payload{Slot: update.B}), ErrStopped)
 			}
 			again, err := NewUnit(d.cfg)
@@ -89,7 +91,7 @@ func TestSystemd(t *testing.T) {
 		stopWhile("deactivating")(t, d)
 		require.NoError(t, os.WriteFile(filepath.Join(d.cfg.Root, "run.may-end"), nil, 0o644))
 		require.NoError(t, next(t, activated))
-		require.Equal(t, Turn{Slot: update.B, Reason: d.byHand()}, next(t, d.Turns()))
+		require.Equal(t, Turn{Slot: update.B, Reason: d.supervisor.StopReason()}, next(t, d.Turns()))
 		byHand("start")(t, d)
 		require.Equal(t, Turn{On: true, Slot: update.B}, next(t, d.Turns()))
 		byHand("restart")(t, d)
@@ -126,7 +128,7 @@ func realUnit(t *testing.T, service, run string) *Unit {
 		cancel()
 		require.NoError(t, <-done)
 		require.NoError(t, d.Stop(context.Background()))
-		require.NoError(t, errors.Join(os.Remove(path), os.RemoveAll(path+".d"), os.Remove(filepath.Join(filepath.Dir(path), d.allowed()))))
+		require.NoError(t, errors.Join(os.Remove(path), os.RemoveAll(path+".d"), os.Remove(filepath.Join(filepath.Dir(path), UnitFiles("test", name)[1]))))
 	})
 	return d
 }

@@ -1,26 +1,24 @@
 package install
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
-	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/internal/unit"
+	"github.com/starling-swarm/starling/node/update"
 )
-
-// unitEvery is how often a systemd that does not tell is asked about a unit that has no main process
-// whose end could be waited for.
-const unitEvery = 2 * time.Second
 
 // UnitConfig says which systemd unit runs a component. Its WorkingDirectory or
 // ExecStart goes through <Root>/<Component>/current. It may restart itself.
@@ -51,17 +49,9 @@ type UnitConfig struct {
 // enabled: who wants it to stay off for longer masks the unit.
 type Unit struct {
 	slots
-	cfg    UnitConfig
-	log    *slog.Logger
-	exited chan Exit     // sent by Run, unbuffered
-	turns  chan Turn     // likewise
-	comes  chan struct{} // sent by each start and stop of ours, one deep, merging
-	news   chan struct{} // sent by listen, likewise; nil where Systemctl is somebody's own
-	told   atomic.Bool   // systemd tells of each change just now
-
-	mu    sync.Mutex // guards what is below
-	epoch uint64     // rises with each start and stop of ours
-	seen  sight
+	cfg        UnitConfig
+	log        *slog.Logger
+	supervisor *unit.Supervisor
 }
 
 // NewUnit checks cfg and makes the component's folders.
@@ -73,57 +63,15 @@ func NewUnit(cfg UnitConfig) (*Unit, error) {
 	if cfg.Unit == "" || strings.HasPrefix(cfg.Unit, "-") {
 		return nil, fmt.Errorf("install: unit %q: name the systemd unit, such as nav.service", cfg.Unit)
 	}
-	if cfg.Every <= 0 {
-		cfg.Every = unitEvery
-	}
-	var news chan struct{}
-	if cfg.Systemctl == nil {
-		cfg.Systemctl, news = systemctl, make(chan struct{}, 1)
-	}
-	if cfg.UnitDirs == nil {
-		cfg.UnitDirs = unitDirs
-	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Unit{
-		slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component, "unit", cfg.Unit),
-		exited: make(chan Exit), turns: make(chan Turn), comes: make(chan struct{}, 1), news: news,
-	}, nil
-}
-
-// systemdTool runs one of systemd's programs. They would tell NOTIFY_SOCKET how they end, and systemd complain of it.
-func systemdTool(ctx context.Context, name string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Env = environ("NOTIFY_SOCKET")
-	return cmd
-}
-
-func systemctl(ctx context.Context, args ...string) ([]byte, error) {
-	var stderr bytes.Buffer
-	cmd := systemdTool(ctx, "systemctl", args...)
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, systemctlError(args[0], err, stderr.String())
-	}
-	return out, nil
-}
-
-// systemctlError is what systemctl said, without the words that only repeat what was asked: a
-// health report has room for little more than "Unit nav.service is masked."
-func systemctlError(verb string, err error, stderr string) error {
-	for line := range strings.Lines(stderr) {
-		line = strings.TrimSpace(line)
-		if line == "" || strings.HasPrefix(line, "Warning: ") {
-			continue
-		}
-		if rest, ok := strings.CutPrefix(line, "Failed to "+verb+" "); ok {
-			_, line, _ = strings.Cut(rest, ": ")
-		}
-		return errors.New(line)
-	}
-	return fmt.Errorf("systemctl %s: %w", verb, err)
+	d := &Unit{slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component, "unit", cfg.Unit)}
+	d.supervisor = unit.NewSupervisor(unit.Config{
+		Name: cfg.Unit, Component: cfg.Component, Dir: s.dir, UnitDirs: cfg.UnitDirs, Every: cfg.Every, Systemctl: cfg.Systemctl, Log: d.log,
+		RunningSlot: func() (update.Slot, bool) { return d.read(linkRunning) },
+	})
+	return d, nil
 }
 
 // Capabilities are those of two directories and a link, and systemd's limits.
@@ -143,7 +91,7 @@ func (d *Unit) Find(ctx context.Context) (Found, error) {
 		return Found{}, err
 	}
 	d.furnish(ctx, nil)
-	s, err := d.look(ctx)
+	s, err := d.supervisor.State(ctx)
 	if err != nil {
 		return Found{}, err
 	}
@@ -153,31 +101,12 @@ func (d *Unit) Find(ctx context.Context) (Found, error) {
 	}
 	var known bool
 	f.Slot, known = d.read(linkRunning)
-	switch {
-	case s.runs() || s.restarts():
-		f.Running, f.Anew = true, !d.noted(runStarted, s)
-		if !known {
-			f.Slot = f.Link.Other() // from somewhere else: it must be stopped
-		}
-		d.expect(sight{watched: known, up: true, ends: s.ends(), invocation: s["InvocationID"]})
-	case s.asked():
-		f.Stopped = d.byHand()
-		d.expect(sight{watched: true, off: true})
-		return f, nil
+	f.Running, f.Anew, f.Stopped = d.supervisor.Adopt(ctx, s, known)
+	if f.Running && !known {
+		f.Slot = f.Link.Other() // from somewhere else: it must be stopped
 	}
-	d.mayRun(ctx)
 	return f, nil
 }
-
-// mayRun has systemd tell us of the next stop by somebody else.
-func (d *Unit) mayRun(ctx context.Context) {
-	if err := d.Allow(ctx); err != nil {
-		d.log.Warn("whoever stops the unit by hand must use starling program stop: systemd cannot tell us", "err", err)
-	}
-}
-
-// byHand says what has happened, and what a person does about it.
-func (d *Unit) byHand() string { return ByHand + ": systemctl start " + human.ShellQuote(d.cfg.Unit) }
 
 // Install gives Python sources the times that their bytecode knows. An image lies in its slot as
 // it is run.
@@ -201,12 +130,12 @@ func (d *Unit) Install(ctx context.Context, p Payload) error {
 // Activate stops the unit, flips the link and starts the unit. Before anything is stopped
 // it looks whether systemd could start the unit; on the way back that comes second.
 func (d *Unit) Activate(ctx context.Context, p Payload, back bool) error {
-	s, err := d.mayStart(ctx)
+	s, err := d.supervisor.CheckStart(ctx)
 	if err != nil {
 		return err
 	}
-	if text := s.broken(); text != "" && !back {
-		return refuse(text, ErrUnable, ErrLater)
+	if text := s.LoadError(); text != "" && !back {
+		return outcome.Refuse(text, ErrUnable, ErrLater)
 	}
 	if err := d.Stop(ctx); err != nil {
 		return err
@@ -220,126 +149,23 @@ func (d *Unit) Activate(ctx context.Context, p Payload, back bool) error {
 // Start restarts the unit. A unit runs what the link points to: starting another
 // slot is an error.
 func (d *Unit) Start(ctx context.Context, p Payload) error {
-	if _, err := d.mayStart(ctx); err != nil {
+	if _, err := d.supervisor.CheckStart(ctx); err != nil {
 		return err
 	}
 	return d.start(ctx, p)
 }
 
-// mayStart returns ErrStopped if somebody has stopped the unit. It is asked as late as
-// can be: a technician may have an arm in the machine.
-func (d *Unit) mayStart(ctx context.Context) (unitState, error) {
-	if err := d.formerUnit(ctx, unitName(d.cfg.Unit)); err != nil {
-		return nil, err
-	}
-	s, err := d.look(ctx)
-	if err != nil {
-		return nil, refuse(err.Error(), ErrUnable, ErrLater)
-	}
-	if s.asked() {
-		if _, was := d.sight(); !was.watched { // our last start has failed
-			d.expect(sight{watched: true})
-		}
-		return nil, refuse(d.byHand(), ErrStopped)
-	}
-	return s, nil
-}
-
 func (d *Unit) start(ctx context.Context, p Payload) error {
-	d.expect(sight{})
-	if at, ok := d.read(linkCurrent); !ok || at != p.Slot {
-		return fmt.Errorf("start slot %s: unit %s runs what the link points to, and it cannot be moved there", p.Slot, d.cfg.Unit)
-	}
-	if err := d.point(linkRunning, p.Slot); err != nil {
-		return err
-	}
-	d.furnish(ctx, &p)
-	// Starts that came before, of another release perhaps, are no reason to refuse this one.
-	if _, err := d.cfg.Systemctl(ctx, "reset-failed", d.cfg.Unit); err != nil {
-		d.log.Debug("start limit not reset", "err", err)
-	}
-	if s, err := d.look(ctx); err == nil && s.asked() {
-		return d.leave()
-	}
-	if _, err := d.cfg.Systemctl(ctx, "restart", d.cfg.Unit); err != nil {
-		switch s, e := d.look(ctx); {
-		case e != nil || s.broken() != "":
-			return refuse(err.Error(), ErrUnable)
-		case s.asked():
-			return d.leave()
+	return d.supervisor.Start(ctx, func() error {
+		if at, ok := d.read(linkCurrent); !ok || at != p.Slot {
+			return fmt.Errorf("start slot %s: unit %s runs what the link points to, and it cannot be moved there", p.Slot, d.cfg.Unit)
 		}
-		return err
-	}
-	d.expect(sight{watched: true, up: true})
-	s, err := d.look(ctx)
-	if err == nil {
-		err = d.note(runStarted, s)
-	}
-	if err != nil {
-		d.log.Warn("the next daemon takes this start for somebody else's", "err", err)
-	}
-	d.log.Info("payload started", "slot", p.Slot, "release", p.Release.Version)
-	return nil
-}
-
-// leave ends a start that somebody stopped on its way. To the machine the unit was started,
-// and then stopped: Run tells the latter.
-func (d *Unit) leave() error {
-	d.log.Info("somebody has stopped the unit while it was being started")
-	d.expect(sight{watched: true, up: true})
-	return nil
-}
-
-// Stop stops the unit. Who stops it too meanwhile, or did before, is heard all the same. A
-// systemd that cannot stop it, or does not answer, is no release's fault: Run goes on
-// where it was, and sees what has become of the unit.
-func (d *Unit) Stop(ctx context.Context) error {
-	_, was := d.sight()
-	d.expect(sight{})
-	if err := d.end(ctx); err != nil {
-		d.expect(was)
-		return refuse(err.Error(), ErrUnable, ErrLater)
-	}
-	d.expect(sight{watched: true}) // somebody may start it
-	return nil
-}
-
-// end stops the unit if it runs, and waits until nothing of it does.
-func (d *Unit) end(ctx context.Context) error {
-	s, err := d.look(ctx)
-	if err != nil || s.down() {
-		return err
-	}
-	if err := d.note(runEnded, s); err != nil {
-		d.log.Warn("the next daemon may take this stop for somebody else's", "err", err)
-	}
-	if _, err := d.cfg.Systemctl(ctx, "stop", "--no-block", d.cfg.Unit); err != nil {
-		return err
-	}
-	d.mayRun(ctx)
-	return d.gone(ctx, s["InvocationID"])
-}
-
-// gone waits until nothing of a run that is being stopped runs any more.
-func (d *Unit) gone(ctx context.Context, invocation string) error {
-	tick := time.NewTicker(min(settleTime, d.cfg.Every))
-	defer tick.Stop()
-	for {
-		s, err := d.look(ctx)
-		switch {
-		case err != nil:
+		if err := d.point(linkRunning, p.Slot); err != nil {
 			return err
-		case s.down():
-			return nil
-		case s.runs() && s["InvocationID"] != invocation:
-			return fmt.Errorf("%s was started while it was being stopped", d.cfg.Unit)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+		d.furnish(ctx, &p)
+		return nil
+	}, "slot", p.Slot, "release", p.Release.Version)
 }
 
 // Move moves the link, for a unit that does not run: whoever starts it starts that.
@@ -351,21 +177,110 @@ func (d *Unit) Move(ctx context.Context, p Payload) error {
 	return d.point(linkRunning, p.Slot)
 }
 
-// Two files name runs of the unit: the last that we have started, and the one that we are
-// about to end. So a process that comes after this one takes no stop of ours for a
-// technician's doing, and no start by systemd for ours.
-const (
-	runStarted = "started"
-	runEnded   = "ended"
-)
-
-// note makes a run ours.
-func (d *Unit) note(file string, s unitState) error {
-	return os.WriteFile(filepath.Join(d.dir, file), []byte(s["InvocationID"]), 0o644)
+// Adopt says that what the unit runs lies in the slot: the links point there, and the unit is
+// left alone. It is for a unit that ran before Starling knew it.
+func (d *Unit) Adopt(slot update.Slot) error {
+	return errors.Join(d.Switch(slot), d.point(linkRunning, slot), d.point(linkCommitted, slot))
 }
 
-// noted reports whether the last run of the unit is the one that the file names.
-func (d *Unit) noted(file string, s unitState) bool {
-	id, err := os.ReadFile(filepath.Join(d.dir, file))
-	return err == nil && string(id) == s["InvocationID"]
+// UnitFiles are the files that the driver keeps for systemd about a unit, in the folder where
+// systemd has its own.
+func UnitFiles(component, name string) []string {
+	return unit.Files(component, name)
 }
+
+// endFormerPayload ends what a DirSlot has left running in the unit's folder.
+func (d *Unit) endFormerPayload(ctx context.Context) error {
+	if fsutil.Missing(d.pidPath()) {
+		return nil
+	}
+	former, err := NewDirSlot(DirSlotConfig{Root: d.cfg.Root, Component: d.component, Launcher: d.cfg.Launcher, Logger: d.cfg.Logger})
+	if err != nil {
+		return err
+	}
+	if p, err := former.readPid(); err != nil || p == nil || !p.Alive() { // a file that names nobody
+		return nil
+	}
+	d.log.Info("the payload that ran without the unit is ended")
+	return former.Stop(ctx)
+}
+
+// furnish makes the files and folders that the unit's payload relies on. What cannot be
+// made is said, and no reason not to run: most payloads do without. p is what is about to
+// run; nil leaves that as it was.
+func (d *Unit) furnish(ctx context.Context, p *Payload) {
+	if err := errors.Join(d.environment(ctx, p), d.supervisor.WriteFiles(ctx)); err != nil {
+		d.log.Warn("the unit lacks what it should know; add to it: EnvironmentFile=-"+unit.EnvironmentFile(d.dir), "err", err)
+	}
+}
+
+// Folders are $STARLING_DATA and $STARLING_CACHE.
+func (d *Unit) Folders() (data, cache string) {
+	return filepath.Join(d.dir, "data"), filepath.Join(d.dir, "cache")
+}
+
+// environment makes the folders, and writes down what a payload knows when we run it
+// ourselves, and its limits.
+func (d *Unit) environment(ctx context.Context, p *Payload) error {
+	data, cache := d.Folders()
+	for _, dir := range []string{data, cache} {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return err
+		}
+	}
+	if p == nil {
+		return nil
+	}
+	s, unread := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env}) // a probe fails then
+	env := variables(s, []string{
+		"STARLING_SLOT=" + d.SlotDir(p.Slot), "STARLING_DATA=" + data, "STARLING_CACHE=" + cache,
+		"STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + p.Release.Version,
+	})
+	return errors.Join(unread, d.supervisor.WriteEnvironment(env), d.supervisor.SetLimits(ctx, s.Limits))
+}
+
+// lend gives folders to the user that a service runs as, unless they belong to somebody already.
+func lend(name string, folders ...string) error {
+	if name == "" || name == "root" || os.Getuid() != 0 {
+		return nil
+	}
+	a, err := command.LookupAccount(manifest.Settings{User: name})
+	if err != nil {
+		return err
+	}
+	for _, dir := range folders {
+		st, err := os.Stat(dir)
+		if err != nil {
+			return err
+		}
+		if sys, ok := st.Sys().(*syscall.Stat_t); !ok || sys.Uid != 0 {
+			continue
+		}
+		if err := os.Chown(dir, int(a.UID), int(a.GID)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var _ Attended = (*Unit)(nil)
+
+var _ Mover = (*Unit)(nil)
+
+// Run monitors the unit until ctx is cancelled.
+func (d *Unit) Run(ctx context.Context) error { return d.supervisor.Run(ctx) }
+
+// Stop stops the unit. If systemd fails to stop it, the error wraps ErrUnable and ErrLater.
+func (d *Unit) Stop(ctx context.Context) error { return d.supervisor.Stop(ctx) }
+
+// Exited reports each time the unit exits on its own.
+func (d *Unit) Exited() <-chan Exit { return d.supervisor.Exited() }
+
+// Turns reports manual starts and stops of the unit.
+func (d *Unit) Turns() <-chan Turn { return d.supervisor.Turns() }
+
+// Stopping reports whether a manual stop of the unit is in progress or in effect.
+func (d *Unit) Stopping(ctx context.Context) bool { return d.supervisor.Stopping(ctx) }
+
+// Allow clears a manual stop, so that the driver may start the unit again.
+func (d *Unit) Allow(ctx context.Context) error { return d.supervisor.Allow(ctx) }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -48,7 +49,7 @@ func (s *smallSystemd) begins() {
 }
 
 func (s *smallSystemd) allows() {
-	s.flag["ActiveState"], s.flag[sinceBoot] = "active", fmt.Sprint(s.clock)
+	s.flag["ActiveState"], s.flag["InactiveExitTimestampMonotonic"] = "active", fmt.Sprint(s.clock)
 }
 
 func (s *smallSystemd) runs() bool { return s.unit["ActiveState"] == "active" }
@@ -80,7 +81,7 @@ func (s *smallSystemd) ends(status string, again bool) {
 	}
 	s.set("ExecMainCode", "1", "ExecMainStatus", status, "Result", result, "ActiveState", state, "SubState", "dead")
 	if again {
-		s.set("NRestarts", fmt.Sprint(unitState(s.unit).number("NRestarts")+1))
+		s.set("NRestarts", fmt.Sprint(unit.State(s.unit).Number("NRestarts")+1))
 		s.begins()
 	}
 }
@@ -115,7 +116,7 @@ func (s *smallSystemd) ctl(_ context.Context, args ...string) ([]byte, error) {
 	default:
 		return nil, nil
 	}
-	if text := unitState(s.unit).broken(); text != "" && args[0] == "restart" {
+	if text := unit.State(s.unit).LoadError(); text != "" && args[0] == "restart" {
 		return nil, errors.New(text)
 	}
 	switch args[0] {
@@ -322,7 +323,7 @@ func TestUnitIsStoppedForGood(t *testing.T) {
 	require.Equal(t, "inactive", s.unit["ActiveState"])
 
 	require.NoError(t, d.Start(bounded(t), Payload{}))
-	d.cfg.Systemctl = func(ctx context.Context, args ...string) ([]byte, error) {
+	d.supervisor.Systemctl = func(ctx context.Context, args ...string) ([]byte, error) {
 		out, err := s.ctl(ctx, args...)
 		if args[0] == "stop" {
 			s.by(s.begins)
@@ -360,9 +361,9 @@ func TestUnitEndsByItself(t *testing.T) {
 	require.Equal(t, 3, (<-d.Exited()).Code)
 
 	require.NoError(t, d.Start(bounded(t), Payload{}))
-	st, err := d.look(bounded(t))
+	st, err := d.supervisor.State(bounded(t))
 	require.NoError(t, err)
-	require.NoError(t, d.note(runEnded, st))
+	require.NoError(t, os.WriteFile(filepath.Join(d.dir, "ended"), []byte(st["InvocationID"]), 0o644))
 	next := s.driver(filepath.Dir(d.dir))
 	s.by(s.stop)
 	f, err := next.Find(bounded(t))
@@ -378,7 +379,7 @@ func TestUnitEndsByItself(t *testing.T) {
 func TestUnitWaitsForItsProcess(t *testing.T) {
 	s := newSystemd(t)
 	d := s.driver(t.TempDir())
-	d.cfg.Every = time.Hour
+	d.supervisor.Every = time.Hour
 	payload := exec.Command("sleep", "600")
 	require.NoError(t, payload.Start())
 	require.NoError(t, d.Activate(bounded(t), Payload{}, false))
@@ -430,24 +431,4 @@ STARLING_VERSION="1.0 \"rc\""
 	s.calls = nil
 	require.NoError(t, d.Start(bounded(t), p))
 	require.NotContains(t, s.calls, "daemon-reload", "nothing has changed")
-}
-
-// TestSystemctlSays keeps the words that matter.
-func TestSystemctlSays(t *testing.T) {
-	for stderr, want := range map[string]string{
-		"Failed to restart nav.service: Unit nav.service is masked.\n":                                     "Unit nav.service is masked.",
-		"Warning: The unit file changed on disk.\nJob for nav.service failed.\nSee \"systemctl status\"\n": "Job for nav.service failed.",
-		"": "systemctl restart: exit status 1",
-	} {
-		require.EqualError(t, systemctlError("restart", errors.New("exit status 1"), stderr), want)
-	}
-}
-
-// Between the two halves of systemctl restart a unit is down, and has not ended by itself.
-func TestUnitAmidARestart(t *testing.T) {
-	was := sight{watched: true, up: true, invocation: "1"}
-	now, news := was.next(unitState{"ActiveState": "failed", "InvocationID": "1", "Job": "77"})
-	require.Zero(t, news)
-	_, news = now.next(unitState{"ActiveState": "active", "InvocationID": "2"})
-	require.Equal(t, &Turn{On: true}, news.turn)
 }

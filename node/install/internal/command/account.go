@@ -1,0 +1,130 @@
+package command
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"os/user"
+	"strconv"
+	"syscall"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+)
+
+// An account is who a payload runs as. The zero account is this process's own.
+type Account struct {
+	User     string // empty if only groups are named
+	UID, GID uint32
+	groups   []uint32 // those of the user too
+}
+
+// accountOf looks up the user and groups that settings name. What this robot lacks is no release's fault.
+func LookupAccount(s manifest.Settings) (a Account, err error) {
+	var gids []string
+	if a.User = s.User; a.User != "" {
+		u, err := lookupUser(s.User)
+		if err != nil {
+			return Account{}, outcome.Refuse("no user "+s.User+" here: sudo useradd --system "+human.ShellQuote(s.User), outcome.ErrUnable, outcome.ErrLater)
+		}
+		a.UID, _ = ParseID(u.Uid)
+		a.GID, _ = ParseID(u.Gid)
+		if u.Username != "" {
+			if gids, err = u.GroupIds(); err != nil {
+				return Account{}, outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
+			}
+		}
+	}
+	for _, name := range append(gids, s.Groups...) {
+		gid, is := ParseID(name)
+		if !is {
+			g, err := user.LookupGroup(name)
+			if err != nil {
+				return Account{}, outcome.Refuse("no group "+name+" here: sudo groupadd --system "+human.ShellQuote(name), outcome.ErrUnable, outcome.ErrLater)
+			}
+			gid, _ = ParseID(g.Gid)
+		}
+		a.groups = append(a.groups, gid)
+	}
+	return a, nil
+}
+
+// lookupUser takes a number that the robot has no name for: an image may have one.
+func lookupUser(name string) (*user.User, error) {
+	if _, is := ParseID(name); !is {
+		return user.Lookup(name)
+	}
+	u, err := user.LookupId(name)
+	if errors.As(err, new(user.UnknownUserIdError)) {
+		return &user.User{Uid: name, Gid: name}, nil
+	}
+	return u, err
+}
+
+func ParseID(text string) (id uint32, is bool) {
+	n, err := strconv.ParseUint(text, 10, 32)
+	return uint32(n), err == nil
+}
+
+func (a Account) GroupIDs() (out []string) {
+	for _, g := range a.groups {
+		out = append(out, strconv.FormatUint(uint64(g), 10))
+	}
+	return out
+}
+
+// credential is nil for the zero account.
+func (a Account) Credential() *syscall.Credential {
+	if a.User == "" && len(a.groups) == 0 {
+		return nil
+	}
+	return &syscall.Credential{Uid: a.UID, Gid: a.GID, Groups: a.groups}
+}
+
+// own gives a folder to the user with all that is in it, unless it is theirs: the release before may have run
+// as another. Meanwhile it is root's, so that after a cut whoever comes begins again.
+// below is the folder within dir, out of which no link of the user's leads. again says that root may have written
+// into a folder that is theirs.
+func (a Account) Chown(dir, below string, again bool) error {
+	top, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer top.Close()
+	root, err := top.OpenRoot(below)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	if info, err := root.Stat("."); err != nil || !again && info.Sys().(*syscall.Stat_t).Uid == a.UID {
+		return err
+	}
+	err = fs.WalkDir(root.FS(), ".", func(p string, _ fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case p == ".":
+			return root.Lchown(p, 0, 0)
+		}
+		return root.Lchown(p, int(a.UID), int(a.GID))
+	})
+	if err != nil {
+		return err
+	}
+	return root.Lchown(".", int(a.UID), int(a.GID))
+}
+
+// ownLog gives a log to the user, unless it is a device or a link.
+func (a Account) ChownLog(path string) error {
+	if fsutil.Missing(path) {
+		if err := os.WriteFile(path, nil, 0o640); err != nil {
+			return err
+		}
+	}
+	if info, err := os.Lstat(path); err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+	return os.Lchown(path, int(a.UID), -1)
+}

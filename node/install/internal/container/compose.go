@@ -1,0 +1,183 @@
+package container
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/composefile"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// A payload may be a compose file with its images. The compose tool's "up" command then runs in the
+// foreground like any program, and the services' output is the payload's log. See DESIGN.md.
+
+// composeIn returns the name of the compose file in a slot, or "" for another kind of release.
+func ComposeFile(dir string) string {
+	if _, err := os.Stat(filepath.Join(dir, manifest.ComposeImages, containerList)); err != nil {
+		return ""
+	}
+	for _, name := range manifest.ComposeFiles {
+		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
+			return name
+		}
+	}
+	return ""
+}
+
+// project returns the compose project's name. It is the same for all releases, as are its volumes.
+func (r *Runtime) Project() string { return strings.ReplaceAll(r.Name, ".", "-") }
+
+// ofProject is the engine's filter for the objects of a project.
+func ofProject(project string) string { return "label=com.docker.compose.project=" + project }
+
+func (r *Runtime) composeEngine(ctx context.Context) (*Engine, error) {
+	inUse := ComposeFile(filepath.Join(r.Dir, "current")) != ""
+	return r.engineChoice(manifest.ComposeDriver).forCompose(ctx, r.Project(), inUse)
+}
+
+// A composeRelease is the compose release in one slot, with this robot's variables.
+type Compose struct {
+	name     string // of the project
+	dir      string // the slot
+	rendered string // the folder for the rendered files
+	env      []string
+	logBytes int64
+	log      *slog.Logger
+
+	project *composefile.Project // nil if it could not be loaded
+	loadErr error
+	tool    *composeTool // set by useEngine
+}
+
+// Compose loads the compose release that l describes. Its methods report a failure to load it.
+func (r *Runtime) Compose(spec Spec) *Compose {
+	c := &Compose{
+		name: r.Project(), dir: spec.Dir, rendered: filepath.Join(r.Dir, "compose-"+spec.Slot.String()),
+		env: append(spec.Env, "COMPOSE_PROJECT_NAME="+r.Project()), logBytes: spec.LogBytes, log: r.Log,
+	}
+	c.project, c.loadErr = composefile.Load(c.source(), c.env)
+	return c
+}
+
+// Env returns the environment of the compose tool.
+func (c *Compose) Env() []string { return c.env }
+
+// composeReleaseIn is composeRelease for a slot that is not about to start.
+func (r *Runtime) composeReleaseIn(s update.Slot) *Compose {
+	spec, err := r.Describe(s)
+	if err != nil {
+		return &Compose{name: r.Project(), dir: r.slotDir(s), log: r.Log, loadErr: err}
+	}
+	return r.Compose(spec)
+}
+
+func (c *Compose) source() string { return filepath.Join(c.dir, ComposeFile(c.dir)) }
+
+func (c *Compose) resolved() bool { return c.project != nil && c.project.Resolved }
+
+// SelectTool selects the compose tool that runs c on e.
+func (c *Compose) SelectTool(ctx context.Context, e *Engine) (err error) {
+	if c.tool, err = selectTool(ctx, e, c.project); err == nil {
+		c.env = append(c.env, c.tool.env...)
+	}
+	return err
+}
+
+// check returns why this robot cannot run the release as it is written.
+func (c *Compose) check(ctx context.Context, e *Engine) error {
+	if c.loadErr != nil {
+		return c.loadErr
+	}
+	if err := c.SelectTool(ctx, e); err != nil {
+		return err
+	}
+	if err := c.tool.checkKeys(ctx, c.project); err != nil {
+		return err
+	}
+	file, err := c.render()
+	if err != nil {
+		return err
+	}
+	if names := c.project.Overruled(); len(names) > 0 {
+		c.log.Warn("this robot's values do not change the images and files that the release selected", "variables", names)
+	}
+	return c.tool.checkSyntax(ctx, c.project, c.command(file), c.env)
+}
+
+// render writes the file for the tool and returns its path. It writes only what has changed, so
+// that a restart works on a full disk.
+func (c *Compose) render() (string, error) {
+	if !c.resolved() {
+		return c.source(), c.loadErr
+	}
+	volumes, err := imageVolumes(filepath.Join(c.dir, manifest.ComposeImages))
+	if err != nil {
+		return "", err
+	}
+	files, err := c.project.Render(composefile.Options{Tool: c.tool.Tool, LogBytes: c.logBytes, Volumes: volumes})
+	if err != nil {
+		return "", err
+	}
+	if err := os.MkdirAll(c.rendered, 0o700); err != nil {
+		return "", err
+	}
+	stale, err := os.ReadDir(c.rendered)
+	for _, file := range stale {
+		if files[file.Name()] == nil {
+			err = errors.Join(err, os.Remove(filepath.Join(c.rendered, file.Name())))
+		}
+	}
+	for name, data := range files {
+		path := filepath.Join(c.rendered, filepath.Base(name))
+		if old, unread := os.ReadFile(path); unread != nil || !bytes.Equal(old, data) {
+			err = errors.Join(err, durable.WriteVital(path, data, 0o600))
+		}
+	}
+	return filepath.Join(c.rendered, composefile.Rendered), err
+}
+
+// command returns the tool's command line, without a subcommand.
+func (c *Compose) command(file string) []string {
+	argv := slices.Concat(c.tool.argv, []string{"-p", c.name, "-f", file})
+	if !c.tool.PodmanCompose {
+		argv = append(argv, "--project-directory", c.dir)
+	}
+	return argv
+}
+
+// upCommand renders the file and returns the command that runs it. Unsupported keys are only
+// logged here: they must not block a restart or a rollback.
+func (c *Compose) upCommand() ([]string, error) {
+	file, err := c.render()
+	if err != nil && !hasOwnTags(c.dir) { // the tool may understand an older release all the same
+		c.log.Warn("compose file not understood; its services will stop in no particular order", "err", err)
+	} else if err != nil {
+		return nil, outcome.Refuse(err.Error(), outcome.ErrUnable)
+	} else if err := c.project.Unsupported(c.tool.Tool); err != nil {
+		c.log.Warn("starting a compose file with unsupported keys", "err", err)
+	}
+	argv := append(c.command(file), "up")
+	if !c.tool.PodmanCompose && !c.tool.Version.Before(composefile.Version{2, 8}) {
+		argv = append(argv, "--pull", "never") // older releases have no pull_policy
+	}
+	return argv, nil
+}
+
+// PrepareCompose reloads c's images if the engine has lost them, and returns the command that runs c.
+func (r *Runtime) PrepareCompose(ctx context.Context, slot update.Slot, c *Compose) ([]string, error) {
+	r.engineChoice(manifest.ComposeDriver).keep(c.tool.engine, r.Log)
+	if err := r.loadComposeImages(ctx, c.tool.engine, c.dir); err != nil {
+		return nil, fmt.Errorf("start the compose file from slot %s: %w", slot, err)
+	}
+	return c.upCommand()
+}

@@ -1,0 +1,65 @@
+package container
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/internal/probe"
+)
+
+// Many programs have a compose file for their developers, and a list of images for their pages. They stay
+// programs.
+func TestAProgramWithAComposeFile(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name, text string) {
+		path := filepath.Join(dir, name)
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
+	}
+	write("compose.yaml", "services: {}")
+	write("images/manifest.json", "[]")
+	write("manifest.json", `[{"Config":"a.json","RepoTags":["nav:1"],"Layers":["a.tar"]}]`)
+	require.Empty(t, ComposeFile(dir))
+	require.Nil(t, ImageIn(dir))
+	write(manifest.ComposeImages+"/manifest.json", "[]")
+	require.Equal(t, "compose.yaml", ComposeFile(dir))
+}
+
+func TestHowServicesAre(t *testing.T) {
+	now := time.Now()
+	watch := func() *composeWatch {
+		return &composeWatch{services: []string{"cam", "nav"}, restarts: map[string]int{}, due: now.Add(time.Minute)}
+	}
+	said := func(states ...string) []serviceContainer {
+		all := make([]serviceContainer, len(states))
+		for i, state := range states {
+			text := fmt.Sprintf(`{"Name":%[1]q,"Config":{"Labels":{"com.docker.compose.service":%[1]q}},"State":{%s}}`, watch().services[i], state)
+			require.NoError(t, json.Unmarshal([]byte(text), &all[i]))
+		}
+		return all
+	}
+	const runs, crashed = `"Status":"running"`, `"Status":"exited","ExitCode":4`
+	require.NoError(t, watch().judge(said(runs, `"Status":"exited","Health":{"Status":"starting"}`), now), "one has done its work")
+	stopped := said(runs, `"Status":"exited"`)
+	stopped[1].HostConfig.RestartPolicy.Name = "always"
+	require.EqualError(t, watch().judge(stopped, now), "nav has ended with exit status 0")
+	w := watch()
+	require.ErrorIs(t, w.judge(said(runs), now), outcome.ErrNotYet)
+	require.EqualError(t, w.judge(said(runs), now.Add(time.Hour)), "nav has no container; the log says why")
+	require.EqualError(t, watch().judge(said(`"Status":"created"`, runs+`,"Healthcheck":{"Status":"unhealthy"}`), now), "nav is unhealthy", "who waits for it does not hide it")
+	for i := range probe.DefaultFailAfter {
+		require.NoError(t, w.judge(said(runs, runs), now))
+		err := w.judge(said(runs, crashed), now)
+		require.EqualError(t, err, "nav has ended with exit status 4")
+		require.Equal(t, i == probe.DefaultFailAfter-1, errors.Is(err, probe.ErrFailNow))
+	}
+}

@@ -1,0 +1,192 @@
+package container
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/internal/probe"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+const (
+	// composeEvery is how often the services of a compose file are looked at.
+	composeEvery = 5 * time.Second
+	// composeWithin is how long compose may take to make the next container, on a slow card.
+	composeWithin = 2 * time.Minute
+)
+
+// composeWatches ask how the services of a compose file are.
+func (r *Runtime) ComposeWatches(s update.Slot) []probe.Watch {
+	if ComposeFile(r.slotDir(s)) == "" {
+		return nil
+	}
+	e, err := r.composeEngine(context.Background()) // bounded by engineTimeout
+	w := &composeWatch{engine: e, project: r.Project(), stopping: r.Stopping, restarts: map[string]int{}, due: time.Now().Add(composeWithin)}
+	w.log, w.restarter = r.Log, &restarter{engine: e, appendTo: r.AppendLog, restarted: map[string]*restartedContainer{}}
+	if c := r.composeReleaseIn(s); c.resolved() {
+		w.services, w.always, w.restarter.limits = c.project.Started(), c.project.AlwaysRestarted(), c.project.RestartLimits()
+	} else {
+		err = errors.Join(err, readDocument(filepath.Join(r.slotDir(s), manifest.ComposeServices), &w.services))
+	}
+	if err != nil {
+		return probe.Failing(err)
+	}
+	return []probe.Watch{{Name: "services", Prober: w, Every: composeEvery, Timeout: time.Minute}}
+}
+
+// A composeWatch asks how the services are: each is there, and runs and is healthy or has ended well.
+type composeWatch struct {
+	engine    *Engine
+	restarter *restarter
+	log       *slog.Logger
+	project   string
+	services  []string
+	always    []string                   // the services that restart after exit status 0 too
+	stopping  func(context.Context) bool // reports a systemctl stop in progress
+	due       time.Time                  // from when on a service without a container has failed
+	restarts  map[string]int             // by container, when it was last asked
+	ends      int                        // how often a look has found that something had ended
+}
+
+// A serviceContainer is what an engine says of one.
+type serviceContainer struct {
+	Name         string
+	RestartCount int
+	HostConfig   struct{ RestartPolicy struct{ Name string } }
+	Config       struct{ Labels map[string]string }
+	State        struct {
+		Status   containerStatus
+		Error    string
+		ExitCode int
+		// Before version 4 podman has the second name.
+		Health, Healthcheck struct{ Status healthStatus }
+	}
+}
+
+// A containerStatus is the lifecycle state of a container, as the engines name it.
+type containerStatus string
+
+const (
+	statusRunning containerStatus = "running"
+	statusExited  containerStatus = "exited"
+	statusStopped containerStatus = "stopped" // podman only
+)
+
+// A healthStatus is the state of a container's health check.
+type healthStatus string
+
+const (
+	healthStarting  healthStatus = "starting"
+	healthUnhealthy healthStatus = "unhealthy"
+)
+
+const serviceLabel = "com.docker.compose.service"
+
+func (c *serviceContainer) service() string { return c.Config.Labels[serviceLabel] }
+
+// containersOf returns the IDs of a project's containers.
+func (e *Engine) containersOf(ctx context.Context, project string) ([]string, error) {
+	out, err := e.ask(ctx, "ps", "--all", "--quiet", "--filter", ofProject(project))
+	return strings.Fields(out), err
+}
+
+func (e *Engine) inspect(ctx context.Context, ids []string) (all []serviceContainer, err error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	out, err := e.ask(ctx, append([]string{"inspect"}, ids...)...)
+	if err == nil {
+		err = json.Unmarshal([]byte(out), &all)
+	}
+	return all, err
+}
+
+// failed reports whether c has ended with an error, or has ended although it should always run.
+func (w *composeWatch) failed(c *serviceContainer) bool {
+	policy := c.HostConfig.RestartPolicy.Name // set only by older releases
+	always := slices.Contains(w.always, c.service()) || policy == "always" || policy == "unless-stopped"
+	return c.State.ExitCode != 0 && c.State.Status != statusRunning || c.State.Status == statusExited && always
+}
+
+// Probe checks each container once, and restarts those that have failed.
+func (w *composeWatch) Probe(ctx context.Context) error {
+	ids, err := w.engine.containersOf(ctx, w.project)
+	if err != nil {
+		return err
+	}
+	all, err := w.engine.inspect(ctx, ids)
+	if err != nil {
+		return err
+	}
+	if w.stopping(ctx) {
+		return outcome.ErrNotYet
+	}
+	err = w.judge(all, time.Now())
+	for i := range all {
+		if err := w.restarter.copyOutput(ctx, &all[i]); err != nil {
+			w.log.Warn("the output of a restarted service is missing from the log", "service", all[i].service(), "err", err)
+		}
+		if !w.failed(&all[i]) {
+			continue
+		}
+		if again := w.restarter.restart(ctx, &all[i]); again != nil {
+			err = fmt.Errorf("%w; %s is not started again: %v", err, all[i].service(), again)
+		}
+	}
+	return err
+}
+
+// judge names a service that is sick, or else one that is still starting.
+func (w *composeWatch) judge(all []serviceContainer, now time.Time) error {
+	var ended, sick, starting error
+	there := map[string]bool{}
+	for i := range all {
+		c := &all[i]
+		name, health := c.service(), cmp.Or(c.State.Health.Status, c.State.Healthcheck.Status)
+		before, known := w.restarts[c.Name]
+		w.restarts[c.Name], there[name] = c.RestartCount, true
+		if !known || health == healthStarting && c.State.Status == statusRunning { // others may wait for it
+			w.due = now.Add(composeWithin)
+		}
+		switch status := c.State.Status; {
+		case w.failed(c):
+			ended = fmt.Errorf("%s has ended with exit status %d", name, c.State.ExitCode)
+		case known && c.RestartCount > before:
+			ended = fmt.Errorf("%s has ended, and was started again", name)
+		case status != statusRunning && c.State.Error != "":
+			sick = fmt.Errorf("%s does not start: %s", name, complaint(c.State.Error))
+		case status == statusExited || status == statusStopped:
+		case health == healthUnhealthy:
+			sick = fmt.Errorf("%s is unhealthy", name)
+		case health == healthStarting || status != statusRunning:
+			starting = fmt.Errorf("%w: %s is starting", outcome.ErrNotYet, name)
+		}
+	}
+	for _, name := range w.services {
+		switch {
+		case there[name]:
+		case now.Before(w.due):
+			starting = fmt.Errorf("%w: %s has no container", outcome.ErrNotYet, name)
+		default:
+			sick = fmt.Errorf("%s has no container; the log says why", name)
+		}
+	}
+	if ended == nil {
+		return cmp.Or(sick, starting)
+	}
+	// One that waits for another may end once or twice. One that runs for a while each time is never sick in a row.
+	if w.ends++; w.ends >= probe.DefaultFailAfter {
+		return outcome.Refuse(ended.Error(), probe.ErrFailNow)
+	}
+	return ended
+}

@@ -1,0 +1,58 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/node/install/internal/command"
+)
+
+// A restarter restarts the containers of a compose project in place of the engine. Compose tools
+// stop following a container once it has exited, so it also copies their later output to the log.
+type restarter struct {
+	engine   *Engine
+	limits   map[string]int // restarts allowed, by service; unlimited if absent
+	appendTo func(text string) error
+
+	restarted map[string]*restartedContainer // by name
+}
+
+type restartedContainer struct {
+	restarts int
+	copied   time.Time // the log has its output up to here
+}
+
+// restart starts a failed container again, unless its service's restart policy forbids it.
+func (r *restarter) restart(ctx context.Context, c *serviceContainer) error {
+	state := r.restarted[c.Name]
+	if state == nil {
+		state = &restartedContainer{copied: time.Now()}
+	}
+	if limit, limited := r.limits[c.service()]; limited && state.restarts >= limit {
+		return nil
+	}
+	state.restarts++
+	r.restarted[c.Name] = state
+	_, err := r.engine.ask(ctx, "start", strings.TrimPrefix(c.Name, "/"))
+	return err
+}
+
+// copyOutput appends the new output of a container to the log, if it was restarted.
+func (r *restarter) copyOutput(ctx context.Context, c *serviceContainer) error {
+	state, now := r.restarted[c.Name], time.Now()
+	if state == nil {
+		return nil
+	}
+	out := &command.Tail{Max: command.MaxStdout}
+	err := r.engine.call(ctx, nil, out, out, "logs", "--since", state.copied.Format(time.RFC3339Nano),
+		"--until", now.Format(time.RFC3339Nano), strings.TrimPrefix(c.Name, "/"))
+	state.copied = now
+	var text strings.Builder
+	for line := range strings.Lines(string(out.Data)) { // after a failure, this is the engine's reason
+		fmt.Fprintf(&text, "%s | %s\n", c.service(), strings.TrimSuffix(line, "\n"))
+	}
+	return errors.Join(err, r.appendTo(text.String()))
+}

@@ -1,0 +1,112 @@
+package container
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+)
+
+// engines are the programs that run containers, by their command line. Both understand all that is asked of
+// them here.
+var engines = []string{"podman", "docker"}
+
+const (
+	// engineTimeout bounds what asks, starts or removes, and loadTimeout what copies an image.
+	engineTimeout = 2 * time.Minute
+	loadTimeout   = time.Hour
+)
+
+// An engine is one of them.
+type Engine struct {
+	name string // as configured
+	path string
+	by   command.Launcher
+	env  []string
+}
+
+// engine returns the engine for releases that are a single container.
+func (r *Runtime) engine() (*Engine, error) {
+	all, err := r.engineChoice(manifest.ContainerDriver).candidates()
+	if err != nil {
+		return nil, err
+	}
+	return all[0], nil
+}
+
+// findEngines returns those of the named programs that are installed.
+func findEngines(names []string, by command.Launcher) (found []*Engine) {
+	for _, name := range names {
+		if path, err := exec.LookPath(name); err == nil {
+			found = append(found, &Engine{name: name, path: path, by: by})
+		}
+	}
+	return found
+}
+
+// run returns what a command of the engine wrote.
+func (e *Engine) run(ctx context.Context, timeout time.Duration, in io.Reader, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var out bytes.Buffer
+	stderr := &command.Tail{Max: command.MaxStderr}
+	if err := e.call(ctx, in, &out, stderr, args...); err != nil {
+		said := string(stderr.Data)
+		if strings.Contains(said, syscall.ENOSPC.Error()) {
+			err = syscall.ENOSPC
+		}
+		words := complaint(said)
+		return "", fmt.Errorf("%s (%s %s: %w)", words, filepath.Base(e.path), args[0], err) // a report has room for the first words
+	}
+	return strings.TrimSpace(out.String()), nil
+}
+
+// preamble is what engines say around the reason.
+var preamble = regexp.MustCompile(`(?m)^(Run|See) '.* --help'.*|^(docker: |Error: |Error response from daemon: )+`)
+
+// complaint is the reason in what an engine wrote.
+func complaint(said string) string {
+	return outcome.Printable(outcome.Shorten(outcome.LastLine(preamble.ReplaceAllString(said, ""))))
+}
+
+// answers says why the engine does not work: docker's daemon starts after this one, or not at all.
+func (e *Engine) answers(ctx context.Context) error {
+	if _, err := e.ask(ctx, "ps", "--quiet"); err != nil {
+		return outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
+	}
+	return nil
+}
+
+func (e *Engine) call(ctx context.Context, in io.Reader, out, errOut io.Writer, args ...string) error {
+	return command.Run(ctx, e.by, command.Job{Argv: append([]string{e.path}, args...), Env: e.env, Quiet: true, Stdin: in, Stdout: out, Stderr: errOut})
+}
+
+// ask is a short command of the engine.
+func (e *Engine) ask(ctx context.Context, args ...string) (string, error) {
+	return e.run(ctx, engineTimeout, nil, args...)
+}
+
+// output is what a container wrote last.
+func (e *Engine) output(ctx context.Context, container string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, engineTimeout)
+	defer cancel()
+	out := &command.Tail{Max: command.MaxStdout}
+	err := e.call(ctx, nil, out, out, "logs", "--tail", "1000", container)
+	return string(out.Data), err
+}
+
+// knows reports whether the engine has an image of that name, or ID.
+func (e *Engine) knows(ctx context.Context, image string) bool {
+	_, err := e.ask(ctx, "image", "inspect", "--format", "{{.Id}}", image)
+	return err == nil
+}

@@ -1,0 +1,128 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+)
+
+// An engineChoice keeps a component on one engine, because that engine holds its volumes.
+type engineChoice struct {
+	record     string // the file with the name of the engine in use
+	configured string // overrides the record; may be empty
+	by         command.Launcher
+}
+
+func (r *Runtime) engineChoice(driver string) engineChoice {
+	return engineChoice{filepath.Join(r.Dir, driver+"-engine"), r.Engine, r.Launcher}
+}
+
+func (c engineChoice) recorded() (string, error) {
+	data, err := os.ReadFile(c.record)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return strings.TrimSpace(string(data)), err
+}
+
+// candidates returns the configured or recorded engine, and otherwise all that are installed.
+func (c engineChoice) candidates() ([]*Engine, error) {
+	if c.configured != "" {
+		return c.installed(c.configured)
+	}
+	name, err := c.recorded()
+	if err != nil {
+		return nil, outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
+	}
+	if name == "" {
+		return c.installed(engines...)
+	}
+	all, err := c.installed(name)
+	if err != nil {
+		return nil, outcome.Refuse(name+" holds the volumes but is missing: install it, or set container.engine", outcome.ErrUnable, outcome.ErrLater)
+	}
+	return all, nil
+}
+
+// available returns the engines that the configuration allows, whatever the record says.
+func (c engineChoice) available() []*Engine {
+	names := engines
+	if c.configured != "" {
+		names = []string{c.configured}
+	}
+	return findEngines(names, c.by)
+}
+
+func (c engineChoice) installed(names ...string) ([]*Engine, error) {
+	if all := findEngines(names, c.by); len(all) > 0 {
+		return all, nil
+	}
+	return nil, outcome.Refuse("the release needs "+strings.Join(names, " or ")+": install it", outcome.ErrUnable, outcome.ErrLater)
+}
+
+// previous returns the engine of the last start if that is not e and still responds, or else e.
+func (c engineChoice) previous(ctx context.Context, e *Engine) *Engine {
+	if name, err := c.recorded(); err == nil && name != e.name {
+		for _, other := range findEngines([]string{name}, c.by) {
+			if other.answers(ctx) == nil {
+				return other
+			}
+		}
+	}
+	return e
+}
+
+// keep records that the component uses e. A failure must not block a start.
+func (c engineChoice) keep(e *Engine, log *slog.Logger) {
+	if name, err := c.recorded(); err == nil && name == e.name {
+		return
+	} else if name != "" {
+		log.Warn("container.engine has changed; existing volumes stay in the previous engine", "from", name, "to", e.name)
+	}
+	if err := durable.WriteVital(c.record, []byte(e.name+"\n"), 0o644); err != nil {
+		log.Warn("the container engine in use is not recorded", "err", err)
+	}
+}
+
+// forCompose returns the engine for a compose project. inUse says that the project has run here,
+// possibly under an older Starling, which kept no record.
+func (c engineChoice) forCompose(ctx context.Context, project string, inUse bool) (*Engine, error) {
+	all, err := c.candidates()
+	if err != nil {
+		return nil, err
+	}
+	if len(all) == 1 {
+		return all[0], nil
+	}
+	podman, docker := all[0], all[1]
+	var responding []*Engine
+	for _, list := range [][]string{{"ps", "--all"}, {"volume", "ls"}} {
+		for _, e := range all {
+			out, err := e.ask(ctx, append(list, "--quiet", "--filter", ofProject(project))...)
+			if err == nil && out != "" {
+				return e, nil
+			} else if err == nil {
+				responding = append(responding, e)
+			}
+		}
+	}
+	if inUse { // Docker may still be starting, so follow the rule of older versions
+		if podmanCompose(ctx, podman) != nil {
+			return podman, nil
+		}
+		return docker, nil
+	}
+	if slices.Contains(responding, docker) && hasComposeTool(ctx, docker) || !hasComposeTool(ctx, podman) {
+		return docker, nil
+	}
+	return podman, nil
+}

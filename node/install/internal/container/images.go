@@ -1,0 +1,282 @@
+package container
+
+import (
+	"archive/tar"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// loadedFile lists the images that this component has given to the engine: one that lies in no slot any
+// more is taken from it.
+const loadedFile = "loaded"
+
+// installContainer gives the engine the image in a slot.
+func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
+	dir := r.slotDir(spec.Slot)
+	held, err := r.imagesOf(spec.Slot)
+	if err != nil || len(held) == 0 {
+		return err
+	}
+	e, err := r.ReadyEngine(ctx, dir)
+	if err != nil {
+		return err
+	}
+	if ComposeFile(dir) != "" && !rollback {
+		if err := r.Compose(spec).check(ctx, e); err != nil {
+			return outcome.Refuse(err.Error(), outcome.ErrLater)
+		}
+	}
+	// What the engine has without us is not ours to remove.
+	held = slices.DeleteFunc(held, func(i string) bool { return e.knows(ctx, i) })
+	all, err := r.loaded()
+	if err == nil && len(held) > 0 {
+		err = r.noteLoaded(append(all, held...))
+	}
+	if err != nil { // an image too many stays in the engine
+		r.Log.Warn("not written down which images were loaded", "err", err)
+	}
+	began := time.Now()
+	if i := ImageIn(dir); i == nil {
+		err = r.loadComposeImages(ctx, e, dir)
+	} else if !e.knows(ctx, i.Tag()) {
+		err = r.load(ctx, *e, dir, []Image{*i})
+	}
+	if errors.Is(err, syscall.ENOSPC) {
+		return outcome.Refuse("no room for the engine's own copy of the image", outcome.ErrLater)
+	}
+	if err != nil {
+		return fmt.Errorf("install slot %s: %w", spec.Slot, err)
+	}
+	r.Log.Info("container images loaded", "images", len(held), "took", time.Since(began).Round(time.Millisecond))
+	return nil
+}
+
+// ownTags reports whether a compose image has tags that identify its content. Releases built by an
+// older Starling use the author's tags, which the other slot may use for another image.
+func (i Image) ownTags() bool {
+	return len(i.RepoTags) > 0 && strings.HasSuffix(i.RepoTags[0], fmt.Sprintf("%.24s", i.id()))
+}
+
+// handles returns the names by which an engine finds and removes a compose image.
+func (i Image) handles() []string {
+	if i.ownTags() {
+		return i.RepoTags
+	}
+	return []string{i.id()}
+}
+
+// hasOwnTags is ownTags for the compose release in a slot.
+func hasOwnTags(dir string) bool {
+	all, err := imagesIn(filepath.Join(dir, manifest.ComposeImages))
+	return err == nil && slices.ContainsFunc(all, Image.ownTags)
+}
+
+// loadComposeImages makes the images of a slot available under the names in its compose file.
+func (r *Runtime) loadComposeImages(ctx context.Context, e *Engine, dir string) error {
+	dir = filepath.Join(dir, manifest.ComposeImages)
+	all, err := imagesIn(dir)
+	if err != nil {
+		return err
+	}
+	for _, image := range all {
+		if slices.ContainsFunc(image.handles(), func(name string) bool { return !e.knows(ctx, name) }) {
+			return r.load(ctx, *e, dir, all)
+		}
+	}
+	for _, image := range slices.DeleteFunc(all, Image.ownTags) {
+		for _, tag := range image.RepoTags {
+			if _, err := e.ask(ctx, "tag", image.id(), tag); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// imagesOf are the images of a slot's release, by what takes them from the engine: a name, or an ID.
+func (r *Runtime) imagesOf(s update.Slot) (out []string, err error) {
+	dir := r.slotDir(s)
+	if i := ImageIn(dir); i != nil {
+		return []string{i.Tag()}, nil
+	}
+	if ComposeFile(dir) == "" {
+		return nil, nil
+	}
+	all, err := imagesIn(filepath.Join(dir, manifest.ComposeImages))
+	for i := range all {
+		out = append(out, all[i].handles()...)
+	}
+	return out, err
+}
+
+// engineOf is the engine for the release in a folder: compose may have another.
+func (r *Runtime) engineOf(ctx context.Context, dir string) (*Engine, error) {
+	if ComposeFile(dir) == "" {
+		return r.engine()
+	}
+	return r.composeEngine(ctx)
+}
+
+// dropImages takes from the engine of the slot's release what lies in no slot any more.
+func (r *Runtime) PruneImages(ctx context.Context, s update.Slot) {
+	all, err := r.loaded()
+	if err != nil || len(all) == 0 {
+		return
+	}
+	e, err := r.engineOf(ctx, r.slotDir(s))
+	if err != nil {
+		return
+	}
+	a, errA := r.imagesOf(update.A)
+	b, errB := r.imagesOf(update.B)
+	if errA != nil || errB != nil {
+		return
+	}
+	kept := slices.DeleteFunc(slices.Clone(all), func(tag string) bool {
+		if slices.Contains(a, tag) || slices.Contains(b, tag) {
+			return false
+		}
+		_, err := e.ask(ctx, "rmi", tag)
+		if err != nil { // somebody else uses it
+			r.Log.Info("container image not removed", "image", tag, "err", err)
+		}
+		return err == nil || !e.knows(ctx, tag) && e.answers(ctx) == nil // a cut may have come after its removal
+	})
+	if len(kept) == len(all) {
+		return
+	}
+	if err := r.noteLoaded(kept); err != nil {
+		r.Log.Warn("not written down which images are loaded", "err", err)
+	}
+}
+
+func (r *Runtime) loaded() (all []string, err error) {
+	data, err := os.ReadFile(filepath.Join(r.Dir, loadedFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return all, json.Unmarshal(data, &all)
+}
+
+func (r *Runtime) noteLoaded(all []string) error {
+	data, err := json.Marshal(all)
+	if err != nil {
+		return err
+	}
+	return durable.WriteVital(filepath.Join(r.Dir, loadedFile), append(data, '\n'), 0o644)
+}
+
+// A containerImage is what lies in a slot whose release is a container: see bundle.ContainerDriver.
+type Image struct {
+	Config   string
+	RepoTags []string
+	Layers   []string
+}
+
+const containerList = "manifest.json"
+
+// maxDocument bounds the lists and configs of container images, as registries do: a program may have any
+// file of such a name.
+const maxDocument = 4 << 20
+
+func readDocument(path string, into any) error { return fsutil.ReadJSON(path, maxDocument, into) }
+
+// imagesIn reads which container images lie in a folder.
+func imagesIn(dir string) (all []Image, err error) {
+	return all, readDocument(filepath.Join(dir, containerList), &all)
+}
+
+// containerIn is the container that a slot holds; nil is none.
+func ImageIn(dir string) *Image {
+	all, err := imagesIn(dir)
+	if err != nil || len(all) != 1 || len(all[0].RepoTags) != 1 || !strings.HasPrefix(all[0].RepoTags[0], "localhost/starling:") {
+		return nil
+	}
+	return &all[0]
+}
+
+// Tag returns the name under which the engine knows the image of a single container.
+func (i *Image) Tag() string { return i.RepoTags[0] }
+
+// id returns the digest of a compose image's config. It is the image's ID, except in Docker's
+// containerd store.
+func (i *Image) id() string { return strings.TrimSuffix(filepath.Base(i.Config), ".json") }
+
+// load gives the engine the images in a folder. podman copies them to a temporary file first, which a cut would
+// leave in /var/tmp: it gets a folder that the next load clears.
+func (r *Runtime) load(ctx context.Context, e Engine, dir string, all []Image) (err error) {
+	tmp := filepath.Join(r.Dir, "loading")
+	if err := errors.Join(os.RemoveAll(tmp), os.Mkdir(tmp, 0o700)); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(tmp)) }()
+	e.env = []string{"TMPDIR=" + tmp}
+	archive, w := io.Pipe()
+	packed := make(chan error, 1)
+	go func() { // ends when the engine has read all, or has ended
+		err := pack(w, dir, all)
+		packed <- err
+		w.CloseWithError(err)
+	}()
+	_, err = e.run(ctx, loadTimeout, archive, "load")
+	archive.CloseWithError(io.ErrClosedPipe)
+	if bad := <-packed; bad != nil && !errors.Is(bad, io.ErrClosedPipe) {
+		return bad // the engine only saw its input end
+	}
+	return err
+}
+
+// pack writes the images as podman load and docker load read them.
+func pack(to io.Writer, dir string, all []Image) error {
+	w := tar.NewWriter(to)
+	names, done := []string{containerList}, map[string]bool{}
+	for _, i := range all {
+		names = append(append(names, i.Config), i.Layers...)
+	}
+	for _, name := range names {
+		if done[name] || !filepath.IsLocal(name) {
+			continue
+		}
+		done[name] = true
+		if err := packFile(w, dir, name); err != nil {
+			return err
+		}
+	}
+	return w.Close()
+}
+
+func packFile(w *tar.Writer, dir, name string) error {
+	f, err := os.Open(filepath.Join(dir, name))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: info.Size()}); err != nil {
+		return err
+	}
+	_, err = io.Copy(w, f)
+	return err
+}

@@ -1,0 +1,127 @@
+package container
+
+import (
+	"context"
+	"maps"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/composefile"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// Containers are created anew at each start, so each VOLUME of an image gets a named volume. It is
+// removed when neither slot's release uses it. Volumes that a compose file names are never removed.
+
+// imageVolumes returns the VOLUME paths of the images in a folder, by tag.
+func imageVolumes(dir string) (map[string][]string, error) {
+	images, err := imagesIn(dir)
+	volumes := map[string][]string{}
+	for _, image := range images {
+		var file struct{ Config imageConfig }
+		if err := readDocument(filepath.Join(dir, filepath.Base(image.Config)), &file); err != nil {
+			return nil, err
+		}
+		for _, tag := range image.RepoTags {
+			volumes[tag] = file.Config.volumes()
+		}
+	}
+	return volumes, err
+}
+
+func (c imageConfig) volumes() (paths []string) {
+	for target := range maps.Keys(c.Volumes) {
+		paths = append(paths, path.Join("/", target))
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// containerVolume names the volume for a path of a release that is a single container.
+func containerVolume(target string) string {
+	return composefile.VolumeName(manifest.ContainerDriver, target)
+}
+
+// volumeOptions mounts a named volume at each path at which the options of "run" mount nothing.
+func volumeOptions(project string, paths, options []string) (out []string) {
+	mounted := mountTargets(options)
+	for _, target := range paths {
+		if !slices.Contains(mounted, target) {
+			out = append(out, "--volume", project+"_"+containerVolume(target)+":"+target)
+		}
+	}
+	return out
+}
+
+func mountTargets(options []string) (targets []string) {
+	for i, option := range options {
+		flag, value, joined := strings.Cut(option, "=")
+		if !joined && strings.HasPrefix(flag, "-v") && flag != "-v" {
+			flag, value = "-v", flag[2:]
+		} else if !joined && i+1 < len(options) {
+			value = options[i+1]
+		}
+		switch parts := strings.Split(value, ":"); flag {
+		case "-v", "--volume":
+			targets = append(targets, path.Clean(parts[min(1, len(parts)-1)]))
+		case "--tmpfs":
+			targets = append(targets, path.Clean(parts[0]))
+		case "--mount":
+			for field := range strings.SplitSeq(value, ",") {
+				if key, target, _ := strings.Cut(field, "="); key == "target" || key == "dst" || key == "destination" {
+					targets = append(targets, path.Clean(target))
+				}
+			}
+		}
+	}
+	return targets
+}
+
+// volumesOf returns the volumes of a slot's release, and whether they are known.
+func (r *Runtime) volumesOf(s update.Slot) (names []string, known bool) {
+	dir := r.slotDir(s)
+	if image := ImageIn(dir); image != nil {
+		paths, err := imageVolumes(dir)
+		for _, target := range paths[image.Tag()] {
+			names = append(names, containerVolume(target))
+		}
+		return names, err == nil
+	}
+	paths, err := imageVolumes(filepath.Join(dir, manifest.ComposeImages))
+	if err != nil { // also a program, or an incomplete slot
+		return nil, false
+	}
+	if c := r.composeReleaseIn(s); c.resolved() {
+		return c.project.Volumes(paths), true
+	}
+	return nil, false
+}
+
+// dropVolumes removes the generated volumes that neither slot's release uses. When in doubt it
+// removes nothing.
+func (r *Runtime) PruneVolumes(ctx context.Context, committed update.Slot) error {
+	a, knownA := r.volumesOf(update.A)
+	b, knownB := r.volumesOf(update.B)
+	if !knownA || !knownB {
+		return nil
+	}
+	e, err := r.engineOf(ctx, r.slotDir(committed))
+	if err != nil {
+		return err
+	}
+	out, err := e.ask(ctx, "volume", "ls", "--quiet")
+	for volume := range strings.FieldsSeq(out) {
+		name, ours := strings.CutPrefix(volume, r.Project()+"_")
+		if !ours || !composefile.GeneratedVolume.MatchString(name) || slices.Contains(a, name) || slices.Contains(b, name) {
+			continue
+		}
+		if _, err := e.ask(ctx, "volume", "rm", volume); err != nil {
+			return err
+		}
+		r.Log.Info("removed a volume that no installed release uses", "volume", volume)
+	}
+	return err
+}

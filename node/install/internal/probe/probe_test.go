@@ -1,0 +1,81 @@
+package probe
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestProbers(t *testing.T) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/ok":
+			fmt.Fprint(w, strings.Repeat("x", 1<<20))
+		case "/moved":
+			http.Redirect(w, r, "/ok", http.StatusFound)
+		default:
+			http.Error(w, "motor 3 is hot\nmore", http.StatusServiceUnavailable)
+		}
+	}))
+	defer srv.Close()
+	file := filepath.Join(t.TempDir(), "state")
+	require.NoError(t, os.WriteFile(file, []byte("mode=flying\n"), 0o644))
+	old := filepath.Join(t.TempDir(), "old")
+	require.NoError(t, os.WriteFile(old, nil, 0o644))
+	require.NoError(t, os.Chtimes(old, time.Time{}, time.Now().Add(-time.Hour)))
+	ahead := filepath.Join(t.TempDir(), "ahead")
+	require.NoError(t, os.WriteFile(ahead, nil, 0o644))
+	require.NoError(t, os.Chtimes(ahead, time.Time{}, time.Now().Add(time.Hour)))
+	for name, c := range map[string]struct {
+		p    Prober
+		want string // of the error; empty is well
+	}{
+		"exec":         {ExecProbe{Argv: []string{"true"}}, ""},
+		"exec fails":   {ExecProbe{Argv: []string{"sh", "-c", "echo no fix >&2; exit 1"}}, "no fix"},
+		"exec empty":   {ExecProbe{}, "nothing says what to run"},
+		"http":         {HTTPProbe{URL: srv.URL + "/ok"}, ""},
+		"http fails":   {HTTPProbe{URL: srv.URL + "/bad"}, "503 Service Unavailable: motor 3 is hot"},
+		"http moved":   {HTTPProbe{URL: srv.URL + "/moved"}, "302"},
+		"file":         {FileProbe{Path: file, Contains: "mode=flying", MaxAge: time.Hour}, ""},
+		"file differs": {FileProbe{Path: file, Contains: "mode=idle"}, "not \"mode=idle\""},
+		"file old":     {FileProbe{Path: old, MaxAge: time.Minute}, "old, at most 1m0s is well"},
+		"file ahead":   {FileProbe{Path: ahead, MaxAge: time.Minute}, "before the clock went back"},
+		"file missing": {FileProbe{Path: file + "x"}, "is not there"},
+	} {
+		err := c.p.Probe(t.Context())
+		if c.want == "" {
+			require.NoError(t, err, name)
+		} else {
+			require.ErrorContains(t, err, c.want, name)
+		}
+	}
+	w := Watch{Name: "slow", Prober: ExecProbe{Argv: []string{"sleep", "60"}}, Timeout: 50 * time.Millisecond}
+	require.NoError(t, w.fill())
+	require.EqualError(t, w.ask(t.Context()), "no answer within 50ms")
+}
+
+// A program cannot have the node read out what only the node may read.
+func TestALinkToAPrivateFileTellsNothing(t *testing.T) {
+	dir := t.TempDir()
+	key, link := filepath.Join(dir, "key"), filepath.Join(dir, "health")
+	require.NoError(t, os.WriteFile(key, []byte("secret 1"), 0o600))
+	require.NoError(t, os.Symlink(key, link))
+	p := FileProbe{Path: link, Contains: "ok"}
+	require.EqualError(t, p.Probe(t.Context()), `health does not say "ok"`)
+	data, _, err := p.read(t.Context())
+	require.ErrorContains(t, err, "is a link to a file that not everybody may read")
+	require.Empty(t, data)
+
+	data, _, err = FileProbe{Path: key}.read(t.Context())
+	require.NoError(t, err, "a program's own file may be private")
+	require.Equal(t, "secret 1", string(data))
+	require.NoError(t, os.Chmod(key, 0o644))
+	require.EqualError(t, p.Probe(t.Context()), `health says "secret 1", not "ok"`)
+}

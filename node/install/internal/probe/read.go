@@ -1,0 +1,81 @@
+package probe
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+)
+
+// maxSourceBytes bounds what a web server or a file may say of metrics; a command has MaxStdout.
+const maxSourceBytes = 4 << 20
+
+// A ReadFunc returns the output of a metric source and when it was written. The zero time means now.
+type ReadFunc = func(context.Context) (data []byte, written time.Time, err error)
+
+// Reader returns the function that reads p as a metric source, or nil if p cannot be read.
+func Reader(p Prober) ReadFunc {
+	if r, ok := p.(interface {
+		read(context.Context) ([]byte, time.Time, error)
+	}); ok {
+		return r.read
+	}
+	return nil
+}
+
+// whole is what a source has said, unless that was cut off at limit.
+func whole(data []byte, limit int, err error) ([]byte, time.Time, error) {
+	if err == nil && len(data) >= limit {
+		err = fmt.Errorf("it says %d KiB or more: have it say less", limit>>10)
+	}
+	return data, time.Time{}, err
+}
+
+func (p ExecProbe) read(ctx context.Context) ([]byte, time.Time, error) {
+	data, err := p.run(ctx)
+	return whole(data, command.MaxStdout, err)
+}
+
+func (p HTTPProbe) read(ctx context.Context) ([]byte, time.Time, error) {
+	data, err := p.get(ctx, maxSourceBytes)
+	return whole(data, maxSourceBytes, err)
+}
+
+func (c ContainerProbe) read(ctx context.Context) ([]byte, time.Time, error) {
+	out, complaints := &command.Head{Max: command.MaxStdout}, &command.Tail{Max: command.MaxStderr}
+	err := command.Run(ctx, c.Launcher, command.Job{Argv: c.Argv, Quiet: true, Stdout: out, Stderr: complaints})
+	if last := outcome.Printable(outcome.LastLine(string(complaints.Data))); err != nil && last != "" {
+		err = fmt.Errorf("%w: %s", err, last)
+	}
+	return whole(out.Data, command.MaxStdout, err)
+}
+
+func (p FileProbe) read(context.Context) ([]byte, time.Time, error) {
+	in, err := os.OpenFile(p.Path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait for a writer
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	defer in.Close()
+	st, err := in.Stat()
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	if !st.Mode().IsRegular() {
+		return nil, time.Time{}, fmt.Errorf("%s is no plain file", p.Path)
+	}
+	if p.leadsToPrivate(st) {
+		return nil, time.Time{}, fmt.Errorf("%s is a link to a file that not everybody may read: name that file itself", p.Path)
+	}
+	data, err := io.ReadAll(io.LimitReader(in, maxSourceBytes))
+	data, written, err := whole(data, maxSourceBytes, err)
+	if !strings.HasPrefix(p.Path, "/sys/") && !strings.HasPrefix(p.Path, "/proc/") { // the kernel makes those as they are read
+		written = st.ModTime()
+	}
+	return data, written, err
+}

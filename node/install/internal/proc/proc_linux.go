@@ -1,0 +1,238 @@
+package proc
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// marksTell says that payloads finds a payload whose pid file is lost.
+const FindsByEnvironment = true
+
+// bootID names this boot: start times count from it.
+var bootID = sync.OnceValue(func() string {
+	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return "unknown"
+	}
+	return strings.TrimSpace(string(id))
+})
+
+// stat is what /proc says of a process (proc_pid_stat(5)).
+type stat struct {
+	pid     int
+	name    string // field 2, at most 15 bytes
+	state   byte
+	parent  int    // field 4
+	session int    // field 6
+	start   string // field 22, clock ticks since boot
+}
+
+func readStat(pid int) (stat, bool) {
+	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	if err != nil {
+		return stat{}, false
+	}
+	// The name may hold anything, but no later field has a parenthesis.
+	text := string(data)
+	from, to := strings.IndexByte(text, '('), strings.LastIndexByte(text, ')')
+	if from < 0 || to < from {
+		return stat{}, false
+	}
+	f := strings.Fields(text[to+1:])
+	if len(f) < 20 {
+		return stat{}, false
+	}
+	parent, err := strconv.Atoi(f[1])
+	session, err2 := strconv.Atoi(f[3])
+	return stat{pid: pid, name: text[from+1 : to], state: f[0][0], parent: parent, session: session, start: f[19]}, errors.Join(err, err2) == nil
+}
+
+// dead reports whether only the entry in the process table is left.
+func (s stat) dead() bool { return s.state == 'Z' || s.state == 'X' || s.state == 'x' }
+
+func (s stat) process() Process {
+	return Process{PID: s.pid, Started: bootID() + "/" + s.start, Name: outcome.Printable(s.name)}
+}
+
+// lookAt names the process that has this number, and says whether it runs.
+func Lookup(pid int) (started string, running bool) {
+	s, ok := readStat(pid)
+	if !ok {
+		return "", false
+	}
+	return bootID() + "/" + s.start, !s.dead()
+}
+
+// everything is all that runs.
+func everything() []stat {
+	dir, err := os.Open("/proc")
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	names, err := dir.Readdirnames(-1)
+	if err != nil {
+		return nil
+	}
+	var all []stat
+	for _, name := range names {
+		if pid, err := strconv.Atoi(name); err == nil {
+			if s, ok := readStat(pid); ok && !s.dead() {
+				all = append(all, s)
+			}
+		}
+	}
+	return all
+}
+
+// session lists what runs in the session that pid leads or led. The kernel gives
+// the number to nobody else while the session has members.
+func Session(pid int) []Process {
+	if pid <= 1 { // strangers: in a container, whoever was started from outside is in session 0
+		return nil
+	}
+	var out []Process
+	for _, s := range everything() {
+		if s.session == pid {
+			out = append(out, s.process())
+		}
+	}
+	return out
+}
+
+// leads reports whether a process leads its session.
+func LeadsSession(pid int) bool {
+	s, ok := readStat(pid)
+	return ok && s.session == pid
+}
+
+// payloads lists what runs of payloads from the folders in slots: the processes whose
+// environment says so, and what they have started. A person's shell that has taken over
+// the environment of one is none: its parent is a stranger.
+func Payloads(slots map[string]update.Slot) []Process {
+	all, above := everything(), ancestors()
+	marked := map[int]Process{}
+	for _, s := range all {
+		if above[s.pid] {
+			continue
+		}
+		if slot, main, ok := marks(s.pid, slots); ok {
+			p := s.process()
+			p.Slot, p.Main = slot, main
+			marked[s.pid] = p
+		}
+	}
+	family := map[int]Process{}
+	for more := true; more; {
+		more = false
+		for _, s := range all {
+			if _, known := family[s.pid]; known || above[s.pid] {
+				continue
+			}
+			p, own := marked[s.pid]
+			parent, child := family[s.parent]
+			if child && !own {
+				p = s.process()
+				p.Slot, p.Main = parent.Slot, parent.Main
+			}
+			if child || own && (p.Main == s.pid || s.parent <= 1 || above[s.parent]) {
+				family[s.pid], more = p, true
+			}
+		}
+	}
+	out := make([]Process, 0, len(family))
+	for _, p := range family {
+		out = append(out, p)
+	}
+	return out
+}
+
+// ancestors are this process and those above it, who take in whom a dead daemon left.
+func ancestors() map[int]bool {
+	out := map[int]bool{}
+	for pid := os.Getpid(); pid > 0 && !out[pid]; {
+		out[pid] = true
+		s, ok := readStat(pid)
+		if !ok {
+			break
+		}
+		pid = s.parent
+	}
+	return out
+}
+
+// marks reads in the environment of a process from which slot it was started, and by which
+// payload (0: by one that an older daemon started). Hooks and driver scripts have marks of their own.
+func marks(pid int, slots map[string]update.Slot) (slot update.Slot, main int, ok bool) {
+	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
+	if err != nil {
+		return slot, 0, false // another user's, or gone
+	}
+	for kv := range strings.SplitSeq(string(data), "\x00") {
+		name, value, _ := strings.Cut(kv, "=")
+		switch name {
+		case "STARLING_SLOT":
+			slot, ok = slots[value]
+		case PayloadPIDVar:
+			if main, err = strconv.Atoi(value); err != nil {
+				main = 0
+			}
+		case "STARLING_POINT", "STARLING_VERB":
+			return slot, 0, false
+		}
+	}
+	return slot, main, ok
+}
+
+// signal sends sig to p, and to nobody who has got its number since.
+func (p Process) signal(sig syscall.Signal) {
+	h, err := os.FindProcess(p.PID) // holds on to the process, not to its number
+	if err != nil {
+		return
+	}
+	defer h.Release()
+	if p.Alive() {
+		_ = h.Signal(sig) // gone already is as good
+	}
+}
+
+// wait returns nil when the process has ended, or ctx's error.
+func (p Process) Wait(ctx context.Context) error {
+	fd, err := unix.PidfdOpen(p.PID, unix.PIDFD_NONBLOCK)
+	if err != nil {
+		return p.poll(ctx)
+	}
+	f := os.NewFile(uintptr(fd), "pidfd")
+	defer f.Close()
+	if !p.Alive() {
+		return nil // ended, or the number was given away before we had it open
+	}
+	stop := context.AfterFunc(ctx, func() { _ = f.SetReadDeadline(time.Unix(1, 0)) })
+	defer stop()
+	conn, err := f.SyscallConn()
+	if err != nil {
+		return p.poll(ctx)
+	}
+	err = conn.Read(func(fd uintptr) bool { // readable: ended (pidfd_open(2))
+		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
+		return err == nil && n > 0
+	})
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err != nil {
+		return p.poll(ctx)
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+package unit
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+)
+
+// limitsFile is the drop-in with the limits of the release. It comes after override.conf, which systemctl edit
+// writes.
+const limitsFile = "zz-starling-limits.conf"
+
+// limit gives the unit, which does not run, those limits of a release that are lower than its own. To learn its
+// own, those of the release before are taken away first.
+func (u *Supervisor) SetLimits(ctx context.Context, want manifest.Limits) error {
+	name := filepath.Join(unitName(u.Name)+".d", limitsFile)
+	for _, dir := range u.UnitDirs {
+		path := filepath.Join(dir, name)
+		if _, err := os.Stat(path); err != nil {
+			continue
+		}
+		if err := os.Remove(path); err != nil {
+			return err
+		}
+		if _, err := u.Systemctl(ctx, "daemon-reload"); err != nil {
+			return err
+		}
+	}
+	if len(LimitProperties(want)) == 0 {
+		return nil
+	}
+	out, err := u.Systemctl(ctx, "show", "--property=MemoryMax,CPUQuotaPerSecUSec,TasksMax", u.Name)
+	if err != nil {
+		return err
+	}
+	s := ParseState(string(out))
+	own := manifest.Limits{MemoryBytes: s.Number("MemoryMax"), Tasks: s.Number("TasksMax")}
+	if quota, err := time.ParseDuration(strings.ReplaceAll(s["CPUQuotaPerSecUSec"], " ", "")); err == nil { // else "infinity"
+		own.CPUPercent = int64(100 * quota / time.Second)
+	}
+	text := "# Kept by starlingd: the limits of the release, or the unit's where those are lower.\n[Service]\n" + strings.Join(LimitProperties(want.Narrow(own)), "\n") + "\n"
+	if command := noSwapCommand(want.Narrow(own), memoryCgroupV1); command != "" {
+		text += "ExecStartPre=-+" + command + "\n"
+	}
+	return u.writeUnits(ctx, [][2]string{{name, text}})
+}
+
+// limitProperties are limits in systemd's words (systemd.resource-control(5)).
+func LimitProperties(l manifest.Limits) (out []string) {
+	if l.MemoryBytes > 0 { // else it would go on in the swap, and slow down everything
+		out = append(out, fmt.Sprintf("MemoryMax=%d", l.MemoryBytes), "MemorySwapMax=0")
+	}
+	if l.CPUPercent > 0 {
+		out = append(out, fmt.Sprintf("CPUQuota=%d%%", l.CPUPercent))
+	}
+	if l.Tasks > 0 {
+		out = append(out, fmt.Sprintf("TasksMax=%d", l.Tasks))
+	}
+	return out
+}
+
+// memoryCgroupV1 is where systemd mounts the memory controller of cgroup v1.
+const memoryCgroupV1 = "/sys/fs/cgroup/memory"
+
+// noSwapCommand returns an ExecStartPre command line that keeps a service from swapping at its
+// memory limit, or "" if none is needed. mount is memoryCgroupV1. The command needs root.
+//
+// systemd ignores MemorySwapMax under cgroup v1. A swappiness of 0 has the same effect at the limit
+// and, unlike memory.memsw.limit_in_bytes, needs no swap accounting in the kernel. The service
+// sets it itself, because cgroups are read-only in the node's sandbox.
+func noSwapCommand(limits manifest.Limits, mount string) string {
+	if limits.MemoryBytes <= 0 || fsutil.Missing(mount+"/memory.swappiness") {
+		return ""
+	}
+	return `/bin/sh -c 'g=$$(grep -x "[0-9]*:memory:.*[.]service" /proc/self/cgroup)` +
+		` && echo 0 >"` + mount + `$${g#*:memory:}/memory.swappiness"` +
+		` || echo "starling: cannot disable swap under cgroup v1, so this program may swap at its` +
+		` memory limit: turn swap off, or boot with cgroup v2" >&2'`
+}

@@ -1,0 +1,149 @@
+package unit
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+)
+
+// unitProperties are what systemd is asked of a unit.
+var unitProperties = []string{
+	"Id", "LoadState", "LoadError", "ActiveState", "SubState", "Result", "MainPID", "ExecMainCode", "ExecMainStatus", "NRestarts", "InvocationID",
+	"User", "Job", sinceBoot,
+}
+
+// sinceBoot is when the unit last began, on a clock that begins with the machine; 0 is never.
+const sinceBoot = "InactiveExitTimestampMonotonic"
+
+// A unitState is what systemd says of a unit, by property. Under forbidden it has a word if
+// somebody asked the unit to stop, and nobody has started it since.
+type State map[string]string
+
+const forbidden = "forbidden"
+
+// An activeState is a value of the property ActiveState.
+type activeState string
+
+const (
+	active       activeState = "active"
+	activating   activeState = "activating"
+	reloading    activeState = "reloading"
+	refreshing   activeState = "refreshing"
+	deactivating activeState = "deactivating"
+	inactive     activeState = "inactive"
+	failed       activeState = "failed"
+)
+
+// A subState is a value of a service's property SubState.
+type subState string
+
+const (
+	subRunning subState = "running"
+	subExited  subState = "exited"
+)
+
+func (s State) active() activeState { return activeState(s["ActiveState"]) }
+func (s State) sub() subState       { return subState(s["SubState"]) }
+
+// HasExit reports whether systemd still has the exit status of a transient service.
+func (s State) HasExit() bool { return s.active() == failed || s.sub() == subExited }
+
+// RestartedSince reports whether the service is running as an invocation other than the given one.
+func (s State) RestartedSince(invocation string) bool {
+	return s["InvocationID"] != invocation && s.sub() == subRunning
+}
+
+// look asks systemd how the unit is.
+func (u *Supervisor) State(ctx context.Context) (State, error) {
+	out, err := u.Systemctl(ctx, "show", "--property="+strings.Join(unitProperties, ","), u.Name, u.allowed())
+	if err != nil {
+		return nil, err
+	}
+	unit, allowed, _ := strings.Cut(string(out), "\n\n")
+	s, a := ParseState(unit), ParseState(allowed)
+	if a.active() == inactive && a.Number(sinceBoot) > 0 && !u.noted(runEnded, s) {
+		s[forbidden] = "yes"
+	}
+	return s, nil
+}
+
+func ParseState(text string) State {
+	s := State{}
+	for line := range strings.Lines(text) {
+		if k, v, ok := strings.Cut(strings.TrimSpace(line), "="); ok {
+			s[k] = v
+		}
+	}
+	return s
+}
+
+func (s State) Number(key string) int64 {
+	n, err := strconv.ParseInt(s[key], 10, 64)
+	if err != nil {
+		return 0 // systemd does not know it
+	}
+	return n
+}
+
+// restarts reports whether the unit has ended, and systemd is about to start it again.
+func (s State) restarts() bool { return strings.HasPrefix(s["SubState"], "auto-restart") }
+
+func (s State) runs() bool {
+	return slices.Contains([]activeState{active, activating, reloading, refreshing}, s.active()) && !s.restarts()
+}
+
+// ends counts how often the unit has ended by itself since somebody started it.
+func (s State) ends() int64 {
+	if s.restarts() {
+		return s.Number("NRestarts") + 1
+	}
+	return s.Number("NRestarts")
+}
+
+// down reports whether nothing of the unit runs, nor will without a start.
+func (s State) down() bool {
+	return s.active() == inactive || s.active() == failed
+}
+
+// asked reports whether somebody asked the unit to stop: a person, or the system that shuts
+// down.
+func (s State) asked() bool { return s[forbidden] != "" && !s.runs() && !s.restarts() }
+
+// broken is why systemd cannot start the unit, in its own words; empty if it can.
+func (s State) LoadError() string {
+	if s["LoadState"] == "loaded" || s["LoadState"] == "" {
+		return ""
+	}
+	_, text, _ := strings.Cut(s["LoadError"], " ") // its name on the bus comes first
+	if text = strings.Trim(text, `"`); text == "" {
+		text = "the unit is " + s["LoadState"]
+	}
+	return text
+}
+
+// exit says how the unit ended.
+func (s State) Exit() outcome.Exit {
+	e := outcome.Exit{Code: -1, Reason: "unit is " + s["ActiveState"]}
+	status := int(s.Number("ExecMainStatus"))
+	switch s["ExecMainCode"] { // of waitid(2)
+	case "1":
+		e.Code, e.Reason = status, fmt.Sprintf("exit status %d", status)
+		if status == 203 {
+			e.Reason += ", its command cannot be executed"
+		}
+	case "2", "3":
+		e.Reason = "signal: " + syscall.Signal(status).String()
+	}
+	if r := s["Result"]; slices.Contains([]string{"watchdog", "oom-kill", "timeout", "protocol", "start-limit-hit"}, r) {
+		e.Reason += ", " + r
+	}
+	if s["Result"] == "oom-kill" {
+		e.Why = outcome.OutOfMemory
+	}
+	return e
+}

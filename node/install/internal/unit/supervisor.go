@@ -1,0 +1,228 @@
+// Package unit runs payloads under systemd. A Supervisor controls a unit that the user has written,
+// and a Service is a transient unit that Starling creates. Both detect manual stops and keep the
+// payload stopped until it is started manually or the machine reboots.
+package unit
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// unitEvery is how often a systemd that does not tell is asked about a unit that has no main process
+// whose end could be waited for.
+const unitEvery = 2 * time.Second
+
+// Config describes the unit that a Supervisor controls.
+type Config struct {
+	Name      string // such as "nav.service" or "nav"
+	Component string
+	Dir       string        // the component's directory
+	UnitDirs  []string      // where to write files for systemd; nil means the system's directories
+	Every     time.Duration // polling interval; zero means 2 s
+	Log       *slog.Logger
+	// Systemctl runs systemctl and returns its output. If it is nil, the Supervisor runs the real
+	// command and also receives change signals over D-Bus.
+	Systemctl func(ctx context.Context, args ...string) ([]byte, error)
+	// RunningSlot returns the slot that the unit was started from, if that is known.
+	RunningSlot func() (update.Slot, bool)
+}
+
+// A Supervisor starts, stops and monitors a unit that the user has written. It distinguishes its own
+// stops from manual stops and from crashes, also across restarts of this process.
+type Supervisor struct {
+	Config
+	exited chan outcome.Exit // sent by Run, unbuffered
+	turns  chan outcome.Turn // likewise
+	comes  chan struct{}     // sent by each start and stop of ours, one deep, merging
+	news   chan struct{}     // sent by listen, likewise; nil where Systemctl is somebody's own
+	told   atomic.Bool       // systemd tells of each change just now
+
+	mu    sync.Mutex // guards what is below
+	epoch uint64     // rises with each start and stop of ours
+	seen  sight
+}
+
+// NewSupervisor returns a Supervisor. It does not contact systemd.
+func NewSupervisor(cfg Config) *Supervisor {
+	u := &Supervisor{Config: cfg, exited: make(chan outcome.Exit), turns: make(chan outcome.Turn), comes: make(chan struct{}, 1)}
+	if u.Every <= 0 {
+		u.Every = unitEvery
+	}
+	if u.Systemctl == nil {
+		u.Systemctl, u.news = Systemctl, make(chan struct{}, 1)
+	}
+	if u.UnitDirs == nil {
+		u.UnitDirs = unitDirs
+	}
+	return u
+}
+
+// Adopt takes over the unit in state s. It reports whether the unit is running, whether something
+// other than a Supervisor started it, and the reason for a manual stop. A running unit is monitored
+// only if its slot is known.
+func (u *Supervisor) Adopt(ctx context.Context, s State, slotKnown bool) (running, foreign bool, stopped string) {
+	if s.asked() {
+		u.expect(sight{watched: true, off: true})
+		return false, false, u.StopReason()
+	}
+	if running = s.runs() || s.restarts(); running {
+		foreign = !u.noted(runStarted, s)
+		u.expect(sight{watched: slotKnown, up: true, ends: s.ends(), invocation: s["InvocationID"]})
+	}
+	u.mayRun(ctx)
+	return running, foreign, ""
+}
+
+// Start suspends monitoring, calls prepare and restarts the unit. It logs the start with logAttrs.
+func (u *Supervisor) Start(ctx context.Context, prepare func() error, logAttrs ...any) error {
+	u.expect(sight{})
+	if err := prepare(); err != nil {
+		return err
+	}
+	// Starts that came before, of another release perhaps, are no reason to refuse this one.
+	if _, err := u.Systemctl(ctx, "reset-failed", u.Name); err != nil {
+		u.Log.Debug("start limit not reset", "err", err)
+	}
+	if s, err := u.State(ctx); err == nil && s.asked() {
+		return u.leave()
+	}
+	if _, err := u.Systemctl(ctx, "restart", u.Name); err != nil {
+		switch s, e := u.State(ctx); {
+		case e != nil || s.LoadError() != "":
+			return outcome.Refuse(err.Error(), outcome.ErrUnable)
+		case s.asked():
+			return u.leave()
+		}
+		return err
+	}
+	u.expect(sight{watched: true, up: true})
+	s, err := u.State(ctx)
+	if err == nil {
+		err = u.note(runStarted, s)
+	}
+	if err != nil {
+		u.Log.Warn("the next daemon takes this start for somebody else's", "err", err)
+	}
+	u.Log.Info("payload started", logAttrs...)
+	return nil
+}
+
+// mayStart returns ErrStopped if somebody has stopped the unit. It is asked as late as
+// can be: a technician may have an arm in the machine.
+func (u *Supervisor) CheckStart(ctx context.Context) (State, error) {
+	if err := CheckFormerUnits(ctx, u.Dir, unitName(u.Name)); err != nil {
+		return nil, err
+	}
+	s, err := u.State(ctx)
+	if err != nil {
+		return nil, outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
+	}
+	if s.asked() {
+		if _, was := u.sight(); !was.watched { // our last start has failed
+			u.expect(sight{watched: true})
+		}
+		return nil, outcome.Refuse(u.StopReason(), outcome.ErrStopped)
+	}
+	return s, nil
+}
+
+// mayRun has systemd tell us of the next stop by somebody else.
+func (u *Supervisor) mayRun(ctx context.Context) {
+	if err := u.Allow(ctx); err != nil {
+		u.Log.Warn("whoever stops the unit by hand must use starling program stop: systemd cannot tell us", "err", err)
+	}
+}
+
+// byHand says what has happened, and what a person does about it.
+func (u *Supervisor) StopReason() string {
+	return outcome.ByHand + ": systemctl start " + human.ShellQuote(u.Name)
+}
+
+// leave ends a start that somebody stopped on its way. To the machine the unit was started,
+// and then stopped: Run tells the latter.
+func (u *Supervisor) leave() error {
+	u.Log.Info("somebody has stopped the unit while it was being started")
+	u.expect(sight{watched: true, up: true})
+	return nil
+}
+
+// Stop stops the unit. Who stops it too meanwhile, or did before, is heard all the same. A
+// systemd that cannot stop it, or does not answer, is no release's fault: Run goes on
+// where it was, and sees what has become of the unit.
+func (u *Supervisor) Stop(ctx context.Context) error {
+	_, was := u.sight()
+	u.expect(sight{})
+	if err := u.end(ctx); err != nil {
+		u.expect(was)
+		return outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
+	}
+	u.expect(sight{watched: true}) // somebody may start it
+	return nil
+}
+
+// end stops the unit if it runs, and waits until nothing of it does.
+func (u *Supervisor) end(ctx context.Context) error {
+	s, err := u.State(ctx)
+	if err != nil || s.down() {
+		return err
+	}
+	if err := u.note(runEnded, s); err != nil {
+		u.Log.Warn("the next daemon may take this stop for somebody else's", "err", err)
+	}
+	if _, err := u.Systemctl(ctx, "stop", "--no-block", u.Name); err != nil {
+		return err
+	}
+	u.mayRun(ctx)
+	return u.gone(ctx, s["InvocationID"])
+}
+
+// gone waits until nothing of a run that is being stopped runs any more.
+func (u *Supervisor) gone(ctx context.Context, invocation string) error {
+	tick := time.NewTicker(min(settleTime, u.Every))
+	defer tick.Stop()
+	for {
+		s, err := u.State(ctx)
+		switch {
+		case err != nil:
+			return err
+		case s.down():
+			return nil
+		case s.runs() && s["InvocationID"] != invocation:
+			return fmt.Errorf("%s was started while it was being stopped", u.Name)
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// Two files name runs of the unit: the last that we have started, and the one that we are
+// about to end. So a process that comes after this one takes no stop of ours for a
+// technician's doing, and no start by systemd for ours.
+const (
+	runStarted = "started"
+	runEnded   = "ended"
+)
+
+// note makes a run ours.
+func (u *Supervisor) note(file string, s State) error {
+	return os.WriteFile(filepath.Join(u.Dir, file), []byte(s["InvocationID"]), 0o644)
+}
+
+// noted reports whether the last run of the unit is the one that the file names.
+func (u *Supervisor) noted(file string, s State) bool {
+	id, err := os.ReadFile(filepath.Join(u.Dir, file))
+	return err == nil && string(id) == s["InvocationID"]
+}

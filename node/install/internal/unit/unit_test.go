@@ -1,0 +1,30 @@
+package unit
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+)
+
+// TestSystemctlSays keeps the words that matter.
+func TestSystemctlSays(t *testing.T) {
+	for stderr, want := range map[string]string{
+		"Failed to restart nav.service: Unit nav.service is masked.\n":                                     "Unit nav.service is masked.",
+		"Warning: The unit file changed on disk.\nJob for nav.service failed.\nSee \"systemctl status\"\n": "Job for nav.service failed.",
+		"": "systemctl restart: exit status 1",
+	} {
+		require.EqualError(t, systemctlError("restart", errors.New("exit status 1"), stderr), want)
+	}
+}
+
+// Between the two halves of systemctl restart a unit is down, and has not ended by itself.
+func TestUnitAmidARestart(t *testing.T) {
+	was := sight{watched: true, up: true, invocation: "1"}
+	now, news := was.next(State{"ActiveState": "failed", "InvocationID": "1", "Job": "77"})
+	require.Zero(t, news)
+	_, news = now.next(State{"ActiveState": "active", "InvocationID": "2"})
+	require.Equal(t, &outcome.Turn{On: true}, news.turn)
+}
