@@ -103,9 +103,7 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	if cfg.Grace <= 0 {
 		cfg.Grace = DefaultGrace
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	d := &DirSlot{
 		slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component),
 		exited: make(chan Exit), turns: make(chan Turn), comes: make(chan *process, 1),
@@ -220,19 +218,19 @@ func (d *DirSlot) took(p *process) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.current = p
-	d.hand(p)
+	sendLatest(d.comes, p)
 }
 
-// hand has Run watch p. It does not wait.
-func (d *DirSlot) hand(p *process) {
+// sendLatest sends v on a channel of capacity 1 without blocking. It replaces an unread value.
+func sendLatest[T any](c chan T, v T) {
 	for {
 		select {
-		case d.comes <- p:
+		case c <- v:
 			return
 		default:
 		}
 		select {
-		case <-d.comes:
+		case <-c:
 		default:
 		}
 	}

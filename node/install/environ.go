@@ -45,8 +45,10 @@ func (d *DirSlot) environ(l *launch) []string {
 
 // variables are those that were set for the payload, and those that tell it where it is, and what.
 func (d *DirSlot) variables(l *launch) []string {
-	return slices.Concat(d.cfg.Env, variables(l.settings, []string{
-		"STARLING_SLOT=" + l.dir, "STARLING_DATA=" + d.cfg.Data, "STARLING_CACHE=" + d.cfg.Cache,
-		"STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + l.Release.Version,
-	}))
+	return slices.Concat(d.cfg.Env, variables(l.settings, d.ownVariables(l.dir, d.cfg.Data, d.cfg.Cache, l.Release.Version)))
+}
+
+// ownVariables returns the variables that give a payload its directories, component and version.
+func (s *slots) ownVariables(slot, data, cache, version string) []string {
+	return []string{"STARLING_SLOT=" + slot, "STARLING_DATA=" + data, "STARLING_CACHE=" + cache, "STARLING_COMPONENT=" + s.component, "STARLING_VERSION=" + version}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -134,13 +135,7 @@ func (g *Gate) Hold(owner string, ttl time.Duration, reason string) error {
 // Release gives up the owner's lease, if it has one.
 func (g *Gate) Release(owner string) error {
 	g.mu.Lock()
-	kept := g.leases[:0:0]
-	for _, l := range g.leases {
-		if l.owner != owner {
-			kept = append(kept, l)
-		}
-	}
-	g.leases = kept
+	g.leases = slices.DeleteFunc(slices.Clone(g.leases), func(l lease) bool { return l.owner == owner })
 	g.mu.Unlock()
 	g.notify()
 	if g.mode == GateHold {
@@ -165,12 +160,7 @@ func (g *Gate) add(l lease) bool {
 	now := time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	kept := g.leases[:0:0]
-	for _, old := range g.leases {
-		if old.owner != l.owner && old.until.After(now) {
-			kept = append(kept, old)
-		}
-	}
+	kept := slices.DeleteFunc(slices.Clone(g.leases), func(old lease) bool { return old.owner == l.owner || !old.until.After(now) })
 	if len(kept) >= MaxLeases {
 		return false
 	}

@@ -169,7 +169,7 @@ func optionalSlot(text string) (update.Slot, bool, error) {
 
 func (d *Script) status(ctx context.Context) (ScriptStatus, error) {
 	var st ScriptStatus
-	out, err := d.call(ctx, VerbStatus, Payload{Slot: noSlot})
+	out, err := d.Call(ctx, VerbStatus, Payload{Slot: noSlot})
 	if err != nil {
 		return st, err
 	}
@@ -181,7 +181,7 @@ func (d *Script) status(ctx context.Context) (ScriptStatus, error) {
 
 // Install is verb install.
 func (d *Script) Install(ctx context.Context, p Payload) error {
-	_, err := d.call(ctx, VerbInstall, p)
+	_, err := d.Call(ctx, VerbInstall, p)
 	return err
 }
 
@@ -200,7 +200,7 @@ func (d *Script) Activate(ctx context.Context, p Payload, back bool) error {
 	}
 	d.expect(false)
 	for _, v := range []Verb{v, VerbVerify} {
-		if _, err := d.call(ctx, v, p); err != nil {
+		if _, err := d.Call(ctx, v, p); err != nil {
 			return err
 		}
 	}
@@ -215,13 +215,13 @@ func (d *Script) Start(ctx context.Context, p Payload) error { return d.Activate
 // Stop is verb revert without a slot.
 func (d *Script) Stop(ctx context.Context) error {
 	d.expect(false)
-	_, err := d.call(ctx, VerbRevert, Payload{Slot: noSlot})
+	_, err := d.Call(ctx, VerbRevert, Payload{Slot: noSlot})
 	return err
 }
 
 // Commit is verb commit.
 func (d *Script) Commit(ctx context.Context, p Payload) error {
-	_, err := d.call(ctx, VerbCommit, p)
+	_, err := d.Call(ctx, VerbCommit, p)
 	return err
 }
 
@@ -238,19 +238,7 @@ func (d *Script) Stopping(ctx context.Context) bool {
 }
 
 // expect tells Run whether a payload should run; the newest word counts.
-func (d *Script) expect(running bool) {
-	for {
-		select {
-		case d.watch <- running:
-			return
-		default:
-		}
-		select {
-		case <-d.watch:
-		default:
-		}
-	}
-}
+func (d *Script) expect(running bool) { sendLatest(d.watch, running) }
 
 // Allow leaves it to the script to refuse what would be unsafe.
 func (d *Script) Allow(context.Context) error {
@@ -313,10 +301,6 @@ func (d *Script) Run(ctx context.Context) error {
 // Call calls the script with one verb about a slot, and returns what it printed. The methods
 // above are made of such calls; it is for those who try a script.
 func (d *Script) Call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
-	return d.call(ctx, v, p)
-}
-
-func (d *Script) call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 	in := ScriptInput{API: Protocol, Verb: v, Component: d.cfg.Component}
 	s := *d.cfg.Settings
 	if p.Slot != noSlot {

@@ -73,7 +73,7 @@ func (d *DirSlot) turned(ctx context.Context, p *process, s unit.State) bool {
 		d.mu.Lock()
 		if d.current == p {
 			d.current, p = next, next
-			d.hand(next)
+			sendLatest(d.comes, next)
 		}
 		d.mu.Unlock()
 	}

@@ -77,16 +77,17 @@ func (s *slots) Move(_ context.Context, p Payload) error { return s.Switch(p.Slo
 func (s *slots) point(link string, slot update.Slot) error {
 	path := filepath.Join(s.dir, link)
 	tmp := path + ".tmp"
-	if err := fsutil.Remove(tmp); err != nil {
-		return fmt.Errorf("point %s to %s: %w", link, slot, err)
+	err := fsutil.Remove(tmp)
+	if err == nil {
+		err = os.Symlink(slot.String(), tmp)
 	}
-	if err := os.Symlink(slot.String(), tmp); err != nil {
-		return fmt.Errorf("point %s to %s: %w", link, slot, err)
+	if err == nil {
+		err = os.Rename(tmp, path)
 	}
-	if err := os.Rename(tmp, path); err != nil {
-		return fmt.Errorf("point %s to %s: %w", link, slot, err)
+	if err == nil {
+		err = durable.SyncDir(s.dir)
 	}
-	if err := durable.SyncDir(s.dir); err != nil {
+	if err != nil {
 		return fmt.Errorf("point %s to %s: %w", link, slot, err)
 	}
 	return nil

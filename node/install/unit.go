@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,9 +64,7 @@ func NewUnit(cfg UnitConfig) (*Unit, error) {
 	if cfg.Unit == "" || strings.HasPrefix(cfg.Unit, "-") {
 		return nil, fmt.Errorf("install: unit %q: name the systemd unit, such as nav.service", cfg.Unit)
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	d := &Unit{slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component, "unit", cfg.Unit)}
 	d.supervisor = unit.NewSupervisor(unit.Config{
 		Name: cfg.Unit, Component: cfg.Component, Dir: s.dir, UnitDirs: cfg.UnitDirs, Every: cfg.Every, Systemctl: cfg.Systemctl, Log: d.log,
@@ -185,9 +184,7 @@ func (d *Unit) Adopt(slot update.Slot) error {
 
 // UnitFiles are the files that the driver keeps for systemd about a unit, in the folder where
 // systemd has its own.
-func UnitFiles(component, name string) []string {
-	return unit.Files(component, name)
-}
+func UnitFiles(component, name string) []string { return unit.Files(component, name) }
 
 // endFormerPayload ends what a DirSlot has left running in the unit's folder.
 func (d *Unit) endFormerPayload(ctx context.Context) error {
@@ -232,10 +229,7 @@ func (d *Unit) environment(ctx context.Context, p *Payload) error {
 		return nil
 	}
 	s, unread := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env}) // a probe fails then
-	env := variables(s, []string{
-		"STARLING_SLOT=" + d.SlotDir(p.Slot), "STARLING_DATA=" + data, "STARLING_CACHE=" + cache,
-		"STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + p.Release.Version,
-	})
+	env := variables(s, d.ownVariables(d.SlotDir(p.Slot), data, cache, p.Release.Version))
 	return errors.Join(unread, d.supervisor.WriteEnvironment(env), d.supervisor.SetLimits(ctx, s.Limits))
 }
 

@@ -65,8 +65,7 @@ func (e *Engine) run(ctx context.Context, timeout time.Duration, in io.Reader, a
 		if strings.Contains(said, syscall.ENOSPC.Error()) {
 			err = syscall.ENOSPC
 		}
-		words := complaint(said)
-		return "", fmt.Errorf("%s (%s %s: %w)", words, filepath.Base(e.path), args[0], err) // a report has room for the first words
+		return "", fmt.Errorf("%s (%s %s: %w)", complaint(said), filepath.Base(e.path), args[0], err) // a report has room for the first words
 	}
 	return strings.TrimSpace(out.String()), nil
 }

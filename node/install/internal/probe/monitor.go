@@ -136,10 +136,7 @@ func (p *Monitor) fold(ctx context.Context, last *lastAnswers, in <-chan answer)
 		}
 		last.note(a)
 		well[a.watch] = a.well
-		r := update.Probe{OK: true, Reason: a.failed}
-		for _, w := range well {
-			r.OK = r.OK && w
-		}
+		r := update.Probe{OK: !slices.Contains(well, false), Reason: a.failed}
 		if (r.OK || a.failed != "") && !p.tell(ctx, r) {
 			return nil
 		}

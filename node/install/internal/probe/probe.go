@@ -228,11 +228,13 @@ type ContainerProbe struct {
 // Probe runs it. What it prints says why, wherever it prints that.
 func (c ContainerProbe) Probe(ctx context.Context) error {
 	out := &command.Tail{Max: command.MaxStderr}
-	err := command.Run(ctx, c.Launcher, command.Job{Argv: c.Argv, Quiet: true, Stdout: out, Stderr: out})
-	if err == nil {
-		return nil
-	}
-	if last := outcome.Printable(outcome.LastLine(string(out.Data))); last != "" {
+	return c.run(ctx, out, out)
+}
+
+// run runs the command. Its error includes the last line of stderr.
+func (c ContainerProbe) run(ctx context.Context, stdout io.Writer, stderr *command.Tail) error {
+	err := command.Run(ctx, c.Launcher, command.Job{Argv: c.Argv, Quiet: true, Stdout: stdout, Stderr: stderr})
+	if last := outcome.Printable(outcome.LastLine(string(stderr.Data))); err != nil && last != "" {
 		return fmt.Errorf("%w: %s", err, last)
 	}
 	return err

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/node/install/internal/command"
-	"github.com/starling-swarm/starling/node/install/internal/outcome"
 )
 
 // maxSourceBytes bounds what a web server or a file may say of metrics; a command has MaxStdout.
@@ -48,11 +47,8 @@ func (p HTTPProbe) read(ctx context.Context) ([]byte, time.Time, error) {
 }
 
 func (c ContainerProbe) read(ctx context.Context) ([]byte, time.Time, error) {
-	out, complaints := &command.Head{Max: command.MaxStdout}, &command.Tail{Max: command.MaxStderr}
-	err := command.Run(ctx, c.Launcher, command.Job{Argv: c.Argv, Quiet: true, Stdout: out, Stderr: complaints})
-	if last := outcome.Printable(outcome.LastLine(string(complaints.Data))); err != nil && last != "" {
-		err = fmt.Errorf("%w: %s", err, last)
-	}
+	out := &command.Head{Max: command.MaxStdout}
+	err := c.run(ctx, out, &command.Tail{Max: command.MaxStderr})
 	return whole(out.Data, command.MaxStdout, err)
 }
 

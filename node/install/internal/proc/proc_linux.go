@@ -3,7 +3,9 @@ package proc
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -151,11 +153,7 @@ func Payloads(slots map[string]update.Slot) []Process {
 			}
 		}
 	}
-	out := make([]Process, 0, len(family))
-	for _, p := range family {
-		out = append(out, p)
-	}
-	return out
+	return slices.Collect(maps.Values(family))
 }
 
 // ancestors are this process and those above it, who take in whom a dead daemon left.
