@@ -125,7 +125,7 @@ func checkOwner(t *testing.T, name, imported string) {
 // TestDaemonIsLean checks that starlingd links neither operator tools nor unused transports.
 func TestDaemonIsLean(t *testing.T) {
 	for _, p := range packages(t, "-deps", modulePath+"cmd/starlingd") {
-		for _, no := range []string{"quic-go", "pion/", "webtransport", "go.uber.org/fx", "spf13/cobra", "charm", "bubbletea", "archive/zip", "ulikunitz/", "mikelolasagasti/", "pierrec/", "sorairolake/", "starling-swarm/starling/netsim", "github.com/libp2p/go-libp2p\x00"} {
+		for _, no := range []string{"quic-go", "pion/", "webtransport", "go.uber.org/fx", "spf13/cobra", "charm", "bubbletea", "archive/zip", "ulikunitz/", "mikelolasagasti/", "pierrec/", "sorairolake/", "starling-swarm/starling/netsim", "starling/node/operator", "github.com/libp2p/go-libp2p\x00"} {
 			require.NotContains(t, p.ImportPath+"\x00", no, "starlingd must not link it")
 		}
 	}

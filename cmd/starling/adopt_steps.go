@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -76,7 +78,7 @@ func (m machine) giveBack(ctx context.Context, unit string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, name := range sortedKeys(cfg.Components) {
+	for _, name := range slices.Sorted(maps.Keys(cfg.Components)) {
 		if cfg.Components[name].Unit != unit {
 			continue
 		}
@@ -125,13 +127,13 @@ func componentFor(cfg *config.Config, unit, component string) (string, error) {
 	if component == "" {
 		component = manifest.DefaultComponent
 		if _, ok := cfg.Components[component]; !ok && len(cfg.Components) == 1 {
-			component = sortedKeys(cfg.Components)[0]
+			component = slices.Sorted(maps.Keys(cfg.Components))[0]
 		}
 	}
 	if !manifest.ValidName(component) {
 		return "", usageError(fmt.Sprintf("--component %q: want 1 to 32 of a-z 0-9 . - _", component))
 	}
-	for _, name := range sortedKeys(cfg.Components) {
+	for _, name := range slices.Sorted(maps.Keys(cfg.Components)) {
 		if cfg.Components[name].Unit == unit && name != component {
 			return "", problem(api.Refused, "starling status", "%s runs the releases of %s already", unit, name)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // An amending is a change of keys on its way: drafted, signed by owners, and brought to the swarm. What
@@ -27,7 +28,7 @@ import (
 type amending struct {
 	c      *cli
 	h      home
-	v      *view
+	v      *operator.Operator
 	people *people // as they are, until they are changed
 	now    time.Time
 	// stolen says that a key which is taken out may be in use: nothing is waited for.
@@ -54,19 +55,19 @@ func (c *cli) amending(ctx context.Context, stolen bool) (a *amending, err error
 	if a.v, err = c.look(ctx); err != nil {
 		return nil, err
 	}
-	if kept, err := a.h.keptSet(); err == nil && kept.Root() != a.v.trust.Root() { // else keys are all that is here
-		a.v.close()
-		return nil, problem(api.Refused, "ask an agent of the keys' own swarm: --addr", "the agent is of swarm %s, and %s holds the keys of another", a.v.status.Swarm, a.h)
+	if kept, err := a.h.keptSet(); err == nil && kept.Root() != a.v.Trust.Root() { // else keys are all that is here
+		a.v.Client.Close()
+		return nil, problem(api.Refused, "ask an agent of the keys' own swarm: --addr", "the agent is of swarm %s, and %s holds the keys of another", a.v.Status.Swarm, a.h)
 	}
-	dated := *a.v.status
+	dated := *a.v.Status
 	if stolen && dated.Order != nil && dated.Order.Time.After(time.Now()) { // the thief may have started the swarm in any year
 		dated.Order = nil
 	}
-	if a.now, err = c.today(time.Now(), a.v.trust, &dated); err != nil {
-		a.v.close()
+	if a.now, err = c.today(time.Now(), a.v.Trust, &dated); err != nil {
+		a.v.Client.Close()
 		return nil, err
 	}
-	a.people = peopleOf(a.v.trust, a.v.roster)
+	a.people = peopleOf(a.v.Trust, a.v.Roster)
 	return a, nil
 }
 
@@ -76,7 +77,7 @@ func (c *cli) amend(ctx context.Context, stolen bool, edit func(*people) error) 
 	if err != nil {
 		return err
 	}
-	defer a.v.close()
+	defer a.v.Client.Close()
 	if err := edit(a.people); err != nil {
 		return err
 	}
@@ -85,20 +86,20 @@ func (c *cli) amend(ctx context.Context, stolen bool, edit func(*people) error) 
 
 // propose signs the people as they are now, and enacts that or leaves a draft for other owners.
 func (a *amending) propose(ctx context.Context) error {
-	b, err := trust.Draft(a.v.trust.Bundle(), trust.Change{Keyring: a.people.Keyring}, a.now)
+	b, err := trust.Draft(a.v.Trust.Bundle(), trust.Change{Keyring: a.people.Keyring}, a.now)
 	if err != nil {
 		return err
 	}
-	d := newDraft(a.v.status.Swarm, a.v.trust)
+	d := newDraft(a.v.Status.Swarm, a.v.Trust)
 	d.Trust = b.Encode()
-	r, err := d.review(a.v.trust)
+	r, err := d.review(a.v.Trust)
 	if err != nil {
 		return err
 	}
 	if err := a.confirm(r); err != nil {
 		return err
 	}
-	if r, err = a.c.signedHere(a.h, d, a.v.trust); err != nil {
+	if r, err = a.c.signedHere(a.h, d, a.v.Trust); err != nil {
 		return err
 	}
 	if r.lacks() == "" {
@@ -113,12 +114,12 @@ func (a *amending) propose(ctx context.Context) error {
 
 // takesOut reports whether a key counts no more that may have signed what the swarm goes by.
 func (a *amending) takesOut(r *review) bool {
-	was := a.v.trust.Roles()
+	was := a.v.Trust.Roles()
 	gone := func(was, is envelope.Keys) bool {
 		return slices.ContainsFunc(was.Keys, func(k envelope.Key) bool { return !slices.Contains(is.Keys, k) })
 	}
 	is := r.people.Roles
-	return gone(was.Genesis, is.Genesis) || gone(was.Roster, is.Roster) || a.v.status.Halted && gone(was.Estop, is.Estop)
+	return gone(was.Genesis, is.Genesis) || gone(was.Roster, is.Roster) || a.v.Status.Halted && gone(was.Estop, is.Estop)
 }
 
 // confirm says what a change does and what follows from it, and asks.
@@ -127,22 +128,22 @@ func (a *amending) confirm(r *review) error {
 	if names := a.revoked(r); len(names) > 0 {
 		lines = append(lines, "revoked: "+strings.Join(names, ", "))
 	}
-	if a.takesOut(r) && a.v.status.Order != nil {
+	if a.takesOut(r) && a.v.Status.Order != nil {
 		lines = append(lines, "the swarm starts anew with the same deciding robots; what runs goes on")
-		for _, o := range a.v.status.Open() {
+		for _, o := range a.v.Status.Open() {
 			if !a.stolen {
 				return problem(api.Refused, fmt.Sprintf("starling rollout wait %d, and this again; if the key is in wrong hands: --stolen", o.ID),
 					"rollout %d of %s is %s, and would end", o.ID, &o.Release, o.Status)
 			}
-			lines = append(lines, a.v.endsWith(o))
+			lines = append(lines, endsWith(a.v, o))
 		}
 	}
 	return a.c.confirmChange(lines, "Do this?")
 }
 
 // endsWith says what a new start of the swarm does to an open rollout.
-func (v *view) endsWith(r *node.RolloutView) string {
-	if v.status.Order.Level < rollout.ChoiceLevel {
+func endsWith(v *operator.Operator, r *node.RolloutView) string {
+	if v.Status.Order.Level < rollout.ChoiceLevel {
 		return fmt.Sprintf("rollout %d ends: robots on %s go back", r.ID, &r.Release)
 	}
 	return fmt.Sprintf("rollout %d ends: robots that have %s keep it until the next rollout", r.ID, &r.Release)
@@ -150,13 +151,13 @@ func (v *view) endsWith(r *node.RolloutView) string {
 
 // members changes the operators' nodes so that they are those of the people after a change.
 func (a *amending) members(r *review, all []member.Member) {
-	before := peopleOf(a.v.trust, a.v.roster)
+	before := peopleOf(a.v.Trust, a.v.Roster)
 	for i := range all {
 		m := &all[i]
-		person := m.Labels[personLabel]
+		person := m.Labels[operator.PersonLabel]
 		if m.Role == member.Operator && person == "" && len(before.Operator) == 1 && !m.Revoked && len(m.Labels) < member.MaxLabels {
 			person, m.Labels = before.name(before.Operator[0]), maps.Collect(maps.All(m.Labels))
-			m.Labels[personLabel] = person
+			m.Labels[operator.PersonLabel] = person
 		}
 		old, was := before.find(before.Operator, person)
 		key, is := r.people.find(r.people.Operator, person)
@@ -177,10 +178,10 @@ func (a *amending) ownNode() envelope.Key {
 }
 
 func (a *amending) revoked(r *review) (names []string) {
-	after := slices.Clone(a.v.roster.Members)
+	after := slices.Clone(a.v.Roster.Members)
 	a.members(r, after)
 	for i, m := range after {
-		if m.Revoked && !a.v.roster.Members[i].Revoked {
+		if m.Revoked && !a.v.Roster.Members[i].Revoked {
 			names = append(names, string(m.ID))
 		}
 	}
@@ -189,7 +190,7 @@ func (a *amending) revoked(r *review) (names []string) {
 
 // enact brings a draft that owners have signed to the swarm.
 func (a *amending) enact(ctx context.Context, d *draft, r *review) error {
-	was, is := a.v.trust.Operator().Keys, r.people.Operator
+	was, is := a.v.Trust.Operator().Keys, r.people.Operator
 	keys, err := a.c.openAmong(a.h, operatorRole, slices.Concat(was, is))
 	if err != nil {
 		return err
@@ -204,22 +205,22 @@ func (a *amending) enact(ctx context.Context, d *draft, r *review) error {
 	if err != nil {
 		return err
 	}
-	if b, err = trust.Finish(a.v.trust, b, trust.Signers{Operator: keys}, a.now); err != nil {
+	if b, err = trust.Finish(a.v.Trust, b, trust.Signers{Operator: keys}, a.now); err != nil {
 		return err
 	}
-	set, err := trust.Open(a.v.trust.Root(), b, a.v.trust.Bundle(), time.Time{})
+	set, err := trust.Open(a.v.Trust.Root(), b, a.v.Trust.Bundle(), time.Time{})
 	if err != nil {
 		return err
 	}
 	out := &amended{Changes: r.lines, Revoked: a.revoked(r), Text: "the swarm has decided it"}
 	if !a.stolen {
-		if err := a.c.awaitQuorum(ctx, a.v); err != nil {
+		if err := a.v.AwaitQuorum(ctx); err != nil {
 			return err
 		}
 	}
 	if a.takesOut(r) || among(was) < 0 {
 		out.Text = "members hear of it now, and those that are away when they come back"
-		err = a.v.succeed(ctx, node.Successors{
+		err = succeed(ctx, a.v, node.Successors{
 			Trust: set, Members: func(all []member.Member) { a.members(r, all) }, Reason: "keys have changed", Keys: keys, Stolen: a.stolen,
 		}, !a.stolen)
 	} else {
@@ -228,72 +229,75 @@ func (a *amending) enact(ctx context.Context, d *draft, r *review) error {
 	if err != nil {
 		return a.overtaken(ctx, err)
 	}
-	a.v.trust = set
+	a.v.Trust = set
 	return a.settle(ctx, out)
 }
 
 // publish has the voters decide on a change that takes nobody out.
 func (a *amending) publish(ctx context.Context, r *review, b *trust.Bundle, key ed25519.PrivateKey) error {
-	next := *a.v.roster
-	next.Members, next.Epoch, next.Previous = slices.Clone(next.Members), next.Epoch+1, a.v.rosterRef.Digest
+	next := *a.v.Roster
+	next.Members, next.Epoch, next.Previous = slices.Clone(next.Members), next.Epoch+1, a.v.RosterRef.Digest
 	a.members(r, next.Members)
-	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(a.v.status.Swarm), &next).Sign(key)
-	return a.v.publish(ctx, key, b, e, next.Epoch)
+	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(a.v.Status.Swarm), &next).Sign(key)
+	return olderAgent(a.v.PublishChange(ctx, key, b, e, next.Epoch), "/v1/publish")
 }
 
+// successionTries is how often a re-bootstrap is signed if other changes overtake it.
+const successionTries = 4
+
 // succeed starts the swarm anew through the agent, whoever's it is.
-func (v *view) succeed(ctx context.Context, next node.Successors, confirm bool) error {
-	was := v.trust.Ref()
+func succeed(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
+	was := v.Trust.Ref()
 	for try := 1; ; try++ {
-		err := v.succeedOnce(ctx, next, confirm)
-		if err == nil || try == publishTries || !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
+		err := succeedOnce(ctx, v, next, confirm)
+		if err == nil || try == successionTries || !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
 			return err
 		}
 		// Other keys or releases must be signed upon, and a new rollout asked about; all else changes nothing.
-		now, open := &view{client: v.client}, len(v.status.Open())
-		if now.load(ctx) != nil || now.trust.Ref() != was || len(now.status.Open()) > open {
+		now, open := &operator.Operator{Client: v.Client}, len(v.Status.Open())
+		if now.Refresh(ctx) != nil || now.Trust.Ref() != was || len(now.Status.Open()) > open {
 			return err
 		}
 	}
 }
 
-func (v *view) succeedOnce(ctx context.Context, next node.Successors, confirm bool) error {
-	hand, err := v.client.Handover(ctx)
+func succeedOnce(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
+	hand, err := v.Client.Handover(ctx)
 	if err != nil {
 		return olderAgent(err, "/v1/handover")
 	}
-	s, err := node.NewSuccession(v.status.Swarm, hand, next)
+	s, err := node.NewSuccession(v.Status.Swarm, hand, next)
 	if err != nil {
 		return err
 	}
 	s.Confirm = confirm
-	_, err = v.client.Succeed(ctx, s)
+	_, err = v.Client.Succeed(ctx, s)
 	return olderAgent(err, "/v1/succession")
 }
 
 // overtaken says who was first, if that is why the swarm has refused.
 func (a *amending) overtaken(ctx context.Context, err error) error {
-	known := a.v.trust.Ref()
-	if !a.v.overtaken(ctx, err) && !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
+	known := a.v.Trust.Ref()
+	if !a.v.Overtaken(ctx, err) && !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
 		return err
 	}
 	who := "somebody"
-	if a.v.load(ctx) == nil && a.v.trust.Ref() != known && a.v.trust.Publisher() != "" {
-		who = a.v.trust.Publisher()
+	if a.v.Refresh(ctx) == nil && a.v.Trust.Ref() != known && a.v.Trust.Publisher() != "" {
+		who = a.v.Trust.Publisher()
 	}
 	return problem(api.Refused, a.c.typed, "nothing has changed: %s was first with another change of the swarm", who)
 }
 
 // settle brings this home and its agent up to the metadata in the view, and answers.
 func (a *amending) settle(ctx context.Context, out *amended) error {
-	if err := writeFile(a.h.path("trust"), a.v.trust.Bundle().Encode(), 0o600); err != nil {
+	if err := writeFile(a.h.path("trust"), a.v.Trust.Bundle().Encode(), 0o600); err != nil {
 		return err
 	}
-	owner, err := a.h.settleKey(ownerRole, a.v.trust)
+	owner, err := a.h.settleKey(ownerRole, a.v.Trust)
 	if err != nil {
 		return err
 	}
-	operator, err := a.h.settleKey(operatorRole, a.v.trust)
+	operator, err := a.h.settleKey(operatorRole, a.v.Trust)
 	if err == nil && operator {
 		err = a.handKey(ctx)
 	}
@@ -327,7 +331,7 @@ func (a *amending) handKey(ctx context.Context) error {
 			return err
 		}
 	}
-	if m := a.v.roster.ByID(a.v.status.Self.ID); a.c.addr != "" || m == nil || m.Key != a.ownNode() {
+	if m := a.v.Roster.ByID(a.v.Status.Self.ID); a.c.addr != "" || m == nil || m.Key != a.ownNode() {
 		a.c.note("if the agent of this laptop runs, start it again: it has the old key")
 		return nil
 	}
@@ -335,7 +339,7 @@ func (a *amending) handKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, err := a.v.client.SetOperatorKey(ctx, key); err != nil {
+	if _, err := a.v.Client.SetOperatorKey(ctx, key); err != nil {
 		return errors.Join(problem(api.Unreachable, "start it again: starling agent", "the swarm goes by the new key, and the agent here has not got it"), err)
 	}
 	return nil

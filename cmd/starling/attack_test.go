@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // Each script in testdata/attack is a row of the table in keys.md. It goes on from testdata/attack/swarm.
@@ -50,16 +51,16 @@ func lastWord(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	v := &view{client: api.Dial(ts.MkAbs(args[1]))}
-	defer v.close()
-	ts.Check(v.load(ctx))
-	t := halt.Token{Format: halt.Format, Swarm: v.status.Swarm, Counter: math.MaxUint64, Halted: true, Reason: "for good"}
-	_, err = v.client.Halt(ctx, t.Seal().Sign(key).Encode())
+	v := &operator.Operator{Client: api.Dial(ts.MkAbs(args[1]))}
+	defer v.Client.Close()
+	ts.Check(v.Refresh(ctx))
+	t := halt.Token{Format: halt.Format, Swarm: v.Status.Swarm, Counter: math.MaxUint64, Halted: true, Reason: "for good"}
+	_, err = v.Client.Halt(ctx, t.Seal().Sign(key).Encode())
 	ts.Check(err)
 
-	hand, err := v.client.Handover(ctx)
+	hand, err := v.Client.Handover(ctx)
 	ts.Check(err)
-	s, err := node.NewSuccession(t.Swarm, hand, node.Successors{Trust: v.trust, Keys: []ed25519.PrivateKey{key}})
+	s, err := node.NewSuccession(t.Swarm, hand, node.Successors{Trust: v.Trust, Keys: []ed25519.PrivateKey{key}})
 	ts.Check(err)
 	docs, err := join.DecodeMetaReply(s.Documents)
 	ts.Check(err)
@@ -68,6 +69,6 @@ func lastWord(ts *testscript.TestScript, _ bool, args []string) {
 	g.Order.Generation, g.Order.Time = math.MaxUint32, time.Now().AddDate(100, 0, 0).Unix()
 	docs.Genesis = g.Seal().Sign(key).Encode()
 	s.Documents = canonical.Encode(docs)
-	_, err = v.client.Succeed(ctx, s)
+	_, err = v.Client.Succeed(ctx, s)
 	ts.Check(err)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 const atUsage = "the `time`: \"3 June 14:32\", \"2026-06-03 14:32 UTC\", \"yesterday 14:32\", \"2h ago\""
@@ -106,12 +107,12 @@ func (c *cli) audit(ctx context.Context, robot, when, file string) error {
 	if err != nil {
 		return err
 	}
-	defer v.close()
-	f := &audited.File{Swarm: v.status.Swarm, Robot: robot, At: at.UnixMilli(), Trust: v.trust.Bundle().Encode()}
-	if f.Roster, err = v.client.Roster(ctx); err != nil {
+	defer v.Client.Close()
+	f := &audited.File{Swarm: v.Status.Swarm, Robot: robot, At: at.UnixMilli(), Trust: v.Trust.Bundle().Encode()}
+	if f.Roster, err = v.Client.Roster(ctx); err != nil {
 		return err
 	}
-	if err := v.auditCollector().Collect(ctx, f); err != nil {
+	if err := auditCollector(v).Collect(ctx, f); err != nil {
 		return err
 	}
 	sheet, err := f.Sheet()
@@ -127,7 +128,7 @@ func (c *cli) audit(ctx context.Context, robot, when, file string) error {
 		return c.answer(sheet, func() { fmt.Fprint(c.out, sheet.Text()) })
 	}
 	data, err := f.Encode(func(d manifest.Digest) ([]byte, error) {
-		p, err := v.client.Audit(ctx, &audit.Request{Seal: d.String()})
+		p, err := v.Client.Audit(ctx, &audit.Request{Seal: d.String()})
 		if err != nil {
 			return nil, err
 		}
@@ -140,18 +141,18 @@ func (c *cli) audit(ctx context.Context, robot, when, file string) error {
 		return err
 	}
 	return c.answer(sheet, func() {
-		c.say("%s\n%s holds the records for this sheet: %s", plain.Lines(sheet.Text()), file, bytesWords(int64(len(data))))
+		c.say("%s\n%s holds the records for this sheet: %s", plain.Lines(sheet.Text()), file, human.FormatBytes(int64(len(data))))
 		c.next("whoever gets it checks it with: starling audit verify %s --root %s", human.ShellQuote(file), sheet.Root)
 	})
 }
 
 // auditCollector asks all who keep an audit today; anywhere but on an operator's node, only this machine.
-func (v *view) auditCollector() audited.Collector {
-	c := audited.Collector{Further: v.status.Self.Role == member.Operator.String()}
+func auditCollector(v *operator.Operator) audited.Collector {
+	c := audited.Collector{Further: v.Status.Self.Role == member.Operator.String()}
 	c.Ask = func(ctx context.Context, q *audit.Request) (*audit.Page, error) {
 		ctx, cancel := context.WithTimeout(ctx, auditPageTime)
 		defer cancel()
-		p, err := v.client.Audit(ctx, q)
+		p, err := v.Client.Audit(ctx, q)
 		if err != nil {
 			reason := api.ProblemOf(err).Reason
 			if !strings.Contains(reason, q.Node) {
@@ -161,9 +162,9 @@ func (v *view) auditCollector() audited.Collector {
 		}
 		return p, nil
 	}
-	seats := v.swarm().Voters()
-	for _, m := range v.roster.Members {
-		if !m.Revoked && (m.ID == v.status.Self.ID || c.Further && (m.Role != member.Robot || seats.Has(m.Index))) {
+	seats := v.Swarm().Voters()
+	for _, m := range v.Roster.Members {
+		if !m.Revoked && (m.ID == v.Status.Self.ID || c.Further && (m.Role != member.Robot || seats.Has(m.Index))) {
 			c.First = append(c.First, m)
 		}
 	}

@@ -172,25 +172,25 @@ func (c *cli) enrolSpare(ctx context.Context, b *backup, operator, spare ed25519
 	if err != nil {
 		return nil, err
 	}
-	defer v.close()
-	if !v.status.Self.Operator {
-		return nil, problem(api.Refused, "starling agent, and then again, without --addr", "the agent that answers is %s, and the backup is for the node of this laptop", v.status.Self.ID)
+	defer v.Client.Close()
+	if !v.Status.Self.Operator {
+		return nil, problem(api.Refused, "starling agent, and then again, without --addr", "the agent that answers is %s, and the backup is for the node of this laptop", v.Status.Self.ID)
 	}
-	if err := v.runBy(operator); err != nil {
+	if err := runBy(v, operator); err != nil {
 		return nil, err
 	}
-	if err := c.awaitQuorum(ctx, v); err != nil {
+	if err := v.AwaitQuorum(ctx); err != nil {
 		return nil, err
 	}
-	m, err := v.enrol(ctx, operator, envelope.KeyOf(spare), true)
+	m, err := v.Enroll(ctx, operator, envelope.KeyOf(spare), true)
 	if err != nil {
-		return nil, err
+		return nil, olderAgent(err, "/v1/publish")
 	}
-	hand, err := v.client.Handover(ctx)
+	hand, err := v.Client.Handover(ctx)
 	if err != nil {
 		return nil, olderAgent(err, "/v1/handover")
 	}
-	b.Swarm, b.Root, b.Replaces, b.Spare, b.Documents = v.status.Swarm, v.trust.Root(), v.status.Self.ID, spare.Seed(), hand.Documents
+	b.Swarm, b.Root, b.Replaces, b.Spare, b.Documents = v.Status.Swarm, v.Trust.Root(), v.Status.Self.ID, spare.Seed(), hand.Documents
 	return m, nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // A bench run is made of what every swarm does. A rollout in its bench stage installs the release on
@@ -58,7 +59,7 @@ until you resume it. Interrupted, it can be typed again.`,
 			if err != nil {
 				return err
 			}
-			defer v.close()
+			defer v.Client.Close()
 			b := &benchRun{drillRun: drillRun{c: c, v: v, record: drillRecord{Passed: true, Seen: []string{}}}, flags: k}
 			return b.run(cmd.Context(), args[0])
 		},
@@ -75,13 +76,13 @@ type benchRun struct {
 	drillRun
 	flags   *planFlags
 	release *manifest.Release
-	doc     []byte   // the release, encoded
+
 	robots  []string // of the bench
 	watcher *watcher // shows who moves
 
 	r     *node.RolloutView // the newest rollout of the release; nil before there is one
 	plan  *rollout.Plan     // its plan
-	draft *draftPlan        // the first plan, if it is this run's to start
+	draft *shownPlan        // the first plan, if it is this run's to start
 	// heldFor is why it was held when this run began: by one before it.
 	heldFor string
 	// blocking is set from the word that takes the release back until its next start.
@@ -154,8 +155,7 @@ func (b *benchRun) play(ctx context.Context) error {
 // the way back.
 func (b *benchRun) begin(ctx context.Context) (err error) {
 	if b.r == nil {
-		b.c.warnUnserved(ctx, b.v, b.draft)
-		b.r, err = b.c.start(ctx, b.v, b.draft, b.home)
+		b.r, err = b.c.start(ctx, b.v, b.draft.Draft, operator.StartOptions{NoPacks: true})
 		return err
 	}
 	if b.blocking = benchTookBack(b.r); b.blocking {
@@ -178,7 +178,7 @@ func (b *benchRun) begin(ctx context.Context) (err error) {
 // submit signs what was seen, and brings it to the swarm.
 func (b *benchRun) submit(ctx context.Context) error {
 	if b.record.Passed && markOf(b.plan).holds { // before the result, which would let it go on
-		if err := b.c.sendCommand(ctx, b.v, rollout.Intent{Verb: rollout.VerbPause, Rollout: b.r.ID, Reason: benchOver}); err != nil {
+		if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbPause, Rollout: b.r.ID, Reason: benchOver}); err != nil {
 			return err
 		}
 	}
@@ -198,7 +198,7 @@ func (b *benchRun) submit(ctx context.Context) error {
 	if _, err := b.c.bringReport(ctx, b.v, b.key, r); err != nil || !b.result().Held {
 		return err
 	}
-	_, err := b.c.heard(ctx, b.v, rollout.Intent{Verb: rollout.VerbPause, Rollout: b.r.ID})
+	_, err := b.v.AwaitIntent(ctx, rollout.Intent{Verb: rollout.VerbPause, Rollout: b.r.ID})
 	return err
 }
 
@@ -214,7 +214,7 @@ func (b *benchRun) giveUp(ctx context.Context, cause error) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 	defer cancel()
-	b.c.note("starting the rollout again, so that %s does not stay blocked; that takes %s at most", b.release.Version, span(callTime))
+	b.c.note("starting the rollout again, so that %s does not stay blocked; that takes %s at most", b.release.Version, human.FormatDuration(callTime))
 	if err := b.unblock(ctx); err != nil {
 		return problem(p.Code, "type it again, which lifts that: "+again, "%s; %s may be blocked, for its rollout could not be started again: %s", p.Reason, b.release.Version, problemOf(err).Reason)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // prepare finds the rollout or drafts one, and refuses what would end badly. It changes nothing.
@@ -24,39 +25,39 @@ func (b *benchRun) prepare(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := b.v.started(); err != nil {
+	if err := b.v.CheckBootstrapped(); err != nil {
 		return err
 	}
-	l, err := b.v.find(component, version)
+	l, err := b.v.FindRelease(component, version)
 	if err != nil {
 		return err
 	}
-	if b.release, b.doc, err = b.v.document(ctx, l.Ref); err != nil {
+	if b.release, _, err = b.v.FetchRelease(ctx, l.Ref); err != nil {
 		return err
 	}
 	b.component = component
-	history, err := b.v.client.Rollouts(ctx)
+	history, err := b.v.Client.Rollouts(ctx)
 	if err != nil {
 		return err
 	}
 	if passed, err := b.findRollout(ctx, history.Rollouts); err != nil || passed {
 		return err
 	}
-	all, err := b.v.client.Nodes(ctx)
+	all, err := b.v.Client.Nodes(ctx)
 	if err != nil {
 		return err
 	}
 	var above []manifest.Ref
-	for _, o := range b.v.trust.Releases() {
-		if o.Component == component && o.Ref.Counter > b.v.active(component).Counter {
+	for _, o := range b.v.Trust.Releases() {
+		if o.Component == component && o.Ref.Counter > b.v.Swarm().Active(component).Counter {
 			above = append(above, o.Ref)
 		}
 	}
 	if err := cmp.Or(b.findRobots(all.Nodes), b.othersStay(all.Nodes, history.Rollouts, l.Ref, above)); err != nil {
 		return err
 	}
-	if b.v.status.Halted {
-		return problem(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", b.v.status.Halt)
+	if b.v.Status.Halted {
+		return problem(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", b.v.Status.Halt)
 	}
 	if b.home, err = b.c.home(); err != nil {
 		return err
@@ -64,10 +65,10 @@ func (b *benchRun) prepare(ctx context.Context, name string) error {
 	if b.key, err = b.c.openKey(b.home, trust.RoleOperator); err != nil {
 		return err
 	}
-	if may := b.v.trust.Roles().Report; !slices.Contains(may.Keys, envelope.KeyOf(b.key)) {
+	if may := b.v.Trust.Roles().Report; !slices.Contains(may.Keys, envelope.KeyOf(b.key)) {
 		return problem(api.Refused, "have those sign it who may, then: starling report submit FILE", "in this swarm the key here cannot sign the result of a bench test")
 	}
-	return b.c.awaitQuorum(ctx, b.v)
+	return b.v.AwaitQuorum(ctx)
 }
 
 // findRollout sets r and plan, or draft and plan. passed is that the rollout is beyond its bench test.
@@ -76,12 +77,12 @@ func (b *benchRun) findRollout(ctx context.Context, history []node.RolloutView) 
 	last := slices.IndexFunc(history, func(r node.RolloutView) bool { return r.Component == b.component })
 	if i >= 0 && i == last && history[i].Plan != "" && (!history[i].Final || benchTookBack(&history[i])) {
 		b.r, b.heldFor = &history[i], history[i].Reason
-		if b.plan, err = b.v.planOf(ctx, b.r); err != nil {
+		if b.plan, err = b.v.FetchPlan(ctx, b.r); err != nil {
 			return false, err
 		}
 		return b.mayUse(ctx)
 	}
-	if err := b.v.mayStart(b.component, false); err != nil {
+	if err := b.v.CheckCanStart(b.component, false); err != nil {
 		return false, err
 	}
 	if i >= 0 && benchTookBack(&history[i]) { // it has not failed
@@ -97,7 +98,7 @@ func (b *benchRun) mayUse(ctx context.Context) (passed bool, err error) {
 	switch stage := r.Stage; {
 	case benchTookBack(r):
 	case r.Status == "reverting":
-		return false, problem(api.Refused, overNext(r), "%s", r.Text)
+		return false, problem(api.Refused, operator.NextStep(r), "%s", r.Text)
 	case !b.plan.HIL:
 		return false, problem(api.Refused, fmt.Sprintf("let it go on; or take it back with starling rollback %d, then: starling bench run %s --allow-blocked --reason TEXT", r.ID, b.name()),
 			"rollout %d of %s %s was started without --bench-result, and waits for no bench test", r.ID, r.Component, &r.Release)
@@ -149,7 +150,7 @@ func (b *benchRun) draftRollout(ctx context.Context) (err error) {
 	if b.draft, err = b.c.draft(ctx, b.v, b.component+"/"+b.release.Version, k); err != nil {
 		return err
 	}
-	if b.plan = b.draft.plan; b.plan.Sim {
+	if b.plan = b.draft.Plan; b.plan.Sim {
 		return problem(api.Refused, "starling rollout start "+b.name()+" --sim --bench-result; bring that result; then type this again", "the plan waits for a simulation before its bench test")
 	}
 	return b.hasWayBack()

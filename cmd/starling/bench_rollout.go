@@ -2,16 +2,13 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -60,24 +57,12 @@ func benchTookBack(r *node.RolloutView) bool {
 	return operator && (strings.HasPrefix(why, benchWayBack) || strings.HasPrefix(why, benchAnew))
 }
 
-// planOf is the signed plan of a rollout.
-func (v *view) planOf(ctx context.Context, r *node.RolloutView) (p *rollout.Plan, err error) {
-	data, err := v.client.Document(ctx, join.PlanDocument, r.Plan)
-	if err == nil {
-		p, _, err = rollout.OpenPlan(data, v.status.Swarm, v.trust.Roles().Plan)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the plan of rollout %d: %w", r.ID, err)
-	}
-	return p, nil
-}
-
 // takeBack sends the bench back, which blocks the release until startAgain.
 func (b *benchRun) takeBack(ctx context.Context, why string) error {
 	if _, err := b.nextPlan(ctx, false); err != nil {
 		return fmt.Errorf("rollout %d is not taken back, for it could not be started again: %w", b.r.ID, err)
 	}
-	if err := b.stillOurs(b.v.status); err != nil {
+	if err := b.stillOurs(b.v.Status); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil {
@@ -88,13 +73,13 @@ func (b *benchRun) takeBack(ctx context.Context, why string) error {
 	defer cancel()
 	b.blocking = true
 	reason := why + "; if it stays so, type again: starling bench run " + b.name()
-	if err := b.c.sendCommand(ctx, b.v, rollout.Intent{Verb: rollout.VerbRollback, Rollout: b.r.ID, Reason: cutTo(reason, maxReason)}); err != nil {
+	if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: b.r.ID, Reason: cutTo(reason, maxReason)}); err != nil {
 		return err
 	}
 	_, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final || b.r.Status == "reverting" })
 	if err == nil && !benchTookBack(b.r) { // somebody was sooner, and means it
 		b.blocking = false
-		return b.stillOurs(b.v.status)
+		return b.stillOurs(b.v.Status)
 	}
 	return err
 }
@@ -110,19 +95,19 @@ func (b *benchRun) startAgain(ctx context.Context, second bool) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime) // as in takeBack
 	defer cancel()
-	r, err := b.c.start(ctx, b.v, p, b.home)
+	r, err := b.c.start(ctx, b.v, p, operator.StartOptions{NoPacks: true})
 	if err == nil {
-		b.r, b.plan, b.blocking = r, p.plan, false
+		b.r, b.plan, b.blocking = r, p.Plan, false
 	}
 	return err
 }
 
 // unblock is startAgain for a run that ends early, and may not know what the swarm has decided.
 func (b *benchRun) unblock(ctx context.Context) error {
-	if err := b.v.load(ctx); err != nil {
+	if err := b.v.Refresh(ctx); err != nil {
 		return err
 	}
-	if r := b.v.swarm().OpenRollout(b.component); r != nil && r.ID > b.r.ID && r.Release.Digest == b.release.Digest() {
+	if r := b.v.Swarm().OpenRollout(b.component); r != nil && r.ID > b.r.ID && r.Release.Digest == b.release.Digest() {
 		b.r = r
 		return nil
 	}
@@ -130,21 +115,21 @@ func (b *benchRun) unblock(ctx context.Context) error {
 }
 
 // nextPlan is the rollout's plan as it can be started now: it lasts as long again, and has the same canaries.
-func (b *benchRun) nextPlan(ctx context.Context, second bool) (*draftPlan, error) {
+func (b *benchRun) nextPlan(ctx context.Context, second bool) (*operator.Draft, error) {
 	v := b.v
-	if err := v.load(ctx); err != nil {
+	if err := v.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	if r := latest(v.status, b.r.ID); r != nil {
+	if r := operator.LatestRollout(v.Status, b.r.ID); r != nil {
 		b.r = r
 	}
-	now, err := v.today(b.c)
+	now, err := today(v, b.c)
 	if err != nil {
 		return nil, err
 	}
 	plan, mark := *b.plan, markOf(b.plan)
 	mark.second = second
-	plan.From, plan.Created, plan.Expires = v.active(b.component), now.Unix(), now.Unix()+b.plan.Expires-b.plan.Created
+	plan.From, plan.Created, plan.Expires = v.Swarm().Active(b.component), now.Unix(), now.Unix()+b.plan.Expires-b.plan.Created
 	plan.DespiteQuarantine, plan.Reason, plan.Choice.Replaces = true, mark.String(), 0
 	if plan.From != b.plan.From {
 		return nil, problem(api.Refused, "starling rollout start "+b.name()+" --bench-result --allow-blocked --reason TEXT", "its plan was made when %s was active, now it is %s", b.plan.From, plan.From)
@@ -152,34 +137,12 @@ func (b *benchRun) nextPlan(ctx context.Context, second bool) (*draftPlan, error
 	if plan.Sim { // the stage before
 		plan.Sim, plan.Waived = false, fmt.Sprintf("the simulation has passed in rollout %d", b.r.ID)
 	}
-	p := &draftPlan{plan: &plan, release: b.release, doc: b.doc}
-	if p.extract, err = rollout.NewExtract(&plan, b.release, v.roster, v.rosterRef, v.trust.Ref().Digest); err != nil {
-		return nil, err
-	}
-	if !b.keepCanaries(p) && second {
+	p, sameCanaries, err := v.Replan(ctx, b.plan, &plan)
+	if err == nil && !sameCanaries && second {
 		b.c.note("warning: the canaries are drawn anew; a swarm keeps them from feature level %d on: %s", rollout.ChoiceLevel, operator.UpgradeHint)
 	}
-	_, err = rollout.NewPreview(&plan, p.extract, v.swarm().Voters())
-	return p, err
-}
 
-// keepCanaries has the same robots go first as by the plan before. Where a plan cannot name them, it looks
-// for a lot that draws them, and may find none.
-func (b *benchRun) keepCanaries(p *draftPlan) bool {
-	e := b.v.swarm().Voters()
-	first := rollout.Canaries(b.plan, p.extract, e)
-	if o := b.v.status.Order; o.Level >= rollout.ChoiceLevel {
-		c := p.plan.Choice
-		c.Generation, c.First, c.Last = o.Generation, first, c.Last.Minus(first).Trim()
-		p.plan.Choose(c)
-		return true
-	}
-	for until := time.Now().Add(redrawTime); !slices.Equal(first, rollout.Canaries(p.plan, p.extract, e)); rand.Read(p.plan.Seed[:]) {
-		if time.Now().After(until) {
-			return false
-		}
-	}
-	return true
+	return p, err
 }
 
 // afterBench is the rollout that a bench run starts in the place of r, which is over; 0 if it is not
@@ -204,6 +167,3 @@ func afterBench(ctx context.Context, cl *api.Client, r *node.RolloutView) uint64
 	}
 	return 0
 }
-
-// redrawTime bounds the search for a seed that draws the same canaries again.
-const redrawTime = 5 * time.Second

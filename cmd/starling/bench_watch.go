@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 	updater "github.com/starling-swarm/starling/node/update"
 )
 
@@ -32,13 +33,13 @@ func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func
 		if aside.out, aside.json = b.c.err, false; b.c.quiet {
 			aside.out = io.Discard
 		}
-		b.watcher = &watcher{c: &aside, cl: b.v.client, bar: &downloadBar{out: io.Discard}} // a bar would mix with the checklist
+		b.watcher = &watcher{c: &aside, cl: b.v.Client, bar: &downloadBar{out: io.Discard}} // a bar would mix with the checklist
 	}
 	var stop error
 	done, err := b.until(ctx, late, func(s *node.Status, all []node.NodeView) bool {
-		if b.v.status = s; latest(s, b.r.ID) != nil {
-			b.r = latest(s, b.r.ID)
-		} else if d, err := b.v.client.Rollout(ctx, b.r.ID); err != nil {
+		if b.v.Status = s; operator.LatestRollout(s, b.r.ID) != nil {
+			b.r = operator.LatestRollout(s, b.r.ID)
+		} else if d, err := b.v.Client.Rollout(ctx, b.r.ID); err != nil {
 			stop = err
 		} else { // it is over, and another component's is shown
 			b.r.Status, b.r.Reason, b.r.Text, b.r.Final = d.Status, d.Reason, d.Text, true
@@ -79,7 +80,7 @@ func (b *benchRun) installs(ctx context.Context, again string) error {
 	// A stage without a batch that still waits has no result yet: it does not go on behind this run's back.
 	// Orders do not show that of a rollout beside another component's.
 	over := func(all []node.NodeView) bool {
-		shown := b.v.status.Rollout != nil && b.v.status.Rollout.ID == b.r.ID
+		shown := b.v.Status.Rollout != nil && b.v.Status.Rollout.ID == b.r.ID
 		return b.allOpened() && (len(b.r.Open) == 0 || !shown && b.allRun(all, b.release.Ref()))
 	}
 	return b.arrive(ctx, b.release.Ref(), "installed "+b.release.Version+again, b.turnsEnd(), benchGrace, true, over)

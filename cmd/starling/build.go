@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // buildOptions are the flags of release build; ship has them too.
@@ -45,7 +46,7 @@ func (o *buildOptions) imageFlags(cmd *cobra.Command) {
 	f.StringArrayVar(&o.variants, "variant", nil, "`NAME=PATH[,LABEL=VALUE…][,driver=D]` for robots with these labels, such as mk1=./arm,model=mk1,platform=linux/arm64; may be repeated")
 	f.StringVar(&o.run, "run", "", "the `command` that starts the program, as in a shell in the image (default the file run in it, if there is one); that of a colcon workspace finds its packages")
 	f.StringVar(&o.driver, "driver", bundle.DefaultDriver, "what installs it: container for an image that podman or docker runs, data for files without a program")
-	f.StringVar(&o.settings, "settings", "", "a `FILE.yaml` with the program's probes, limits and environment (default "+settingsNames[0]+" in the directory, or beside the compose file)")
+	f.StringVar(&o.settings, "settings", "", "a `FILE.yaml` with the program's probes, limits and environment (default "+operator.SettingsFiles[0]+" in the directory, or beside the compose file)")
 	f.BoolVar(&o.follow, "follow-links", false, "what links out of a directory lead to goes into the image, as a copy: colcon build --symlink-install, a Python venv")
 }
 
@@ -120,43 +121,44 @@ func (c *cli) build(ctx context.Context, args []string, o *buildOptions) (*manif
 	if err != nil {
 		return nil, nil, err
 	}
-	spec.Examined = &bundle.Examined{}
-	defer spec.Examined.Close() //nolint:errcheck // open for reading only
-	found, err := examine(ctx, spec, false)
-	if err != nil {
-		return nil, nil, err
-	}
-	if len(found.faults) > 0 {
-		return nil, nil, &bundle.FaultsError{Faults: found.faults}
-	}
-	for _, v := range spec.Variants {
-		project := o.staged.in(v.Path)
-		if err := checkProcessor(&v, cmp.Or(project.source, v.Path), cmp.Or(project.Platform, found.platforms[v.Name]), o.robots); err != nil {
-			return nil, nil, err
-		}
-	}
-	warnings, err := o.gather(ctx, spec)
-	if err != nil {
-		return nil, nil, err
-	}
-	warnings = slices.Concat(o.staged.warnings(spec.Variants), found.texts(), warnings)
-	if o.carry != nil {
-		done, err := o.carry(spec)
-		defer done()
-		if err != nil {
-			return nil, nil, err
-		}
-	}
-	for _, w := range warnings {
-		c.note("warning: %s", w)
-	}
-	p := c.progress("build " + o.component + " " + o.version)
 	var rel *manifest.Release
+	var warnings []string
+	var bar *progress
+	release := func() {} // closes the images that carry has opened
+	prepare := func(found *operator.Inspection) error {
+		for _, v := range spec.Variants {
+			project := o.staged.in(v.Path)
+			if err := checkProcessor(&v, cmp.Or(project.source, v.Path), cmp.Or(project.Platform, found.Platforms[v.Name]), o.robots); err != nil {
+				return err
+			}
+		}
+		gathered, err := o.gather(ctx, spec)
+		if err != nil {
+			return err
+		}
+		warnings = o.staged.warnings(spec.Variants)
+		for _, w := range found.Warnings {
+			warnings = append(warnings, w.String())
+		}
+		warnings = append(warnings, gathered...)
+		if o.carry != nil {
+			if release, err = o.carry(spec); err != nil {
+				return err
+			}
+		}
+		for _, w := range warnings {
+			c.note("warning: %s", w)
+		}
+		bar = c.progress("build " + o.component + " " + o.version)
+		return nil
+	}
 	err = replacing(behindLinks(o.out), hidden, func() (err error) {
-		rel, err = bundle.Build(ctx, *spec, key, o.out, p.tell)
+		rel, err = operator.Build(ctx, spec, operator.BuildOptions{File: o.out, Key: key, Prepare: prepare, Progress: func(done, total int64) { bar.tell(done, total) }})
 		return err
 	})
-	p.done()
+	if release(); bar != nil {
+		bar.done()
+	}
 	return rel, warnings, err
 }
 
@@ -267,7 +269,7 @@ func (o *buildOptions) variant(name, path, driver string, match map[string]strin
 
 // history fills in the counter, the fallbacks and the needs, as far as they must be looked up.
 func (c *cli) history(ctx context.Context, o *buildOptions, spec *bundle.Spec) error {
-	var v *view
+	var v *operator.Operator
 	ask := func() error {
 		if v != nil {
 			return nil
@@ -278,14 +280,14 @@ func (c *cli) history(ctx context.Context, o *buildOptions, spec *bundle.Spec) e
 	}
 	defer func() {
 		if v != nil {
-			v.close()
+			v.Client.Close()
 		}
 	}()
 	for _, f := range o.fallbacks {
 		r, err := fallbackFile(f)
 		if errors.Is(err, errNoFile) {
 			if err = ask(); err == nil {
-				l, findErr := v.find(o.component, f)
+				l, findErr := v.FindRelease(o.component, f)
 				r, err = l.Ref, findErr
 			}
 		}
@@ -298,7 +300,7 @@ func (c *cli) history(ctx context.Context, o *buildOptions, spec *bundle.Spec) e
 		if err := ask(); err != nil {
 			return trust.Listed{}, err
 		}
-		return v.find(component, version)
+		return v.FindRelease(component, version)
 	})
 	if err != nil {
 		return err
@@ -311,7 +313,7 @@ func (c *cli) history(ctx context.Context, o *buildOptions, spec *bundle.Spec) e
 		return problem(api.Usage, "add --counter N: 1 for the first release, one more for each after it", "no --counter, and no agent to ask for the newest: %s", problemOf(err).Reason)
 	}
 	spec.Counter = 1
-	for _, l := range v.trust.Releases() {
+	for _, l := range v.Trust.Releases() {
 		if l.Component == o.component {
 			if l.Ref.Version == o.version {
 				return problem(api.Refused, "build it under a new --version", "%s %s is signed already, with counter %d", o.component, o.version, l.Ref.Counter)

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/locks"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // builtTime is how long the swarm is asked for what a release says of its build.
@@ -74,11 +75,11 @@ func buildIn(file *bundle.Bundle) *buildView {
 }
 
 // buildOf is what a release of the swarm says of its build, as far as this machine can tell.
-func (c *cli) buildOf(ctx context.Context, v *view, rel *manifest.Release) *buildView {
+func (c *cli) buildOf(ctx context.Context, v *operator.Operator, rel *manifest.Release) *buildView {
 	ctx, cancel := context.WithTimeout(ctx, builtTime)
 	defer cancel()
 	b := &buildView{Version: rel.Version}
-	if data, err := v.client.Document(ctx, join.ProvenanceDocument, rel.Provenance.String()); err != nil {
+	if data, err := v.Client.Document(ctx, join.ProvenanceDocument, rel.Provenance.String()); err != nil {
 		b.Unverified = "its provenance is not here: " + problemOf(err).Reason
 	} else if p, builder, err := bundle.OpenProvenance(data, rel); err != nil {
 		b.Unverified = "its provenance does not verify: " + err.Error()
@@ -86,14 +87,14 @@ func (c *cli) buildOf(ctx context.Context, v *view, rel *manifest.Release) *buil
 		b.setProvenance(p, builder)
 	}
 	b.setLocks(rel, func(d manifest.Digest) ([]byte, error) {
-		return v.imageFile(ctx, c.home, d, bundle.LocksFile, bundle.MaxLocksBytes)
+		return imageFile(ctx, v, c.home, d, bundle.LocksFile, bundle.MaxLocksBytes)
 	})
 	return b
 }
 
 // imageFile reads a file from an image of the swarm; nil if the image has no such file.
-func (v *view) imageFile(ctx context.Context, findHome func() (home, error), d manifest.Digest, name string, limit uint64) ([]byte, error) {
-	m, err := (&comparedRelease{agent: v}).manifest(ctx, d)
+func imageFile(ctx context.Context, v *operator.Operator, findHome func() (home, error), d manifest.Digest, name string, limit uint64) ([]byte, error) {
+	m, err := v.Manifest(ctx, d)
 	if err != nil || !slices.ContainsFunc(m.Entries, func(e manifest.Entry) bool { return e.Path == name }) {
 		return nil, err
 	}
@@ -101,7 +102,7 @@ func (v *view) imageFile(ctx context.Context, findHome func() (home, error), d m
 	if err != nil {
 		return nil, err
 	}
-	img, err := v.openImage(ctx, h, d)
+	img, err := openImage(ctx, v, h, d)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +136,7 @@ func changeOf(before, now *buildView) *buildChange {
 
 // verifyBuild refuses a release that does not meet a demand, and returns what has changed since from,
 // which may be zero. star is its file, while the agent does not have it.
-func (c *cli) verifyBuild(ctx context.Context, v *view, rel *manifest.Release, star string, from manifest.Ref, d *demand) (*buildChange, error) {
+func (c *cli) verifyBuild(ctx context.Context, v *operator.Operator, rel *manifest.Release, star string, from manifest.Ref, d *demand) (*buildChange, error) {
 	var before, now *buildView
 	if star == "" {
 		now = c.buildOf(ctx, v, rel)
@@ -153,7 +154,7 @@ func (c *cli) verifyBuild(ctx context.Context, v *view, rel *manifest.Release, s
 	if !from.IsZero() {
 		within, cancel := context.WithTimeout(ctx, builtTime)
 		defer cancel()
-		if old, _, err := v.document(within, from); err != nil {
+		if old, _, err := v.FetchRelease(within, from); err != nil {
 			before = &buildView{Version: from.Version, Locks: []locks.File{}, Unverified: problemOf(err).Reason, Unread: "the release is not here"}
 		} else {
 			before = c.buildOf(ctx, v, old)

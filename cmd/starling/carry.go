@@ -16,29 +16,29 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/config"
-	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // carry adds to a release what those robots run whose kind the build leaves out. They keep it, and
 // one of their kind that joins later gets it, too: a robot gets nothing but the active release.
 // done frees the images.
-func (c *cli) carry(ctx context.Context, h home, v *view, spec *bundle.Spec) (done func(), err error) {
+func (c *cli) carry(ctx context.Context, h home, v *operator.Operator, spec *bundle.Spec) (done func(), err error) {
 	var open []*store.Image
 	done = func() {
 		for _, i := range open {
 			i.Close() //nolint:errcheck // open for reading only
 		}
 	}
-	from := v.active(spec.Component)
+	from := v.Swarm().Active(spec.Component)
 	if from.IsZero() {
 		return done, nil
 	}
-	active, _, err := v.document(ctx, from)
+	active, _, err := v.FetchRelease(ctx, from)
 	if err != nil {
 		return done, err
 	}
-	for _, k := range leftOut(spec.Variants, active, v.roster.Robots()) {
-		img, err := v.openImage(ctx, h, k.variant.Manifest)
+	for _, k := range leftOut(spec.Variants, active, v.Roster.Robots()) {
+		img, err := openImage(ctx, v, h, k.variant.Manifest)
 		if k.variant.Name == "" || err != nil {
 			c.note("warning: the build has nothing for %s: they keep %s, and one that joins later gets nothing%s", k.who(), from.Version, k.why(err))
 			continue
@@ -54,16 +54,12 @@ func (c *cli) carry(ctx context.Context, h home, v *view, spec *bundle.Spec) (do
 }
 
 // openImage opens an image that the node of this machine keeps.
-func (v *view) openImage(ctx context.Context, h home, d manifest.Digest) (*store.Image, error) {
+func openImage(ctx context.Context, v *operator.Operator, h home, d manifest.Digest) (*store.Image, error) {
 	cfg, err := config.Load(h.path(operatorFile), os.Environ())
 	if err != nil {
 		return nil, err
 	}
-	doc, err := v.client.Document(ctx, join.ManifestDocument, d.String())
-	if err != nil {
-		return nil, err
-	}
-	m, err := manifest.Decode(doc)
+	m, err := v.Manifest(ctx, d)
 	if err != nil {
 		return nil, err
 	}

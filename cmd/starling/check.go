@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // A checkedView is what stands between trees and a release that works.
@@ -81,16 +82,16 @@ func (c *cli) check(ctx context.Context, args []string, o *buildOptions) error {
 	trees := &bundle.Examined{}
 	defer trees.Close() //nolint:errcheck // open for reading only
 	for i, v := range variants {
-		e, err := examine(ctx, &bundle.Spec{Variants: variants[i : i+1], FollowLinks: o.follow, Examined: trees}, true)
+		e, err := operator.Inspect(ctx, &bundle.Spec{Variants: variants[i : i+1], FollowLinks: o.follow, Examined: trees}, true)
 		if err != nil {
 			out.add(refusal(v.Path, err))
 			continue
 		}
-		for _, f := range e.faults {
+		for _, f := range e.Faults {
 			out.add(findingView{Weight: "refused", Image: v.Path, What: f.What, Names: f.Names, More: f.More, Advice: f.Advice})
 		}
 		project := o.staged.in(v.Path)
-		for _, w := range slices.Concat(project.Warnings, e.odd, project.Notes, e.system) {
+		for _, w := range slices.Concat(project.Warnings, e.Warnings, project.Notes, e.SystemNeeds) {
 			f := findingView{Weight: "note", Image: cmp.Or(project.source, v.Path), What: w.What, Names: []string{w.Name}, Advice: w.Advice}
 			if w.Fails {
 				f.Weight = "fails"
@@ -100,10 +101,10 @@ func (c *cli) check(ctx context.Context, args []string, o *buildOptions) error {
 		for _, w := range project.Needs {
 			out.add(findingView{Weight: "note", Image: project.source, What: w.What, Names: []string{w.Name}, Advice: w.Advice, Need: true})
 		}
-		for _, image := range e.newer {
+		for _, image := range e.NewFormat {
 			out.add(findingView{Weight: "note", Image: v.Path, What: "has names with a backslash, and robots whose starling is older put the release off", Names: []string{image}, Advice: "update starling on the robots first"})
 		}
-		names, bytes = names+e.names, bytes+e.bytes
+		names, bytes = names+e.Files, bytes+e.Bytes
 	}
 	if !slices.ContainsFunc(out.Findings, func(f findingView) bool { return f.Weight == "refused" }) {
 		// Each PATH is a release of its own. All --variant flags form one release.
@@ -119,7 +120,7 @@ func (c *cli) check(ctx context.Context, args []string, o *buildOptions) error {
 	if err := c.answer(out, func() {
 		c.sayFindings(out.Findings)
 		if out.Good {
-			c.say("good to build: %d names, %s", names, bytesWords(bytes))
+			c.say("good to build: %d names, %s", names, human.FormatBytes(bytes))
 			if len(args) == 1 {
 				more := map[bool]string{true: " --follow-links"}[o.follow]
 				if o.run != "" {

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // What is signed carries the time, and robots, whose own clocks may know nothing, take it for a
@@ -103,4 +104,6 @@ func clockFor(now, built time.Time) error {
 }
 
 // today is what to sign plans with.
-func (v *view) today(c *cli) (time.Time, error) { return c.today(time.Now(), v.trust, v.status) }
+func today(v *operator.Operator, c *cli) (time.Time, error) {
+	return c.today(time.Now(), v.Trust, v.Status)
+}

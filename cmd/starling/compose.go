@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/compose"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // A composeSource is a compose file and the platform that it is staged for.
@@ -89,7 +90,7 @@ func stageProject(ctx context.Context, v *bundle.VariantSpec) (p stagedProject, 
 		return p, fmt.Errorf("make a directory for the images: %w", err)
 	}
 	result, err := compose.Stage(ctx, compose.Source{
-		Path: v.Path, Env: settings.Env, Platform: v.Match[member.PlatformLabel], Also: probeFiles(commandsOf(v)),
+		Path: v.Path, Env: settings.Env, Platform: v.Match[member.PlatformLabel], Also: probeFiles(operator.ProbeCommands(v)),
 	}, p.dir)
 	if errors.Is(err, compose.ErrNoImages) {
 		return p, problem(api.Failed, "pull or build them first: docker compose pull, docker compose build", "%v", err)

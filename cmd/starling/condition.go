@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/install"
 )
@@ -124,7 +125,7 @@ func transferRows(t *node.Transfer) [][]string {
 		if t.Floored {
 			why = "this robot's conditions do not hold (starling condition show)"
 		}
-		rows = append(rows, []string{"transfer", fmt.Sprintf("sends images at %s/s at most: %s", bytesWords(t.Now), why)})
+		rows = append(rows, []string{"transfer", fmt.Sprintf("sends images at %s/s at most: %s", human.FormatBytes(t.Now), why)})
 	}
 	for _, f := range t.Faults {
 		if f.Kind == "stalled" || f.Kind == "flood" {

@@ -11,8 +11,10 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/delta"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // diffFiles bounds the files that are listed for one variant.
@@ -61,8 +63,8 @@ each dependency that the lock files pin. Nothing is changed.`,
 // A comparedRelease is one of two releases that are compared.
 type comparedRelease struct {
 	rel   *manifest.Release
-	file  *bundle.Bundle // nil if the agent was asked
-	agent *view          // nil if it is a file
+	file  *bundle.Bundle     // nil if the agent was asked
+	agent *operator.Operator // nil if it is a file
 }
 
 func (s *comparedRelease) close() {
@@ -70,7 +72,7 @@ func (s *comparedRelease) close() {
 		s.file.Close() // open for reading only
 	}
 	if s.agent != nil {
-		s.agent.close()
+		s.agent.Client.Close()
 	}
 }
 
@@ -89,9 +91,9 @@ func (c *cli) openCompared(ctx context.Context, name, component string) (*compar
 	}
 	s := &comparedRelease{agent: v}
 	comp, version := splitRelease(name, component)
-	l, err := v.find(comp, version)
+	l, err := v.FindRelease(comp, version)
 	if err == nil {
-		s.rel, _, err = v.document(ctx, l.Ref)
+		s.rel, _, err = v.FetchRelease(ctx, l.Ref)
 	}
 	if err != nil {
 		s.close()
@@ -105,14 +107,7 @@ func (s *comparedRelease) manifest(ctx context.Context, d manifest.Digest) (*man
 	if s.file != nil {
 		return s.file.Manifest(d)
 	}
-	data, err := s.agent.client.Document(ctx, join.ManifestDocument, d.String())
-	if err != nil {
-		return nil, err
-	}
-	if manifest.Sum(data) != d {
-		return nil, fmt.Errorf("manifest %s from the agent: %w", d.Short(), manifest.ErrDigest)
-	}
-	return manifest.Decode(data)
+	return s.agent.Manifest(ctx, d)
 }
 
 // A diffView is what robots would fetch, for tools.
@@ -247,11 +242,11 @@ func (s *comparedRelease) notice(ctx context.Context, from, to *manifest.Manifes
 		return nil
 	}
 	f, t := from.Digest(), to.Digest()
-	data, err := s.agent.client.Document(ctx, join.DeltaDocument, delta.Name(f, t).String())
+	data, err := s.agent.Client.Document(ctx, join.DeltaDocument, delta.Name(f, t).String())
 	if err != nil {
 		return nil
 	}
-	x, err := delta.OpenNotice(data, s.agent.trust.Root(), s.agent.trust.Roles().Plan, f, t)
+	x, err := delta.OpenNotice(data, s.agent.Trust.Root(), s.agent.Trust.Roles().Plan, f, t)
 	if err != nil {
 		return nil
 	}
@@ -260,27 +255,27 @@ func (s *comparedRelease) notice(ctx context.Context, from, to *manifest.Manifes
 
 func (c *cli) sayDiff(d *diffView) {
 	for _, v := range d.Variants {
-		c.say("%s → %s, variant %s: an image of %s, of which a robot has %s", d.From, d.To, v.Variant, bytesWords(v.Bytes), bytesWords(v.Copied))
+		c.say("%s → %s, variant %s: an image of %s, of which a robot has %s", d.From, d.To, v.Variant, human.FormatBytes(v.Bytes), human.FormatBytes(v.Copied))
 		switch {
 		case v.Missing == 0:
 			c.say("  nothing is fetched")
 			continue
 		case v.Wire < 0:
-			c.say("  %s is new, before it is compressed; from two .star files more can be said", bytesWords(v.Missing))
+			c.say("  %s is new, before it is compressed; from two .star files more can be said", human.FormatBytes(v.Missing))
 		default:
-			c.say("  %s is new: %s as chunks", bytesWords(v.Missing), bytesWords(v.Wire))
+			c.say("  %s is new: %s as chunks", human.FormatBytes(v.Missing), human.FormatBytes(v.Wire))
 		}
 		switch {
 		case v.Pack >= 0 && v.Fetch >= 0:
-			c.say("  with a pack %s, %s of the image%s", bytesWords(v.Fetch), percentOf(v.Fetch, v.Bytes), v.rest())
+			c.say("  with a pack %s, %s of the image%s", human.FormatBytes(v.Fetch), percentOf(v.Fetch, v.Bytes), v.rest())
 		case v.Pack >= 0:
-			c.say("  a pack of %s is served%s", bytesWords(v.Pack), v.rest())
+			c.say("  a pack of %s is served%s", human.FormatBytes(v.Pack), v.rest())
 		case v.Wire >= 0:
 			c.say("  a pack would save little")
 		}
 		rows := [][]string{{"  FILE", "SIZE", "NEW", "WHY"}}
 		for _, f := range v.Files {
-			rows = append(rows, []string{"  " + f.Path, bytesWords(f.Bytes), bytesWords(f.Missing), f.Why})
+			rows = append(rows, []string{"  " + f.Path, human.FormatBytes(f.Bytes), human.FormatBytes(f.Missing), f.Why})
 		}
 		c.table(rows)
 		if v.More > 0 {
@@ -294,7 +289,7 @@ func (v *diffVariant) rest() string {
 	if v.Made >= v.Missing {
 		return ""
 	}
-	return fmt.Sprintf("; it makes %s of the new bytes, and the rest comes as chunks", bytesWords(v.Made))
+	return fmt.Sprintf("; it makes %s of the new bytes, and the rest comes as chunks", human.FormatBytes(v.Made))
 }
 
 // percentOf is a share for people, with as many digits as it takes to be more than 0.

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // cosigned is what key cosign did.
@@ -136,16 +137,16 @@ func (c *cli) publishDraft(ctx context.Context, file string, stolen bool) error 
 	if err != nil {
 		return err
 	}
-	defer a.v.close()
-	if _, err := d.base(a.v.trust); err != nil {
+	defer a.v.Client.Close()
+	if _, err := d.base(a.v.Trust); err != nil {
 		return err
 	}
-	if b, err := trust.DecodeBundle(d.Trust); err == nil && bytes.Equal(b.Targets, a.v.trust.Bundle().Targets) {
+	if b, err := trust.DecodeBundle(d.Trust); err == nil && bytes.Equal(b.Targets, a.v.Trust.Bundle().Targets) {
 		return a.settle(ctx, &amended{Changes: []string{}, Text: "the swarm has it already"})
 	}
-	r, err := d.review(a.v.trust)
+	r, err := d.review(a.v.Trust)
 	if err != nil {
-		return outdated(err, a.v.trust)
+		return outdated(err, a.v.Trust)
 	}
 	if lacks := r.lacks(); lacks != "" {
 		return problem(api.BadSignature, "there: starling key cosign "+human.ShellQuote(file), "nothing has changed: %s has %s", file, lacks)
@@ -159,8 +160,8 @@ func (c *cli) publishDraft(ctx context.Context, file string, stolen bool) error 
 	if len(d.Halt) == 0 {
 		return a.enact(ctx, d, r)
 	}
-	out, err := a.v.client.Halt(ctx, d.Halt)
-	if _, old := higherCounter(err, 0); old {
+	out, err := a.v.Client.Halt(ctx, d.Halt)
+	if _, old := operator.StaleCounter(err, 0); old {
 		return problem(api.Refused, "starling status; if they are frozen: starling freeze --clear", "somebody has frozen updates, or let them go on, since the draft was made")
 	} else if err != nil {
 		return err
@@ -169,17 +170,17 @@ func (c *cli) publishDraft(ctx context.Context, file string, stolen bool) error 
 }
 
 // draftUnfreeze begins the end of a halt that several must sign.
-func (c *cli) draftUnfreeze(ctx context.Context, v *view, h home, t halt.Token) error {
-	known, err := v.haltCounter(ctx)
+func (c *cli) draftUnfreeze(ctx context.Context, v *operator.Operator, h home, t halt.Token) error {
+	known, err := haltCounter(ctx, v)
 	if err != nil {
 		return err
 	}
 	if t.Counter, err = h.nextCounter("halt", known); err != nil {
 		return err
 	}
-	d := newDraft(v.status.Swarm, v.trust)
+	d := newDraft(v.Status.Swarm, v.Trust)
 	d.Halt = t.Seal().Encode()
-	r, err := c.signedHere(h, d, v.trust)
+	r, err := c.signedHere(h, d, v.Trust)
 	if err != nil {
 		return err
 	}
@@ -189,8 +190,8 @@ func (c *cli) draftUnfreeze(ctx context.Context, v *view, h home, t halt.Token) 
 
 // haltCounter is that of the newest token which the agent hands on: a stick's is ahead of the clock, and a
 // draft cannot be signed again for that. An agent that hands nothing on has 0.
-func (v *view) haltCounter(ctx context.Context) (uint64, error) {
-	hand, err := v.client.Handover(ctx)
+func haltCounter(ctx context.Context, v *operator.Operator) (uint64, error) {
+	hand, err := v.Client.Handover(ctx)
 	if err != nil {
 		return 0, olderAgent(err, "/v1/handover")
 	}
@@ -203,7 +204,7 @@ func (v *view) haltCounter(ctx context.Context) (uint64, error) {
 		return 0, nil
 	}
 	if t.Counter == math.MaxUint64 {
-		return 0, errLastCounter()
+		return 0, operator.ErrCounterExhausted
 	}
 	return t.Counter, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // reviewResult is review for the result of a simulation or a bench test.
@@ -42,13 +43,13 @@ func (d *draft) reviewResult(base *trust.Set) (*review, error) {
 
 // awaitsCosigners is nil if a result has all signatures that it needs, or if one is enough. Else it leaves a draft
 // in file, and says whom that waits for.
-func (v *view) awaitsCosigners(sealed []byte, file string) error {
-	if v.trust.Roles().Report.Threshold < 2 {
+func awaitsCosigners(v *operator.Operator, sealed []byte, file string) error {
+	if v.Trust.Roles().Report.Threshold < 2 {
 		return nil
 	}
-	d := newDraft(v.status.Swarm, v.trust)
+	d := newDraft(v.Status.Swarm, v.Trust)
 	d.Report = sealed
-	r, err := d.review(v.trust)
+	r, err := d.review(v.Trust)
 	if err != nil || r.lacks() == "" {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // A drill practises one failure.
@@ -105,7 +106,7 @@ type drillRun struct {
 	c      *cli
 	home   home
 	key    ed25519.PrivateKey // the operator's
-	v      *view              // nil in the simulator
+	v      *operator.Operator // nil in the simulator
 	record drillRecord
 }
 
@@ -119,7 +120,7 @@ func (r *drillRun) run(ctx context.Context, name string) (err error) {
 		return err
 	}
 	if r.limit > 0 {
-		r.record.Rule += ", within " + span(r.limit)
+		r.record.Rule += ", within " + human.FormatDuration(r.limit)
 	}
 	if r.key, err = c.openKey(r.home, trust.RoleOperator); err != nil {
 		return err
@@ -129,8 +130,8 @@ func (r *drillRun) run(ctx context.Context, name string) (err error) {
 		if r.v, err = c.look(ctx); err != nil {
 			return err
 		}
-		defer r.v.close()
-		if err := r.v.started(); err != nil {
+		defer r.v.Client.Close()
+		if err := r.v.CheckBootstrapped(); err != nil {
 			return err
 		}
 		play = r.play
@@ -166,11 +167,11 @@ const drillLook = 250 * time.Millisecond
 // until looks at the swarm until it is so, or it is too late; the zero time is never.
 func (r *drillRun) until(ctx context.Context, late time.Time, so func(*node.Status, []node.NodeView) bool) (bool, error) {
 	for late.IsZero() || time.Now().Before(late) {
-		s, err := r.v.client.Status(ctx)
+		s, err := r.v.Client.Status(ctx)
 		if err != nil {
 			return false, err
 		}
-		all, err := r.v.client.Nodes(ctx)
+		all, err := r.v.Client.Nodes(ctx)
 		if err != nil || so(s, all.Nodes) {
 			return err == nil, err
 		}

@@ -19,13 +19,14 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func (r *drillRun) freeze(ctx context.Context) error {
 	if err := r.c.confirm("Freeze all updates for a moment? The robots' hooks for that run."); err != nil {
 		return err
 	}
-	all, err := r.v.client.Nodes(ctx)
+	all, err := r.v.Client.Nodes(ctx)
 	if err != nil {
 		return err
 	}
@@ -46,7 +47,7 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	defer cancel()
 	began := time.Now()
 	out, err := r.c.giveOut(ctx, t.Seal().Sign(r.key).Encode())
-	if _, newer := higherCounter(err, t.Counter); newer {
+	if _, newer := operator.StaleCounter(err, t.Counter); newer {
 		return problem(api.Refused, "starling status", "somebody has frozen updates meanwhile, or let them go on; that counts, and the drill is given up")
 	}
 	if err != nil {
@@ -71,7 +72,7 @@ func (r *drillRun) freeze(ctx context.Context) error {
 }
 
 func (r *drillRun) loseLeader(ctx context.Context) error {
-	q := r.v.status.Quorum
+	q := r.v.Status.Quorum
 	if q.Leader == "" || q.Alive <= q.Need {
 		return problem(api.Refused, "switch more deciding robots on; or add --sim", "the swarm has no robot to spare: %s", q.Text)
 	}
@@ -110,19 +111,19 @@ func (r *drillRun) loseOperator(context.Context) error {
 		r.saw(false, "the backup does not open: %s", problemOf(err).Reason)
 		return nil
 	}
-	s := r.v.status
+	s := r.v.Status
 	r.saw(b.Swarm == s.Swarm && b.Root == s.TrustRoot, "the backup of %s opens, and is of this swarm", day(time.Unix(b.Made, 0)))
 	operator, _, err := trust.PublicOf(b.Operator)
-	r.saw(err == nil && slices.Contains(r.v.trust.Roles().Roster.Keys, operator), "its operator's key counts")
-	spare := r.v.roster.ByKey(envelope.KeyOf(ed25519.NewKeyFromSeed(b.Spare)))
+	r.saw(err == nil && slices.Contains(r.v.Trust.Roles().Roster.Keys, operator), "its operator's key counts")
+	spare := r.v.Roster.ByKey(envelope.KeyOf(ed25519.NewKeyFromSeed(b.Spare)))
 	r.saw(spare != nil && spare.ID != s.Self.ID, "its spare node is a member, and not this laptop")
 	if len(b.Owner) == 0 {
 		r.c.note("the owner's key is not in it: see that you find its own copy")
 	}
 	r.saw(s.Quorum.OK, "%s", s.Quorum.Text)
 	for _, seed := range s.Seeds {
-		rel, open := seed.Release, r.v.swarm().OpenRollout(seed.Release.Component)
-		if rel.Digest == r.v.active(rel.Component).Digest || open != nil && open.Release.Digest == rel.Digest {
+		rel, open := seed.Release, r.v.Swarm().OpenRollout(seed.Release.Component)
+		if rel.Digest == r.v.Swarm().Active(rel.Component).Digest || open != nil && open.Release.Digest == rel.Digest {
 			r.saw(seed.SafeToLeave, "robots hold %s %s (%s)", rel.Component, &rel, seed.Variant)
 		}
 	}

@@ -15,12 +15,13 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // failing is a release that no driver keeps: its program ends, and its probe says no.
 var failing = map[string]string{
-	"run":            "#!/bin/sh\necho 'this is a drill'\nexit 3\n",
-	settingsNames[0]: "probes: [{name: drill, exec: [./run], fail_after: 1}]\n",
+	"run":                     "#!/bin/sh\necho 'this is a drill'\nexit 3\n",
+	operator.SettingsFiles[0]: "probes: [{name: drill, exec: [./run], fail_after: 1}]\n",
 }
 
 // reportOf is what a robot says of a component; zero if it is off, or has said nothing.
@@ -36,7 +37,7 @@ func reportOf(all []node.NodeView, robot, component string) (out node.ReportView
 }
 
 func (r *drillRun) revert(ctx context.Context) error {
-	all, err := r.v.client.Nodes(ctx)
+	all, err := r.v.Client.Nodes(ctx)
 	if err != nil {
 		return err
 	}
@@ -44,12 +45,12 @@ func (r *drillRun) revert(ctx context.Context) error {
 	switch {
 	case r.component == manifest.AgentComponent:
 		return usageError("this drill is for the robot's own software, not for component agent")
-	case r.v.roster.ByID(member.ID(r.arg)) == nil:
+	case r.v.Roster.ByID(member.ID(r.arg)) == nil:
 		return problem(api.Refused, "starling node ls", "there is no robot %s", r.arg)
 	case before == nil:
 		return problem(api.Refused, "starling node show "+r.arg, "%s is off, or has not said that it runs a release of %s", r.arg, r.component)
-	case r.v.status.Halted:
-		return problem(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", r.v.status.Halt)
+	case r.v.Status.Halted:
+		return problem(api.Refused, "when that is over: starling freeze --clear", "updates are frozen: %s", r.v.Status.Halt)
 	}
 	if err := r.c.confirm(fmt.Sprintf("Is %s parked? Its %s is stopped, and the release before %s is overwritten there.", r.arg, r.component, before)); err != nil {
 		return err
@@ -63,7 +64,7 @@ func (r *drillRun) revert(ctx context.Context) error {
 		return rep.Phase == "reverted" && rep.Release.Ref().Digest == started.Release.Digest && rep.Running.Ref().Digest == before.Digest
 	}
 	_, err = r.until(ctx, began.Add(r.limit), func(s *node.Status, all []node.NodeView) bool {
-		now, rep = cmp.Or(latest(s, started.ID), now), reportOf(all, r.arg, r.component)
+		now, rep = cmp.Or(operator.LatestRollout(s, started.ID), now), reportOf(all, r.arg, r.component)
 		return now.Final && back()
 	})
 	if err == nil {
@@ -73,7 +74,7 @@ func (r *drillRun) revert(ctx context.Context) error {
 	if !now.Final { // the robot must not meet it when it is at work again
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTime)
 		defer cancel()
-		if left := r.c.sendCommand(ctx, r.v, rollout.Intent{Verb: rollout.VerbRollback, Rollout: started.ID, Reason: "the drill is over"}); left != nil {
+		if left := r.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: started.ID, Reason: "the drill is over"}); left != nil {
 			plain.Fprintf(r.c.err, "the drill's rollout may still be open (%s): keep %s parked, and type: starling rollback %d\n", problemOf(left).Reason, r.arg, started.ID)
 		}
 	}

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // workingDay is how long a robot works a day, where a plan counts only that.
@@ -19,11 +21,11 @@ func workingDays(d time.Duration) int { return int((d + workingDay - 1) / workin
 func earliest(d time.Duration, inUse bool, now time.Time) string {
 	switch {
 	case inUse && d <= workingDay:
-		return span(d) + " of work at the earliest"
+		return human.FormatDuration(d) + " of work at the earliest"
 	case inUse:
-		return fmt.Sprintf("%s of work at the earliest: %s of 8 hours", span(d), count(workingDays(d), "working day"))
+		return fmt.Sprintf("%s of work at the earliest: %s of 8 hours", human.FormatDuration(d), count(workingDays(d), "working day"))
 	case d < 24*time.Hour:
-		return span(d) + " at the earliest"
+		return human.FormatDuration(d) + " at the earliest"
 	}
 	hours := int((d + time.Hour - 1) / time.Hour)
 	words := count(hours/24, "day")
@@ -34,8 +36,8 @@ func earliest(d time.Duration, inUse bool, now time.Time) string {
 }
 
 // butSending is what to add to a time that counts no transfer, if that alone takes longer.
-func butSending(d time.Duration, x *cost) string {
-	sending, qualifier := x.duration()
+func butSending(d time.Duration, x *operator.Cost) string {
+	sending, qualifier := x.Duration()
 	if sending <= d {
 		return ""
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func TestWhenAPlanCanBeDone(t *testing.T) {
@@ -31,12 +31,12 @@ func TestWhenAPlanCanBeDone(t *testing.T) {
 }
 
 func TestEarliestNamesATransferThatTakesLonger(t *testing.T) {
-	slow := estimate([]int64{1 << 30}, &node.Transfer{Profile: "lan"}, rollout.Transfer{DownBytesPerSec: 100 << 10})
+	slow := operator.Cost{Limit: 100 << 10, MinSeconds: 10_485}
 	require.Equal(t, ", but the transfer takes at least 2h55m", butSending(5*time.Minute, &slow))
 	require.Empty(t, butSending(4*time.Hour, &slow))
-	measured := estimate([]int64{1 << 30}, &node.Transfer{Measured: []node.LinkRate{{Up: 100 << 10}}}, rollout.Transfer{})
+	measured := operator.Cost{Rate: 100 << 10, Links: 1, Seconds: 11_535}
 	require.Equal(t, ", but the transfer takes about 3h12m", butSending(5*time.Minute, &measured))
-	unknown := estimate([]int64{1 << 30}, &node.Transfer{Profile: "narrow"}, rollout.Transfer{})
+	unknown := operator.Cost{Shared: true}
 	require.Empty(t, butSending(0, &unknown))
 }
 

@@ -117,7 +117,7 @@ func (x *exported) check(ctx context.Context) func(path string) error {
 		}
 		x.Bytes, x.Root, x.Packs = info.Size(), root.String(), len(b.Packs())
 		x.Release = node.ReleaseName{Component: rel.Component, Version: rel.Version, Counter: rel.Counter, Digest: rel.Digest()}
-		x.Text = fmt.Sprintf("%s holds %s %s, %s, signed under trust root %s", x.File, rel.Component, rel.Version, bytesWords(x.Bytes), root.Short())
+		x.Text = fmt.Sprintf("%s holds %s %s, %s, signed under trust root %s", x.File, rel.Component, rel.Version, human.FormatBytes(x.Bytes), root.Short())
 		if x.Packs > 0 {
 			x.Text += fmt.Sprintf("; with packs that lead to it: %d", x.Packs)
 		}

@@ -8,38 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
-
-// What a swarm of twelve robots cannot give is refused, with the numbers.
-func TestPlansThatDoNotFitAreRefused(t *testing.T) {
-	r := &member.Roster{Members: []member.Member{{Index: 0, Role: member.Operator}, {Index: 1, Labels: map[string]string{"model": "mk1"}}, {Index: 2, Labels: map[string]string{"site": "north"}}}}
-	for _, tt := range []struct {
-		name string
-		plan rollout.Plan
-		want string // "" is accepted
-	}{
-		{"a plan that fits", rollout.Plan{CanaryMin: 12}, ""},
-		{"as many canaries as there may be failures", rollout.Plan{CanaryMin: 2, CanaryGate: rollout.Gate{MaxFailures: 2}}, "--canary-max-failures 2: there are 2 canaries"},
-		{"more canaries than robots", rollout.Plan{CanaryMin: 50}, "--canary-min 50: the release is for 12 robots here"},
-		{"a floor that nobody stands on", rollout.Plan{Floors: []rollout.Floor{{Label: "modle", Value: "mk1", MinAvailable: 2}}}, "--floor modle=mk1:2: no robot has this label; there are model=mk1 site=north"},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			p := &draftPlan{plan: &tt.plan, preview: &rollout.Preview{Robots: 12, Canaries: member.Set(nil).With(1).With(2)}}
-			p.extract.Floors = make([]member.Set, len(tt.plan.Floors))
-			err := fits(&view{roster: r}, p)
-			if tt.want == "" {
-				require.NoError(t, err)
-				return
-			}
-			require.ErrorContains(t, err, tt.want)
-			require.Equal(t, api.Usage, problemOf(err).Code)
-		})
-	}
-}
 
 func TestWavesMustGrowToAll(t *testing.T) {
 	require.NoError(t, rising("", []uint16{100, 500, 1000}))
@@ -52,40 +24,6 @@ func TestWavesMustGrowToAll(t *testing.T) {
 	} {
 		require.ErrorContains(t, rising("x", waves), want)
 	}
-}
-
-// An older release goes out only if the active one says that it may.
-func TestGoingDownIsRefusedWithANextStep(t *testing.T) {
-	old := &manifest.Release{Component: "app", Version: "1.0", Counter: 1}
-	mid := &manifest.Release{Component: "app", Version: "1.1", Counter: 2}
-	active := &manifest.Release{Component: "app", Version: "1.2", Counter: 3}
-	require.ErrorContains(t, mayGoBack(active, old), "app 1.0 is older than 1.2, which is active and lists none")
-	active.Fallbacks = []manifest.Ref{mid.Ref()}
-	require.NoError(t, mayGoBack(active, mid))
-	err := mayGoBack(active, old)
-	require.ErrorContains(t, err, "may go back only to 1.1")
-	p := problemOf(err)
-	require.Equal(t, api.Refused, p.Code)
-	require.Contains(t, p.Next, "under a new version")
-}
-
-// A voter that is known to be gone is not waited for; one never heard is.
-func TestOnlyVotersThatMayComeAreWaitedFor(t *testing.T) {
-	q := func(states ...string) *node.Quorum {
-		out := &node.Quorum{Need: 3}
-		for _, s := range states {
-			alive := s == "alive"
-			if alive {
-				out.Alive++
-			}
-			out.Voters = append(out.Voters, node.Voter{State: s, Alive: alive})
-		}
-		return out
-	}
-	require.True(t, mayCome(q("alive", "unheard", "unheard", "unheard")))
-	require.True(t, mayCome(q("alive", "alive", "dead", "unheard")))
-	require.False(t, mayCome(q("alive", "alive", "dead", "left")))
-	require.False(t, mayCome(q("alive", "dead", "dead", "unheard")))
 }
 
 // Adopted programs are not replaced on all robots at once, as is what a swarm starts with.
@@ -109,7 +47,7 @@ func TestAdoptedProgramsWaitForTheStart(t *testing.T) {
 	require.NoError(t, c.awaitStart(t.Context(), waiting, then(waiting, started)))
 	err := c.awaitStart(t.Context(), waiting, then(waiting, waiting))
 	require.ErrorContains(t, err, "3 have joined")
-	require.Equal(t, api.NoQuorum, problemOf(err).Code)
+	require.Equal(t, api.NoQuorum, api.ProblemOf(err).Code)
 }
 
 func TestARefusedGateSaysHowToConfigureOne(t *testing.T) {
@@ -123,7 +61,7 @@ func TestARefusedGateSaysHowToConfigureOne(t *testing.T) {
 			continue
 		}
 		require.ErrorContains(t, err, tt.want, "%+v", tt)
-		require.Contains(t, problemOf(err).Next, "nav: {gate: {mode: ")
+		require.Contains(t, api.ProblemOf(err).Next, "nav: {gate: {mode: ")
 	}
 }
 
@@ -149,6 +87,6 @@ func TestWhyOfARolloutIsNeverEmpty(t *testing.T) {
 	require.Equal(t, "-", whyWords(&node.RolloutView{Status: "running"}))
 	require.Equal(t, "canary failed", whyWords(&node.RolloutView{Status: "reverted", Reason: "canary failed"}))
 	for _, s := range rolloutStates {
-		require.NotEmpty(t, overNext(&node.RolloutView{Status: s}))
+		require.NotEmpty(t, operator.NextStep(&node.RolloutView{Status: s}))
 	}
 }

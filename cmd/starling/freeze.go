@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/ed25519"
 	"fmt"
 	"os"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/daemon"
 	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func (c *cli) freezeCommand() *cobra.Command {
@@ -38,9 +38,9 @@ do nothing else.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			prepares, uses := cmd.Flags().Changed("prepare"), cmd.Flags().Changed("from")
-			switch {
-			case len(reason) > 100:
-				return usageError(fmt.Sprintf("--reason has %d bytes, the limit is 100", len(reason)))
+			switch err := checkFreezeReason(reason); {
+			case err != nil:
+				return err
 			case clear && (prepares || uses) || prepares && uses:
 				return usageError("want only one of --clear, --prepare and --from")
 			case prepares:
@@ -48,7 +48,10 @@ do nothing else.`,
 			case uses:
 				return c.freezeFrom(cmd.Context(), from, reason)
 			}
-			return c.freeze(cmd.Context(), !clear, reason)
+			if clear {
+				return c.unfreeze(cmd.Context(), reason)
+			}
+			return c.freeze(cmd.Context(), reason)
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why, for people; at most 100 bytes")
@@ -91,41 +94,60 @@ func (c *cli) giveOut(ctx context.Context, token []byte) (*node.Halting, error) 
 	return cl.Halt(ctx, token)
 }
 
-func (c *cli) freeze(ctx context.Context, halted bool, reason string) error {
-	var v *view
-	_, swarm, err := c.ownNode()
-	if err != nil || c.addr != "" || !halted { // else nothing waits for the agent
-		if v, err = c.look(ctx); err != nil {
-			return err
-		}
-		defer v.close()
-		swarm = v.status.Swarm
+func checkFreezeReason(reason string) error {
+	if len(reason) > 100 {
+		return usageError(fmt.Sprintf("--reason has %d bytes, the limit is 100", len(reason)))
 	}
-	if !halted { // a stop does not ask
-		if err := c.confirm("Let updates go on?"); err != nil {
-			return err
-		}
-	}
-	h, err := c.home()
-	if err != nil {
+	return nil
+}
+
+// freeze freezes all updates, without asking for confirmation. It needs no running agent.
+func (c *cli) freeze(ctx context.Context, reason string) error {
+	if err := checkFreezeReason(reason); err != nil {
 		return err
 	}
-	if halted && missing(h.path("keys", "operator.key")) {
+	v, q := c.newOperator(nil), operator.FreezeRequest{Reason: reason}
+	if _, swarm, err := c.ownNode(); err == nil && c.addr == "" {
+		q.Swarm, q.Send = swarm, c.giveOut
+	} else if v, err = c.look(ctx); err != nil {
+		return err
+	} else {
+		defer v.Client.Close()
+	}
+	if h, err := c.home(); err == nil && missing(h.keyFile(operatorRole)) {
 		c.note("with a stick that was prepared it needs no key: sudo starling freeze --from FILE")
 	}
-	if halted && reason == "" { // robots put it into their sentences
-		reason = "no reason was given"
+	if _, err := v.Keys.Signer(); err != nil { // reported as it is, unlike a failure to send
+		return err
 	}
-	t := halt.Token{Format: halt.Format, Swarm: swarm, Halted: halted, Reason: reason}
-	if !halted && v.trust.Roles().EstopClear.Threshold > 1 {
-		return c.draftUnfreeze(ctx, v, h, t)
-	}
-	key, err := c.openKey(h, "operator")
+	out, err := v.Freeze(ctx, q)
+	return c.reportFreeze(ctx, out, err)
+}
+
+// unfreeze lets updates continue. If several people must sign that, it writes a draft instead.
+func (c *cli) unfreeze(ctx context.Context, reason string) error {
+	v, err := c.look(ctx)
 	if err != nil {
 		return err
 	}
-	out, err := c.sendFreeze(ctx, v, h, key, t)
-	alone := err == nil && len(out.Told) <= 1 && len(out.Unheard) > 0 // only the node here has it
+	defer v.Client.Close()
+	if err := c.confirm("Let updates go on?"); err != nil {
+		return err
+	}
+	if v.Trust.Roles().EstopClear.Threshold > 1 {
+		h, err := c.home()
+		if err != nil {
+			return err
+		}
+		return c.draftUnfreeze(ctx, v, h, halt.Token{Format: halt.Format, Swarm: v.Status.Swarm, Reason: reason})
+	}
+	out, err := v.Unfreeze(ctx, reason)
+	return c.reportFreeze(ctx, out, err)
+}
+
+// reportFreeze prints the result of a freeze or an unfreeze, or why no robot has received it.
+func (c *cli) reportFreeze(ctx context.Context, out *node.Halting, err error) error {
+	alone := err == nil && len(out.Told) <= 1 && len(out.Unheard) > 0 // only the local node has it
 	if alone || err != nil && c.asked == nil {
 		w := c.outsider(ctx)
 		if c.asked = nil; w != nil { // nothing is left to explain
@@ -136,31 +158,6 @@ func (c *cli) freeze(ctx context.Context, halted bool, reason string) error {
 		return err
 	}
 	return c.answer(out, func() { c.sayFreeze(out) })
-}
-
-// sendFreeze gives out a halt, or the end of the halt that v shows. It is never refused for
-// what clocks say; but a halt that has come since is not ended unseen. For a halt v may be nil.
-func (c *cli) sendFreeze(ctx context.Context, v *view, h home, key ed25519.PrivateKey, t halt.Token) (out *node.Halting, err error) {
-	again := false
-	err = c.signWithCounter(h, "halt", func(n uint64) error {
-		if again && !t.Halted {
-			s, err := v.client.Status(ctx)
-			if err != nil {
-				return err
-			}
-			if s.Halted && v.status.Halted && s.Halt != v.status.Halt {
-				return problem(api.Refused, "when that is safe too: starling freeze --clear", "somebody has frozen updates again: %s", s.Halt)
-			}
-		}
-		again, t.Counter = true, n
-		send := c.giveOut
-		if v != nil {
-			send = v.client.Halt
-		}
-		out, err = send(ctx, t.Seal().Sign(key).Encode())
-		return err
-	})
-	return out, err
 }
 
 func (c *cli) sayFreeze(out *node.Halting) {

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 const (
@@ -131,7 +132,7 @@ func (c *cli) freezeFrom(ctx context.Context, path, reason string) error {
 			continue
 		}
 		out, err := c.giveOut(ctx, sealed)
-		switch higher, old := higherCounter(err, t.Counter); {
+		switch higher, old := operator.StaleCounter(err, t.Counter); {
 		case err == nil:
 			if err := writeFile(path+usedSuffix, fmt.Appendln(nil, t.Counter), 0o644); err != nil {
 				c.note("warning: the stick does not remember this use: %v", err)

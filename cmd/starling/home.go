@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -166,5 +164,3 @@ func unreachable(err error) bool {
 	var p *api.Problem
 	return errors.As(err, &p) && p.Code == api.Unreachable
 }
-
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // A releaseView is one release in full.
@@ -88,7 +89,7 @@ func (c *cli) sayRelease(r *manifest.Release, t *trust.Set) {
 		if match == "" {
 			match = "every robot"
 		}
-		rows = append(rows, []string{v.Name, match, bytesWords(int64(v.Bytes)), v.Manifest.Short(), orDash(strings.Join(v.Run, " "))})
+		rows = append(rows, []string{v.Name, match, human.FormatBytes(int64(v.Bytes)), v.Manifest.Short(), orDash(strings.Join(v.Run, " "))})
 	}
 	c.table(rows)
 	for _, v := range r.Variants {
@@ -109,7 +110,7 @@ func (c *cli) sayRelease(r *manifest.Release, t *trust.Set) {
 		c.say("may go back to %s", f)
 	}
 	for _, n := range r.Needs {
-		c.say("needs %s, or a newer one", needWords(t, n))
+		c.say("needs %s, or a newer one", operator.DescribeNeed(t, n))
 	}
 	if r.Notes != "" {
 		c.say("notes: %s", r.Notes)
@@ -134,25 +135,25 @@ func (c *cli) releaseShow() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer v.close()
+			defer v.Client.Close()
 			comp, version, err := releaseArg(args[0], component)
 			if err != nil {
 				return err
 			}
-			l, err := v.find(comp, version)
+			l, err := v.FindRelease(comp, version)
 			if err != nil {
 				return err
 			}
-			rel, _, err := v.document(cmd.Context(), l.Ref)
+			rel, _, err := v.FetchRelease(cmd.Context(), l.Ref)
 			if err != nil {
 				return err
 			}
-			all, err := v.client.Releases(cmd.Context())
+			all, err := v.Client.Releases(cmd.Context())
 			if err != nil {
 				return err
 			}
 			out := viewBuilt("", rel, nil)
-			out.Root, out.Build = v.trust.Root().String(), c.buildOf(cmd.Context(), v, rel)
+			out.Root, out.Build = v.Trust.Root().String(), c.buildOf(cmd.Context(), v, rel)
 			for i := range all.Releases {
 				if all.Releases[i].Digest == l.Ref.Digest {
 					out.Stands = standsWords(&all.Releases[i])
@@ -160,13 +161,13 @@ func (c *cli) releaseShow() *cobra.Command {
 			}
 			if settings {
 				return showSettings(c, out, func(d manifest.Digest, name string) ([]byte, error) {
-					return v.imageFile(cmd.Context(), c.home, d, name, manifest.MaxSettingsBytes)
+					return imageFile(cmd.Context(), v, c.home, d, name, manifest.MaxSettingsBytes)
 				})
 			}
 			return c.answer(out, func() {
-				c.sayRelease(rel, v.trust)
+				c.sayRelease(rel, v.Trust)
 				c.sayBuild(changeOf(nil, out.Build), 0)
-				c.say("in swarm %s: %s", v.status.Swarm, orDash(out.Stands))
+				c.say("in swarm %s: %s", v.Status.Swarm, orDash(out.Stands))
 			})
 		},
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -91,7 +93,7 @@ func (o *inviteOptions) request() (node.InviteRequest, error) {
 	if q.Labels, err = human.Labels(append(lists, o.labels...)...); err != nil {
 		return q, usageError("--label " + err.Error())
 	}
-	for _, key := range sortedKeys(q.Labels) {
+	for _, key := range slices.Sorted(maps.Keys(q.Labels)) {
 		if q.Labels[key] == "" {
 			return q, usageError(fmt.Sprintf("--label %q: want KEY=VALUE", key+"="))
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/daemon"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // joinOptions are the flags of join.
@@ -119,7 +120,7 @@ func (c *cli) join(ctx context.Context, args []string, o joinOptions) error {
 		return err
 	}
 	if forOperator(i) {
-		return problem(api.Usage, "on that person's laptop: starling operator join, with this invite", "this invite is for %s, a colleague, and for no robot", i.Labels[personLabel])
+		return problem(api.Usage, "on that person's laptop: starling operator join, with this invite", "this invite is for %s, a colleague, and for no robot", i.Labels[operator.PersonLabel])
 	}
 	if i.Profile != "" && !o.profileGiven {
 		o.links.profile = i.Profile

@@ -51,7 +51,7 @@ func (c *cli) rotate(ctx context.Context, roles []string, of string, stolen bool
 	if err != nil {
 		return err
 	}
-	defer a.v.close()
+	defer a.v.Client.Close()
 	for _, name := range slices.Compact(roles) {
 		if next, err := publicKey(a.h.nextKeyFile(name)); err != nil {
 			return err
@@ -91,7 +91,7 @@ func (a *amending) ownKey(role, of string) (envelope.Key, error) {
 		return lost, nil
 	}
 	return here, problem(api.Refused, "if yours is lost, say who you are: --of "+strings.Join(a.people.names(keys), ", or --of "),
-		"no %s's key that counts in swarm %s is at %s", role, a.v.status.Swarm, a.h.keyFile(role))
+		"no %s's key that counts in swarm %s is at %s", role, a.v.Status.Swarm, a.h.keyFile(role))
 }
 
 // madeKey is what key new did.

@@ -61,8 +61,8 @@ func (c *cli) keyLs() *cobra.Command {
 func (c *cli) knownKeys(ctx context.Context, h home) (*trust.Set, *member.Roster, error) {
 	v, err := c.look(ctx)
 	if err == nil {
-		v.close()
-		return v.trust, v.roster, nil
+		v.Client.Close()
+		return v.Trust, v.Roster, nil
 	}
 	if !unreachable(err) || c.addr != "" {
 		return nil, nil, err

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -99,7 +100,7 @@ func (c *cli) sayMetrics(v *node.MetricsView) {
 		c.table(rows)
 	}
 	rows = [][]string{{""}, {"node", orDash(string(v.Node))}}
-	for _, name := range sortedKeys(v.Facts) {
+	for _, name := range slices.Sorted(maps.Keys(v.Facts)) {
 		rows = append(rows, []string{name, v.Facts[name]})
 	}
 	c.table(rows)
@@ -115,7 +116,7 @@ func (c *cli) sayMetrics(v *node.MetricsView) {
 func metricWords(name string, x float64) string {
 	switch size := math.Abs(x); {
 	case strings.HasSuffix(name, "_bytes") && x >= 0 && x < 1<<62:
-		return bytesWords(int64(x))
+		return human.FormatBytes(int64(x))
 	case size >= 1000 && size < 1e15:
 		return fmt.Sprintf("%.0f", x)
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -20,25 +19,6 @@ func TestSparkline(t *testing.T) {
 	hours := []*float32{new(float32(10)), nil, new(float32(13)), new(float32(17))}
 	require.Equal(t, "▁·▄█", sparkline(&node.MetricDay{Min: 10, Max: 17, Hours: hours}))
 	require.Equal(t, "▁·██", sparkline(&node.MetricDay{Min: 11, Max: 12, Hours: hours}), "another member may say anything")
-}
-
-func TestWhoResemblesNoCanary(t *testing.T) {
-	of := func(kernel, firmware string) map[string]string {
-		return map[string]string{"kernel": kernel, "firmware": firmware}
-	}
-	facts := &node.Facts{Robots: map[member.ID]map[string]string{
-		"c1": of("6.1", "a"), "c2": of("6.6", "b"), "like": of("6.6", "b"), "part": {"kernel": "6.1"},
-		"r11": of("5.4", "b"), "r12": of("6.1", "c"), "r13": of("6.1", "c"), "r14": of("1", "a"), "r15": of("2", "a"),
-	}}
-	require.Equal(t, []string{
-		`r11 resembles no canary: kernel "5.4", and on c2 "6.6"; name it as a canary (--canary)`,
-		`r12 r13 resemble no canary: firmware "c", and on c1 "a"; name one of them as a canary (--canary)`,
-	}, unlikeByFacts(facts, []string{"c2", "c1"}, []string{"like", "part", "silent", "r13", "r12", "r11"}))
-	many := unlikeByFacts(facts, []string{"c1", "c3"}, []string{"r11", "r12", "r14", "r15"})
-	require.Len(t, many, maxUnlike+1)
-	require.Contains(t, many[0], "resembles no canary that has answered (c3 did not)")
-	require.Contains(t, many[maxUnlike], "no canary resembles r15 either")
-	require.Empty(t, unlikeByFacts(facts, []string{"c3"}, []string{"r11"}), "nothing is known of the canary")
 }
 
 // The example runs against stand-ins for ROS 2, whose messages have the fields of diagnostic_msgs.

@@ -7,9 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/operator"
 )
 
 // What --needs names is signed as a component and its counter.
@@ -44,103 +42,11 @@ func TestNeedsAreLookedUp(t *testing.T) {
 			}
 			if tt.want != "" {
 				require.ErrorContains(t, err, tt.want)
-				require.Equal(t, api.Usage, problemOf(err).Code)
+				require.Equal(t, api.Usage, api.ProblemOf(err).Code)
 				return
 			}
 			require.NoError(t, err)
 			require.Equal(t, []manifest.Need{{Component: "models", Counter: 21}, {Component: "maps", Counter: 21}}, needs)
 		})
 	}
-}
-
-// The plan names who will wait for another component, and what to do first. Robots that can
-// switch go before them.
-func TestAPlanNamesWhoLacksANeed(t *testing.T) {
-	v, p, all := newField(t, operator.Selector{}, nil)
-	p.release.Needs = []manifest.Need{{Component: "models", Counter: 21}}
-	runs := func(i int, component string, counter uint64) {
-		all.Nodes[i].Reports = append(all.Nodes[i].Reports, node.ReportView{Component: component, Running: &node.ReleaseName{Counter: counter}})
-	}
-	for i := range all.Nodes {
-		all.Nodes[i].Role = "robot"
-		runs(i, "app", 1)
-		switch i {
-		case 4, 5:
-			runs(i, "models", 20)
-		case 6: // has none
-		default:
-			runs(i, "models", 21+uint64(i))
-		}
-	}
-	said := func() []string {
-		p.lacks, p.lack, p.stuck = shortages(v, p.release, all)
-		divide(t, v, p, all)
-		require.NoError(t, needsFit(v, p))
-		for _, i := range []int{4, 5, 6} {
-			require.False(t, p.preview.Canaries.Has(i), "a canary that waits would keep everybody waiting")
-		}
-		return p.warnings(v)
-	}
-	require.Subset(t, said(), []string{
-		"app 1.1 needs models with counter 21, and will wait on r05 r06; ship models first: starling ship PATH --component models --version V",
-		"app 1.1 needs models with counter 21, and can never run on r07: no models there",
-	})
-	v.status.Components = []node.SwarmComponent{{Name: "models", Active: &node.ReleaseName{Version: "2.1", Counter: 21, Digest: manifest.Sum(nil)}}}
-	require.Contains(t, said(), "app 1.1 needs models with counter 21, and will wait on r05 r06 until they have caught up with the swarm")
-
-	// While another rollout brings it, this one would be over before they can switch.
-	v.status.Components, v.status.Beside = nil, []node.RolloutView{{ID: 7, Component: "models", Release: node.ReleaseName{Counter: 21}}}
-	said()
-	err := needsHere(v, p)
-	require.ErrorContains(t, err, "app 1.1 needs models with counter 21, which rollout 7 still brings to r05 r06")
-	require.Equal(t, "starling rollout wait 7, and then this again; or begin with robots that have it: --only", problemOf(err).Next)
-	v.status.Beside = nil
-
-	// A rollout that no robot can follow is refused.
-	v.status.Components = nil
-	for i := range all.Nodes {
-		all.Nodes[i].Reports = nil
-	}
-	p.lacks, p.lack, p.stuck = shortages(v, p.release, all)
-	err = needsFit(v, p)
-	require.ErrorContains(t, err, "no robot could switch to app 1.1 now: it needs models with counter 21, which r01 r02 r03")
-	require.Equal(t, "ship models first: starling ship PATH --component models --version V", problemOf(err).Next)
-}
-
-// A robot without the component can never take its release, and a name that no robot knows is a slip.
-func TestAPlanNamesWhoLacksTheComponent(t *testing.T) {
-	v, p, all := newField(t, operator.Selector{}, nil)
-	for i := range all.Nodes {
-		all.Nodes[i].Role = "robot"
-		has := "app"
-		if i == 5 || i == 6 {
-			has = "maps"
-		}
-		all.Nodes[i].Reports = []node.ReportView{{Component: has}} // nothing is installed yet
-	}
-	p.lacks, p.lack, p.stuck = shortages(v, p.release, all)
-	divide(t, v, p, all)
-	require.NoError(t, needsFit(v, p))
-	require.False(t, p.preview.Canaries.Has(5) || p.preview.Canaries.Has(6), "a canary that cannot switch would keep everybody waiting")
-	require.Contains(t, p.warnings(v), "no component app on r06 r07: their batches wait for them in vain; leave them out (--only, or variants), or add it to components in their robot.yaml")
-	p.lacks = among(p.lacks, []string{"r01", "r07"})
-	require.Equal(t, []string{"r07"}, p.lacks[0].without, "the others do not take part")
-	require.Empty(t, among(p.lacks, []string{"r01"}))
-
-	for i := range all.Nodes {
-		all.Nodes[i].Reports[0].Component = "maps"
-	}
-	p.lacks, p.lack, p.stuck = shortages(v, p.release, all)
-	require.ErrorContains(t, needsFit(v, p), "no robot could switch to app 1.1 now: there is no component app on r01 r02 r03")
-}
-
-// Machines that run an older starling cannot read a release with needs.
-func TestNeedsTakeAFeatureLevel(t *testing.T) {
-	s := &node.Status{Swarm: "orchard", Order: &node.OrderView{Level: needsLevel - 1}}
-	require.NoError(t, needsRead(t.Context(), nil, s, 0))
-	err := needsRead(t.Context(), nil, s, 1)
-	require.ErrorContains(t, err, "takes feature level 3, swarm orchard is at 2")
-	require.Equal(t, api.Refused, problemOf(err).Code)
-	s.Order.Level++
-	require.NoError(t, needsRead(t.Context(), nil, s, 1))
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -48,5 +49,5 @@ func formatThroughput(bytesPerSec int64) string {
 	if bytesPerSec == 0 {
 		return notMeasured
 	}
-	return bytesWords(bytesPerSec) + "/s"
+	return human.FormatBytes(bytesPerSec) + "/s"
 }

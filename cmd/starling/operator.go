@@ -3,7 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func (c *cli) operatorCommand() *cobra.Command {
@@ -59,7 +62,7 @@ func (c *cli) inviteOperator(ctx context.Context, name string, o inviteOptions) 
 	if err := o.checkOut(); err != nil {
 		return err
 	}
-	o.labels = []string{personLabel + "=" + name}
+	o.labels = []string{operator.PersonLabel + "=" + name}
 	q, err := o.request()
 	if err != nil {
 		return err
@@ -68,15 +71,15 @@ func (c *cli) inviteOperator(ctx context.Context, name string, o inviteOptions) 
 	if err != nil {
 		return err
 	}
-	defer v.close()
-	p := peopleOf(v.trust, v.roster)
+	defer v.Client.Close()
+	p := peopleOf(v.Trust, v.Roster)
 	if _, is := p.find(p.Operator, name); is {
 		return problem(api.Refused, "for a laptop that is lost: starling restore; or: starling operator rm "+name+", and this again", "%s is an operator already", name)
 	}
-	if nodes := laptopsOf(v.roster, name); len(nodes) > 0 {
+	if nodes := laptopsOf(v.Roster, name); len(nodes) > 0 {
 		return problem(api.Refused, "starling operator accept "+name+" KEY; or to begin again: starling node revoke "+string(nodes[0].ID), "a laptop of %s has joined already, as %s", name, nodes[0].ID)
 	}
-	i, err := v.client.Invite(ctx, q)
+	i, err := v.Client.Invite(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -93,7 +96,7 @@ func (c *cli) inviteOperator(ctx context.Context, name string, o inviteOptions) 
 // laptopsOf are the members that are a person's.
 func laptopsOf(r *member.Roster, name string) (all []member.Member) {
 	for _, m := range r.Members {
-		if !m.Revoked && m.Role != member.Robot && m.Labels[personLabel] == name {
+		if !m.Revoked && m.Role != member.Robot && m.Labels[operator.PersonLabel] == name {
 			all = append(all, m)
 		}
 	}
@@ -134,7 +137,7 @@ func (c *cli) joinOperator(ctx context.Context, args []string, links linkOptions
 	if err != nil {
 		return err
 	}
-	name := i.Labels[personLabel]
+	name := i.Labels[operator.PersonLabel]
 	if !forOperator(i) {
 		return problem(api.Usage, "ask for one from: starling operator invite NAME", "this invite is for robots")
 	}
@@ -164,7 +167,7 @@ func (c *cli) joinOperator(ctx context.Context, args []string, links linkOptions
 
 // forOperator reports whether an invite is one of starling operator invite.
 func forOperator(i *join.Invite) bool {
-	return i.Labels[personLabel] != "" && i.Role == member.Base && i.NoVote && i.Uses == 1
+	return i.Labels[operator.PersonLabel] != "" && i.Role == member.Base && i.NoVote && i.Uses == 1
 }
 
 // invitedHome makes the home of a colleague, or finds that of an earlier try.
@@ -259,8 +262,8 @@ func (c *cli) operatorLs() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer v.close()
-			out := listedOperators{"starling.operators/v1", operatorsOf(peopleOf(v.trust, v.roster), v.roster)}
+			defer v.Client.Close()
+			out := listedOperators{"starling.operators/v1", operatorsOf(peopleOf(v.Trust, v.Roster), v.Roster)}
 			return c.answer(out, func() {
 				rows := [][]string{{"NAME", "ROLES", "LAPTOPS"}}
 				for _, o := range out.Operators {
@@ -290,7 +293,7 @@ func operatorsOf(p *people, roster *member.Roster) (all []listedOperator) {
 		}
 	}
 	for _, m := range roster.Members {
-		name := m.Labels[personLabel]
+		name := m.Labels[operator.PersonLabel]
 		if name == "" && m.Role == member.Operator && len(p.Operator) == 1 {
 			name = p.name(p.Operator[0])
 		}
@@ -298,7 +301,7 @@ func operatorsOf(p *people, roster *member.Roster) (all []listedOperator) {
 			of(name).Laptops = append(of(name).Laptops, m.ID)
 		}
 	}
-	for _, name := range sortedKeys(by) {
+	for _, name := range slices.Sorted(maps.Keys(by)) {
 		all = append(all, *by[name])
 	}
 	return all

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // isRevoked reports whether a warning is that of a node that knows that it was revoked, or is taken for a stranger.
@@ -41,16 +42,16 @@ func (c *cli) outsider(ctx context.Context) *node.Warning {
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, remindWithin)
 	defer cancel()
-	v := &view{client: cl}
-	if v.status, err = cl.Status(ctx); err != nil {
+	v := &operator.Operator{Client: cl}
+	if v.Status, err = cl.Status(ctx); err != nil {
 		return nil
 	}
-	for _, w := range v.status.Warnings {
+	for _, w := range v.Status.Warnings {
 		if isRevoked(w) {
 			return &w
 		}
 	}
-	set, err := v.readTrust(ctx)
+	set, err := v.FetchTrust(ctx)
 	if err != nil {
 		return nil
 	}

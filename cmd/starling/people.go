@@ -13,9 +13,6 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// personLabel says whose laptop an operator's node is.
-const personLabel = "operator"
-
 // A keyRole is what a key counts for, in the words of people.
 type keyRole struct {
 	name, countsFor string

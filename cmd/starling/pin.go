@@ -10,16 +10,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
-
-// pinLevel is the feature level that only robots read which keep to pins. Older ones may not know
-// them, and go on with the others.
-const pinLevel = 3
-
-// mayIgnorePins reports whether a robot's starling may be too old for pins.
-func mayIgnorePins(w *node.NodeView) bool { return w.Level > 0 && w.Level < pinLevel }
 
 func (c *cli) pinCommand() *cobra.Command {
 	var until, reason, component string
@@ -93,7 +86,7 @@ func (c *cli) keepOn(ctx context.Context, id member.ID, component string, p memb
 	if label := p.Label(); len(label) > 64 {
 		return usageError(fmt.Sprintf("--reason: %d bytes too long", len(label)-64))
 	}
-	if mayIgnorePins(w) {
+	if operator.MayIgnorePins(w) {
 		c.note("warning: starling on %s is older than this one and may not know pins: until it is updated there, %s may go on with the others", id, id)
 	}
 	return c.setPin(ctx, cl, id, component, p.Label(), fmt.Sprintf("%s is %s", id, p))
@@ -106,14 +99,4 @@ func (c *cli) setPin(ctx context.Context, cl *api.Client, id member.ID, componen
 	}
 	out.Text = text
 	return c.answer(out, func() { c.say("%s", text) })
-}
-
-// loose are those of the pinned robots that may go on all the same.
-func loose(pinned member.Set, all *node.Nodes) (out member.Set) {
-	for i := range all.Nodes {
-		if w := &all.Nodes[i]; pinned.Has(int(w.Index)) && mayIgnorePins(w) {
-			out = out.With(int(w.Index))
-		}
-	}
-	return out
 }

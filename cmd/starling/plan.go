@@ -4,40 +4,34 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/artifacts/bounded"
-	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
-// A draftPlan is a plan and what this swarm makes of it.
-type draftPlan struct {
-	plan     *rollout.Plan
-	sealed   *envelope.Envelope // nil until it is signed
-	release  *manifest.Release
-	doc      []byte // the encoded release
-	extract  rollout.Extract
-	preview  *rollout.Preview
-	wish     selectionFlags // what a person decides of the robots
-	away     []string       // robots of it that this machine does not hear now
-	loose    member.Set     // pinned robots whose starling may be too old for pins
-	lacks    []shortage     // what the release needs and robots lack
-	lack     member.Set     // these robots and those without room: they come last
-	stuck    member.Set     // those of them that cannot switch while the rollout is open
-	room     node.Room      // as robots say; zero before they are asked
-	star     string         // the .star file with the images, while the agent does not have them
-	cost     cost
-	facts    *node.Facts // as robots say; nil before they are asked
-	measured *measuredBy // if the plan watches metrics
-	built    *buildChange
+// A shownPlan is a draft with the details that only the command line shows.
+type shownPlan struct {
+	*operator.Draft
+	built     *buildChange
+	file      string // the .star file, if the release is not published yet
+	emptyOnly bool   // --only was given without a value
+}
+
+// allWarnings returns the draft's warnings and those about the flags.
+func (p *shownPlan) allWarnings(v *operator.Operator) []string {
+	out := []string{}
+	if p.emptyOnly {
+		out = append(out, "--only is empty, so all robots take part")
+	}
+	out = append(out, p.Warnings(v)...)
+	out = append(out, transferWarning(p.Plan), deadlineWarning(p.Plan), endsBefore(p.Plan, p.Preview))
+	return slices.DeleteFunc(out, func(w string) bool { return w == "" })
 }
 
 func (c *cli) rolloutPlan() *cobra.Command {
@@ -67,28 +61,17 @@ your code, and ship with it: starling ship PATH --version V --plan FILE.yaml.`,
 			} else if len(args) == 0 {
 				return usageError("want: starling rollout plan RELEASE; or --write FILE.yaml, for a plan of your own")
 			}
-			v, err := c.look(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer v.close()
-			p, err := c.draft(cmd.Context(), v, args[0], k)
-			if err != nil {
-				return err
-			}
+			var save func([]byte) error
+			next := "starling rollout start " + human.ShellQuote(args[0]) + ", with the same flags"
 			if out != "" {
-				if err := c.savePlan(p, out); err != nil {
-					return err
-				}
+				save = func(signed []byte) error { return writeFile(out, signed, 0o644) }
+				next = "starling rollout start --plan " + human.ShellQuote(out)
 			}
-			return c.answer(p.view(v), func() {
-				c.sayPlan(v, p)
-				if out != "" {
-					c.next("starling rollout start --plan %s", human.ShellQuote(out))
-				} else {
-					c.next("starling rollout start %s, with the same flags", human.ShellQuote(args[0]))
-				}
-			})
+			if err := c.showPlan(cmd.Context(), args[0], k, save); err != nil {
+				return err
+			}
+			c.next("%s", next)
+			return nil
 		},
 	}
 	k.flags(cmd)
@@ -98,23 +81,32 @@ your code, and ship with it: starling ship PATH --version V --plan FILE.yaml.`,
 	return cmd
 }
 
-// savePlan signs a plan and writes it down.
-func (c *cli) savePlan(p *draftPlan, path string) error {
-	h, err := c.home()
+// showPlan prints the plan for a release. If save is not nil, it signs the plan and passes it to save.
+func (c *cli) showPlan(ctx context.Context, release string, k *planFlags, save func(signed []byte) error) error {
+	v, err := c.look(ctx)
 	if err != nil {
 		return err
 	}
-	key, err := c.openKey(h, "operator")
+	defer v.Client.Close()
+	p, err := c.draft(ctx, v, release, k)
 	if err != nil {
 		return err
 	}
-	p.sealed = p.plan.Seal().Sign(key)
-	return writeFile(path, p.sealed.Encode(), 0o644)
+	if save != nil {
+		signed, err := v.SignPlan(p.Draft)
+		if err != nil {
+			return err
+		}
+		if err := save(signed); err != nil {
+			return err
+		}
+	}
+	return c.answer(p.view(v), func() { c.sayPlan(v, p) })
 }
 
 // draft makes a plan of the flags for a release of this swarm.
-func (c *cli) draft(ctx context.Context, v *view, name string, k *planFlags) (*draftPlan, error) {
-	now, err := v.today(c)
+func (c *cli) draft(ctx context.Context, v *operator.Operator, name string, k *planFlags) (*shownPlan, error) {
+	now, err := today(v, c)
 	if err != nil {
 		return nil, err
 	}
@@ -123,129 +115,50 @@ func (c *cli) draft(ctx context.Context, v *view, name string, k *planFlags) (*d
 		return nil, err
 	}
 	c.notePreset(k)
-	if err := v.started(); err != nil {
-		return nil, err
-	}
-	comp, version := splitRelease(name, plan.Component)
-	l, err := v.find(comp, version)
-	if err != nil {
-		return nil, err
-	}
-	plan.Swarm, plan.Component, plan.Release, plan.From = v.status.Swarm, comp, l.Ref, v.active(comp)
-	if plan.From.Digest == plan.Release.Digest {
-		return nil, problem(api.Refused, "starling status", "%s %s is active already", comp, version)
-	}
-	p, err := completeDraft(ctx, v, &draftPlan{plan: plan, wish: k.selectionFlags})
+	q := operator.PlanRequest{Plan: plan}
+	plan.Component, q.Version = splitRelease(name, plan.Component)
+	p, err := k.draft(ctx, v, q)
 	if err == nil {
-		p.built, err = c.verifyBuild(ctx, v, p.release, "", plan.From, &k.demand)
+		p.built, err = c.verifyBuild(ctx, v, p.Release, "", plan.From, &k.demand)
 	}
 	return p, err
 }
 
-// draftUnsigned makes the plan for a release that is not signed yet, and finds what is
-// wrong with it. Its extract must be made again when the release is signed.
-// star is the file that it is in.
-func draftUnsigned(ctx context.Context, v *view, now time.Time, rel *manifest.Release, star string, k *planFlags) (*draftPlan, error) {
-	plan, err := k.plan(now)
+// draft plans a rollout with the selection and the requirements of the flags.
+func (k *planFlags) draft(ctx context.Context, v *operator.Operator, q operator.PlanRequest) (*shownPlan, error) {
+	q.Selection = k.Selection
+	p, err := v.Plan(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	plan.Swarm, plan.Component, plan.Release, plan.From = v.status.Swarm, rel.Component, rel.Ref(), v.active(rel.Component)
-	return checkDraft(ctx, v, &draftPlan{plan: plan, release: rel, star: star, wish: k.selectionFlags})
+	return &shownPlan{Draft: p, file: q.File, emptyOnly: k.emptyOnly}, k.requires.standIn(p.Release)
 }
 
 // maxSignedBytes bounds a file that holds a signed plan or test result.
 const maxSignedBytes = 1 << 20
 
-// readPlan opens a signed plan for this swarm, now.
-func readPlan(ctx context.Context, v *view, path string) (*draftPlan, error) {
-	data, err := bounded.ReadFile(path, "a signed plan", maxSignedBytes)
-	if err != nil {
-		return nil, fmt.Errorf("read the plan: %w", err)
-	}
-	plan, sealed, err := rollout.OpenPlan(data, v.status.Swarm, v.trust.Roles().Plan)
+// openPlan drafts the rollout of a signed plan. path names the plan in errors.
+func (c *cli) openPlan(ctx context.Context, v *operator.Operator, path string, data []byte, k *planFlags) (*shownPlan, error) {
+	plan, sealed, err := rollout.OpenPlan(data, v.Status.Swarm, v.Trust.Roles().Plan)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if err := v.started(); err != nil {
+	if err := v.CheckBootstrapped(); err != nil {
 		return nil, err
 	}
 	if left := time.Until(time.Unix(plan.Expires, 0)); left < 0 {
 		return nil, fmt.Errorf("%s: %w %s ago", path, rollout.ErrExpired, age(int64(-left.Seconds())))
 	}
-	if from := v.active(plan.Component); from != plan.From && plan.Choice.Replaces == 0 {
+	if from := v.Swarm().Active(plan.Component); from != plan.From && plan.Choice.Replaces == 0 {
 		return nil, problem(api.Refused, "make a new plan: starling rollout plan "+plan.Release.Version,
 			"%s was made when %s was active, now it is %s", path, plan.From, from)
 	}
-	return completeDraft(ctx, v, &draftPlan{plan: plan, sealed: sealed})
-}
-
-// completeDraft fills in the signed release, the extract and the preview.
-func completeDraft(ctx context.Context, v *view, p *draftPlan) (*draftPlan, error) {
-	var err error
-	if p.release, p.doc, err = v.document(ctx, p.plan.Release); err != nil {
-		return nil, err
-	}
-	return checkDraft(ctx, v, p)
-}
-
-// checkDraft fills in the extract and the preview, and refuses what cannot be.
-func checkDraft(ctx context.Context, v *view, p *draftPlan) (*draftPlan, error) {
-	all, err := v.client.Nodes(ctx)
+	p, err := v.Plan(ctx, operator.PlanRequest{Plan: plan, Signed: sealed, Selection: operator.Selection{Replace: k.Replace}})
 	if err != nil {
 		return nil, err
 	}
-	if err := p.askRobots(ctx, v); err != nil {
-		return nil, err
-	}
-	if err := p.mistakenAgent(ctx, v, all); err != nil {
-		return nil, err
-	}
-	if p.plan.Release.Counter > p.plan.From.Counter { // going back waits for nothing
-		p.lacks, p.lack, p.stuck = shortages(v, p.release, p.withAgents(all))
-	}
-	p.fullGoLate(v)
-	planner, isNew := p.planner(ctx, v, all), p.preview == nil && p.sealed == nil
-	switch {
-	case isNew:
-		if err = metricsReadBy(len(p.plan.Metrics) > 0, v.status); err == nil {
-			err = planner.Choose(p.plan)
-		}
-	case p.plan.Choice.Replaces != 0 && p.sealed == nil:
-		err = planner.Rebase(p.plan)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if err = p.wish.requires.standIn(p.release); err != nil {
-		return nil, err
-	}
-	if err = mayFollow(ctx, v, p); err != nil {
-		return nil, err
-	}
-	if p.extract, err = rollout.NewExtract(p.plan, p.release, v.roster, v.rosterRef, v.trust.Ref().Digest); err != nil {
-		return nil, err
-	}
-	if err = needsRead(ctx, v.client, v.status, len(p.release.Needs)); err != nil {
-		return nil, err
-	}
-	if isNew {
-		p.preview, err = planner.Divide(p.plan, p.extract)
-	} else {
-		p.preview, err = rollout.NewPreview(p.plan, p.extract, v.swarm().Voters())
-	}
-	if err != nil {
-		return nil, err
-	}
-	p.lacks = among(p.lacks, v.roster.Names(taking(p.preview)))
-	p.askMeasured(ctx, v)
-	if err := errors.Join(fits(v, p), needsFit(v, p), needsHere(v, p), transferFits(v, p.plan)); err != nil {
-		return nil, err
-	}
-	p.away = away(all, p.preview)
-	p.loose = loose(v.swarm().Pinned(p.plan.Component), all)
-	p.cost, err = p.costOf(ctx, v, all)
-	return p, err
+	built, err := c.verifyBuild(ctx, v, p.Release, "", plan.From, &k.demand)
+	return &shownPlan{Draft: p, built: built}, err
 }
 
 // errPlanArgs is the complaint about a start that names nothing, or two things.

@@ -11,9 +11,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// planLife is how long a plan counts if nothing else is asked.
-const planLife = 14 * 24 * time.Hour
-
 // planFlags are the flags of a plan, as they were typed.
 type planFlags struct {
 	cmd                                                   *cobra.Command

@@ -33,7 +33,7 @@ func TestDefaultsAreTheDefaultPlan(t *testing.T) {
 	got, err := parsePlan(t)
 	require.NoError(t, err)
 	want := rollout.DefaultPlan()
-	want.Created, want.Expires, want.Seed = 1_000_000, 1_000_000+int64(planLife/time.Second), got.Seed
+	want.Created, want.Expires, want.Seed = 1_000_000, 1_000_000+14*24*3600, got.Seed
 	require.Equal(t, &want, got)
 	again, err := parsePlan(t)
 	require.NoError(t, err)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/api"
 )
 
 const (
@@ -59,15 +58,6 @@ func (r *reader) rate(text, part string) int64 {
 	return n
 }
 
-// transferFits refuses limits that this swarm's voters may not know.
-func transferFits(v *view, p *rollout.Plan) error {
-	if o := v.status.Order; !p.Transfer.IsZero() && o != nil && o.Level < rollout.TransferLevel {
-		return problem(api.Refused, "update all machines, and starling status says for whom the level waits; until then plan without --max-rate and --only-when, or set transfer in each robot's configuration",
-			"limits for transfers need feature level %d, swarm %s is at %d: some of its machines may run an older starling", rollout.TransferLevel, v.status.Swarm, o.Level)
-	}
-	return nil
-}
-
 // transferWarning says what only-when asks of the robots' applications; "" if nothing.
 func transferWarning(p *rollout.Plan) string {
 	said := slices.DeleteFunc(p.Transfer.OnlyWhen.Names(), func(name string) bool { return name == "idle" })
@@ -75,5 +65,5 @@ func transferWarning(p *rollout.Plan) string {
 		return ""
 	}
 	return fmt.Sprintf("a robot whose application does not say that it is %s fetches nothing (starling condition set), and is deferred after %s (--install-deadline)",
-		strings.Join(said, " and "), span(time.Duration(p.InstallDeadlineSeconds)*time.Second))
+		strings.Join(said, " and "), human.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second))
 }

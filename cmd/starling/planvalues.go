@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -148,7 +150,7 @@ func (r *reader) holdAfter(p *rollout.Plan, stage string) {
 func choose[T any](r *reader, flag, text string, from map[string]T) T {
 	v, ok := from[human.Word(text)]
 	if !ok {
-		r.bad(flag, text, strings.Join(sortedKeys(from), ", "))
+		r.bad(flag, text, strings.Join(slices.Sorted(maps.Keys(from)), ", "))
 	}
 	return v
 }
@@ -167,4 +169,27 @@ func cutLast(s, sep string) (before, after string, found bool) {
 		return s[:i], s[i+len(sep):], true
 	}
 	return s, "", false
+}
+
+// rising refuses shares of waves that are not rising to all, in the words of the flag.
+func rising(flag string, waves []uint16) error {
+	for i, w := range waves {
+		if w == 0 || (i > 0 && w <= waves[i-1]) {
+			return usageError(fmt.Sprintf("--waves %s: each share counts the waves before it, so they must grow: %s cannot follow %s", flag, percent(int(w)), before(waves, i)))
+		}
+	}
+	if last := waves[len(waves)-1]; last != 1000 {
+		return usageError(fmt.Sprintf("--waves %s: the last wave must reach 100%%, or %s of the robots would never get the release", flag, percent(1000-int(last))))
+	}
+	if len(waves) > rollout.MaxWaves {
+		return usageError(fmt.Sprintf("--waves %s: %d waves, the limit is %d", flag, len(waves), rollout.MaxWaves))
+	}
+	return nil
+}
+
+func before(waves []uint16, i int) string {
+	if i == 0 {
+		return "the start"
+	}
+	return percent(int(waves[i-1]))
 }

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // A planView is a plan in this swarm's whole numbers, for tools.
@@ -33,7 +35,7 @@ type planView struct {
 	WorkingDays   int           `json:"earliest_working_days,omitempty"` // of 8 hours, where only hours of work count
 	Bytes         uint64        `json:"bytes"`                           // of all robots' images together
 	Build         *buildChange  `json:"build,omitempty"`
-	Cost          cost          `json:"cost"`
+	Cost          operator.Cost `json:"cost"`
 	Warnings      []string      `json:"warnings"`
 }
 
@@ -50,18 +52,18 @@ type stageView struct {
 	EndsSeconds   int64    `json:"ends_seconds"`
 }
 
-func (p *draftPlan) view(v *view) *planView {
-	names := func(s member.Set) []string { return append([]string{}, v.roster.Names(s)...) }
+func (p *shownPlan) view(v *operator.Operator) *planView {
+	names := func(s member.Set) []string { return append([]string{}, v.Roster.Names(s)...) }
 	out := &planView{
-		Schema: "starling.plan/v1", Swarm: p.plan.Swarm, Component: p.plan.Component, Release: p.plan.Release.Version, From: p.plan.From.Version,
-		Plan: p.plan, Digest: p.plan.Seal().Digest().String(), Robots: p.preview.Robots, Canaries: names(p.preview.Canaries),
-		NotApplicable: names(p.preview.NotApplicable), Apart: names(p.preview.Apart), Together: names(p.plan.Choice.Together), BatchSize: p.preview.BatchSize, Stages: []stageView{}, Bytes: p.bytes(v), Cost: p.cost,
-		Seconds: int64(p.preview.Earliest / time.Second), Warnings: p.warnings(v), Build: p.built,
+		Schema: "starling.plan/v1", Swarm: p.Plan.Swarm, Component: p.Plan.Component, Release: p.Plan.Release.Version, From: p.Plan.From.Version,
+		Plan: p.Plan, Digest: p.Plan.Seal().Digest().String(), Robots: p.Preview.Robots, Canaries: names(p.Preview.Canaries),
+		NotApplicable: names(p.Preview.NotApplicable), Apart: names(p.Preview.Apart), Together: names(p.Plan.Choice.Together), BatchSize: p.Preview.BatchSize, Stages: []stageView{}, Bytes: p.bytes(v), Cost: p.Cost,
+		Seconds: int64(p.Preview.Earliest / time.Second), Warnings: p.allWarnings(v), Build: p.built,
 	}
-	if p.plan.Choice.InUse {
-		out.WorkingDays = workingDays(p.preview.Earliest)
+	if p.Plan.Choice.InUse {
+		out.WorkingDays = workingDays(p.Preview.Earliest)
 	}
-	for _, s := range p.preview.Stages {
+	for _, s := range p.Preview.Stages {
 		out.Stages = append(out.Stages, stageView{
 			Stage: s.Stage.String(), Wave: s.Wave, Robots: names(s.Robots), Batches: s.Batches, Largest: s.Largest, MayFail: s.Limit,
 			SoakSeconds: int64(s.Soak / time.Second), ExposeSeconds: int64(s.Exposure / time.Second),
@@ -72,64 +74,64 @@ func (p *draftPlan) view(v *view) *planView {
 }
 
 // bytes is what all robots would install together, before any delta.
-func (p *draftPlan) bytes(v *view) uint64 {
+func (p *shownPlan) bytes(v *operator.Operator) uint64 {
 	var sum uint64
-	for _, m := range v.roster.Robots() {
-		if w := p.release.For(m.Labels); w != nil && !p.preview.Apart.Has(int(m.Index)) {
+	for _, m := range v.Roster.Robots() {
+		if w := p.Release.For(m.Labels); w != nil && !p.Preview.Apart.Has(int(m.Index)) {
 			sum += w.Bytes
 		}
 	}
 	return sum
 }
 
-func (c *cli) sayPlan(v *view, p *draftPlan) {
-	from := p.plan.From.Version
+func (c *cli) sayPlan(v *operator.Operator, p *shownPlan) {
+	from := p.Plan.From.Version
 	switch {
-	case from == "" && isAgent(p.release):
+	case from == "" && slices.ContainsFunc(p.Release.Variants, func(v manifest.Variant) bool { return v.Driver == manifest.AgentDriver }):
 		from = "as installed"
-	case from == "" && v.status.Adopted > 0:
+	case from == "" && v.Status.Adopted > 0:
 		from = "their own programs"
 	case from == "":
 		from = "nothing"
 	}
 	c.say("%s %s → %s   %d robots, %s, %s in all (each robot fetches only what it lacks)",
-		p.plan.Component, from, p.plan.Release.Version, p.preview.Robots, atOnce(p.preview), bytesWords(int64(p.bytes(v))))
+		p.Plan.Component, from, p.Plan.Release.Version, p.Preview.Robots, atOnce(p.Preview), human.FormatBytes(int64(p.bytes(v))))
 	c.sayBuild(p.built, planPins)
 	rows := [][]string{{"STAGE", "ROBOTS", "BATCHES", "MAY FAIL", "WATCHED FOR", "OPENS AFTER", "NAMES"}}
-	if p.plan.Sim {
+	if p.Plan.Sim {
 		rows = append(rows, []string{"simulation", "-", "-", "-", "-", "", "waits for its result: netsim rehearse, or starling report sign --stage sim"})
 	}
-	for _, s := range p.preview.Stages {
+	for _, s := range p.Preview.Stages {
 		name := stageWords(&node.RolloutView{Stage: s.Stage.String(), Wave: s.Wave})
-		names := strings.Join(human.Shorten(v.roster.Names(s.Robots), 8), " ")
+		names := strings.Join(human.Shorten(v.Roster.Names(s.Robots), 8), " ")
 		if s.Stage == order.Soak {
 			names = "all"
 		}
-		soak := span(s.Soak)
+		soak := human.FormatDuration(s.Soak)
 		if s.Exposure > 0 {
-			soak += fmt.Sprintf(", %s together", span(s.Exposure))
+			soak += fmt.Sprintf(", %s together", human.FormatDuration(s.Exposure))
 		}
-		rows = append(rows, []string{name, fmt.Sprint(s.Robots.Count()), fmt.Sprint(s.Batches), fmt.Sprint(s.Limit), soak, span(s.Opens), names})
+		rows = append(rows, []string{name, fmt.Sprint(s.Robots.Count()), fmt.Sprint(s.Batches), fmt.Sprint(s.Limit), soak, human.FormatDuration(s.Opens), names})
 	}
 	c.table(rows)
-	if t := p.plan.Choice.Together; t.Count() > 0 {
-		c.say("at one moment, when all are ready: %s", strings.Join(human.Shorten(v.roster.Names(t), 8), " "))
+	if t := p.Plan.Choice.Together; t.Count() > 0 {
+		c.say("at one moment, when all are ready: %s", strings.Join(human.Shorten(v.Roster.Names(t), 8), " "))
 	}
-	c.say("done after %s%s; the plan ends %s", earliest(p.preview.Earliest, p.plan.Choice.InUse, time.Now()), butSending(p.preview.Earliest, &p.cost), time.Unix(p.plan.Expires, 0).Format("2006-01-02 15:04"))
-	if !p.plan.Transfer.IsZero() {
-		c.say("images, while it is open: %s", p.plan.Transfer)
+	c.say("done after %s%s; the plan ends %s", earliest(p.Preview.Earliest, p.Plan.Choice.InUse, time.Now()), butSending(p.Preview.Earliest, &p.Cost), time.Unix(p.Plan.Expires, 0).Format("2006-01-02 15:04"))
+	if !p.Plan.Transfer.IsZero() {
+		c.say("images, while it is open: %s", p.Plan.Transfer)
 	}
-	if len(p.plan.Metrics) > 0 {
-		c.say("%s", metricsWords(p.plan))
+	if len(p.Plan.Metrics) > 0 {
+		c.say("%s", metricsWords(p.Plan))
 	}
-	for _, w := range p.warnings(v) {
+	for _, w := range p.allWarnings(v) {
 		c.say("%s %s", c.paint(yellow, "!"), w)
 	}
-	star := p.star
+	star := p.file
 	if star == "" {
-		star = p.plan.Component + "-" + p.plan.Release.Version + ".star"
+		star = p.Plan.Component + "-" + p.Plan.Release.Version + ".star"
 	}
-	c.sayCost(&p.cost, star)
+	c.sayCost(&p.Cost, star)
 }
 
 // atOnce says how many robots switch together at most: the plan may allow more than there are in a stage,
@@ -145,121 +147,11 @@ func atOnce(p *rollout.Preview) string {
 	return fmt.Sprintf("%d at once", most)
 }
 
-// warnings are what an operator should know before signing, with names.
-func (p *draftPlan) warnings(v *view) []string {
-	out := []string{}
-	if p.wish.emptyOnly {
-		out = append(out, "--only is empty, so all robots take part")
-	}
-	if r := p.takesBack(v); r != nil {
-		out = append(out, fmt.Sprintf("rollout %d is taken back first, and %s %s blocked: to replace it as it is takes feature level %d, and the swarm is at %d",
-			r.ID, r.Component, &r.Release, rollout.ChoiceLevel, v.status.Order.Level))
-	}
-	for _, w := range p.preview.Warnings {
-		out = append(out, rollout.Named(w, v.roster))
-	}
-	for i := range p.lacks {
-		out = append(out, p.lacks[i].warnings(v, p.release)...)
-	}
-	if w := p.roomWarning(v); w != "" {
-		out = append(out, w)
-	}
-	if len(p.away) > 0 {
-		out = append(out, fmt.Sprintf("not within reach now: %s; %s", strings.Join(human.Shorten(p.away, 8), " "), p.patience(v.roster)))
-	}
-	if unlike := p.unlikeCanaries(v.roster); len(unlike) > 0 {
-		out = append(out, fmt.Sprintf("no canary is like %s, by model and role: name one of them (--canary)", strings.Join(human.Shorten(unlike, 8), " ")))
-	}
-	out = append(out, p.factWarnings(v)...)
-	if pins := v.roster.Names(v.swarm().Pinned(p.plan.Component).Minus(p.loose)); len(pins) > 0 {
-		out = append(out, fmt.Sprintf("pinned, and passed by: %s (starling pin ROBOT --clear lets one go on)", strings.Join(human.Shorten(pins, 8), " ")))
-	}
-	if pins := v.roster.Names(p.loose); len(pins) > 0 {
-		out = append(out, fmt.Sprintf("pinned, and may switch all the same: %s; starling is older there and may not know pins: update it first", strings.Join(human.Shorten(pins, 8), " ")))
-	}
-	out = append(out, p.metricWarnings()...)
-	if w := transferWarning(p.plan); w != "" {
-		out = append(out, w)
-	}
-	if w := deadlineWarning(p.plan); w != "" {
-		out = append(out, w)
-	}
-	if w := endsBefore(p.plan, p.preview); w != "" {
-		out = append(out, w)
-	}
-	return out
-}
-
 // deadlineWarning is about a robot whose last word is that it has armed: the shorter deadline says what it is taken for.
 func deadlineWarning(p *rollout.Plan) string {
 	if p.InstallDeadlineSeconds >= p.SilenceDeadlineSeconds {
 		return ""
 	}
 	return fmt.Sprintf("a robot that dies in its switch may be passed by after %s (--install-deadline), and counts as failed only after %s (--silence-deadline): to stop there, make the first no shorter",
-		span(time.Duration(p.InstallDeadlineSeconds)*time.Second), span(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
-}
-
-// taking are the robots that take part in a plan.
-func taking(p *rollout.Preview) member.Set {
-	in := member.Set(nil)
-	for _, st := range p.Stages {
-		for _, i := range st.Robots.All() {
-			in = in.With(i)
-		}
-	}
-	return in
-}
-
-// away are the robots of a plan that this machine does not hear now.
-func away(all *node.Nodes, p *rollout.Preview) []string {
-	in := taking(p)
-	var out []string
-	for _, w := range all.Nodes {
-		if in.Has(int(w.Index)) && w.State != "alive" && w.State != "suspect" {
-			out = append(out, string(w.ID))
-		}
-	}
-	return out
-}
-
-// patience says how long a batch waits for those that are away, at the longest.
-func (p *draftPlan) patience(roster *member.Roster) string {
-	var waits uint32
-	for _, name := range p.away {
-		if m := roster.ByID(member.ID(name)); m != nil {
-			waits = max(waits, p.plan.SecondsWaitedFor(m.Index))
-		}
-	}
-	if waits < p.plan.InstallDeadlineSeconds {
-		return fmt.Sprintf("a batch waits %s for one that stays away, and then goes on without", span(time.Duration(waits)*time.Second))
-	}
-	return fmt.Sprintf("a batch waits up to %s for a robot (--install-deadline)", span(time.Duration(waits)*time.Second))
-}
-
-// unlikeCanaries are the robots of a plan that no canary is like: what the canaries show says little
-// of them. Robots are alike that have the same model and role.
-func (p *draftPlan) unlikeCanaries(r *member.Roster) []string {
-	if p.preview.Canaries.Count() == 0 {
-		return nil
-	}
-	kind := func(i int) string {
-		m := r.At(member.Index(i))
-		return m.Labels["model"] + "\x00" + m.Labels["role"]
-	}
-	seen := map[string]bool{}
-	for _, i := range p.preview.Canaries.All() {
-		seen[kind(i)] = true
-	}
-	var out []string
-	for _, s := range p.preview.Stages {
-		if s.Stage == order.Wave {
-			for _, i := range s.Robots.All() {
-				if !seen[kind(i)] {
-					out = append(out, string(r.At(member.Index(i)).ID))
-				}
-			}
-		}
-	}
-	slices.Sort(out)
-	return out
+		human.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), human.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // defaultSilence is how long a robot that was there is waited for: enough to boot.
@@ -79,7 +80,7 @@ type preservation struct {
 	c          *cli
 	name, file string
 	wait       time.Duration
-	v          *view
+	v          *operator.Operator
 	scratch    []*os.File
 }
 
@@ -87,13 +88,13 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	if p.v, err = p.c.look(ctx); err != nil {
 		return err
 	}
-	defer p.v.close()
-	self := p.v.status.Self
+	defer p.v.Client.Close()
+	self := p.v.Status.Self
 	if p.name == "" && self.Operator {
 		return problem(api.Usage, "starling node ls", "name the robot: starling preserve NODE")
 	}
 	p.name = cmp.Or(p.name, string(self.ID))
-	if !slices.ContainsFunc(p.v.roster.Members, func(m member.Member) bool { return string(m.ID) == p.name }) {
+	if !slices.ContainsFunc(p.v.Roster.Members, func(m member.Member) bool { return string(m.ID) == p.name }) {
 		return fmt.Errorf("%w: %q", node.ErrNoMember, p.name)
 	}
 	if p.name != string(self.ID) && self.Role != member.Operator.String() {
@@ -137,18 +138,18 @@ func (p *preservation) taken() error {
 
 // collect fetches the robot's files as far as it can, and then what this node knows of it.
 func (p *preservation) collect(ctx context.Context) (all preserved.Collection, err error) {
-	all = preserved.Collection{Swarm: p.v.status.Swarm, Of: p.name, Seal: func(list manifest.Digest) ([]byte, error) {
-		signed, err := p.v.client.Evidence(ctx, &node.EvidenceRequest{Seal: list.String()})
+	all = preserved.Collection{Swarm: p.v.Status.Swarm, Of: p.name, Seal: func(list manifest.Digest) ([]byte, error) {
+		signed, err := p.v.Client.Evidence(ctx, &node.EvidenceRequest{Seal: list.String()})
 		if err != nil {
 			return nil, err
 		}
 		return signed.Data, nil
 	}}
-	here := p.name == string(p.v.status.Self.ID)
-	if m := p.v.roster.ByID(member.ID(p.name)); m == nil {
+	here := p.name == string(p.v.Status.Self.ID)
+	if m := p.v.Roster.ByID(member.ID(p.name)); m == nil {
 		all.Missing = []string{"everything from " + p.name + " itself: it is revoked, and cannot be asked"}
 	} else {
-		f, file, err := p.fetch(ctx, node.EvidenceRequest{Node: p.name}, p.wait > 0 || !here && isHeard(ctx, p.v.client, p.name))
+		f, file, err := p.fetch(ctx, node.EvidenceRequest{Node: p.name}, p.wait > 0 || !here && isHeard(ctx, p.v.Client, p.name))
 		var disk *fs.PathError
 		if err != nil && (here || file == nil || ctx.Err() != nil || unreachable(err) || errors.As(err, &disk)) {
 			return all, err
@@ -157,7 +158,7 @@ func (p *preservation) collect(ctx context.Context) (all preserved.Collection, e
 		if err != nil && f.Bytes == 0 {
 			all.Missing = []string{"everything from " + p.name + " itself: " + api.ProblemOf(err).Reason}
 		} else if err != nil {
-			all.Missing = []string{fmt.Sprintf("the rest of the files of %s, after %s, and its signature: %s", p.name, bytesWords(f.Bytes), api.ProblemOf(err).Reason)}
+			all.Missing = []string{fmt.Sprintf("the rest of the files of %s, after %s, and its signature: %s", p.name, human.FormatBytes(f.Bytes), api.ProblemOf(err).Reason)}
 		}
 	}
 	if !here {
@@ -183,7 +184,7 @@ func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expect
 	}
 	bar, told, wait := p.c.progress("preserve "+cmp.Or(q.Node, "what is known here")), false, cmp.Or(p.wait, defaultSilence)
 	defer bar.done()
-	f := &preserved.Fetch{Ask: p.v.client.Evidence, Progress: func(done, total int64) {
+	f := &preserved.Fetch{Ask: p.v.Client.Evidence, Progress: func(done, total int64) {
 		told = false
 		bar.tell(done, total)
 	}}
@@ -191,7 +192,7 @@ func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expect
 		passing := hasCode(err, api.Partly) && (heard || expected) || hasCode(err, api.Refused, api.Unreachable) && (heard || p.wait > 0 && q.Node != "")
 		if passing && silent < wait && !told {
 			bar.done()
-			p.c.note("%s; asking again for up to %s (--wait)", api.ProblemOf(err).Reason, span(wait))
+			p.c.note("%s; asking again for up to %s (--wait)", api.ProblemOf(err).Reason, human.FormatDuration(wait))
 			told = true
 		}
 		return passing && silent < wait

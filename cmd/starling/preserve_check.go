@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/preserved"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/evidence"
@@ -45,7 +46,7 @@ func (c *cli) tellPreserved(file string, p *preserved.Checked, trusted string) {
 		c.printJSON(preservedView{"starling.preserved/v1", file, *p})
 		return
 	}
-	c.say("%s holds %s of swarm %s as of %s: %d files, %s", file, p.Node, p.Swarm, p.Time.Local().Format("2006-01-02 15:04:05 MST"), p.Files, bytesWords(p.Bytes))
+	c.say("%s holds %s of swarm %s as of %s: %d files, %s", file, p.Node, p.Swarm, p.Time.Local().Format("2006-01-02 15:04:05 MST"), p.Files, human.FormatBytes(p.Bytes))
 	switch {
 	case !p.SignedByNode:
 		c.say("signed by %s, and NOT by %s", p.CollectedBy, p.Node)

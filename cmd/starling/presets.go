@@ -1,5 +1,7 @@
 package main
 
+import "github.com/spf13/cobra"
+
 // benchDefaults are the defaults of a plan's flags with --bench. Each step of the field is there,
 // and none takes longer than it must: six robots are through in about three minutes.
 var benchDefaults = map[string]string{
@@ -43,4 +45,12 @@ func (c *cli) notePreset(k *planFlags) {
 	case k.careful:
 		c.note("--careful: canaries are watched for %s each, then it waits for your word: starling rollout resume; %s of the robots switch at once", k.watch, k.batch)
 	}
+}
+
+// presetFlags returns the default flags with a preset: "bench", "careful", or empty for none.
+func presetFlags(preset string) *planFlags {
+	k := &planFlags{}
+	k.flags(&cobra.Command{})
+	k.bench, k.careful = preset == "bench", preset == "careful"
+	return k
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"golang.org/x/term"
 
@@ -93,8 +92,6 @@ const (
 	yellow = "33"
 )
 
-func bytesWords(n int64) string { return human.FormatBytes(n) }
-
 // age is a number of seconds for people: 14s, 3m, 2h, 5d.
 func age(seconds int64) string {
 	switch {
@@ -107,8 +104,6 @@ func age(seconds int64) string {
 	}
 	return fmt.Sprintf("%dd", seconds/86400)
 }
-
-func span(d time.Duration) string { return human.FormatDuration(d) }
 
 // percent is 12.5 % of 125 per mille.
 func percent(permille int) string {

@@ -57,9 +57,9 @@ func (p *progress) done() {
 
 // progressWords is "40 %  412.0 MiB of 1.0 GiB, 310.2 MiB/s".
 func progressWords(done, total int64, took time.Duration) string {
-	s := fmt.Sprintf("%3d %%  %s of %s", done*100/total, bytesWords(done), bytesWords(total))
+	s := fmt.Sprintf("%3d %%  %s of %s", done*100/total, human.FormatBytes(done), human.FormatBytes(total))
 	if took >= time.Second {
-		s += fmt.Sprintf(", %s/s", bytesWords(int64(float64(done)/took.Seconds())))
+		s += fmt.Sprintf(", %s/s", human.FormatBytes(int64(float64(done)/took.Seconds())))
 	}
 	return s
 }

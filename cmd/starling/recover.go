@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // usualVoters is how many robots decide after a new start, if there are so many.
@@ -71,14 +72,14 @@ func (c *cli) recover(ctx context.Context, o recoverOptions) error {
 		return err
 	}
 	v := a.v
-	defer v.close()
-	if err := v.started(); err != nil {
+	defer v.Client.Close()
+	if err := v.CheckBootstrapped(); err != nil {
 		return err
 	}
 	if err := c.askWhatHappened(v, &o); err != nil {
 		return err
 	}
-	nodes, err := v.client.Nodes(ctx)
+	nodes, err := v.Client.Nodes(ctx)
 	if err != nil {
 		return err
 	}
@@ -92,34 +93,34 @@ func (c *cli) recover(ctx context.Context, o recoverOptions) error {
 	if o.dryRun {
 		return c.answer(r, func() { c.say("nothing was done") })
 	}
-	if err := c.confirmName(shortName(v.status.Swarm), v.status.Swarm, o.confirm); err != nil {
+	if err := c.confirmName(shortName(v.Status.Swarm), v.Status.Swarm, o.confirm); err != nil {
 		return err
 	}
 	key, err := c.openKey(a.h, operatorRole)
 	if err != nil {
 		return err
 	}
-	if err := v.runBy(key); err != nil {
+	if err := runBy(v, key); err != nil {
 		return err
 	}
 	own := a.ownNode()
-	next := node.Successors{Trust: v.trust, Voters: r.voters, Reason: "recovered by the operator", Keys: []ed25519.PrivateKey{key}, Members: func(all []member.Member) {
+	next := node.Successors{Trust: v.Trust, Voters: r.voters, Reason: "recovered by the operator", Keys: []ed25519.PrivateKey{key}, Members: func(all []member.Member) {
 		for i, m := range all {
 			all[i].Revoked = m.Revoked || r.Revoked && slices.Contains(r.Away, m.ID) && m.Key != own
 		}
 	}}
-	if err := v.succeed(ctx, next, false); err != nil {
+	if err := succeed(ctx, v, next, false); err != nil {
 		return a.overtaken(ctx, err)
 	}
 	r.Done = true
 	return c.answer(r, func() { c.say("the swarm starts anew"); c.next("starling status") })
 }
 
-func (c *cli) askWhatHappened(v *view, o *recoverOptions) error {
+func (c *cli) askWhatHappened(v *operator.Operator, o *recoverOptions) error {
 	if o.gone || o.moved {
 		return nil
 	}
-	answer, err := c.askLine(v.status.Quorum.Text + ". What has happened?\n  1  too many deciding robots are gone for good\n  2  a part of the fleet moves away for good\n1 or 2? ")
+	answer, err := c.askLine(v.Status.Quorum.Text + ". What has happened?\n  1  too many deciding robots are gone for good\n  2  a part of the fleet moves away for good\n1 or 2? ")
 	if o.gone, o.moved = answer == "1", answer == "2"; err == nil && !o.gone && !o.moved {
 		return problem(api.Usage, "starling recover --gone, if deciding robots are gone for good; --moved, if a part of the fleet moves away", "nothing was done: say what has happened")
 	}
@@ -127,11 +128,11 @@ func (c *cli) askWhatHappened(v *view, o *recoverOptions) error {
 }
 
 // planRecovery gives the seats to robots that are here, those first that have one.
-func planRecovery(v *view, nodes []node.NodeView, moved bool) (*recovery, error) {
+func planRecovery(v *operator.Operator, nodes []node.NodeView, moved bool) (*recovery, error) {
 	r := &recovery{Schema: "starling.recovery/v1", Here: []member.ID{}, Away: []member.ID{}, Revoked: moved, Ends: []uint64{}}
 	var seated, others []order.Voter
 	for _, n := range nodes {
-		m := v.roster.At(n.Index)
+		m := v.Roster.At(n.Index)
 		switch here := n.Self || n.State == "alive" || n.State == "suspect"; {
 		case m == nil || m.Labels[node.SpareLabel] != "":
 			continue
@@ -155,21 +156,21 @@ func planRecovery(v *view, nodes []node.NodeView, moved bool) (*recovery, error)
 	slices.Sort(r.Here)
 	slices.Sort(r.Away)
 	slices.Sort(r.Deciding)
-	for _, o := range v.status.Open() {
+	for _, o := range v.Status.Open() {
 		r.Ends = append(r.Ends, o.ID)
 	}
 	switch {
 	case len(r.voters) == 0:
 		return nil, problem(api.Refused, "switch robots on, and wait until starling node ls shows them", "no robot that may decide is heard here")
-	case !moved && v.status.Quorum.OK && v.status.Alarm == "":
-		return nil, problem(api.Refused, "for one that is gone for good: starling node revoke NAME", "nothing needs a new start: %s", v.status.Quorum.Text)
+	case !moved && v.Status.Quorum.OK && v.Status.Alarm == "":
+		return nil, problem(api.Refused, "for one that is gone for good: starling node revoke NAME", "nothing needs a new start: %s", v.Status.Quorum.Text)
 	case moved && len(r.Away) == 0:
 		return nil, problem(api.Refused, "type it again when the others have left; or take single ones out: starling node revoke NAME", "all members are here")
 	}
 	return r, nil
 }
 
-func (c *cli) sayRecovery(v *view, r *recovery) {
+func (c *cli) sayRecovery(v *operator.Operator, r *recovery) {
 	away := "they follow if they come back"
 	if r.Revoked {
 		away = "they are REVOKED, and come back only with a new invite"
@@ -179,8 +180,8 @@ func (c *cli) sayRecovery(v *view, r *recovery) {
 		c.say("not here  %s: %s", idWords(r.Away), away)
 	}
 	c.say("deciding  %s: %d of them must be on", idWords(r.Deciding), order.Quorum(len(r.Deciding)))
-	for _, o := range v.status.Open() {
-		c.say("%s", v.endsWith(o))
+	for _, o := range v.Status.Open() {
+		c.say("%s", endsWith(v, o))
 	}
 }
 

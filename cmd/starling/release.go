@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func (c *cli) releaseCommand() *cobra.Command {
@@ -94,9 +95,9 @@ func (c *cli) sign(ctx context.Context, file string) (*signedRelease, error) {
 	}
 	// The swarm decides between two laptops before the file says that it is signed.
 	if cl != nil {
-		done, err := c.publishTrust(ctx, cl, h, next)
+		done, err := c.newOperator(cl).Publish(ctx, next)
 		if err != nil {
-			return nil, err
+			return nil, olderAgent(err, "/v1/publish")
 		}
 		out.Published, out.Text = done.Published, done.Text
 	}
@@ -104,56 +105,6 @@ func (c *cli) sign(ctx context.Context, file string) (*signedRelease, error) {
 		return nil, err
 	}
 	return out, writeFile(h.path("trust"), next.Encode(), 0o600)
-}
-
-// publishOwn has the operator's node publish. That node answers sooner than a mesh elects a leader, so it is
-// asked again while enough voters are there.
-func (c *cli) publishOwn(ctx context.Context, cl *api.Client, next *trust.Bundle) (*api.Outcome, error) {
-	for try := 1; ; try++ {
-		done, err := cl.PublishTrust(ctx, next.Encode())
-		if err != nil || done.Published || try == publishTries {
-			return done, err
-		}
-		s, err := cl.Status(ctx)
-		if err != nil || s.Order == nil || !s.Quorum.OK {
-			return done, err
-		}
-		c.note("waiting for the swarm to take it: %s", s.Quorum.Text)
-	}
-}
-
-// publishTrust brings trust metadata to the voters: the operator's node does it when it can,
-// and another member now, or not at all.
-func (c *cli) publishTrust(ctx context.Context, cl *api.Client, h home, next *trust.Bundle) (*api.Outcome, error) {
-	s, err := cl.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if s.Self.Operator {
-		return c.publishOwn(ctx, cl, next)
-	}
-	v := &view{client: cl}
-	if err := v.load(ctx); err != nil {
-		return nil, err
-	}
-	key, err := c.openKey(h, trust.RoleOperator)
-	if err != nil {
-		return nil, err
-	}
-	if err := c.awaitQuorum(ctx, v); err != nil {
-		return nil, err
-	}
-	for try, known := 1, v.trust.Ref(); ; try++ {
-		err := v.publish(ctx, key, next, nil, 0)
-		if err == nil {
-			break
-		}
-		// A newer roster changes nothing for a release; newer metadata must be signed upon.
-		if try == publishTries || !v.overtaken(ctx, err) || v.trust.Ref() != known {
-			return nil, err
-		}
-	}
-	return &api.Outcome{Schema: api.DoneSchema, Published: true, Text: "the trust metadata is published, by " + string(s.Self.ID)}, nil
 }
 
 // renewWithin is how close to its expiry metadata is renewed although it has
@@ -172,7 +123,7 @@ func (c *cli) publish(ctx context.Context, cl *api.Client, h home, base *trust.B
 		if s, err = cl.Status(ctx); err != nil {
 			return nil, err
 		}
-		if err := needsRead(ctx, cl, s, len(rel.Needs)); err != nil {
+		if err := (&operator.Operator{Client: cl, Status: s}).CheckNeeds(ctx, len(rel.Needs)); err != nil {
 			return nil, err
 		}
 	}

@@ -97,9 +97,9 @@ func (c *cli) renew(ctx context.Context, today string) error {
 	}
 	out := &renewed{Schema: "starling.renewed/v1", Expires: set.Expires(), OwnerExpires: set.OwnerExpires(), Text: "the agent does not run, and learns of it with the next release that is signed here"}
 	if cl != nil {
-		done, err := c.publishTrust(ctx, cl, h, next)
+		done, err := c.newOperator(cl).Publish(ctx, next)
 		if err != nil {
-			return err
+			return olderAgent(err, "/v1/publish")
 		}
 		out.Published, out.Text = done.Published, done.Text
 		if today != "" {

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -85,7 +87,7 @@ func (c *cli) replace(ctx context.Context, id member.ID, o inviteOptions) error 
 		return olderAgent(err, "/v1/nodes/"+string(id)+"/replace")
 	}
 	out.WasRevoked, out.Withdrawn = r.Revoked == nil, r.Withdrawn
-	for _, k := range sortedKeys(old.Labels) {
+	for _, k := range slices.Sorted(maps.Keys(old.Labels)) {
 		if component, ok := strings.CutPrefix(k, member.PinLabel("")); ok {
 			out.Unpinned = append(out.Unpinned, component)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func (c *cli) reportSubmit() *cobra.Command {
@@ -42,24 +43,24 @@ func (c *cli) submitReport(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	defer v.close()
-	if err := v.awaitsCosigners(data, freeDraft(path)); err != nil {
+	defer v.Client.Close()
+	if err := awaitsCosigners(v, data, freeDraft(path)); err != nil {
 		return err
 	}
 	return c.submitSealed(ctx, v, data, path)
 }
 
 // submitSealed brings the result that was read from path to the swarm.
-func (c *cli) submitSealed(ctx context.Context, v *view, data []byte, path string) error {
-	r, _, err := rollout.OpenReport(data, envelope.TrustScope(v.trust.Root()), v.trust.Roles().Report)
+func (c *cli) submitSealed(ctx context.Context, v *operator.Operator, data []byte, path string) error {
+	r, _, err := rollout.OpenReport(data, envelope.TrustScope(v.Trust.Root()), v.Trust.Roles().Report)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	c.note("%s result by %s on %s: %d of %d runs failed; %s", sight.StageWords(r.Stage.String(), 0), r.By, r.Release.Short(), r.Failed, r.Runs, r.Summary)
-	if err := v.waitsFor(r, path); err != nil {
+	if err := waitsFor(ctx, v, r, path); err != nil {
 		return err
 	}
-	out, err := c.propose(ctx, v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: data})
+	out, err := v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: data})
 	if err != nil {
 		return err
 	}
@@ -68,14 +69,14 @@ func (c *cli) submitSealed(ctx context.Context, v *view, data []byte, path strin
 
 // waitsFor refuses a report that nothing waits for, in names instead of digests. The
 // voters look for themselves.
-func (v *view) waitsFor(rep *rollout.Report, path string) error {
+func waitsFor(ctx context.Context, v *operator.Operator, rep *rollout.Report, path string) error {
 	about := rep.Release.Short()
-	for _, l := range v.trust.Releases() {
+	for _, l := range v.Trust.Releases() {
 		if l.Ref.Digest == rep.Release {
 			about = fmt.Sprintf("%s %s", l.Component, l.Ref)
 		}
 	}
-	r, err := v.current(0)
+	r, err := v.FindRollout(ctx, 0)
 	switch {
 	case err != nil:
 		return err
@@ -134,8 +135,8 @@ func (c *cli) report(ctx context.Context, name string, o *reportOptions) error {
 	if err != nil {
 		return err
 	}
-	defer v.close()
-	l, err := v.find(splitRelease(name, o.component))
+	defer v.Client.Close()
+	l, err := v.FindRelease(splitRelease(name, o.component))
 	if err != nil {
 		return err
 	}
@@ -155,11 +156,11 @@ func (c *cli) report(ctx context.Context, name string, o *reportOptions) error {
 }
 
 // bringReport signs a result, and brings it to the swarm; where several must sign, it leaves a draft.
-func (c *cli) bringReport(ctx context.Context, v *view, key ed25519.PrivateKey, r rollout.Report) (*api.Outcome, error) {
+func (c *cli) bringReport(ctx context.Context, v *operator.Operator, key ed25519.PrivateKey, r rollout.Report) (*api.Outcome, error) {
 	r.Format = rollout.ReportFormat
-	e := r.Seal(envelope.TrustScope(v.trust.Root())).Sign(key)
-	if err := v.awaitsCosigners(e.Encode(), freeDraft("result")); err != nil {
+	e := r.Seal(envelope.TrustScope(v.Trust.Root())).Sign(key)
+	if err := awaitsCosigners(v, e.Encode(), freeDraft("result")); err != nil {
 		return nil, err
 	}
-	return c.propose(ctx, v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: e.Encode()})
+	return v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: e.Encode()})
 }

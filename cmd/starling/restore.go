@@ -22,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // restored is what restore did.
@@ -245,16 +246,16 @@ func (c *cli) restoreKeys(ctx context.Context, args []string, o *restoreOptions)
 	if err != nil {
 		return err
 	}
-	defer v.close()
+	defer v.Client.Close()
 	operator, err := c.openKey(keys, trust.RoleOperator)
 	if err != nil {
 		return err
 	}
-	if err := v.runBy(operator); err != nil {
+	if err := runBy(v, operator); err != nil {
 		return err
 	}
 	if h == "" {
-		if h, err = c.homeOf(keys, shortName(v.status.Swarm)); err != nil {
+		if h, err = c.homeOf(keys, shortName(v.Status.Swarm)); err != nil {
 			return err
 		}
 	}
@@ -266,15 +267,15 @@ func (c *cli) restoreKeys(ctx context.Context, args []string, o *restoreOptions)
 		return err
 	}
 	if o.replaces == "" {
-		if o.replaces, err = v.lostOperator(envelope.KeyOf(key), v.trust.Holder(envelope.KeyOf(operator))); err != nil {
+		if o.replaces, err = lostOperator(v, envelope.KeyOf(key), v.Trust.Holder(envelope.KeyOf(operator))); err != nil {
 			return err
 		}
 	}
-	if err := c.awaitQuorum(ctx, v); err != nil {
+	if err := v.AwaitQuorum(ctx); err != nil {
 		return err
 	}
-	out := &restored{Schema: "starling.restored/v1", Swarm: v.status.Swarm, Dir: string(h), OwnerKey: !missing(h.path("keys", "owner.key"))}
-	if err := v.bringIn(ctx, h, operator, key, o, out); err != nil {
+	out := &restored{Schema: "starling.restored/v1", Swarm: v.Status.Swarm, Dir: string(h), OwnerKey: !missing(h.path("keys", "owner.key"))}
+	if err := bringIn(ctx, v, h, operator, key, o, out); err != nil {
 		return err
 	}
 	c.warnUnknownLost(h, out)
@@ -282,11 +283,11 @@ func (c *cli) restoreKeys(ctx context.Context, args []string, o *restoreOptions)
 }
 
 // bringIn has the swarm know this machine's node, and the node the swarm.
-func (v *view) bringIn(ctx context.Context, h home, operator, key ed25519.PrivateKey, o *restoreOptions, out *restored) error {
-	if _, err := v.enrol(ctx, operator, envelope.KeyOf(key), false); err != nil {
-		return err
+func bringIn(ctx context.Context, v *operator.Operator, h home, operator, key ed25519.PrivateKey, o *restoreOptions, out *restored) error {
+	if _, err := v.Enroll(ctx, operator, envelope.KeyOf(key), false); err != nil {
+		return olderAgent(err, "/v1/publish")
 	}
-	hand, err := v.client.Handover(ctx)
+	hand, err := v.Client.Handover(ctx)
 	if err != nil {
 		return olderAgent(err, "/v1/handover")
 	}
@@ -297,7 +298,7 @@ func (v *view) bringIn(ctx context.Context, h home, operator, key ed25519.Privat
 	if len(config) == 0 && o.links.profile == "" {
 		o.links.profile = hand.Profile
 	}
-	heir := &node.Heir{Swarm: v.status.Swarm, Root: v.trust.Root(), Key: key, Documents: hand.Documents}
+	heir := &node.Heir{Swarm: v.Status.Swarm, Root: v.Trust.Root(), Key: key, Documents: hand.Documents}
 	return h.inherit(heir, string(config), o, out)
 }
 
@@ -392,10 +393,10 @@ func (h home) copyKeys(from home) error {
 }
 
 // lostOperator is the only operator's node of a person, which this one replaces.
-func (v *view) lostOperator(own envelope.Key, person string) (string, error) {
+func lostOperator(v *operator.Operator, own envelope.Key, person string) (string, error) {
 	var names []string
-	for _, m := range v.roster.Members {
-		if m.Role == member.Operator && !m.Revoked && m.Key != own && m.Labels[node.SpareLabel] == "" && cmp.Or(m.Labels[personLabel], person) == person {
+	for _, m := range v.Roster.Members {
+		if m.Role == member.Operator && !m.Revoked && m.Key != own && m.Labels[node.SpareLabel] == "" && cmp.Or(m.Labels[operator.PersonLabel], person) == person {
 			names = append(names, string(m.ID))
 		}
 	}

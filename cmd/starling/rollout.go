@@ -3,10 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func (c *cli) rolloutCommand() *cobra.Command {
@@ -140,9 +139,9 @@ func (c *cli) detail(ctx context.Context, args []string) (*node.RolloutDetail, e
 		if err != nil {
 			return nil, err
 		}
-		r := latest(s, 0)
+		r := operator.LatestRollout(s, 0)
 		if r == nil {
-			_, err := (&view{status: s}).current(0)
+			_, err := (&operator.Operator{Status: s}).FindRollout(ctx, 0)
 			return nil, err
 		}
 		id = r.ID
@@ -195,7 +194,14 @@ func (c *cli) pauseOrResume(verb rollout.Verb, short string) *cobra.Command {
   starling rollout %[1]s --json`, verb),
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.commandOn(cmd.Context(), args, rollout.Intent{Verb: verb, Reason: reason}, unproven)
+			id, err := parseID(args)
+			if err != nil {
+				return err
+			}
+			if verb == rollout.VerbPause {
+				return c.pause(cmd.Context(), id, reason)
+			}
+			return c.resume(cmd.Context(), id, operator.ResumeOptions{Reason: reason, WithoutCanary: unproven})
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "why, for people")
@@ -205,65 +211,32 @@ func (c *cli) pauseOrResume(verb rollout.Verb, short string) *cobra.Command {
 	return cmd
 }
 
-// passesCanary reports whether to resume a rollout would leave out its canaries: a resume excuses those who
-// could not switch, and none of them has.
-func passesCanary(r *node.RolloutView) bool {
-	n := r.Counts
-	return r.Stage == "canary" && len(r.Open) == 0 && n != nil && n.Opened > 0 && n.Deferred >= n.Opened
+// pause holds a rollout and prints its state. An id of 0 is the only open rollout.
+func (c *cli) pause(ctx context.Context, id uint64, reason string) error {
+	return c.control(ctx, func(v *operator.Operator) (*node.RolloutView, error) { return v.Pause(ctx, id, reason) })
 }
 
-// commandOn brings a word on a rollout to the swarm and shows how it stands then.
-func (c *cli) commandOn(ctx context.Context, args []string, in rollout.Intent, unproven bool) error {
-	id, err := parseID(args)
-	if err != nil {
-		return err
-	}
+// resume continues a held rollout and prints its state. An id of 0 is the only open rollout.
+func (c *cli) resume(ctx context.Context, id uint64, o operator.ResumeOptions) error {
+	return c.control(ctx, func(v *operator.Operator) (*node.RolloutView, error) { return v.Resume(ctx, id, o) })
+}
+
+// control connects, runs an operation on a rollout, and prints the rollout's state.
+func (c *cli) control(ctx context.Context, operation func(*operator.Operator) (*node.RolloutView, error)) error {
 	v, err := c.look(ctx)
 	if err != nil {
 		return err
 	}
-	defer v.close()
-	r, err := v.about(ctx, id)
+	defer v.Client.Close()
+	r, err := operation(v)
 	if err != nil {
 		return err
 	}
-	if r.Final || r.Status == "reverting" {
-		return problem(api.Refused, overNext(r), "nothing to %s: %s", in.Verb, r.Text)
-	}
-	if in.Verb == rollout.VerbResume && !unproven && passesCanary(r) {
-		return problem(api.Refused, fmt.Sprintf("why: starling rollout explain; to take it back: starling rollback; to go on all the same: starling rollout resume %d --without-canary", r.ID),
-			"no canary could switch to %s %s yet, and to resume would bring it to all others unproven", r.Component, &r.Release)
-	}
-	if err := c.awaitQuorum(ctx, v); err != nil {
-		return err
-	}
-	in.Rollout = r.ID
-	return c.sendAndShow(ctx, v, in)
+	return c.printState(r)
 }
 
-// overNext is what can still be done about a rollout that is over, or ends.
-func overNext(r *node.RolloutView) string {
-	switch r.Status {
-	case "reverting":
-		return "wait until every robot is back: starling rollout watch"
-	case "done":
-		return "to take it back: starling rollback; to go on: starling ship PATH --version V"
-	}
-	return "start the next one: starling ship PATH --version V"
-}
-
-// statusAfter are the statuses that show that a word was heard.
-var statusAfter = map[rollout.Verb][]string{rollout.VerbPause: {"held"}, rollout.VerbResume: {"running"}, rollout.VerbRollback: {"reverting", "reverted"}}
-
-// sendAndShow signs and brings a word, and shows how the rollout stands then.
-func (c *cli) sendAndShow(ctx context.Context, v *view, in rollout.Intent) error {
-	if err := c.sendCommand(ctx, v, in); err != nil {
-		return err
-	}
-	r, err := c.heard(ctx, v, in)
-	if err != nil {
-		return err
-	}
+// printState prints the state of a rollout after a command has changed it.
+func (c *cli) printState(r *node.RolloutView) error {
 	return c.answer(schemaed(r), func() {
 		c.say("%s", r.Text)
 		switch {
@@ -274,50 +247,3 @@ func (c *cli) sendAndShow(ctx context.Context, v *view, in rollout.Intent) error
 		}
 	})
 }
-
-// showTime is how long orders have to show that a rollout was paused or resumed, if another one is open:
-// that may keep its place in them.
-const showTime = 3 * time.Second
-
-// heard waits for the agent to see that the swarm has taken a word, and returns the rollout that it was
-// about: others may be open beside it.
-func (c *cli) heard(ctx context.Context, v *view, in rollout.Intent) (*node.RolloutView, error) {
-	look, open := ctx, v.status.Open()
-	mayHide := in.Verb != rollout.VerbRollback && (len(open) != 1 || open[0].ID != in.Rollout)
-	if mayHide {
-		var cancel context.CancelFunc
-		look, cancel = context.WithTimeout(ctx, showTime)
-		defer cancel()
-	}
-	var last *node.RolloutView
-	for s, err := range v.client.Watch(look) {
-		if err != nil {
-			return nil, err
-		}
-		r := latest(s, in.Rollout)
-		if r == nil { // it is over, and another one is shown, or it will be shown soon
-			d, err := v.client.Rollout(ctx, in.Rollout)
-			if err != nil {
-				return nil, err
-			}
-			if last = &d.RolloutView; d.Final {
-				return last, nil
-			}
-			continue
-		}
-		last = r
-		tookBack := r.Final && !in.To.IsZero() && strings.Contains(r.Reason, "rolled back") // what another rollout brought
-		if tookBack || (r.Final && in.Verb != rollout.VerbRollback) || slices.Contains(statusAfter[in.Verb], r.Status) {
-			return r, nil
-		}
-	}
-	if ctx.Err() != nil || last == nil || !mayHide {
-		return nil, ended(ctx, unheard)
-	}
-	last.Status = statusAfter[in.Verb][0]
-	last.Text = fmt.Sprintf("rollout %d of %s %s is %s, says the swarm; status shows it when the other one has ended", last.ID, last.Component, &last.Release, last.Status)
-	return last, nil
-}
-
-// unheard is said where a decision does not reach the agent in time.
-const unheard = "the swarm has decided, but this node has not heard of it yet: starling status"

@@ -6,9 +6,7 @@ import (
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
 
-	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
 // runWords are the words of a command as a shell would read it. One that only a shell can run, with
@@ -38,20 +36,4 @@ func runWords(text string) ([]string, error) {
 		return []string{"bash", "-c", text}, nil
 	}
 	return []string{"sh", "-c", text}, nil
-}
-
-// colconMark is in the install tree of every workspace that colcon has built.
-const colconMark = ".colcon_install_layout"
-
-// inWorkspace has a command find what a colcon workspace offers, as a person does who reads its
-// setup.sh first. That knows where it was built; on robots it lies elsewhere.
-func inWorkspace(found *bundle.Found, run []string) []string {
-	has := func(name string) bool {
-		e := found.File(name)
-		return e != nil && e.Kind == manifest.File
-	}
-	if !has(colconMark) || !has("setup.sh") || len(run) == 0 || has(run[0]) && run[0] == "run" { // a file run does it itself
-		return run
-	}
-	return append([]string{"sh", "-c", `COLCON_CURRENT_PREFIX="$STARLING_SLOT"; . "$STARLING_SLOT/setup.sh" && exec "$@"`, "setup.sh"}, run...)
 }

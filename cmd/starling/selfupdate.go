@@ -10,18 +10,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
-
-	robot "github.com/starling-swarm/starling/node/update"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/deb"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -119,49 +115,6 @@ func agentPlatform(path string) string {
 		built[s.Key] = s.Value
 	}
 	return built["GOOS"] + "/" + built["GOARCH"]
-}
-
-// isAgent reports whether a release is one of Starling itself.
-func isAgent(rel *manifest.Release) bool {
-	return slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == manifest.AgentDriver })
-}
-
-// withAgents adds what robots do not report before its first rollout: who has said whether there is room for an agent
-// has that component, and who is off may.
-func (p *draftPlan) withAgents(all *node.Nodes) *node.Nodes {
-	if !isAgent(p.release) {
-		return all
-	}
-	out := &node.Nodes{Nodes: slices.Clone(all.Nodes)}
-	for i, n := range out.Nodes {
-		if n.State != "alive" || slices.ContainsFunc(p.room.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
-			out.Nodes[i].Reports = append(slices.Clip(n.Reports), node.ReportView{Component: manifest.AgentComponent})
-		}
-	}
-	return out
-}
-
-// mistakenAgent refuses other software as component agent, where that is Starling itself.
-func (p *draftPlan) mistakenAgent(ctx context.Context, v *view, all *node.Nodes) error {
-	if p.release.Component != manifest.AgentComponent || isAgent(p.release) {
-		return nil
-	}
-	theirs := len(p.room.Robots) == 0 || slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
-		return slices.ContainsFunc(n.Reports, func(r node.ReportView) bool {
-			return r.Component == manifest.AgentComponent && r.Running.Ref().Digest != robot.Packaged.Digest
-		})
-	})
-	if active := v.active(manifest.AgentComponent); !active.IsZero() {
-		rel, _, err := v.document(ctx, active)
-		if err != nil && ctx.Err() != nil {
-			return err
-		}
-		theirs = err != nil || !isAgent(rel) // robots refuse it too
-	}
-	if theirs {
-		return nil
-	}
-	return problem(api.Refused, "name a file such as starling_1.1.0_arm64.deb; for your own software another --component", "component agent is Starling itself, and this is %v", errNoAgent)
 }
 
 // packageName is how a package of Starling is called.

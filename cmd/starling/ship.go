@@ -1,9 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"time"
 
@@ -12,7 +13,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func (c *cli) shipCommand() *cobra.Command {
@@ -85,16 +88,16 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 	if err != nil {
 		return err
 	}
-	defer v.close()
-	if err := cmp.Or(k.CheckLevel(v.status), metricsReadBy(k.metrics != "", v.status)); err != nil {
+	defer v.Client.Close()
+	if err := v.CheckLevel(k.Selection, k.metrics != ""); err != nil {
 		return err
 	}
-	o.robots = v.roster.Robots()
+	o.robots = v.Roster.Robots()
 	before, now, err := c.awaitTurn(ctx, v, o, k.Replace)
 	if err != nil {
 		return err
 	}
-	if err := needsRead(ctx, v.client, v.status, len(o.needs)); err != nil { // a build may take long
+	if err := v.CheckNeeds(ctx, len(o.needs)); err != nil { // a build may take long
 		return err
 	}
 	o.carry = func(s *bundle.Spec) (func(), error) { return c.carry(ctx, h, v, s) }
@@ -105,48 +108,38 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 		}
 		c.note("built %s", rel.Describe())
 	}
-	built, err := c.verifyBuild(ctx, v, rel, o.out, v.active(rel.Component), &k.demand)
+	built, err := c.verifyBuild(ctx, v, rel, o.out, v.Swarm().Active(rel.Component), &k.demand)
 	if err != nil {
 		return err
 	}
 	c.noteFrozen(v)
-	if v.status.Order == nil {
+	if v.Status.Order == nil {
 		return c.shipFirst(ctx, o)
 	}
-	p, err := draftUnsigned(ctx, v, now, rel, o.out, k)
+	plan, err := k.plan(now)
+	if err != nil {
+		return err
+	}
+	p, err := k.draft(ctx, v, operator.PlanRequest{Plan: plan, File: o.out})
 	if err != nil {
 		return err
 	}
 	if p.built = built; !c.json {
 		c.sayPlan(v, p)
 	}
-	if err := c.confirm(fmt.Sprintf("Sign %s %s and roll it out to %d robots?", rel.Component, rel.Version, p.preview.Robots)); err != nil {
-		return err
-	}
-	if err := c.endOpen(ctx, v, p); err != nil {
-		return err
-	}
-	if err := c.signAndImport(ctx, v, o, now); err != nil {
-		return err
-	}
-	if err := v.load(ctx); err != nil {
-		return err
-	}
-	// The agent has the images now. The plan is the same, and so are the robots.
-	p.star = ""
-	if p, err = completeDraft(ctx, v, p); err != nil {
-		return err
-	}
-	sayPacks := c.makePacks(ctx, v, p)
-	r, err := c.start(ctx, v, p, h)
+	r, err := c.start(ctx, v, p.Draft, operator.StartOptions{
+		Confirm: func() error {
+			return c.confirm(fmt.Sprintf("Sign %s %s and roll it out to %d robots?", rel.Component, rel.Version, p.Preview.Robots))
+		},
+		Publish: func(ctx context.Context) error { return c.signAndImport(ctx, v, o, now) },
+	})
 	if err != nil {
 		return err
 	}
-	sayPacks()
 	if detach {
 		return c.answer(schemaed(r), func() { c.next("starling rollout watch %d", r.ID) })
 	}
-	r, err = c.follow(ctx, v.client, r.ID, []string{"held"})
+	r, err = c.follow(ctx, v.Client, r.ID, []string{"held"})
 	if err != nil {
 		return err
 	}
@@ -156,46 +149,46 @@ func (c *cli) ship(ctx context.Context, args []string, o *buildOptions, k *planF
 
 // awaitTurn returns when a rollout of what o names could begin, with the date to sign it with
 // and what mayShip returns.
-func (c *cli) awaitTurn(ctx context.Context, v *view, o *buildOptions, replace bool) (before manifest.Ref, now time.Time, err error) {
+func (c *cli) awaitTurn(ctx context.Context, v *operator.Operator, o *buildOptions, replace bool) (before manifest.Ref, now time.Time, err error) {
 	if before, err = mayShip(ctx, v, o, replace); err != nil {
 		return before, now, err
 	}
-	if v.status.Order == nil {
-		if err := c.awaitStart(ctx, v.status, v.client.Watch); err != nil {
+	if v.Status.Order == nil {
+		if err := c.awaitStart(ctx, v.Status, v.Client.Watch); err != nil {
 			return before, now, err
 		}
-		if err := v.load(ctx); err != nil {
+		if err := v.Refresh(ctx); err != nil {
 			return before, now, err
 		}
 	}
-	if err := c.awaitQuorum(ctx, v); err != nil {
+	if err := v.AwaitQuorum(ctx); err != nil {
 		return before, now, err
 	}
-	now, err = v.today(c)
+	now, err = today(v, c)
 	return before, now, err
 }
 
 // mayShip finds what would refuse the rollout after everything was signed. It returns the
 // release if an earlier ship has signed it and was ended before its rollout; else zero.
-func mayShip(ctx context.Context, v *view, o *buildOptions, replace bool) (before manifest.Ref, err error) {
-	if err := v.mayStart(o.component, replace); err != nil {
+func mayShip(ctx context.Context, v *operator.Operator, o *buildOptions, replace bool) (before manifest.Ref, err error) {
+	if err := v.CheckCanStart(o.component, replace); err != nil {
 		return before, err
 	}
-	l, ok := v.trust.Release(o.component, o.version)
+	l, ok := v.Trust.Release(o.component, o.version)
 	if !ok {
 		return before, nil
 	}
 	if o.built != nil && o.built.Ref() != l.Ref {
 		return before, signedAlready(o, l.Ref)
 	}
-	if err := v.swarm().CheckNotRollingOut(o.component, l.Ref.Digest); err != nil {
+	if err := v.Swarm().CheckNotRollingOut(o.component, l.Ref.Digest); err != nil {
 		return before, err
 	}
-	active := v.active(o.component)
+	active := v.Swarm().Active(o.component)
 	if active == l.Ref {
 		return before, problem(api.Refused, "ship the next one under a new --version", "%s %s is what the swarm runs already; robots that missed it catch up", o.component, o.version)
 	}
-	tried, err := v.tookBack(ctx, l.Ref.Digest)
+	tried, err := v.IsBlocked(ctx, l.Ref.Digest)
 	if err != nil {
 		return before, err
 	}
@@ -256,7 +249,7 @@ func (c *cli) shipFirst(ctx context.Context, o *buildOptions) error {
 	})
 }
 
-func (c *cli) signAndImport(ctx context.Context, v *view, o *buildOptions, now time.Time) error {
+func (c *cli) signAndImport(ctx context.Context, v *operator.Operator, o *buildOptions, now time.Time) error {
 	file := o.out
 	if o.built != nil {
 		if published, err := isPublished(ctx, v, o.built, now); err != nil {
@@ -289,4 +282,33 @@ func (c *cli) importFile(ctx context.Context, file string) error {
 	}
 	c.note("%s", out.Text)
 	return nil
+}
+
+// startTime is how long ship waits for the first generation: the operator's node starts it
+// half a minute after enough robots are there.
+const startTime = 2 * time.Minute
+
+// awaitStart returns when the swarm has started, if robots run the programs that they had
+// before Starling. What a swarm starts with all robots install at once; there a release must
+// come to a canary first. s is the status now, all are those from here on.
+func (c *cli) awaitStart(ctx context.Context, s *node.Status, all func(context.Context) iter.Seq2[*node.Status, error]) error {
+	if s.Order != nil || s.Adopted == 0 {
+		return nil
+	}
+	c.note("waiting for the swarm to start, so that a canary goes first: %s; if there are no more robots: starling begin", s.Quorum.Text)
+	short, cancel := context.WithTimeout(ctx, startTime)
+	defer cancel()
+	for now, err := range all(short) {
+		if err != nil {
+			return err
+		}
+		if s = now; s.Order != nil {
+			return nil
+		}
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return ended(ctx, "nothing was done")
+	}
+	return problem(api.NoQuorum, "switch on robots that are off, or let more in; for a smaller swarm: starling begin; then run it again",
+		"nothing was done, for the swarm has not started: %s", s.Quorum.Text)
 }

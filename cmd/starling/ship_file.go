@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 var compressedRelease = regexp.MustCompile(`(?i)\.star\.(gz|bz2|xz|zst|zip)$`)
@@ -87,12 +88,12 @@ func (o *buildOptions) contradicting(set *pflag.FlagSet, b *bundle.Bundle) (flag
 
 // isPublished reports whether the swarm has the owner's signature on rel, and that signature needs
 // no renewal. Shipping rel then needs neither the owner's key nor write access to its file.
-func isPublished(ctx context.Context, v *view, rel *manifest.Release, now time.Time) (bool, error) {
-	l, ok := v.trust.Release(rel.Component, rel.Version)
-	if !ok || l.Ref != rel.Ref() || v.trust.Expires().Sub(now) < renewWithin {
+func isPublished(ctx context.Context, v *operator.Operator, rel *manifest.Release, now time.Time) (bool, error) {
+	l, ok := v.Trust.Release(rel.Component, rel.Version)
+	if !ok || l.Ref != rel.Ref() || v.Trust.Expires().Sub(now) < renewWithin {
 		return false, nil
 	}
-	all, err := v.client.Releases(ctx)
+	all, err := v.Client.Releases(ctx)
 	if err != nil {
 		return false, fmt.Errorf("list the signed releases: %w", err)
 	}

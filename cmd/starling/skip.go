@@ -32,19 +32,19 @@ them. They get the release after its end. If a canary is skipped, another robot 
 			if err != nil {
 				return err
 			}
-			defer v.close()
-			r, err := v.about(cmd.Context(), id)
+			defer v.Client.Close()
+			r, err := v.FindRollout(cmd.Context(), id)
 			if err != nil {
 				return err
 			}
 			if r.Final {
-				return problem(api.Refused, overNext(r), "nothing to skip: %s", r.Text)
+				return problem(api.Refused, operator.NextStep(r), "nothing to skip: %s", r.Text)
 			}
-			set, err := v.robotsToSkip(args)
+			set, err := robotsToSkip(v, args)
 			if err != nil {
 				return err
 			}
-			if err := c.awaitQuorum(cmd.Context(), v); err != nil {
+			if err := v.AwaitQuorum(cmd.Context()); err != nil {
 				return err
 			}
 			if err := c.skip(cmd.Context(), v, r, set, reason); err != nil {
@@ -62,12 +62,12 @@ them. They get the release after its end. If a canary is skipped, another robot 
 }
 
 // skip takes robots out of a rollout that is under way.
-func (c *cli) skip(ctx context.Context, v *view, r *node.RolloutView, set member.Set, reason string) error {
-	if level := v.status.Order.Level; level < rollout.ChoiceLevel {
+func (c *cli) skip(ctx context.Context, v *operator.Operator, r *node.RolloutView, set member.Set, reason string) error {
+	if level := v.Status.Order.Level; level < rollout.ChoiceLevel {
 		return problem(api.Refused, fmt.Sprintf("starling rollout resume %d goes on without those that had their time; to be able to skip: %s", r.ID, operator.UpgradeHint),
 			"to skip robots needs feature level %d, and the swarm is at %d", rollout.ChoiceLevel, level)
 	}
-	return c.sendCommand(ctx, v, rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: new(set.Trim()), Reason: reason})
+	return v.Submit(ctx, rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: new(set.Trim()), Reason: reason})
 }
 
 // leaveOut takes a member that was revoked out of the rollouts that wait for it.
@@ -76,12 +76,12 @@ func (c *cli) leaveOut(ctx context.Context, id member.ID) error {
 	if err != nil {
 		return err
 	}
-	defer v.close()
-	i := slices.IndexFunc(v.roster.Members, func(m member.Member) bool { return m.ID == id })
-	if i < 0 || v.roster.Members[i].Role != member.Robot {
+	defer v.Client.Close()
+	i := slices.IndexFunc(v.Roster.Members, func(m member.Member) bool { return m.ID == id })
+	if i < 0 || v.Roster.Members[i].Role != member.Robot {
 		return nil
 	}
-	for _, r := range v.status.Open() {
+	for _, r := range v.Status.Open() {
 		if err := c.skip(ctx, v, r, member.Set(nil).With(i), "revoked"); err != nil {
 			c.note("rollout %d may wait for %s until its time is over: %v", r.ID, id, err)
 		}
@@ -90,7 +90,7 @@ func (c *cli) leaveOut(ctx context.Context, id member.ID) error {
 }
 
 // robotsToSkip resolves the arguments of skip, which are names or labels.
-func (v *view) robotsToSkip(args []string) (member.Set, error) {
+func robotsToSkip(v *operator.Operator, args []string) (member.Set, error) {
 	sel, err := operator.ParseSelector(strings.Join(args, ","))
 	if err != nil {
 		return nil, usageError("skip " + err.Error())
@@ -98,5 +98,5 @@ func (v *view) robotsToSkip(args []string) (member.Set, error) {
 	if sel.IsZero() {
 		return nil, usageError("skip: want a label such as site=north, or robots by name: r03,r11")
 	}
-	return v.swarm().Select("skip", sel)
+	return v.Swarm().Select("skip", sel)
 }

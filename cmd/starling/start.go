@@ -1,17 +1,15 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
-	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func (c *cli) rolloutStart() *cobra.Command {
@@ -35,31 +33,15 @@ carries it through by itself, also when this laptop is gone.`,
 				return usageError(errPlanArgs.Error())
 			}
 			c.openAhead(trust.RoleOperator)
-			v, err := c.look(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer v.close()
-			var p *draftPlan
-			if file != "" {
-				if p, err = readPlan(cmd.Context(), v, file); err == nil {
-					p.built, err = c.verifyBuild(cmd.Context(), v, p.release, "", p.plan.From, &k.demand)
+			return c.startRollout(cmd.Context(), func(ctx context.Context, v *operator.Operator) (*shownPlan, error) {
+				if file == "" {
+					return c.draft(ctx, v, args[0], k)
 				}
-			} else {
-				p, err = c.draft(cmd.Context(), v, args[0], k)
-			}
-			if err != nil {
-				return err
-			}
-			c.noteFrozen(v)
-			p.wish.Replace = k.Replace
-			r, err := c.startAsked(cmd.Context(), v, p)
-			if err != nil {
-				return err
-			}
-			return c.answer(schemaed(r), func() {
-				c.say("rollout %d of %s %s has started", r.ID, r.Component, &r.Release)
-				c.next("starling rollout watch %d", r.ID)
+				data, err := bounded.ReadFile(file, "a signed plan", maxSignedBytes)
+				if err != nil {
+					return nil, fmt.Errorf("read the plan: %w", err)
+				}
+				return c.openPlan(ctx, v, file, data, k)
 			})
 		},
 	}
@@ -69,9 +51,9 @@ carries it through by itself, also when this laptop is gone.`,
 }
 
 // noteFrozen says, before a person signs for a release, that no robot takes it while updates are frozen.
-func (c *cli) noteFrozen(v *view) {
-	if v.status.Halted {
-		c.note("updates are frozen: %s; robots switch to it when starling freeze --clear has ended that", v.status.Halt)
+func (c *cli) noteFrozen(v *operator.Operator) {
+	if v.Status.Halted {
+		c.note("updates are frozen: %s; robots switch to it when starling freeze --clear has ended that", v.Status.Halt)
 	}
 }
 
@@ -83,141 +65,52 @@ type rolloutDoc struct {
 
 func schemaed(r *node.RolloutView) rolloutDoc { return rolloutDoc{"starling.rollout/v1", r} }
 
-// startAsked shows a plan, asks, and starts it.
-func (c *cli) startAsked(ctx context.Context, v *view, p *draftPlan) (*node.RolloutView, error) {
-	if err := v.mayStart(p.plan.Component, p.plan.Choice.Replaces != 0 || p.takesBack(v) != nil); err != nil {
-		return nil, err
+// startRollout shows the plan that draft returns, asks for confirmation, and starts the rollout.
+func (c *cli) startRollout(ctx context.Context, draft func(context.Context, *operator.Operator) (*shownPlan, error)) error {
+	v, err := c.look(ctx)
+	if err != nil {
+		return err
 	}
-	if err := c.awaitQuorum(ctx, v); err != nil {
-		return nil, err
+	defer v.Client.Close()
+	p, err := draft(ctx, v)
+	if err != nil {
+		return err
 	}
-	if !c.yes {
-		if !c.json {
+	c.noteFrozen(v)
+	r, err := c.start(ctx, v, p.Draft, operator.StartOptions{Confirm: func() error {
+		if c.yes {
+			for _, w := range p.allWarnings(v) {
+				c.note("warning: %s", w)
+			}
+		} else if !c.json {
 			c.sayPlan(v, p)
 		}
-		if err := c.confirm(fmt.Sprintf("Start the rollout of %s %s?", p.plan.Component, p.plan.Release.Version)); err != nil {
-			return nil, err
-		}
-	} else {
-		for _, w := range p.warnings(v) {
-			c.note("warning: %s", w)
-		}
-	}
-	if err := c.endOpen(ctx, v, p); err != nil {
-		return nil, err
-	}
-	c.warnUnserved(ctx, v, p)
-	h, err := c.home()
+		return c.confirm(fmt.Sprintf("Start the rollout of %s %s?", p.Plan.Component, p.Plan.Release.Version))
+	}})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	sayPacks := c.makePacks(ctx, v, p)
-	r, err := c.start(ctx, v, p, h)
-	if err == nil {
-		sayPacks()
+	return c.answer(schemaed(r), func() {
+		c.say("rollout %d of %s %s has started", r.ID, r.Component, &r.Release)
+		c.next("starling rollout watch %d", r.ID)
+	})
+}
+
+// start starts a drafted rollout. It shows the progress of a rollback that must come first.
+func (c *cli) start(ctx context.Context, v *operator.Operator, p *operator.Draft, o operator.StartOptions) (*node.RolloutView, error) {
+	o.AwaitRollback = func(ctx context.Context, id uint64) error {
+		r, err := c.follow(ctx, v.Client, id, nil)
+		if err == nil {
+			c.sayMissing(r) // these robots get the new release when they can
+		}
+		return err
+	}
+	r, err := v.Start(ctx, p, o)
+	if err == nil && v.Status.Rollout == nil && v.Status.Order.Generation > 1 && !c.json {
+		c.note("the swarm has started anew since the last rollout: %s", skipsNumbers)
 	}
 	return r, err
 }
 
-// warnUnserved says that nobody here serves what is to be rolled out.
-func (c *cli) warnUnserved(ctx context.Context, v *view, p *draftPlan) {
-	all, err := v.client.Releases(ctx)
-	if err != nil {
-		return // the start itself will say what is wrong with the agent
-	}
-	for _, r := range all.Releases {
-		if r.Digest == p.plan.Release.Digest && len(r.Held) < len(p.release.Variants) {
-			c.note("warning: this node serves %d of %d images of it; starling release import FILE.star", len(r.Held), len(p.release.Variants))
-		}
-	}
-}
-
-// start signs the plan and the word for it, and returns when the swarm has begun.
-func (c *cli) start(ctx context.Context, v *view, p *draftPlan, h home) (*node.RolloutView, error) {
-	key, err := c.openKey(h, "operator")
-	if err != nil {
-		return nil, err
-	}
-	if p.sealed == nil {
-		p.sealed = p.plan.Seal().Sign(key)
-	}
-	in := rollout.Intent{
-		Format: rollout.IntentFormat, Swarm: v.status.Swarm, Verb: rollout.VerbStart, Plan: p.sealed.Digest(), Extract: p.extract.Digest(),
-	}
-	s := &rollout.Start{Plan: p.sealed.Encode(), Release: p.doc, Extract: p.extract}
-	if p.plan.From.Counter > p.plan.Release.Counter {
-		if _, s.From, err = v.document(ctx, p.plan.From); err != nil {
-			return nil, err
-		}
-	}
-	err = c.signWithCounter(h, "intent", func(n uint64) error {
-		in.Counter = n
-		s.Intent = in.Seal().Sign(key).Encode()
-		_, err := c.propose(ctx, v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: s})
-		return err
-	})
-	if err != nil {
-		return nil, c.secondStart(ctx, v, p, err)
-	}
-	if o := v.status.Order; v.status.Rollout == nil && o.Generation > 1 && !c.json {
-		c.note("the swarm has started anew since the last rollout: %s", skipsNumbers)
-	}
-	digest := p.sealed.Digest().String()
-	return c.until(ctx, v.client, func(r *node.RolloutView) bool { return r.Plan == digest })
-}
-
 // skipsNumbers explains the gaps between the numbers of rollouts.
 const skipsNumbers = "each new start skips a number, so that no command from before it counts after it"
-
-// secondStart says who was first, if the swarm has refused a start for that of a colleague.
-func (c *cli) secondStart(ctx context.Context, v *view, p *draftPlan, refusal error) error {
-	if len(v.trust.Operator().Keys) == 1 || problemOf(refusal).Code != api.Refused {
-		return refusal
-	}
-	short, cancel := context.WithTimeout(ctx, 3*time.Second) // voters know it before the agent does
-	defer cancel()
-	theirs := func(r *node.RolloutView) bool { return !r.Final && latest(v.status, r.ID) == nil }
-	if _, err := c.until(short, v.client, theirs); err != nil || v.load(ctx) != nil {
-		return refusal
-	}
-	return cmp.Or(v.mayStart(p.plan.Component, false), refusal)
-}
-
-// until waits for the agent to see a rollout that is as it should be.
-func (c *cli) until(ctx context.Context, cl *api.Client, is func(*node.RolloutView) bool) (*node.RolloutView, error) {
-	for s, err := range cl.Watch(ctx) {
-		if err != nil {
-			return nil, err
-		}
-		if s.Rollout != nil && is(s.Rollout) {
-			return s.Rollout, nil
-		}
-		for i := range s.Beside {
-			if is(&s.Beside[i]) {
-				return &s.Beside[i], nil
-			}
-		}
-	}
-	return nil, ended(ctx, unheard)
-}
-
-// sendCommand signs an operator's word on the rollout that the swarm knows last, and
-// brings it there.
-func (c *cli) sendCommand(ctx context.Context, v *view, in rollout.Intent) error {
-	h, err := c.home()
-	if err != nil {
-		return err
-	}
-	key, err := c.openKey(h, "operator")
-	if err != nil {
-		return err
-	}
-	if in.Swarm = v.status.Swarm; in.Format == 0 {
-		in.Format = rollout.IntentFormat
-	}
-	return c.signWithCounter(h, "intent", func(n uint64) error {
-		in.Counter = n
-		_, err := c.propose(ctx, v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: in.Seal().Sign(key).Encode()})
-		return err
-	})
-}

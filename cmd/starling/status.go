@@ -8,8 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func (c *cli) statusCommand() *cobra.Command {
@@ -36,7 +38,7 @@ then who is there, who decides, what runs, and what is being rolled out.`,
 			if err != nil {
 				return err
 			}
-			s.Warnings = append(s.Warnings, c.keyWarnings(cmd.Context(), &view{client: cl, status: s})...)
+			s.Warnings = append(s.Warnings, c.keyWarnings(cmd.Context(), &operator.Operator{Client: cl, Status: s})...)
 			return c.answer(s, func() { c.sayStatus(s) })
 		},
 	}
@@ -178,7 +180,7 @@ func seedRows(s *node.Status) [][]string {
 			leave = "; the others do not have all of it yet"
 		}
 		rows = append(rows, []string{"seed", fmt.Sprintf("%s %s (%s, %s) sent %.2f times in the %s since this node was started, %d take it now%s",
-			seed.Release.Component, &seed.Release, seed.Variant, bytesWords(seed.Bytes), seed.SentRatio, age(int64(s.Time.Sub(seed.Since).Seconds())), seed.Takers, leave)})
+			seed.Release.Component, &seed.Release, seed.Variant, human.FormatBytes(seed.Bytes), seed.SentRatio, age(int64(s.Time.Sub(seed.Since).Seconds())), seed.Takers, leave)})
 	}
 	if others > 0 && len(rows) == 0 {
 		rows = append(rows, []string{"seed", fmt.Sprintf("%d images that nobody takes now: starling status --json", others)})

@@ -4,13 +4,14 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // keyWarnings are about changes of keys that were begun in this home and not finished: the agent does not
 // look at key files.
-func (c *cli) keyWarnings(ctx context.Context, v *view) (out []node.Warning) {
+func (c *cli) keyWarnings(ctx context.Context, v *operator.Operator) (out []node.Warning) {
 	h, err := c.home()
-	if err != nil || !v.status.Joined { // an agent may be asked from anywhere
+	if err != nil || !v.Status.Joined { // an agent may be asked from anywhere
 		return nil
 	}
 	for _, role := range []string{ownerRole, operatorRole} {
@@ -19,7 +20,7 @@ func (c *cli) keyWarnings(ctx context.Context, v *view) (out []node.Warning) {
 			continue
 		}
 		w := node.Warning{Code: "rotation_unfinished", Text: "a rotation of the " + role + "'s key is not finished: " + path, Next: "starling key rotate " + role}
-		set, unknown := v.readTrust(ctx)
+		set, unknown := v.FetchTrust(ctx)
 		switch key, err := publicKey(path); {
 		case err != nil:
 			w.Text += " is damaged"

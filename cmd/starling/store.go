@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -40,13 +41,13 @@ func (c *cli) storeLs() *cobra.Command {
 						needed += ", not served"
 					}
 					rows = append(rows, []string{
-						g.Image.Short(), bytesWords(g.Bytes), age(int64(time.Since(g.Since).Seconds())), orDash(strings.Join(g.Releases, ", ")), needed,
+						g.Image.Short(), human.FormatBytes(g.Bytes), age(int64(time.Since(g.Since).Seconds())), orDash(strings.Join(g.Releases, ", ")), needed,
 					})
 				}
 				if len(s.Images) > 0 {
 					c.table(rows)
 				}
-				c.say("%d images, %s; %s of %s are free on the disk", len(s.Images), bytesWords(sum), bytesWords(s.Free), bytesWords(s.Disk))
+				c.say("%d images, %s; %s of %s are free on the disk", len(s.Images), human.FormatBytes(sum), human.FormatBytes(s.Free), human.FormatBytes(s.Disk))
 			})
 		},
 	}

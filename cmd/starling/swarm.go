@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func (c *cli) swarmCommand() *cobra.Command {
@@ -49,18 +50,18 @@ func (c *cli) upgrade(ctx context.Context) error {
 		return err
 	}
 	defer cl.Close()
-	v := &view{client: cl}
+	v := &operator.Operator{Client: cl}
 	for {
-		if v.status, err = cl.Status(ctx); err != nil {
+		if v.Status, err = cl.Status(ctx); err != nil {
 			return err
 		}
-		if !v.status.Joined {
-			return problem(api.Unreachable, "starling status", "the agent does not take part in a swarm yet: %s", v.status.Text)
+		if !v.Status.Joined {
+			return problem(api.Unreachable, "starling status", "the agent does not take part in a swarm yet: %s", v.Status.Text)
 		}
-		if err := v.started(); err != nil {
+		if err := v.CheckBootstrapped(); err != nil {
 			return err
 		}
-		l, o := v.status.FeatureLevel, v.status.Order
+		l, o := v.Status.FeatureLevel, v.Status.Order
 		switch {
 		case o.Level > o.BuildLevel:
 			return problem(api.Refused, "update starling on this machine", "the swarm is at feature level %d, and this machine reads up to %d", o.Level, o.BuildLevel)
@@ -69,10 +70,10 @@ func (c *cli) upgrade(ctx context.Context) error {
 		case l == nil:
 			out := &api.Outcome{Schema: api.DoneSchema, Text: fmt.Sprintf("the swarm is at feature level %d, the newest that starling has here", o.Level)}
 			return c.answer(out, func() { c.say("%s", out.Text) })
-		case !v.status.Self.Operator:
+		case !v.Status.Self.Operator:
 			return node.ErrNotOperator
 		}
-		if err := levelWaits(v.status); err != nil {
+		if err := levelWaits(v.Status); err != nil {
 			return err
 		}
 		if l.Asks {
@@ -80,7 +81,7 @@ func (c *cli) upgrade(ctx context.Context) error {
 				return err
 			}
 		}
-		if err := c.awaitQuorum(ctx, v); err != nil {
+		if err := v.AwaitQuorum(ctx); err != nil {
 			return err
 		}
 		if err := c.awaitLevel(ctx, v, l); err != nil {
@@ -137,9 +138,9 @@ func idWords(all []member.ID) string {
 
 // awaitLevel asks for the level when no rollout is under way, if it does not come by itself, and
 // returns when this machine has heard that the swarm is there.
-func (c *cli) awaitLevel(ctx context.Context, v *view, l *node.LevelView) error {
+func (c *cli) awaitLevel(ctx context.Context, v *operator.Operator, l *node.LevelView) error {
 	asked, told := false, false
-	for s, err := range v.client.Watch(ctx) {
+	for s, err := range v.Client.Watch(ctx) {
 		if err != nil {
 			return err
 		}
@@ -157,7 +158,7 @@ func (c *cli) awaitLevel(ctx context.Context, v *view, l *node.LevelView) error 
 			continue
 		}
 		if l.Asks && !asked {
-			if _, err := v.client.RaiseLevel(ctx, l.Next); err != nil {
+			if _, err := v.Client.RaiseLevel(ctx, l.Next); err != nil {
 				return err
 			}
 			asked = true

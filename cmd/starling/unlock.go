@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/unlocked"
 )
@@ -57,7 +58,7 @@ func (c *cli) unlock(ctx context.Context, life string, owner bool) error {
 		return err
 	}
 	if d < time.Second || d > unlocked.MaxTime {
-		return usageError(fmt.Sprintf("--for %q: want a time such as 10m or 8h, up to %s", life, span(unlocked.MaxTime)))
+		return usageError(fmt.Sprintf("--for %q: want a time such as 10m or 8h, up to %s", life, human.FormatDuration(unlocked.MaxTime)))
 	}
 	h, err := c.home()
 	if err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // codeOf is how a rollout with this status lets a wait end.
@@ -96,43 +98,31 @@ func (c *cli) follow(ctx context.Context, cl *api.Client, id uint64, stop []stri
 	})
 }
 
-// followWith is follow that prints nothing, and calls show with each status instead.
+// errRestarted ends the watch of a rollout that a bench run has started again.
+var errRestarted = errors.New("the rollout was restarted")
+
+// followWith is operator.Watch, except that it continues with the next rollout if a bench run rolls
+// this one back to start it again.
 func followWith(ctx context.Context, cl *api.Client, id uint64, stop []string, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
+	var next uint64
 	wasOpen := false
-	for s, err := range repeated(ctx, cl.Watch) {
-		if err != nil {
-			return nil, err
+	r, err := operator.Watch(ctx, cl, id, stop, func(s *node.Status, r *node.RolloutView) error {
+		if err := show(s, r); err != nil {
+			return err
 		}
-		r := latest(s, id)
-		if r == nil && id == 0 {
-			_, err := (&view{status: s}).current(0)
-			return nil, err
-		}
-		if r != nil {
-			id = r.ID
-		} else { // it is over
-			d, err := cl.Rollout(ctx, id)
-			if err != nil {
-				return nil, err
-			}
-			r = &d.RolloutView
-			r.Final = true
-		}
-		if err := show(s, r); err != nil && ctx.Err() != nil {
-			break
-		} else if err != nil {
-			return nil, err
-		}
-		if wasOpen = wasOpen || !r.Final && !benchTookBack(r); wasOpen {
-			if next := afterBench(ctx, cl, r); next != 0 {
-				return followWith(ctx, cl, next, stop, show)
+		if !r.Final {
+			wasOpen = wasOpen || !benchTookBack(r)
+		} else if wasOpen {
+			if wasOpen, next = false, afterBench(ctx, cl, r); next != 0 {
+				return errRestarted
 			}
 		}
-		if r.Final || slices.Contains(stop, r.Status) {
-			return settle(ctx, cl, r, show)
-		}
+		return nil
+	})
+	if next != 0 {
+		return followWith(ctx, cl, next, stop, show)
 	}
-	return nil, ended(ctx, "stopped watching; rollout %d goes on", id)
+	return r, err
 }
 
 // A watcher prints what is new.
@@ -327,43 +317,43 @@ func (c *cli) wait(ctx context.Context, id uint64, states []string) error {
 		return err
 	}
 	defer cl.Close()
-	last, wasOpen := "nothing was heard of it", false
-	for s, err := range cl.Watch(ctx) {
-		if err != nil {
-			return err
-		}
-		r := latest(s, id)
-		if r == nil && id == 0 {
-			_, err := (&view{status: s}).current(0)
-			return err
-		}
-		if r != nil {
-			id = r.ID
-		} else { // it is over
-			d, err := cl.Rollout(ctx, id)
-			if err != nil {
-				return err
-			}
-			r = &d.RolloutView
-			r.Final = true
-		}
-		if wasOpen = wasOpen || !r.Final && !benchTookBack(r); wasOpen {
-			if next := afterBench(ctx, cl, r); next != 0 {
-				return c.wait(ctx, next, states)
-			}
-		}
-		if last = r.Text; r.Final || slices.Contains(states, r.Status) {
-			if r, err = settle(ctx, cl, r, nil); err != nil {
-				return err
-			}
-			if err := c.answer(schemaed(r), func() { c.say("%s", r.Text) }); err != nil {
-				return err
-			}
-			if slices.Contains([]string{"running", "reverting"}, r.Status) && slices.Contains(states, r.Status) {
-				return nil // just what was waited for
-			}
-			return outcomeOf(r)
-		}
+	last, reached := "nothing was heard of it", false
+	r, err := followWith(ctx, cl, id, states, func(_ *node.Status, r *node.RolloutView) error {
+		last, reached = r.Text, r.Final || slices.Contains(states, r.Status)
+		return nil
+	})
+	if err != nil && ctx.Err() != nil && !reached {
+		return ended(ctx, "still waiting: %s", last)
+	} else if err != nil {
+		return err
 	}
-	return ended(ctx, "still waiting: %s", last)
+	if err := c.answer(schemaed(r), func() { c.say("%s", r.Text) }); err != nil {
+		return err
+	}
+	if codeOf(r.Status) == api.TimedOut && slices.Contains(states, r.Status) {
+		return nil // the rollout goes on, and has the requested status
+	}
+	return outcomeOf(r)
+}
+
+// sayNext names the next step after a rollout that was watched to its end.
+func (c *cli) sayNext(r *node.RolloutView) {
+	if r.Status != "done" {
+		c.next("why: starling rollout show %d", r.ID) // explain is about the one that is shown, which may be another
+		return
+	}
+	c.sayMissing(r)
+}
+
+// sayMissing names the next step if the end of a rollout has not reached all robots.
+func (c *cli) sayMissing(r *node.RolloutView) {
+	switch {
+	case len(r.Missing) == 0:
+	case r.Status == "done" && r.Counts != nil && r.Counts.Apart > 0:
+		c.next("they keep what they run, for the rollout was for some robots only; to bring it to them: starling rollout start %s/%s --only %s", r.Component, &r.Release, strings.Join(r.Missing, ","))
+	case r.Status != "done":
+		c.next("why one does not go back: starling rollout explain %s", r.Missing[0])
+	default:
+		c.next("they follow by themselves when they can; why one does not: starling rollout explain %s", r.Missing[0])
+	}
 }

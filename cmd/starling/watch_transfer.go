@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/eta"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -116,7 +117,7 @@ func (p *downloadProgress) String() string {
 	}
 	text := fmt.Sprintf("%3d %%  ", p.permille/10)
 	if p.rate >= 1 {
-		text += bytesWords(int64(p.rate)) + "/s, "
+		text += human.FormatBytes(int64(p.rate)) + "/s, "
 	}
 	switch {
 	case p.left > 0 && len(p.robots) > 1: // the rate is that of all robots together
@@ -128,7 +129,7 @@ func (p *downloadProgress) String() string {
 		text += fmt.Sprintf("%s stalled for %s, ", nameOrCount(p.stalled), roughly(p.stalledFor))
 	}
 	if p.total > 0 {
-		text += fmt.Sprintf("%s of %s, ", bytesWords(p.done), bytesWords(p.total))
+		text += fmt.Sprintf("%s of %s, ", human.FormatBytes(p.done), human.FormatBytes(p.total))
 	}
 	text += nameOrCount(p.robots) + " downloading"
 	if p.unreachable > 0 {
@@ -147,7 +148,7 @@ func nameOrCount(robots []member.ID) string {
 // roughly formats an estimated duration. From ten minutes on it omits the seconds.
 func roughly(d time.Duration) string {
 	if d >= 10*time.Minute {
-		return span(d.Round(time.Minute))
+		return human.FormatDuration(d.Round(time.Minute))
 	}
-	return span(d.Round(time.Second))
+	return human.FormatDuration(d.Round(time.Second))
 }

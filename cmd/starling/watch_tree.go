@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/cmd/internal/tree"
@@ -20,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 const (
@@ -49,16 +51,16 @@ func (c *cli) treeView() *tree.View {
 }
 
 // actInTree is act, with the errors by which the tree knows to ask for a passphrase.
-func (c *cli) actInTree(ctx context.Context, passphrase []byte, args ...string) (string, error) {
-	said, err := c.act(ctx, passphrase, args...)
+func (c *cli) actInTree(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
+	result, err := c.act(ctx, passphrase, q)
 	switch {
 	case err == nil:
 	case errors.Is(err, ui.ErrPassphrase), problemOf(err).Next == problemOf(trust.ErrPassphrase).Next: // typed, or given
-		return "", tree.ErrPassphrase
+		return action.Result{}, tree.ErrPassphrase
 	case errors.Is(err, errNobodyToAsk):
-		return "", tree.ErrLocked
+		return action.Result{}, tree.ErrLocked
 	}
-	return said, err
+	return result, err
 }
 
 // A treeWatch follows one rollout in a view. When and how that ends is decided as for the lines.
@@ -75,7 +77,7 @@ func (c *cli) followInTree(ctx context.Context, cl *api.Client, id uint64, view 
 	if err != nil {
 		return nil, err
 	}
-	r := latest(s, id)
+	r := operator.LatestRollout(s, id)
 	if r == nil { // there is none, or only its history
 		return c.follow(ctx, cl, id, nil)
 	}

@@ -131,3 +131,20 @@ func (p *Planner) checkCanaries(voters order.Electorate) error {
 	}
 	return nil
 }
+
+// keepCanaries makes first the plan's canaries. If the plan cannot name robots, it searches for a seed
+// that draws them. It reports whether it has succeeded.
+func (p *Planner) keepCanaries(plan *rollout.Plan, x rollout.Extract, first member.Set) bool {
+	if p.namesRobots() {
+		c := plan.Choice
+		c.Generation, c.First, c.Last = p.Swarm.Status.Order.Generation, first, c.Last.Minus(first).Trim()
+		plan.Choose(c)
+		return true
+	}
+	if slices.Equal(first, rollout.Canaries(plan, x, p.Swarm.Voters())) {
+		return true
+	}
+	p.Selection.Canaries.Names = p.Swarm.Roster.Names(first)
+	_, err := p.searchSeed(plan, x, p.Swarm.Voters())
+	return err == nil
+}

@@ -20,12 +20,12 @@ func (s Swarm) CheckNotRollingOut(component string, release manifest.Digest) err
 	return nil
 }
 
-// Rebase sets the release that a replacing plan starts from. Choose does so too; call Rebase if the
+// rebase sets the release that a replacing plan starts from. Choose does so too; call rebase if the
 // open rollout may have advanced since.
 //
 // Normally the plan starts from the active release. Once the open rollout has updated all robots and
 // is in its final soak, the plan starts from that rollout's release.
-func (p *Planner) Rebase(plan *rollout.Plan) error {
+func (p *Planner) rebase(plan *rollout.Plan) error {
 	open := p.Swarm.OpenRollout(plan.Component)
 	if open == nil {
 		return nil
@@ -51,7 +51,7 @@ func (p *Planner) replace(plan *rollout.Plan, c *rollout.Choice) error {
 	if open == nil {
 		return problem(api.Refused, "the same without --replace", "no rollout of %s is open, so there is none to replace", plan.Component)
 	}
-	if err := p.Rebase(plan); err != nil {
+	if err := p.rebase(plan); err != nil {
 		return err
 	}
 	c.Replaces = open.ID

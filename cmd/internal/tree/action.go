@@ -9,7 +9,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
-	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -21,9 +21,9 @@ const (
 	noteTime = 10 * time.Second
 )
 
-// An action is a command that a key has asked for.
-type action struct {
-	args     []string
+// A task is an action that a key has requested, and its progress.
+type task struct {
+	request  action.Request
 	question string // that y answers before it runs; empty is none
 	step     step
 	wrong    bool // the last passphrase was
@@ -45,24 +45,16 @@ const (
 
 // acted says how a run of an action has ended.
 type acted struct {
-	action *action
-	said   string
-	err    error
+	task *task
+	said string
+	err  error
 }
 
-func (a *action) pending() bool { return a != nil && a.step != finished }
-
-func (a *action) command() string {
-	line := "starling"
-	for _, arg := range a.args {
-		line += " " + human.ShellQuote(arg)
-	}
-	return line
-}
+func (a *task) pending() bool { return a != nil && a.step != finished }
 
 // asking is the action whose question has the keys, or nil. A halt goes first.
-func (m *model) asking() *action {
-	for _, a := range []*action{m.halt, m.steer} {
+func (m *model) asking() *task {
+	for _, a := range []*task{m.halt, m.steer} {
 		if a != nil && (a.step == confirming || a.step == unlocking) {
 			return a
 		}
@@ -73,7 +65,7 @@ func (m *model) asking() *action {
 // askHalt is never refused for another action, nor for what the frames say or do not say.
 func (m *model) askHalt() {
 	if !m.halt.pending() {
-		m.halt = &action{args: []string{"freeze"}, question: "Freeze all updates within reach? It stops no motor."}
+		m.halt = &task{request: action.Request{Kind: action.Freeze}, question: "Freeze all updates within reach? It stops no motor."}
 	}
 }
 
@@ -85,24 +77,24 @@ func (m *model) pauseOrResume() tea.Cmd {
 	}
 	id := fmt.Sprint(m.rollout.ID)
 	if m.rollout.Status == "held" {
-		m.steer = &action{args: []string{"rollout", "resume", id}, question: "Resume rollout " + id + "? Robots that stood in its way are excused."}
+		m.steer = &task{request: action.Request{Kind: action.Resume, Rollout: m.rollout.ID}, question: "Resume rollout " + id + "? Robots that stood in its way are excused."}
 		return nil
 	}
-	m.steer = &action{args: []string{"rollout", "pause", id}}
+	m.steer = &task{request: action.Request{Kind: action.Pause, Rollout: m.rollout.ID}}
 	return m.start(m.steer, nil)
 }
 
-func (m *model) start(a *action, passphrase []byte) tea.Cmd {
+func (m *model) start(a *task, passphrase []byte) tea.Cmd {
 	a.step = running
 	return func() tea.Msg {
 		defer clear(passphrase)
-		said, err := m.view.Act(m.ctx, passphrase, a.args...)
-		return acted{a, said, err}
+		result, err := m.view.Act(m.ctx, passphrase, a.request)
+		return acted{a, result.Text, err}
 	}
 }
 
 func (m *model) finish(msg acted) {
-	a := msg.action
+	a := msg.task
 	if a.wrong = errors.Is(msg.err, ErrPassphrase); a.wrong || errors.Is(msg.err, ErrLocked) {
 		a.step = unlocking
 		return
@@ -118,7 +110,7 @@ func (m *model) shorten() {
 }
 
 // answer takes a key for the question of a.
-func (m *model) answer(a *action, key tea.KeyPressMsg) tea.Cmd {
+func (m *model) answer(a *task, key tea.KeyPressMsg) tea.Cmd {
 	switch name := key.String(); {
 	case a.step == confirming && (name == "y" || name == "Y"):
 		return m.start(a, nil)
@@ -169,21 +161,21 @@ func (m *model) erase(bytes int) {
 }
 
 // note says what an action does or has done, each sentence in at most so many lines.
-func (m *model) note(a *action, most int) (lines []string) {
+func (m *model) note(a *task, most int) (lines []string) {
 	st := m.style
 	switch {
 	case a == nil || a.step == confirming || a.step == unlocking:
 	case a.step == running:
-		return st.wrap(cyan, st.shape(sight.Busy)+" ", a.command()+"…", m.width, 1)
+		return st.wrap(cyan, st.shape(sight.Busy)+" ", a.request.String()+"…", m.width, 1)
 	case a.err != nil && a.err != errNotDone:
 		p := api.ProblemOf(a.err)
-		lines = st.wrap(red, st.shape(sight.Failed)+" ", a.command()+": "+p.Reason, m.width, most)
+		lines = st.wrap(red, st.shape(sight.Failed)+" ", a.request.String()+": "+p.Reason, m.width, most)
 		return append(lines, st.wrap(bold, "  → ", p.Next, m.width, most)...)
 	case m.now().Sub(a.endedAt) > noteTime && !a.endedAt.IsZero():
 	case a.err != nil:
-		return st.wrap(plain, st.shape(sight.Idle)+" ", a.command()+": "+a.err.Error(), m.width, 1)
+		return st.wrap(plain, st.shape(sight.Idle)+" ", a.request.String()+": "+a.err.Error(), m.width, 1)
 	default:
-		lines = st.wrap(green, st.shape(sight.Done)+" ", a.command(), m.width, 1)
+		lines = st.wrap(green, st.shape(sight.Done)+" ", a.request.String(), m.width, 1)
 		for line := range strings.Lines(a.said) {
 			lines = append(lines, st.wrap(plain, "  ", line, m.width, max(1, most-1))...)
 		}
@@ -192,7 +184,7 @@ func (m *model) note(a *action, most int) (lines []string) {
 }
 
 // prompt is the question of a, and the keys that answer it.
-func (m *model) prompt(a *action) []string {
+func (m *model) prompt(a *task) []string {
 	st := m.style
 	if a.step == confirming {
 		return append(st.wrap(alarm, "", a.question, m.width, 2), m.keys("y yes", "n no"))
@@ -201,7 +193,7 @@ func (m *model) prompt(a *action) []string {
 	if a.wrong {
 		lines = st.wrap(red, st.shape(sight.Failed)+" ", "that is not the passphrase; type it again", m.width, 1)
 	}
-	lines = append(lines, st.wrap(bold, "", "Passphrase for "+a.command()+" (not shown):", m.width, 2)...)
+	lines = append(lines, st.wrap(bold, "", "Passphrase for "+a.request.String()+" (not shown):", m.width, 2)...)
 	if a == m.halt {
 		return append(lines, m.keys("enter sign", "esc do nothing"))
 	}

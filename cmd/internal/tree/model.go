@@ -18,7 +18,7 @@ type model struct {
 	panel *panel // nil while the tree is shown
 	// halt and steer, which pauses and resumes, are the last action of each kind, or nil.
 	// Neither waits for the other.
-	halt, steer *action
+	halt, steer *task
 	typed       []byte // of a passphrase
 
 	over, left, interrupted bool
@@ -192,7 +192,7 @@ func (m *model) keys(keys ...string) (line string) {
 func (m *model) ending() Ending {
 	clear(m.typed)
 	end := Ending{Left: m.left && !m.interrupted, Interrupted: m.interrupted, Scene: m.scene}
-	for _, a := range []*action{m.steer, m.halt} {
+	for _, a := range []*task{m.steer, m.halt} {
 		if a.pending() {
 			if a.err = errNotDone; a.step == running {
 				a.err = errCutOff

@@ -22,6 +22,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/charmbracelet/colorprofile"
 
+	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 	"github.com/starling-swarm/starling/node"
 )
@@ -55,9 +56,8 @@ type View struct {
 	// Over is closed when there is nothing more to watch. The view ends when no question is open and
 	// no command under way, so that the rest of a passphrase is never typed at the shell.
 	Over <-chan struct{}
-	// Act runs a command line of starling with a passphrase, which may be nil, and returns what that
-	// has printed. Two calls may be under way: a halt, and another.
-	Act func(ctx context.Context, passphrase []byte, args ...string) (string, error)
+	// Act performs an action. Two calls may run at once: a freeze, and one other.
+	Act action.Func
 	// Explain says why a robot stands as it does.
 	Explain func(ctx context.Context, robot string) (*node.Explanation, error)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/tree/terminaltest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -39,14 +40,14 @@ type call struct {
 func newRig(t *testing.T, style Style, width, height int) *rig {
 	r := &rig{terminaltest.New(t, width, height), t, make(chan Scene), make(chan struct{}), make(chan call, 4), make(chan Ending, 1)}
 	v := &View{In: r.TTY, Out: r.TTY, Env: []string{"TERM=xterm-256color"}, Style: style, Scenes: r.scenes, Over: r.over}
-	v.Act = func(ctx context.Context, passphrase []byte, args ...string) (string, error) {
-		c := call{strings.Join(args, " "), string(passphrase), make(chan error)}
+	v.Act = func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
+		c := call{strings.TrimPrefix(q.String(), "starling "), string(passphrase), make(chan error)}
 		r.calls <- c
 		select {
 		case err := <-c.answer:
-			return "all have heard it", err
+			return action.Result{Text: "all have heard it"}, err
 		case <-ctx.Done():
-			return "", ctx.Err()
+			return action.Result{}, ctx.Err()
 		}
 	}
 	v.Explain = func(_ context.Context, robot string) (*node.Explanation, error) {

@@ -4,14 +4,12 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"net/http"
-	"os"
-	"path/filepath"
-	"strconv"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -22,11 +20,10 @@ const (
 	maxWrong = 5
 )
 
-// Hands do what a person asks for on the page, by the commands that they could type.
+// Hands perform the actions that a user requests on the page.
 type Hands struct {
-	// Run runs starling with these arguments, and returns what it has printed. A passphrase
-	// that is not empty must be right, else the error is ErrPassphrase.
-	Run func(ctx context.Context, passphrase []byte, args ...string) (string, error)
+	// Run performs an action. It returns ErrPassphrase if the passphrase is neither empty nor correct.
+	Run action.Func
 	// Unlocked reports whether the operator's key opens without a passphrase.
 	Unlocked func() bool
 
@@ -80,11 +77,11 @@ func (p *Page) act(life context.Context, d *Door, r *http.Request) (*Done, error
 	if err := body.Decode(&w); err != nil {
 		return nil, problem(api.Usage, "load the page again", "the request is not understood: %v", err)
 	}
-	name, h := r.PathValue("name"), p.Hands
-	if w.Passphrase == "" && (name != "freeze" || d.remote || !h.Unlocked()) {
+	kind, h := action.Kind(r.PathValue("name")), p.Hands
+	if w.Passphrase == "" && (kind != action.Freeze || d.remote || !h.Unlocked()) {
 		return nil, problem(api.Usage, "type it", "this needs the passphrase of the operator's key")
 	}
-	if name == "freeze" {
+	if kind == action.Freeze {
 		h.halting.Lock()
 		defer h.halting.Unlock()
 	} else if h.steering.TryLock() {
@@ -97,7 +94,7 @@ func (p *Page) act(life context.Context, d *Door, r *http.Request) (*Done, error
 	}
 	ctx, cancel := context.WithTimeout(life, actTime)
 	defer cancel()
-	done, err := h.do(ctx, name, &w)
+	done, err := h.do(ctx, kind, &w)
 	if err == ErrPassphrase {
 		d.wrong.Add(1)
 	} else if err == nil {
@@ -106,59 +103,32 @@ func (p *Page) act(life context.Context, d *Door, r *http.Request) (*Done, error
 	return done, err
 }
 
-func (h *Hands) do(ctx context.Context, name string, w *Wish) (*Done, error) {
-	run := func(args ...string) (*Done, error) {
-		text, err := h.Run(ctx, []byte(w.Passphrase), args...)
-		return &Done{Text: text}, err
-	}
-	reason, rollout := "--reason="+w.Reason, strconv.FormatUint(w.Rollout, 10)
-	switch name {
-	case "freeze":
-		return run("freeze", reason)
-	case "unfreeze":
-		return run("freeze", "--clear")
-	case "pause", "resume":
-		return run("rollout", name, reason, rollout)
-	case "rollback":
-		return run("rollback", "--detach", reason, rollout)
-	case "plan":
-		preset, known := map[string][]string{"": nil, "bench": {"--bench"}, "careful": {"--careful"}}[w.Preset]
-		if !known {
+func (h *Hands) do(ctx context.Context, kind action.Kind, w *Wish) (*Done, error) {
+	q := action.Request{Kind: kind}
+	switch q.Kind {
+	case action.Unfreeze:
+	case action.Freeze:
+		q.Reason = w.Reason
+	case action.Pause, action.Resume, action.Rollback:
+		q.Rollout, q.Reason = w.Rollout, w.Reason
+	case action.Plan:
+		if !slices.Contains([]string{"", "bench", "careful"}, w.Preset) {
 			return nil, problem(api.Usage, "", "no preset %q: want bench, careful or none", w.Preset)
 		}
-		return withPlanFile(func(file string) (*Done, error) {
-			done, err := run(append(append([]string{"rollout", "plan", "--quiet", "--out=" + file}, preset...), "--", w.Release)...)
-			if err != nil {
-				return nil, err
-			}
-			h.planID = rand.Text()
-			done.Plan = h.planID
-			h.plan, err = os.ReadFile(file)
-			return done, err
-		})
-	case "start":
+		q.Release, q.Preset = w.Release, w.Preset
+	case action.Start:
 		if h.plan == nil || w.Plan != h.planID {
 			return nil, problem(api.Refused, "have the plan shown again", "another plan was shown since this one")
 		}
-		return withPlanFile(func(file string) (*Done, error) {
-			if err := os.WriteFile(file, h.plan, 0o600); err != nil {
-				return nil, err
-			}
-			return run("rollout", "start", "--quiet", "--plan="+file)
-		})
+		q.Plan = h.plan
+	default:
+		return nil, problem(api.Usage, "load the page again", "no action %q", kind)
 	}
-	return nil, problem(api.Usage, "load the page again", "no action %q", name)
-}
-
-// withPlanFile gives use the name of a file that is gone afterwards.
-func withPlanFile(use func(file string) (*Done, error)) (*Done, error) {
-	dir, err := os.MkdirTemp("", "starling-ui-")
-	if err != nil {
-		return nil, err
-	}
-	done, err := use(filepath.Join(dir, "shown.plan"))
-	if gone := os.RemoveAll(dir); gone != nil {
-		return done, errors.Join(err, gone)
+	result, err := h.Run(ctx, []byte(w.Passphrase), q)
+	done := &Done{Text: result.Text}
+	if err == nil && q.Kind == action.Plan {
+		h.plan, h.planID = result.Plan, rand.Text()
+		done.Plan = h.planID
 	}
 	return done, err
 }

@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 )
 
@@ -34,7 +34,7 @@ var (
 type visit struct {
 	door     *Door
 	page     *Page
-	ran      []string
+	ran      []action.Request
 	unlocked bool
 }
 
@@ -42,22 +42,12 @@ func visitAt(t *testing.T, d *Door, err error) *visit {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = d.Close() }) // it may have been served
 	v := &visit{door: d, page: &Page{History: sight.NewHistory(1 << 20)}}
-	v.page.Hands = &Hands{Unlocked: func() bool { return v.unlocked }, Run: func(_ context.Context, passphrase []byte, args ...string) (string, error) {
+	v.page.Hands = &Hands{Unlocked: func() bool { return v.unlocked }, Run: func(_ context.Context, passphrase []byte, q action.Request) (action.Result, error) {
 		if len(passphrase) > 0 && string(passphrase) != "right" {
-			return "", ErrPassphrase
+			return action.Result{}, ErrPassphrase
 		}
-		for i, a := range args {
-			if file, ok := strings.CutPrefix(a, "--out="); ok {
-				require.NoError(t, os.WriteFile(file, []byte(args[len(args)-1]), 0o600))
-				args[i] = "--out"
-			} else if file, ok := strings.CutPrefix(a, "--plan="); ok {
-				plan, err := os.ReadFile(file)
-				require.NoError(t, err)
-				args[i] = "--plan of " + string(plan)
-			}
-		}
-		v.ran = append(v.ran, strings.Join(args, " "))
-		return "done", nil
+		v.ran = append(v.ran, q)
+		return action.Result{Text: "done", Plan: []byte(q.Release)}, nil
 	}}
 	return v
 }
@@ -134,9 +124,15 @@ func TestActionsAreCommands(t *testing.T) {
 	for path, body := range map[string]string{"init": signed, "plan": `{"passphrase": "right", "preset": "dir=/"}`, "pause": `{"passphrase": "right", "flags": 1}`} {
 		require.Equal(t, 400, v.ask("/api/actions/"+path, body).Code, path)
 	}
-	require.Equal(t, []string{
-		"freeze --reason=--clear", "freeze --clear", "rollout pause --reason=--clear 3", "rollout resume --reason=--clear 3", "rollback --detach --reason=--clear 3",
-		"rollout plan --quiet --out -- --help", "rollout plan --quiet --out --bench -- app/2", "rollout start --quiet --plan of app/2",
+	require.Equal(t, []action.Request{
+		{Kind: action.Freeze, Reason: "--clear"},
+		{Kind: action.Unfreeze},
+		{Kind: action.Pause, Reason: "--clear", Rollout: 3},
+		{Kind: action.Resume, Reason: "--clear", Rollout: 3},
+		{Kind: action.Rollback, Reason: "--clear", Rollout: 3},
+		{Kind: action.Plan, Release: "--help"},
+		{Kind: action.Plan, Release: "app/2", Preset: "bench"},
+		{Kind: action.Start, Plan: []byte("app/2")},
 	}, v.ran)
 }
 
@@ -150,7 +146,7 @@ func TestOnlyAFreezeHereGoesWithoutThePassphrase(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, []string{"freeze --reason="}, here.ran)
+	require.Equal(t, []action.Request{{Kind: action.Freeze}}, here.ran)
 	require.Empty(t, there.ran)
 }
 

@@ -1,8 +1,9 @@
-package main
+package operator
 
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -18,12 +19,12 @@ import (
 const maxUnlike = 3
 
 // askRobots asks for room and for facts at once, so that a person waits once for who is silent.
-func (p *draftPlan) askRobots(ctx context.Context, v *view) error {
+func (p *Draft) askRobots(ctx context.Context, v *Operator) error {
 	var g errgroup.Group
 	g.Go(func() error { return p.askRoom(ctx, v) })
 	if p.facts == nil {
 		g.Go(func() (err error) {
-			p.facts, err = v.client.Facts(ctx)
+			p.facts, err = v.Client.Facts(ctx)
 			return err
 		})
 	}
@@ -31,17 +32,17 @@ func (p *draftPlan) askRobots(ctx context.Context, v *view) error {
 }
 
 // factWarnings name the robots of the waves whose systems are like that of no canary.
-func (p *draftPlan) factWarnings(v *view) []string {
+func (p *Draft) factWarnings(v *Operator) []string {
 	var later []string
-	for _, s := range p.preview.Stages {
+	for _, s := range p.Preview.Stages {
 		if s.Stage == order.Wave {
-			later = append(later, v.roster.Names(s.Robots)...)
+			later = append(later, v.Roster.Names(s.Robots)...)
 		}
 	}
 	if p.facts == nil {
 		return nil
 	}
-	return unlikeByFacts(p.facts, v.roster.Names(p.preview.Canaries), later)
+	return unlikeByFacts(p.facts, v.Roster.Names(p.Preview.Canaries), later)
 }
 
 // unlikeByFacts has a warning for each way in which robots differ from the canary that is most like them.
@@ -89,7 +90,7 @@ func unlikeByFacts(facts *node.Facts, canaries, others []string) (out []string) 
 
 // differences are between the facts that both a robot and a canary know.
 func differences(robot, canary map[string]string, name string) (out []string) {
-	for _, fact := range sortedKeys(robot) {
+	for _, fact := range slices.Sorted(maps.Keys(robot)) {
 		if theirs, known := canary[fact]; known && theirs != robot[fact] {
 			out = append(out, fmt.Sprintf("%s %q, and on %s %q", fact, robot[fact], name, theirs))
 		}

@@ -1,4 +1,4 @@
-package main
+package operator
 
 import (
 	"testing"
@@ -13,11 +13,11 @@ import (
 
 // Robots of the plan without room are named, with what helps there, and go late.
 func TestRobotsWithoutRoomAreNamed(t *testing.T) {
-	v := &view{roster: &member.Roster{Members: []member.Member{{ID: "op", Role: member.Operator}, {ID: "r01", Index: 1}, {ID: "r02", Index: 2}, {ID: "r03", Index: 3}}}}
+	v := &Operator{Roster: &member.Roster{Members: []member.Member{{ID: "op", Role: member.Operator}, {ID: "r01", Index: 1}, {ID: "r02", Index: 2}, {ID: "r03", Index: 3}}}}
 	const mib = 1 << 20
-	draft := func(lacks ...int64) *draftPlan {
-		p := &draftPlan{plan: &rollout.Plan{InstallDeadlineSeconds: 24 * 3600}, release: &manifest.Release{Version: "1.5.0"}, room: node.Room{Schema: node.RoomSchema}}
-		p.preview = &rollout.Preview{Robots: 2, Stages: []rollout.StagePreview{{Robots: member.Set(nil).With(1)}, {Robots: member.Set(nil).With(2)}}}
+	draft := func(lacks ...int64) *Draft {
+		p := &Draft{Plan: &rollout.Plan{InstallDeadlineSeconds: 24 * 3600}, Release: &manifest.Release{Version: "1.5.0"}, room: node.Room{Schema: node.RoomSchema}}
+		p.Preview = &rollout.Preview{Robots: 2, Stages: []rollout.StagePreview{{Robots: member.Set(nil).With(1)}, {Robots: member.Set(nil).With(2)}}}
 		for i, lack := range lacks { // the roster has nobody for the last answer
 			p.room.Robots = append(p.room.Robots, node.RobotRoom{ID: member.ID([]string{"r01", "r02", "r03", "gone"}[i]), LackBytes: lack, ReserveBytes: 64 * mib})
 		}
@@ -45,6 +45,6 @@ func TestRobotsWithoutRoomAreNamed(t *testing.T) {
 	}
 
 	p := draft(310 * mib)
-	p.plan.Choice.Together = member.Set(nil).With(1).With(2)
+	p.Plan.Choice.Together = member.Set(nil).With(1).With(2)
 	require.Contains(t, p.roomWarning(v), "; until then those that switch together wait, up to 24h (--install-deadline)")
 }

@@ -1,4 +1,4 @@
-package main
+package operator
 
 import (
 	"crypto/ed25519"
@@ -94,9 +94,9 @@ func TestTwoAreLetInAtOnce(t *testing.T) {
 	cl := api.Dial(agentServing(t, agent.ServeHTTP))
 	defer cl.Close()
 	for i, name := range []string{"operator-2", "operator-3"} {
-		v := &view{client: cl}
-		require.NoError(t, v.load(t.Context()))
-		m, err := v.enrol(t.Context(), operator, envelope.KeyOf(newTestKey(byte(3+i))), false)
+		v := &Operator{Client: cl}
+		require.NoError(t, v.Refresh(t.Context()))
+		m, err := v.Enroll(t.Context(), operator, envelope.KeyOf(newTestKey(byte(3+i))), false)
 		require.NoError(t, err)
 		require.EqualValues(t, name, m.ID)
 	}
@@ -119,10 +119,10 @@ func TestPublishWhileTheAgentsRosterIsBeingDecided(t *testing.T) {
 	agent.status = node.Status{
 		Swarm: "orchard", Joined: true, TrustRoot: manifest.Sum(b.Roots[0]), Order: &node.OrderView{RosterBefore: new(roster(1).Digest())},
 	}
-	v := &view{client: api.Dial(agentServing(t, agent.ServeHTTP))}
-	defer v.close()
-	require.NoError(t, v.load(t.Context()))
-	require.NoError(t, v.publish(t.Context(), operator, nil, roster(3), 3))
+	v := &Operator{Client: api.Dial(agentServing(t, agent.ServeHTTP))}
+	defer v.Client.Close()
+	require.NoError(t, v.Refresh(t.Context()))
+	require.NoError(t, v.PublishChange(t.Context(), operator, nil, roster(3), 3))
 	require.Equal(t, roster(3).Encode(), agent.decided)
 }
 

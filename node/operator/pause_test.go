@@ -1,4 +1,4 @@
-package main
+package operator
 
 import (
 	"encoding/json"
@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -61,25 +60,12 @@ func TestAWordIsHeardOfTheRolloutItIsAbout(t *testing.T) {
 			})
 			cl := api.Dial(path)
 			defer cl.Close()
-			r, err := (&cli{}).heard(t.Context(), &view{client: cl, status: &tt.look[0]}, rollout.Intent{Verb: tt.verb, Rollout: 12})
+			r, err := (&Operator{Client: cl, Status: &tt.look[0]}).AwaitIntent(t.Context(), rollout.Intent{Verb: tt.verb, Rollout: 12})
 			require.NoError(t, err)
 			require.EqualValues(t, 12, r.ID)
 			require.Equal(t, tt.want, r.Status)
 		})
 	}
-}
-
-// The swarm knows robots by their numbers, people by their names.
-func TestARefusalNamesRobots(t *testing.T) {
-	path := agentServing(t, func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusConflict)
-		require.NoError(t, json.NewEncoder(w).Encode(api.Problem{Schema: api.ProblemSchema, Code: api.Refused, Reason: "robot 1 is switching now"}))
-	})
-	cl := api.Dial(path)
-	defer cl.Close()
-	v := &view{client: cl, roster: &member.Roster{Members: []member.Member{{ID: "operator"}, {Index: 1, ID: "r07"}}}}
-	_, err := (&cli{}).propose(t.Context(), v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent})
-	require.ErrorContains(t, err, "r07 is switching now")
 }
 
 // The laptop was off, and orders have shown another component's rollout since.
@@ -88,16 +74,16 @@ func TestACommandFindsARolloutThatOnlyTheHistoryHas(t *testing.T) {
 	path := agentThat(t, func(*http.Request) any { return node.RolloutDetail{RolloutView: past} })
 	cl := api.Dial(path)
 	defer cl.Close()
-	v := &view{client: cl, status: &node.Status{
+	v := &Operator{Client: cl, Status: &node.Status{
 		Rollout:    &node.RolloutView{ID: 26, Component: "arm", Status: "running"},
 		Components: []node.SwarmComponent{{Name: "app", Active: &node.ReleaseName{Version: "9.4"}}},
 	}}
-	r, err := v.about(t.Context(), 25)
+	r, err := v.FindRollout(t.Context(), 25)
 	require.NoError(t, err)
 	require.EqualValues(t, 25, r.ID)
 	require.Equal(t, "9.4", r.From.String())
 	past.Final = true
-	_, err = v.about(t.Context(), 25)
+	_, err = v.FindRollout(t.Context(), 25)
 	require.ErrorContains(t, err, "rollout 25 is not the last one")
 }
 

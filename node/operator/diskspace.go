@@ -1,4 +1,4 @@
-package main
+package operator
 
 import (
 	"context"
@@ -12,9 +12,9 @@ import (
 )
 
 // askRoom finds the robots that have no room for the release. They are asked once for each plan.
-func (p *draftPlan) askRoom(ctx context.Context, v *view) error {
+func (p *Draft) askRoom(ctx context.Context, v *Operator) error {
 	if p.room.Schema == "" {
-		room, err := v.client.Room(ctx, p.release)
+		room, err := v.Client.Room(ctx, p.Release)
 		if err != nil {
 			return err
 		}
@@ -24,9 +24,9 @@ func (p *draftPlan) askRoom(ctx context.Context, v *view) error {
 }
 
 // fullGoLate has them go after the others.
-func (p *draftPlan) fullGoLate(v *view) {
+func (p *Draft) fullGoLate(v *Operator) {
 	for _, r := range p.room.Robots {
-		if m := v.roster.ByID(r.ID); m != nil && r.LackBytes > 0 {
+		if m := v.Roster.ByID(r.ID); m != nil && r.LackBytes > 0 {
 			p.lack = p.lack.With(int(m.Index))
 		}
 	}
@@ -34,16 +34,16 @@ func (p *draftPlan) fullGoLate(v *view) {
 
 // roomWarning names the robots of the plan that have no room for the release, and what helps; empty if
 // all have.
-func (p *draftPlan) roomWarning(v *view) string {
+func (p *Draft) roomWarning(v *Operator) string {
 	var full []string
 	var lack int64
 	reserved := false // it is only what one of them keeps free
 	awaited := false  // others switch together with one of them
 	for _, r := range p.room.Robots {
-		if m := v.roster.ByID(r.ID); m != nil && r.LackBytes > 0 && p.takes(int(m.Index)) {
+		if m := v.Roster.ByID(r.ID); m != nil && r.LackBytes > 0 && p.takes(int(m.Index)) {
 			full = append(full, string(r.ID))
 			lack, reserved = max(lack, r.LackBytes), reserved || r.LackBytes < r.ReserveBytes
-			awaited = awaited || p.plan.Choice.Together.Has(int(m.Index))
+			awaited = awaited || p.Plan.Choice.Together.Has(int(m.Index))
 		}
 	}
 	if len(full) == 0 {
@@ -55,20 +55,20 @@ func (p *draftPlan) roomWarning(v *view) string {
 		lacks, then = "lack up to", "the rollout goes on without them"
 	}
 	switch {
-	case len(full) == p.preview.Robots:
+	case len(full) == p.Preview.Robots:
 		then = "no robot can switch"
 	case awaited:
-		then = fmt.Sprintf("those that switch together wait, up to %s (--install-deadline)", span(time.Duration(p.plan.InstallDeadlineSeconds)*time.Second))
+		then = fmt.Sprintf("those that switch together wait, up to %s (--install-deadline)", human.FormatDuration(time.Duration(p.Plan.InstallDeadlineSeconds)*time.Second))
 	}
 	next := "make room on the disk there, starling store gc may help"
 	if reserved {
 		next += ", or set a smaller reserve: in the configuration"
 	}
 	return fmt.Sprintf("no room for %s on %s (%s %s): %s; until then %s",
-		p.release.Version, strings.Join(human.Shorten(full, 8), " "), lacks, bytesWords(lack), next, then)
+		p.Release.Version, strings.Join(human.Shorten(full, 8), " "), lacks, human.FormatBytes(lack), next, then)
 }
 
 // takes reports whether a robot takes part in the plan.
-func (p *draftPlan) takes(i int) bool {
-	return slices.ContainsFunc(p.preview.Stages, func(s rollout.StagePreview) bool { return s.Robots.Has(i) })
+func (p *Draft) takes(i int) bool {
+	return slices.ContainsFunc(p.Preview.Stages, func(s rollout.StagePreview) bool { return s.Robots.Has(i) })
 }

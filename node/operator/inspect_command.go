@@ -1,4 +1,4 @@
-package main
+package operator
 
 import (
 	"os/exec"
@@ -61,4 +61,20 @@ func named(found *bundle.Found, name string) (at string) {
 		}
 	}
 	return at
+}
+
+// colconMark is in the install tree of every workspace that colcon has built.
+const colconMark = ".colcon_install_layout"
+
+// inWorkspace has a command find what a colcon workspace offers, as a person does who reads its
+// setup.sh first. That knows where it was built; on robots it lies elsewhere.
+func inWorkspace(found *bundle.Found, run []string) []string {
+	has := func(name string) bool {
+		e := found.File(name)
+		return e != nil && e.Kind == manifest.File
+	}
+	if !has(colconMark) || !has("setup.sh") || len(run) == 0 || has(run[0]) && run[0] == "run" { // a file run does it itself
+		return run
+	}
+	return append([]string{"sh", "-c", `COLCON_CURRENT_PREFIX="$STARLING_SLOT"; . "$STARLING_SLOT/setup.sh" && exec "$@"`, "setup.sh"}, run...)
 }

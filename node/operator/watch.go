@@ -1,8 +1,9 @@
-package main
+package operator
 
 import (
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +12,89 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
+
+// Watch follows a rollout until it is over or has one of the statuses in stop, and then until the result
+// has reached all robots that can act on it. An id of 0 is the last rollout. show, which may be nil,
+// is called at each change and at least once a second; an error from it ends the watch.
+func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
+	for s, err := range repeated(ctx, cl.Watch) {
+		if err != nil {
+			return nil, err
+		}
+		r := LatestRollout(s, id)
+		if r == nil && id == 0 {
+			_, err := (&Operator{Status: s}).current(0)
+			return nil, err
+		}
+		if r != nil {
+			id = r.ID
+		} else { // it is over, and only the history has it
+			d, err := cl.Rollout(ctx, id)
+			if err != nil {
+				return nil, err
+			}
+			r = &d.RolloutView
+			r.Final = true
+		}
+		if show != nil {
+			if err := show(s, r); err != nil && ctx.Err() != nil {
+				break
+			} else if err != nil {
+				return nil, err
+			}
+		}
+		if r.Final || slices.Contains(stop, r.Status) {
+			return settle(ctx, cl, r, show)
+		}
+	}
+	return nil, ended(ctx, "stopped watching; rollout %d goes on", id)
+}
+
+// repeatAfter is how long a watch goes without a look at the robots: a status counts them, and stays the
+// same while one goes from step to step.
+const repeatAfter = time.Second
+
+// repeated is the statuses of watch, and the last of them again, at its later time, whenever none has come for repeatAfter.
+func repeated(ctx context.Context, watch func(context.Context) iter.Seq2[*node.Status, error]) iter.Seq2[*node.Status, error] {
+	type news struct {
+		status *node.Status
+		err    error
+	}
+	return func(yield func(*node.Status, error) bool) {
+		ctx, stop := context.WithCancel(ctx)
+		came := make(chan news)
+		defer func() {
+			stop()
+			for range came { // until the watch has ended
+			}
+		}()
+		go func() {
+			defer close(came)
+			for s, err := range watch(ctx) {
+				came <- news{s, err}
+			}
+		}()
+		var last news
+		var at time.Time
+		var again <-chan time.Time
+		for {
+			select {
+			case n, more := <-came:
+				if !more || !yield(n.status, n.err) || n.err != nil {
+					return
+				}
+				last, at = n, time.Now()
+			case <-again:
+				later := *last.status
+				later.Time = later.Time.Add(time.Since(at))
+				if ctx.Err() != nil || !yield(&later, nil) {
+					return
+				}
+			}
+			again = time.After(repeatAfter)
+		}
+	}
+}
 
 const (
 	// settleFor is how long the robots that a decision has not reached yet are waited for while
@@ -117,7 +201,7 @@ func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.Result == "failed" || rep.LacksNeed()) {
 		return true
 	}
-	return forSome(r) && rep.Phase != "armed" && rep.Phase != "trial"
+	return r.Counts != nil && r.Counts.Apart > 0 && rep.Phase != "armed" && rep.Phase != "trial"
 }
 
 // triesAnother reports whether a robot that goes back has not decided yet to keep what it goes back to.
@@ -132,29 +216,4 @@ func cannotLeave(n *node.NodeView, component string, d manifest.Digest) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
 		return rep.Component == component && rep.Result == "failed" && rep.Running != nil && rep.Running.Digest == d && rep.Release != nil && rep.Release.Digest != d
 	})
-}
-
-// forSome reports whether a rollout was for some robots only.
-func forSome(r *node.RolloutView) bool { return r.Counts != nil && r.Counts.Apart > 0 }
-
-// sayNext names the next step after a rollout that was watched to its end.
-func (c *cli) sayNext(r *node.RolloutView) {
-	if r.Status != "done" {
-		c.next("why: starling rollout show %d", r.ID) // explain is about the one that is shown, which may be another
-		return
-	}
-	c.sayMissing(r)
-}
-
-// sayMissing names the next step if the end of a rollout has not reached all robots.
-func (c *cli) sayMissing(r *node.RolloutView) {
-	switch {
-	case len(r.Missing) == 0:
-	case r.Status == "done" && forSome(r):
-		c.next("they keep what they run, for the rollout was for some robots only; to bring it to them: starling rollout start %s/%s --only %s", r.Component, &r.Release, strings.Join(r.Missing, ","))
-	case r.Status != "done":
-		c.next("why one does not go back: starling rollout explain %s", r.Missing[0])
-	default:
-		c.next("they follow by themselves when they can; why one does not: starling rollout explain %s", r.Missing[0])
-	}
 }

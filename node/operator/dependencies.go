@@ -1,4 +1,4 @@
-package main
+package operator
 
 import (
 	"context"
@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -19,63 +18,9 @@ import (
 // needsLevel is the feature level from which all machines read releases with needs.
 const needsLevel = rollout.ChoiceLevel
 
-// formNeeds refuses what names no release of another component, before anybody is asked.
-func (o *buildOptions) formNeeds() error {
-	for _, text := range o.needs {
-		if strings.HasSuffix(text, ".star") {
-			continue
-		}
-		comp, version, ok := strings.Cut(text, "/")
-		if !ok || !manifest.ValidName(comp) || !manifest.ValidVersion(version) {
-			return problem(api.Usage, "starling release ls", "--needs %s: want COMPONENT/VERSION, or a .star file", text)
-		}
-	}
-	return nil
-}
-
-// lookUpNeeds are the needs that the flags name; find looks among the signed releases.
-func (o *buildOptions) lookUpNeeds(find func(component, version string) (trust.Listed, error)) ([]manifest.Need, error) {
-	var out []manifest.Need
-	for _, text := range o.needs {
-		var n manifest.Need
-		if strings.HasSuffix(text, ".star") {
-			rel, err := releaseIn(text)
-			if err != nil {
-				return nil, fmt.Errorf("--needs %s: %w", text, err)
-			}
-			n = manifest.Need{Component: rel.Component, Counter: rel.Counter}
-		} else {
-			l, err := find(splitRelease(text, ""))
-			if err != nil {
-				return nil, fmt.Errorf("--needs %s: %w", text, err)
-			}
-			n = manifest.Need{Component: l.Component, Counter: l.Ref.Counter}
-		}
-		switch {
-		case n.Component == o.component:
-			return nil, problem(api.Usage, "to say which versions can be updated to it: --from", "--needs %s: that is a release of %s itself", text, o.component)
-		case slices.ContainsFunc(out, func(m manifest.Need) bool { return m.Component == n.Component }):
-			return nil, usageError(fmt.Sprintf("--needs %s: %s is named twice, and the newer release is enough", text, n.Component))
-		}
-		out = append(out, n)
-	}
-	if len(out) > manifest.MaxNeeds {
-		return nil, usageError(fmt.Sprintf("--needs: %d components, the limit is %d", len(out), manifest.MaxNeeds))
-	}
-	return out, nil
-}
-
-// releaseIn is the release in a .star file.
-func releaseIn(file string) (*manifest.Release, error) {
-	b, err := bundle.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	return b.Release(), b.Close()
-}
-
-// needWords is "models 2.1", as far as t lists it; t may be nil.
-func needWords(t *trust.Set, n manifest.Need) string {
+// DescribeNeed formats a dependency, such as "models 2.1". It shows the counter instead of the
+// version if t is nil or does not list the release.
+func DescribeNeed(t *trust.Set, n manifest.Need) string {
 	if version := needVersion(t, n); version != "" {
 		return n.Component + " " + version
 	}
@@ -93,17 +38,17 @@ func needVersion(t *trust.Set, n manifest.Need) string {
 	return ""
 }
 
-// needsRead refuses a release with needs while machines of the swarm may not be able to read
-// it. One that has not started begins at the level that all who are there can read.
-func needsRead(ctx context.Context, cl *api.Client, s *node.Status, needs int) error {
+// CheckNeeds returns an error if some members may be too old to read a release with this number of
+// dependencies. Before the bootstrap, the feature level is the lowest among the members.
+func (v *Operator) CheckNeeds(ctx context.Context, needs int) error {
 	if needs == 0 {
 		return nil
 	}
-	level := uint(needsLevel)
+	s, level := v.Status, uint(needsLevel)
 	if s.Order != nil {
 		level = s.Order.Level
 	} else {
-		all, err := cl.Nodes(ctx)
+		all, err := v.Client.Nodes(ctx)
 		if err != nil {
 			return err
 		}
@@ -133,14 +78,14 @@ type shortage struct {
 
 // shortages are the needs that robots lack, and all these robots. stuck are those of them that
 // nothing but another rollout, or a person, can help.
-func shortages(v *view, rel *manifest.Release, all *node.Nodes) (out []shortage, lack, stuck member.Set) {
+func shortages(v *Operator, rel *manifest.Release, all *node.Nodes) (out []shortage, lack, stuck member.Set) {
 	for _, n := range append([]manifest.Need{{Component: rel.Component}}, rel.Needs...) {
 		s := shortage{need: n, agent: isAgent(rel)}
 		if slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == "data" }) {
 			s.line = ": " + n.Component + ": {driver: data}"
 		}
-		r := v.swarm().OpenRollout(n.Component)
-		on := v.active(n.Component).Counter >= n.Counter || r != nil && r.Release.Counter >= n.Counter // the swarm runs it, or will
+		r := v.Swarm().OpenRollout(n.Component)
+		on := v.Swarm().Active(n.Component).Counter >= n.Counter || r != nil && r.Release.Counter >= n.Counter // the swarm runs it, or will
 		for i := range all.Nodes {
 			w := &all.Nodes[i]
 			if w.Role != member.Robot.String() || w.Revoked || rel.For(w.Labels) == nil {
@@ -185,8 +130,8 @@ func among(lacks []shortage, robots []string) (out []shortage) {
 }
 
 // warnings name the robots that will not switch, and what to do before.
-func (s *shortage) warnings(v *view, rel *manifest.Release) (out []string) {
-	what, who := needWords(v.trust, s.need), func(list []string) string { return strings.Join(human.Shorten(list, 8), " ") }
+func (s *shortage) warnings(v *Operator, rel *manifest.Release) (out []string) {
+	what, who := DescribeNeed(v.Trust, s.need), func(list []string) string { return strings.Join(human.Shorten(list, 8), " ") }
 	if s.need.Component == rel.Component {
 		return []string{fmt.Sprintf("no component %s on %s: their batches wait for them in vain; leave them out (--only, or variants), or %s", rel.Component, who(s.without), s.first(v))}
 	}
@@ -203,14 +148,14 @@ func (s *shortage) warnings(v *view, rel *manifest.Release) (out []string) {
 }
 
 // first says how to bring what is needed.
-func (s *shortage) first(v *view) string {
+func (s *shortage) first(v *Operator) string {
 	if s.need.Counter == 0 && s.agent {
 		return "install the package there once, and have systemd run it: sudo starling join FILE --service"
 	}
 	if s.need.Counter == 0 {
 		return "add it to components in their robot.yaml" + s.line
 	}
-	if version := needVersion(v.trust, s.need); version != "" {
+	if version := needVersion(v.Trust, s.need); version != "" {
 		return fmt.Sprintf("roll out %s first: starling rollout start %s/%s", s.need.Component, s.need.Component, version)
 	}
 	return fmt.Sprintf("ship %s first: starling ship PATH --component %s --version V", s.need.Component, s.need.Component)
@@ -218,23 +163,23 @@ func (s *shortage) first(v *view) string {
 
 // needsHere refuses a plan for robots that another rollout still brings what they need. Its stages would
 // pass without them, and nobody would watch them when they follow.
-func needsHere(v *view, p *draftPlan) error {
+func needsHere(v *Operator, p *Draft) error {
 	for _, s := range p.lacks {
-		r := v.swarm().OpenRollout(s.need.Component)
-		if r == nil || len(s.behind) == 0 || v.active(s.need.Component).Counter >= s.need.Counter {
+		r := v.Swarm().OpenRollout(s.need.Component)
+		if r == nil || len(s.behind) == 0 || v.Swarm().Active(s.need.Component).Counter >= s.need.Counter {
 			continue
 		}
 		return problem(api.Refused, fmt.Sprintf("starling rollout wait %d, and then this again; or begin with robots that have it: --only", r.ID),
-			"%s %s needs %s, which rollout %d still brings to %s", p.release.Component, p.release.Version, needWords(v.trust, s.need), r.ID, strings.Join(human.Shorten(s.behind, 8), " "))
+			"%s %s needs %s, which rollout %d still brings to %s", p.Release.Component, p.Release.Version, DescribeNeed(v.Trust, s.need), r.ID, strings.Join(human.Shorten(s.behind, 8), " "))
 	}
 	return nil
 }
 
 // needsFit refuses a plan of which no robot could switch: nothing is under way that brings what they
 // need.
-func needsFit(v *view, p *draftPlan) error {
+func needsFit(v *Operator, p *Draft) error {
 	robots := 0
-	for _, s := range p.preview.Stages {
+	for _, s := range p.Preview.Stages {
 		for _, i := range s.Robots.All() {
 			if !p.stuck.Has(i) {
 				return nil
@@ -248,11 +193,11 @@ func needsFit(v *view, p *draftPlan) error {
 	var why []string
 	for _, s := range p.lacks {
 		who := strings.Join(human.Shorten(slices.Sorted(slices.Values(slices.Concat(s.old, s.behind, s.without))), 8), " ")
-		if s.need.Component == p.release.Component {
+		if s.need.Component == p.Release.Component {
 			why = append(why, fmt.Sprintf("there is no component %s on %s", s.need.Component, who))
 			continue
 		}
-		why = append(why, fmt.Sprintf("it needs %s, which %s lack", needWords(v.trust, s.need), who))
+		why = append(why, fmt.Sprintf("it needs %s, which %s lack", DescribeNeed(v.Trust, s.need), who))
 	}
-	return problem(api.Refused, p.lacks[0].first(v), "no robot could switch to %s %s now: %s", p.release.Component, p.release.Version, strings.Join(why, ", and "))
+	return problem(api.Refused, p.lacks[0].first(v), "no robot could switch to %s %s now: %s", p.Release.Component, p.Release.Version, strings.Join(why, ", and "))
 }

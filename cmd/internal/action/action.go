@@ -1,0 +1,56 @@
+// Package action defines the operations that the web page and the terminal tree can request.
+package action
+
+import (
+	"context"
+	"fmt"
+)
+
+// A Kind is an operation that a view can request. The web page uses these names in its URLs.
+type Kind string
+
+// The kinds of actions.
+const (
+	Freeze   Kind = "freeze"
+	Unfreeze Kind = "unfreeze"
+	Pause    Kind = "pause"
+	Resume   Kind = "resume"
+	Rollback Kind = "rollback"
+	Plan     Kind = "plan"  // shows and signs a plan
+	Start    Kind = "start" // starts a signed plan
+)
+
+// A Request is an action and its parameters. Each kind ignores the fields that it does not need.
+type Request struct {
+	Kind    Kind
+	Rollout uint64 // for Pause, Resume and Rollback
+	Reason  string // for these and Freeze
+	Release string // for Plan: COMPONENT/VERSION
+	Preset  string // for Plan: "bench", "careful" or empty
+	Plan    []byte // for Start: the Plan of an earlier Result
+}
+
+// String returns the equivalent command, without its flags.
+func (r Request) String() string {
+	switch r.Kind {
+	case Freeze:
+		return "starling freeze"
+	case Unfreeze:
+		return "starling freeze --clear"
+	case Rollback:
+		return fmt.Sprint("starling rollback ", r.Rollout)
+	case Pause, Resume:
+		return fmt.Sprintf("starling rollout %s %d", r.Kind, r.Rollout)
+	}
+	return "starling rollout " + string(r.Kind)
+}
+
+// A Result is the output of an action.
+type Result struct {
+	Text string // what the equivalent command prints
+	Plan []byte // of a Plan action: the signed plan
+}
+
+// A Func performs an action without prompting. An empty passphrase means that the key must be unlocked,
+// or its passphrase must have been given on the command line or in the environment.
+type Func func(ctx context.Context, passphrase []byte, r Request) (Result, error)

@@ -1,0 +1,37 @@
+package operator
+
+import (
+	"encoding/json"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// agentThat answers every request on the socket whose path it returns.
+func agentThat(t *testing.T, answer func(*http.Request) any) string {
+	return agentServing(t, func(w http.ResponseWriter, r *http.Request) {
+		require.NoError(t, json.NewEncoder(w).Encode(answer(r)))
+	})
+}
+
+// agentServing is the socket of an agent that is this handler.
+func agentServing(t *testing.T, agent http.HandlerFunc) string {
+	dir, err := os.MkdirTemp("", "agent") // a socket's path must be short
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	path := filepath.Join(dir, "api.sock")
+	l, err := net.Listen("unix", path)
+	require.NoError(t, err)
+	srv := &http.Server{Handler: agent}
+	done := make(chan error, 1)
+	go func() { done <- srv.Serve(l) }()
+	t.Cleanup(func() {
+		require.NoError(t, srv.Close())
+		require.ErrorIs(t, <-done, http.ErrServerClosed)
+	})
+	return path
+}

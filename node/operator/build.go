@@ -1,0 +1,140 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// BuildOptions customize [Build]. File and Key are required.
+type BuildOptions struct {
+	File string // the .star file to write
+	// Key signs the provenance. It identifies the builder, and authorizes nothing.
+	Key ed25519.PrivateKey
+	// Prepare is called after the inspection, before anything is written. It may complete the spec, or
+	// cancel the build by returning an error.
+	Prepare func(*Inspection) error
+	// Progress receives the number of bytes that are done.
+	Progress func(done, total int64)
+}
+
+// Build inspects the images of spec, and writes the release into a .star file. It needs no swarm. If the
+// images have faults, the error is a [*bundle.FaultsError].
+func Build(ctx context.Context, spec *bundle.Spec, o BuildOptions) (*manifest.Release, error) {
+	if spec.Examined == nil { // read each tree only once
+		spec.Examined = &bundle.Examined{}
+		defer func() {
+			_ = spec.Examined.Close() // open for reading only
+			spec.Examined = nil
+		}()
+	}
+	found, err := Inspect(ctx, spec, false)
+	if err != nil {
+		return nil, err
+	}
+	if len(found.Faults) > 0 {
+		return nil, &bundle.FaultsError{Faults: found.Faults}
+	}
+	if o.Prepare != nil {
+		if err := o.Prepare(found); err != nil {
+			return nil, err
+		}
+	}
+	return bundle.Build(ctx, *spec, o.Key, o.File, o.Progress)
+}
+
+// Inspection lists the problems in the images of a release.
+type Inspection struct {
+	// Faults prevent the build.
+	Faults []bundle.Fault
+	// Warnings do not prevent the build, but the release may fail on robots.
+	Warnings []bundle.Warning
+	// SystemNeeds lists what the robots' own systems must provide.
+	SystemNeeds []bundle.Warning
+	// NewFormat lists the images that older robots cannot read.
+	NewFormat []string
+	// Files is the number of entries in all images.
+	Files int
+	// Bytes is their total size.
+	Bytes int64
+
+	// Platforms maps the variants that are container images to their platforms.
+	Platforms map[string]string
+}
+
+// Inspect checks the images of a spec without building them. It fills in a variant's driver and
+// command if they are missing. If all is true, it also looks up what the robots' systems must
+// provide.
+func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error) {
+	out := &Inspection{Platforms: map[string]string{}}
+	seen := map[string]*bundle.Found{}
+	trees := s.Examined
+	if trees == nil {
+		trees = &bundle.Examined{}
+		defer trees.Close() //nolint:errcheck // open for reading only
+	}
+	for i := range s.Variants {
+		v := &s.Variants[i]
+		v.Driver = cmp.Or(v.Driver, bundle.DefaultDriver)
+		key, contained := v.Path, v.Driver == bundle.ContainerDriver
+		if contained {
+			key += "\x00\x00"
+		}
+		if bundle.IsArchive(v.Path) { // one may hold several images
+			key += "\x00" + v.Match[member.PlatformLabel]
+		}
+		found := seen[key]
+		if found == nil {
+			var err error
+			found, err = trees.ExamineContext(ctx, v.Path, bundle.Reading{Platform: v.Match[member.PlatformLabel], FollowLinks: s.FollowLinks, Container: contained})
+			if err != nil {
+				return nil, fmt.Errorf("variant %s: %w", v.Name, err)
+			}
+			seen[key] = found
+			if v.Driver == manifest.ComposeDriver { // nobody knows the folder in which it is staged
+				for i := range found.Odd {
+					found.Odd[i].Name = strings.TrimPrefix(found.Odd[i].Name, v.Path+"/")
+				}
+			}
+			out.Faults, out.Warnings = append(out.Faults, found.Faults...), append(out.Warnings, found.Odd...)
+			if manifest.FormatOf(found.Entries) > manifest.Format {
+				out.NewFormat = append(out.NewFormat, v.Path)
+			}
+			out.Files += len(found.Entries)
+			for _, e := range found.Entries {
+				out.Bytes += int64(e.Bytes)
+			}
+		}
+		unheeded, err := unsettled(found, v)
+		if err != nil {
+			return nil, err
+		}
+		out.Warnings = append(out.Warnings, unheeded...)
+		if contained {
+			out.Platforms[v.Name] = found.Platform
+			if here := runtime.GOOS + "/" + runtime.GOARCH; found.Platform != "" && found.Platform != here && v.Match[member.PlatformLabel] == "" {
+				out.SystemNeeds = append(out.SystemNeeds, bundle.Warning{Name: v.Path, What: "is for " + found.Platform + ", and other robots cannot start it",
+					Advice: "if there are others, give each kind its own: --variant NAME=PATH,platform=" + found.Platform})
+			}
+			continue
+		}
+		if v.Driver != bundle.DefaultDriver {
+			if strings.EqualFold(filepath.Ext(v.Path), ".zip") { // what installs firmware or models often takes them whole
+				out.Warnings = append(out.Warnings, bundle.Warning{Name: v.Path, What: "the image is what is in it, and not the file itself", Advice: "to ship the file, name a directory that holds it"})
+			}
+			continue
+		}
+		odd, system := command(found, v, all)
+		out.Warnings, out.SystemNeeds = append(out.Warnings, odd...), append(out.SystemNeeds, system...)
+		v.Run = inWorkspace(found, v.Run)
+	}
+	return out, nil
+}

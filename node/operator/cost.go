@@ -1,0 +1,199 @@
+package operator
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/delta"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+const (
+	// stickRate is what a USB stick reads and writes, in bytes per second; stickVisit is
+	// what a person needs for each robot besides.
+	stickRate  = 20e6
+	stickVisit = 2 * time.Minute
+	// overheadPermille adds a tenth to the transfer time, for forwarding between robots.
+	overheadPermille = 1100
+)
+
+// Cost estimates the traffic of a rollout, before compression and delta packs.
+type Cost struct {
+	Robots int `json:"robots"` // that lack something
+	// Most is what one robot lacks at most, Total what all lack together.
+	Most  int64 `json:"most_bytes"`
+	Total int64 `json:"total_bytes"`
+	// Whole says that the older images are not known here, and count as nothing.
+	Whole bool `json:"whole_images"`
+	// Rate is the median measured throughput of a link in bytes per second, and Links the number
+	// of links that were measured. Both are 0 if none was.
+	Rate  int64 `json:"rate"`
+	Links int   `json:"measured_links"`
+	// Shared is true if all robots share one radio channel.
+	Shared bool `json:"shared_radio"`
+	// PlanLimit is the lower of the plan's upload and download limits. Limit is the lower of
+	// PlanLimit and this machine's upload limit. Both are in bytes per second; 0 is no limit.
+	PlanLimit int64 `json:"plan_rate"`
+	Limit     int64 `json:"rate_limit"`
+	// Seconds is the estimated transfer time, or airtime on a shared radio. It is 0 if no link
+	// was measured: a link speed is never assumed.
+	Seconds int64 `json:"seconds"`
+	// MinSeconds is the time that Most takes at Limit, however fast the links are; 0 without a limit.
+	MinSeconds int64 `json:"min_seconds"`
+	// StickSeconds is how long a person with a USB stick takes.
+	StickSeconds int64 `json:"stick_seconds"`
+}
+
+// estimateCost computes the cost from the bytes that each robot lacks, this machine's measurements and
+// limits, and the plan's limits.
+func estimateCost(lacks []int64, t *node.Transfer, by rollout.Transfer) Cost {
+	c := Cost{Shared: t.Profile == "mesh" || t.Profile == "narrow"}
+	for _, n := range lacks {
+		if n > 0 {
+			c.Robots++
+		}
+		c.Most, c.Total = max(c.Most, n), c.Total+n
+	}
+	c.Rate, c.Links = medianRate(t.Measured)
+	if c.Total == 0 {
+		return c
+	}
+	c.PlanLimit = lowerRate(by.UpBytesPerSec, by.DownBytesPerSec)
+	c.Limit = c.PlanLimit
+	if t.Plan == nil || t.Plan.MaxUp != t.MaxUp { // the open plan's limit ends before this plan starts
+		c.Limit = lowerRate(c.Limit, t.MaxUp)
+	}
+	if c.Limit > 0 {
+		c.MinSeconds = c.Most / c.Limit
+	}
+	if c.Links > 0 {
+		// Robots upload to each other while they download, so the largest download sets the
+		// time (Kumar and Ross 2006). On a shared radio only one machine sends at a time.
+		seconds := float64(c.Most) / float64(lowerRate(c.Rate, c.Limit))
+		if c.Shared {
+			seconds = max(seconds, float64(c.Total)/float64(c.Rate))
+		}
+		c.Seconds = int64(seconds*overheadPermille/1000) + 1
+	}
+	copying := time.Duration(float64(c.Most) / stickRate * float64(time.Second))
+	c.StickSeconds = int64((copying + time.Duration(c.Robots)*(stickVisit+copying)).Seconds())
+	return c
+}
+
+// medianRate returns the median upload rate of the measured links, the lower one if there are two,
+// and their number. Download rates do not count: links are often asymmetric.
+func medianRate(measured []node.LinkRate) (rate int64, links int) {
+	var rates []int64
+	for _, m := range measured {
+		if m.Up > 0 {
+			rates = append(rates, m.Up)
+		}
+	}
+	if len(rates) == 0 {
+		return 0, 0
+	}
+	slices.Sort(rates)
+	return rates[(len(rates)-1)/2], len(rates)
+}
+
+// Duration returns the estimated transfer time, or else its lower bound, with the words that
+// distinguish the two. It returns 0 if neither is known.
+func (c *Cost) Duration() (d time.Duration, qualifier string) {
+	if c.Links > 0 {
+		return time.Duration(c.Seconds) * time.Second, "about"
+	}
+	return time.Duration(c.MinSeconds) * time.Second, "at least"
+}
+
+// lowerRate is the lower of two rates, of which 0 is none.
+func lowerRate(a, b int64) int64 {
+	if a == 0 || (b != 0 && b < a) {
+		return b
+	}
+	return a
+}
+
+// cost is what this rollout puts on the links. What the agent does not know of older
+// images counts as if robots had nothing.
+func (p *Draft) costOf(ctx context.Context, v *Operator, all *node.Nodes) (Cost, error) {
+	missing, whole, err := p.missing(ctx, v)
+	if err != nil {
+		return Cost{}, err
+	}
+	var lacks []int64
+	for _, m := range v.Roster.Robots() {
+		w := p.Release.For(m.Labels)
+		if w == nil || p.Preview.Apart.Has(int(m.Index)) {
+			continue
+		}
+		switch runs := running(all, m.Index, p.Plan.Component, p.Plan.From.Digest); {
+		case runs == p.Plan.Release.Digest:
+		case runs == p.Plan.From.Digest && !runs.IsZero():
+			lacks = append(lacks, missing[w.Name])
+		default:
+			lacks = append(lacks, int64(w.Bytes))
+		}
+	}
+	c := estimateCost(lacks, &v.Status.Transfer, p.Plan.Transfer)
+	c.Whole = whole
+	return c, nil
+}
+
+// missing is what a robot on the older release lacks, by variant.
+func (p *Draft) missing(ctx context.Context, v *Operator) (bytes map[string]int64, whole bool, err error) {
+	bytes = map[string]int64{}
+	for _, w := range p.Release.Variants {
+		bytes[w.Name] = int64(w.Bytes)
+	}
+	if p.Plan.From.IsZero() {
+		return bytes, false, nil
+	}
+	newManifest := v.Manifest
+	if p.star != "" {
+		b, err := bundle.Open(p.star)
+		if err != nil {
+			return nil, false, err
+		}
+		defer b.Close() //nolint:errcheck // open for reading only
+		newManifest = func(_ context.Context, d manifest.Digest) (*manifest.Manifest, error) { return b.Manifest(d) }
+	}
+	old, _, err := v.FetchRelease(ctx, p.Plan.From)
+	if err != nil {
+		return bytes, true, nil //nolint:nilerr // the agent may not have old releases
+	}
+	missing := maps.Clone(bytes)
+	for _, w := range p.Release.Variants {
+		from := &manifest.Manifest{} // for robots that had no variant
+		if i := slices.IndexFunc(old.Variants, func(o manifest.Variant) bool { return o.Name == w.Name || len(old.Variants) == 1 }); i >= 0 {
+			from, err = v.Manifest(ctx, old.Variants[i].Manifest)
+		}
+		to, newErr := newManifest(ctx, w.Manifest)
+		if err != nil || newErr != nil {
+			return bytes, true, nil //nolint:nilerr // nor their manifests
+		}
+		missing[w.Name] = delta.Compare(from, to).Missing
+	}
+	return missing, false, nil
+}
+
+// running is what a robot last said it runs of a component, or else the release that
+// the swarm runs.
+func running(all *node.Nodes, i member.Index, component string, active manifest.Digest) manifest.Digest {
+	for _, w := range all.Nodes {
+		if w.Index != i {
+			continue
+		}
+		for _, r := range w.Reports {
+			if r.Component == component && r.Running != nil {
+				return r.Running.Digest
+			}
+		}
+	}
+	return active
+}

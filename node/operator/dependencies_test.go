@@ -1,0 +1,103 @@
+package operator
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// The plan names who will wait for another component, and what to do first. Robots that can
+// switch go before them.
+func TestAPlanNamesWhoLacksANeed(t *testing.T) {
+	v, p, all := newField(t, Selector{}, nil)
+	p.Release.Needs = []manifest.Need{{Component: "models", Counter: 21}}
+	runs := func(i int, component string, counter uint64) {
+		all.Nodes[i].Reports = append(all.Nodes[i].Reports, node.ReportView{Component: component, Running: &node.ReleaseName{Counter: counter}})
+	}
+	for i := range all.Nodes {
+		all.Nodes[i].Role = "robot"
+		runs(i, "app", 1)
+		switch i {
+		case 4, 5:
+			runs(i, "models", 20)
+		case 6: // has none
+		default:
+			runs(i, "models", 21+uint64(i))
+		}
+	}
+	said := func() []string {
+		p.lacks, p.lack, p.stuck = shortages(v, p.Release, all)
+		divide(t, v, p, all)
+		require.NoError(t, needsFit(v, p))
+		for _, i := range []int{4, 5, 6} {
+			require.False(t, p.Preview.Canaries.Has(i), "a canary that waits would keep everybody waiting")
+		}
+		return p.Warnings(v)
+	}
+	require.Subset(t, said(), []string{
+		"app 1.1 needs models with counter 21, and will wait on r05 r06; ship models first: starling ship PATH --component models --version V",
+		"app 1.1 needs models with counter 21, and can never run on r07: no models there",
+	})
+	v.Status.Components = []node.SwarmComponent{{Name: "models", Active: &node.ReleaseName{Version: "2.1", Counter: 21, Digest: manifest.Sum(nil)}}}
+	require.Contains(t, said(), "app 1.1 needs models with counter 21, and will wait on r05 r06 until they have caught up with the swarm")
+
+	// While another rollout brings it, this one would be over before they can switch.
+	v.Status.Components, v.Status.Beside = nil, []node.RolloutView{{ID: 7, Component: "models", Release: node.ReleaseName{Counter: 21}}}
+	said()
+	err := needsHere(v, p)
+	require.ErrorContains(t, err, "app 1.1 needs models with counter 21, which rollout 7 still brings to r05 r06")
+	require.Equal(t, "starling rollout wait 7, and then this again; or begin with robots that have it: --only", api.ProblemOf(err).Next)
+	v.Status.Beside = nil
+
+	// A rollout that no robot can follow is refused.
+	v.Status.Components = nil
+	for i := range all.Nodes {
+		all.Nodes[i].Reports = nil
+	}
+	p.lacks, p.lack, p.stuck = shortages(v, p.Release, all)
+	err = needsFit(v, p)
+	require.ErrorContains(t, err, "no robot could switch to app 1.1 now: it needs models with counter 21, which r01 r02 r03")
+	require.Equal(t, "ship models first: starling ship PATH --component models --version V", api.ProblemOf(err).Next)
+}
+
+// A robot without the component can never take its release, and a name that no robot knows is a slip.
+func TestAPlanNamesWhoLacksTheComponent(t *testing.T) {
+	v, p, all := newField(t, Selector{}, nil)
+	for i := range all.Nodes {
+		all.Nodes[i].Role = "robot"
+		has := "app"
+		if i == 5 || i == 6 {
+			has = "maps"
+		}
+		all.Nodes[i].Reports = []node.ReportView{{Component: has}} // nothing is installed yet
+	}
+	p.lacks, p.lack, p.stuck = shortages(v, p.Release, all)
+	divide(t, v, p, all)
+	require.NoError(t, needsFit(v, p))
+	require.False(t, p.Preview.Canaries.Has(5) || p.Preview.Canaries.Has(6), "a canary that cannot switch would keep everybody waiting")
+	require.Contains(t, p.Warnings(v), "no component app on r06 r07: their batches wait for them in vain; leave them out (--only, or variants), or add it to components in their robot.yaml")
+	p.lacks = among(p.lacks, []string{"r01", "r07"})
+	require.Equal(t, []string{"r07"}, p.lacks[0].without, "the others do not take part")
+	require.Empty(t, among(p.lacks, []string{"r01"}))
+
+	for i := range all.Nodes {
+		all.Nodes[i].Reports[0].Component = "maps"
+	}
+	p.lacks, p.lack, p.stuck = shortages(v, p.Release, all)
+	require.ErrorContains(t, needsFit(v, p), "no robot could switch to app 1.1 now: there is no component app on r01 r02 r03")
+}
+
+// Machines that run an older starling cannot read a release with needs.
+func TestNeedsTakeAFeatureLevel(t *testing.T) {
+	s := &node.Status{Swarm: "orchard", Order: &node.OrderView{Level: needsLevel - 1}}
+	require.NoError(t, (&Operator{Status: s}).CheckNeeds(t.Context(), 0))
+	err := (&Operator{Status: s}).CheckNeeds(t.Context(), 1)
+	require.ErrorContains(t, err, "takes feature level 3, swarm orchard is at 2")
+	require.Equal(t, api.Refused, api.ProblemOf(err).Code)
+	s.Order.Level++
+	require.NoError(t, (&Operator{Status: s}).CheckNeeds(t.Context(), 1))
+}

@@ -1,0 +1,63 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/halt"
+)
+
+// A FreezeRequest describes a freeze. All fields are optional.
+type FreezeRequest struct {
+	Reason string // at most 100 bytes
+	// Swarm and Send replace the snapshot and the client, so that a freeze can go out while the local
+	// node is down. Send delivers the signed token.
+	Swarm string
+	Send  func(ctx context.Context, token []byte) (*node.Halting, error)
+}
+
+// Freeze stops all robots within reach from downloading or starting releases, until Unfreeze. It needs
+// no quorum. It is not a safety function: running programs continue.
+func (v *Operator) Freeze(ctx context.Context, q FreezeRequest) (*node.Halting, error) {
+	if q.Swarm == "" {
+		q.Swarm = v.Status.Swarm
+	}
+	if q.Send == nil {
+		q.Send = v.Client.Halt
+	}
+	// Robots quote the reason in their messages, so it must not be empty.
+	return v.sendFreeze(ctx, halt.Token{Swarm: q.Swarm, Halted: true, Reason: cmp.Or(q.Reason, "no reason was given")}, q.Send)
+}
+
+// Unfreeze ends the freeze that the snapshot shows. It refuses to end a different freeze with a higher
+// counter. It fails in a swarm that requires several signatures to unfreeze.
+func (v *Operator) Unfreeze(ctx context.Context, reason string) (*node.Halting, error) {
+	retry := false
+	return v.sendFreeze(ctx, halt.Token{Swarm: v.Status.Swarm, Reason: reason}, func(ctx context.Context, token []byte) (*node.Halting, error) {
+		if retry {
+			s, err := v.Client.Status(ctx)
+			if err != nil {
+				return nil, err
+			}
+			if s.Halted && v.Status.Halted && s.Halt != v.Status.Halt {
+				return nil, problem(api.Refused, "when that is safe too: starling freeze --clear", "somebody has frozen updates again: %s", s.Halt)
+			}
+		}
+		retry = true
+		return v.Client.Halt(ctx, token)
+	})
+}
+
+func (v *Operator) sendFreeze(ctx context.Context, t halt.Token, send func(context.Context, []byte) (*node.Halting, error)) (out *node.Halting, err error) {
+	err = v.signWithCounter("halt", func(counter uint64) *envelope.Envelope {
+		t.Format, t.Counter = halt.Format, counter
+		return t.Seal()
+	}, func(token []byte) (err error) {
+		out, err = send(ctx, token)
+		return err
+	})
+	return out, err
+}

@@ -1,0 +1,62 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// measuredBy is which metrics some robots have between them.
+type measuredBy struct{ robots, names []string }
+
+// lacks are those of the plan that none of them has.
+func (m *measuredBy) lacks(p *rollout.Plan) []rollout.Watch {
+	return slices.DeleteFunc(slices.Clone(p.Metrics), func(w rollout.Watch) bool { return slices.Contains(m.names, w.Name) })
+}
+
+// A person waits for so long, while so many robots are asked at most.
+const measuredWithin, mostMeasured = 3 * time.Second, 8
+
+// askMeasured asks robots until each metric of the plan is found. That none answers is no fault: the
+// plan then has nothing to warn of.
+func (p *Draft) askMeasured(ctx context.Context, v *Operator) {
+	if p.measured != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, measuredWithin)
+	defer cancel()
+	m := &measuredBy{}
+	for _, name := range v.Roster.Names(taking(p.Preview)) {
+		if len(m.lacks(p.Plan)) == 0 || len(m.robots) == mostMeasured || ctx.Err() != nil {
+			return
+		}
+		if answer, err := v.Client.Metrics(ctx, member.ID(name), false); err == nil {
+			p.measured, m.robots = m, append(m.robots, name)
+			for _, metric := range answer.Metrics {
+				m.names = append(m.names, metric.Name)
+			}
+		}
+	}
+}
+
+// metricWarnings name what the plan watches and those robots do not measure: mostly it is misspelt.
+func (p *Draft) metricWarnings() (out []string) {
+	if p.measured == nil {
+		return nil
+	}
+	for _, w := range p.measured.lacks(p.Plan) {
+		hint := ""
+		if near := human.Nearest(w.Name, p.measured.names); near != "" {
+			hint = "; did you mean " + near + "?"
+		}
+		out = append(out, fmt.Sprintf("no robot that was asked (%s) has a metric %s; unless the release brings it, the rollout will hold%s",
+			strings.Join(p.measured.robots, " "), w.Name, hint))
+	}
+	return out
+}

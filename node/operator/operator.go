@@ -1,0 +1,252 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// An Operator runs a swarm through the API of one of its nodes, normally the operator's own. It holds
+// a snapshot of the swarm that is verified against the root of trust. It is not safe for concurrent use.
+type Operator struct {
+	// Client is the connection to the node.
+	Client *api.Client
+	// Keys signs. It may be nil if the Operator only reads and plans.
+	Keys Keystore
+	// Notify receives progress messages and warnings, one line each. It may be nil.
+	Notify func(message string)
+
+	// The snapshot. Refresh updates all of it, and methods that wait may update Status.
+	Status    *node.Status
+	Trust     *trust.Set
+	Roster    *member.Roster
+	RosterRef order.RosterRef
+
+	// startedBy names the signers of the open rollouts' plans, if the swarm has several operators.
+	startedBy map[uint64]string
+}
+
+// Connect returns an Operator with a fresh snapshot. The caller closes the client.
+func Connect(ctx context.Context, client *api.Client, keys Keystore) (*Operator, error) {
+	v := &Operator{Client: client, Keys: keys}
+	return v, v.Refresh(ctx)
+}
+
+func (v *Operator) notify(format string, args ...any) {
+	if v.Notify != nil {
+		v.Notify(fmt.Sprintf(format, args...))
+	}
+}
+
+// Refresh updates the snapshot from the node, and verifies it.
+func (v *Operator) Refresh(ctx context.Context) error {
+	var err error
+	if v.Status, err = v.Client.Status(ctx); err != nil {
+		return err
+	}
+	if !v.Status.Joined {
+		return problem(api.Unreachable, "starling status", "the agent does not take part in a swarm yet: %s", v.Status.Text)
+	}
+	if v.Trust, err = v.FetchTrust(ctx); err != nil {
+		return err
+	}
+	data, err := v.Client.Roster(ctx)
+	if err != nil {
+		return err
+	}
+	r, e, err := member.OpenRoster(data, v.Status.Swarm, v.Trust.Roles().Roster)
+	if err != nil {
+		return err
+	}
+	v.Roster, v.RosterRef = r, order.RosterRef{Epoch: r.Epoch, Digest: e.Digest()}
+	v.readStarters(ctx)
+	return nil
+}
+
+// readStarters fills in startedBy. A plan that is not to be had at once only leaves a name out.
+func (v *Operator) readStarters(ctx context.Context) {
+	v.startedBy = map[uint64]string{}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, r := range v.Status.Open() {
+		if len(v.Trust.Operator().Keys) == 1 {
+			return
+		}
+		if data, err := v.Client.Document(ctx, join.PlanDocument, r.Plan); err == nil {
+			if _, e, err := rollout.OpenPlan(data, v.Status.Swarm, v.Trust.Roles().Plan); err == nil {
+				v.startedBy[r.ID] = v.Trust.Holder(e.Signatures[0].Key)
+			}
+		}
+	}
+}
+
+// whoWasFirst says who has started a rollout, to stand before a sentence about it.
+func (v *Operator) whoWasFirst(id uint64) string {
+	if v.startedBy[id] == "" {
+		return ""
+	}
+	return v.startedBy[id] + " was first: "
+}
+
+// FetchTrust returns the node's current trust metadata, verified against the root in Status.
+func (v *Operator) FetchTrust(ctx context.Context) (*trust.Set, error) {
+	data, err := v.Client.Trust(ctx)
+	if err != nil {
+		return nil, err
+	}
+	b, err := trust.DecodeBundle(data)
+	if err != nil {
+		return nil, err
+	}
+	return trust.Open(v.Status.TrustRoot, b, nil, time.Time{})
+}
+
+// CheckBootstrapped returns an error if the swarm has no voters yet, and so cannot decide anything.
+func (v *Operator) CheckBootstrapped() error {
+	if v.Status.Order == nil {
+		return problem(api.NoQuorum, "starling invite; for a swarm of fewer than four robots: starling begin", "the swarm has not started: %s", v.Status.Quorum.Text)
+	}
+	return nil
+}
+
+// Swarm returns the part of the view that planning needs.
+func (v *Operator) Swarm() Swarm { return Swarm{Status: v.Status, Roster: v.Roster} }
+
+// FindRelease returns the entry of a published release in the trust metadata.
+func (v *Operator) FindRelease(component, version string) (trust.Listed, error) {
+	l, ok := v.Trust.Release(component, version)
+	if ok {
+		return l, nil
+	}
+	var known []string
+	for _, k := range v.Trust.Releases() {
+		if k.Component == component {
+			known = append(known, k.Ref.Version)
+		}
+	}
+	has := "it has none of " + component
+	if len(known) > 0 {
+		has = "it has " + strings.Join(known, ", ")
+	}
+	return l, problem(api.Usage, "starling release ls; to add it: starling release sign FILE.star", "no release %s %s is signed in swarm %s: %s", component, version, v.Status.Swarm, has)
+}
+
+// FetchRelease returns a published release and its encoding, verified against the trust metadata.
+func (v *Operator) FetchRelease(ctx context.Context, r manifest.Ref) (*manifest.Release, []byte, error) {
+	data, err := v.Client.Document(ctx, join.ReleaseDocument, r.Digest.String())
+	if err != nil {
+		var p *api.Problem
+		if errors.As(err, &p) && p.Code == api.Usage {
+			err = problem(api.Usage, "starling release import FILE.star", "release %s is signed, but the agent does not have it: %s", r.Version, p.Reason)
+		}
+		return nil, nil, err
+	}
+	rel, err := v.Trust.VerifyRelease(data)
+	return rel, data, err
+}
+
+// previous is the version before the active one, or a word for it.
+func (v *Operator) previous() string {
+	for _, s := range v.Status.Components {
+		if s.Previous != nil {
+			return s.Previous.Version
+		}
+	}
+	return "VERSION"
+}
+
+// LatestRollout returns the rollout with this id if it is open or was the last to end, and else
+// nil. An id of 0 is the one that started last.
+func LatestRollout(s *node.Status, id uint64) *node.RolloutView {
+	all := s.Open()
+	if s.Rollout != nil && s.Rollout.Final {
+		all = append(all, s.Rollout)
+	}
+	i := slices.IndexFunc(all, func(r *node.RolloutView) bool { return r.ID == id })
+	if id == 0 && len(all) > 0 {
+		i = 0
+	}
+	if i < 0 {
+		return nil
+	}
+	return all[i]
+}
+
+// current is the rollout that a command is about: the one with this number, or with 0 the only one that
+// goes on, or else the last.
+func (v *Operator) current(id uint64) (*node.RolloutView, error) {
+	r, o := v.Status.Rollout, v.Status.Order
+	if r == nil && o != nil && o.Generation > 1 {
+		return nil, problem(api.Usage, "starling rollout start RELEASE; to go back from what is active: starling rollback --to "+v.previous(), "no rollout was started since the swarm started anew (start %d)", o.Generation)
+	}
+	if r == nil {
+		return nil, problem(api.Usage, "starling rollout start RELEASE", "no rollout was ever started in swarm %s", v.Status.Swarm)
+	}
+	if open := v.Status.Open(); id == 0 && len(open) > 1 {
+		var list []string
+		for _, o := range open {
+			list = append(list, fmt.Sprintf("%d of %s %s", o.ID, o.Component, &o.Release))
+		}
+		return nil, problem(api.Usage, fmt.Sprintf("name one by its number, such as %d", open[0].ID), "%d rollouts are open: %s", len(open), strings.Join(list, ", "))
+	}
+	if found := LatestRollout(v.Status, id); found != nil {
+		return found, nil
+	}
+	return nil, problem(api.Usage, "starling rollout ls", "rollout %d is not the last one, which is %d (%s)", id, r.ID, r.Status)
+}
+
+// FindRollout returns the rollout with this id if it is open or the last one. An id of 0 is the
+// only open rollout, or else the last. It also searches the node's history, because the status may
+// show only another component's rollout after a restart.
+func (v *Operator) FindRollout(ctx context.Context, id uint64) (*node.RolloutView, error) {
+	r, err := v.current(id)
+	if err == nil || id == 0 {
+		return r, err
+	}
+	d, unknown := v.Client.Rollout(ctx, id)
+	if unknown != nil || d.Final {
+		return nil, err
+	}
+	for _, s := range v.Status.Components {
+		if s.Name == d.Component {
+			d.From = s.Active
+		}
+	}
+	return &d.RolloutView, nil
+}
+
+// Manifest returns the manifest of an image, verified against its digest.
+func (v *Operator) Manifest(ctx context.Context, d manifest.Digest) (*manifest.Manifest, error) {
+	data, err := v.Client.Document(ctx, join.ManifestDocument, d.String())
+	if err != nil {
+		return nil, err
+	}
+	if manifest.Sum(data) != d {
+		return nil, fmt.Errorf("manifest %s from the agent: %w", d.Short(), manifest.ErrDigest)
+	}
+	return manifest.Decode(data)
+}
+
+// FetchPlan returns the verified plan of a rollout.
+func (v *Operator) FetchPlan(ctx context.Context, r *node.RolloutView) (p *rollout.Plan, err error) {
+	data, err := v.Client.Document(ctx, join.PlanDocument, r.Plan)
+	if err == nil {
+		p, _, err = rollout.OpenPlan(data, v.Status.Swarm, v.Trust.Roles().Plan)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the plan of rollout %d: %w", r.ID, err)
+	}
+	return p, nil
+}

@@ -1,0 +1,121 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// Pause holds a rollout, so that no further robot starts to update. An id of 0 is the only open rollout.
+func (v *Operator) Pause(ctx context.Context, id uint64, reason string) (*node.RolloutView, error) {
+	return v.changeStatus(ctx, rollout.Intent{Verb: rollout.VerbPause, Rollout: id, Reason: reason}, false)
+}
+
+// ResumeOptions customize [Operator.Resume].
+type ResumeOptions struct {
+	Reason string
+	// WithoutCanary allows the rollout to continue although no canary could run the release.
+	WithoutCanary bool
+}
+
+// Resume continues a held rollout, and excuses the robots that held it. An id of 0 is the only open rollout.
+func (v *Operator) Resume(ctx context.Context, id uint64, o ResumeOptions) (*node.RolloutView, error) {
+	return v.changeStatus(ctx, rollout.Intent{Verb: rollout.VerbResume, Rollout: id, Reason: o.Reason}, o.WithoutCanary)
+}
+
+// changeStatus submits a pause or a resume, and returns the rollout when it has taken effect.
+func (v *Operator) changeStatus(ctx context.Context, in rollout.Intent, withoutCanary bool) (*node.RolloutView, error) {
+	r, err := v.FindRollout(ctx, in.Rollout)
+	if err != nil {
+		return nil, err
+	}
+	if r.Final || r.Status == "reverting" {
+		return nil, problem(api.Refused, NextStep(r), "nothing to %s: %s", in.Verb, r.Text)
+	}
+	if in.Verb == rollout.VerbResume && !withoutCanary && passesCanary(r) {
+		return nil, problem(api.Refused, fmt.Sprintf("why: starling rollout explain; to take it back: starling rollback; to go on all the same: starling rollout resume %d --without-canary", r.ID),
+			"no canary could switch to %s %s yet, and to resume would bring it to all others unproven", r.Component, &r.Release)
+	}
+	if err := v.AwaitQuorum(ctx); err != nil {
+		return nil, err
+	}
+	in.Rollout = r.ID
+	if err := v.Submit(ctx, in); err != nil {
+		return nil, err
+	}
+	return v.AwaitIntent(ctx, in)
+}
+
+// passesCanary reports whether to resume a rollout would leave out its canaries: a resume excuses those who
+// could not switch, and none of them has.
+func passesCanary(r *node.RolloutView) bool {
+	n := r.Counts
+	return r.Stage == "canary" && len(r.Open) == 0 && n != nil && n.Opened > 0 && n.Deferred >= n.Opened
+}
+
+// NextStep returns a hint on what a user can do about a rollout that has ended or is rolling back.
+func NextStep(r *node.RolloutView) string {
+	switch r.Status {
+	case "reverting":
+		return "wait until every robot is back: starling rollout watch"
+	case "done":
+		return "to take it back: starling rollback; to go on: starling ship PATH --version V"
+	}
+	return "start the next one: starling ship PATH --version V"
+}
+
+// statusAfter are the statuses that show that a word was heard.
+var statusAfter = map[rollout.Verb][]string{rollout.VerbPause: {"held"}, rollout.VerbResume: {"running"}, rollout.VerbRollback: {"reverting", "reverted"}}
+
+// showTime is how long orders have to show that a rollout was paused or resumed, if another one is open:
+// that may keep its place in them.
+const showTime = 3 * time.Second
+
+// AwaitIntent waits until the node has seen a submitted intent take effect, and returns its
+// rollout.
+func (v *Operator) AwaitIntent(ctx context.Context, in rollout.Intent) (*node.RolloutView, error) {
+	look, open := ctx, v.Status.Open()
+	mayHide := in.Verb != rollout.VerbRollback && (len(open) != 1 || open[0].ID != in.Rollout)
+	if mayHide {
+		var cancel context.CancelFunc
+		look, cancel = context.WithTimeout(ctx, showTime)
+		defer cancel()
+	}
+	var last *node.RolloutView
+	for s, err := range v.Client.Watch(look) {
+		if err != nil {
+			return nil, err
+		}
+		r := LatestRollout(s, in.Rollout)
+		if r == nil { // it is over, and another one is shown, or it will be shown soon
+			d, err := v.Client.Rollout(ctx, in.Rollout)
+			if err != nil {
+				return nil, err
+			}
+			if last = &d.RolloutView; d.Final {
+				return last, nil
+			}
+			continue
+		}
+		last = r
+		tookBack := r.Final && !in.To.IsZero() && strings.Contains(r.Reason, "rolled back") // what another rollout brought
+		if tookBack || (r.Final && in.Verb != rollout.VerbRollback) || slices.Contains(statusAfter[in.Verb], r.Status) {
+			return r, nil
+		}
+	}
+	if ctx.Err() != nil || last == nil || !mayHide {
+		return nil, ended(ctx, unheard)
+	}
+	last.Status = statusAfter[in.Verb][0]
+	last.Text = fmt.Sprintf("rollout %d of %s %s is %s, says the swarm; status shows it when the other one has ended", last.ID, last.Component, &last.Release, last.Status)
+	return last, nil
+}
+
+// unheard is said where a decision does not reach the agent in time.
+const unheard = "the swarm has decided, but this node has not heard of it yet: starling status"

@@ -1,0 +1,140 @@
+package operator
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// A field has 20 robots on two sites, of which r01 to r04 decide, and three are off.
+func newField(t *testing.T, first Selector, change func(*rollout.Plan)) (*Operator, *Draft, *node.Nodes) {
+	v := &Operator{Status: &node.Status{Swarm: "orchard", Order: &node.OrderView{Level: rollout.ChoiceLevel - 1}}, Roster: &member.Roster{Format: 1, Swarm: "orchard", Epoch: 1}}
+	all := &node.Nodes{}
+	for i := range 20 {
+		var key envelope.Key
+		key[0] = byte(i + 1)
+		m := member.Member{Index: member.Index(i), ID: member.ID(fmt.Sprintf("r%02d", i+1)), Key: key, Labels: map[string]string{"site": "yard"}}
+		if i%2 == 0 {
+			m.Labels["site"] = "hall"
+		}
+		v.Roster.Members = append(v.Roster.Members, m)
+		w := node.NodeView{ID: m.ID, Index: m.Index, State: "alive"}
+		if i == 7 || i == 11 || i == 18 {
+			w.State = "left"
+		}
+		all.Nodes = append(all.Nodes, w)
+		if i < 4 {
+			v.Status.Quorum.Voters = append(v.Status.Quorum.Voters, node.Voter{ID: m.ID, Index: m.Index})
+		}
+	}
+	rel := &manifest.Release{
+		Format: manifest.ReleaseFormat, Component: "app", Version: "1.1", Counter: 2, Provenance: manifest.Sum(nil),
+		Variants: []manifest.Variant{{Name: "all", Driver: "dirslot", Manifest: manifest.Sum(nil), ManifestBytes: 1}},
+	}
+	plan := rollout.DefaultPlan()
+	plan.Swarm, plan.Release, plan.Created, plan.Expires = "orchard", rel.Ref(), 1, 1_000_000
+	if change != nil {
+		change(&plan)
+	}
+	x, err := rollout.NewExtract(&plan, rel, v.Roster, order.RosterRef{Epoch: 1}, manifest.Sum(nil))
+	require.NoError(t, err)
+	return v, &Draft{Plan: &plan, Release: rel, extract: x, selection: Selection{Canaries: first}}, all
+}
+
+// divide computes the stages of a draft.
+func divide(t *testing.T, v *Operator, p *Draft, all *node.Nodes) {
+	var err error
+	p.Preview, err = p.planner(t.Context(), v, all).Divide(p.Plan, p.extract)
+	require.NoError(t, err)
+}
+
+// Canaries of one model show little of another: the plan names those that no canary is like.
+func TestAPlanNamesWhoNoCanaryIsLike(t *testing.T) {
+	v, p, all := newField(t, Selector{Names: []string{"r08"}}, func(p *rollout.Plan) { p.CanaryPermille, p.CanaryMin = 0, 1 })
+	divide(t, v, p, all)
+	require.Empty(t, p.unlikeCanaries(v.Roster))
+	v.Roster.Members[4].Labels["model"], v.Roster.Members[9].Labels["role"] = "mk2", "fire"
+	require.Equal(t, []string{"r05", "r10"}, p.unlikeCanaries(v.Roster))
+}
+
+// What a swarm of twelve robots cannot give is refused, with the numbers.
+func TestPlansThatDoNotFitAreRefused(t *testing.T) {
+	r := &member.Roster{Members: []member.Member{{Index: 0, Role: member.Operator}, {Index: 1, Labels: map[string]string{"model": "mk1"}}, {Index: 2, Labels: map[string]string{"site": "north"}}}}
+	for _, tt := range []struct {
+		name string
+		plan rollout.Plan
+		want string // "" is accepted
+	}{
+		{"a plan that fits", rollout.Plan{CanaryMin: 12}, ""},
+		{"as many canaries as there may be failures", rollout.Plan{CanaryMin: 2, CanaryGate: rollout.Gate{MaxFailures: 2}}, "--canary-max-failures 2: there are 2 canaries"},
+		{"more canaries than robots", rollout.Plan{CanaryMin: 50}, "--canary-min 50: the release is for 12 robots here"},
+		{"a floor that nobody stands on", rollout.Plan{Floors: []rollout.Floor{{Label: "modle", Value: "mk1", MinAvailable: 2}}}, "--floor modle=mk1:2: no robot has this label; there are model=mk1 site=north"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			p := &Draft{Plan: &tt.plan, Preview: &rollout.Preview{Robots: 12, Canaries: member.Set(nil).With(1).With(2)}}
+			p.extract.Floors = make([]member.Set, len(tt.plan.Floors))
+			err := checkFitsSwarm(&Operator{Roster: r}, p)
+			if tt.want == "" {
+				require.NoError(t, err)
+				return
+			}
+			require.ErrorContains(t, err, tt.want)
+			require.Equal(t, api.Usage, api.ProblemOf(err).Code)
+		})
+	}
+}
+
+// An older release goes out only if the active one says that it may.
+func TestGoingDownIsRefusedWithANextStep(t *testing.T) {
+	old := &manifest.Release{Component: "app", Version: "1.0", Counter: 1}
+	mid := &manifest.Release{Component: "app", Version: "1.1", Counter: 2}
+	active := &manifest.Release{Component: "app", Version: "1.2", Counter: 3}
+	require.ErrorContains(t, checkFallback(active, old), "app 1.0 is older than 1.2, which is active and lists none")
+	active.Fallbacks = []manifest.Ref{mid.Ref()}
+	require.NoError(t, checkFallback(active, mid))
+	err := checkFallback(active, old)
+	require.ErrorContains(t, err, "may go back only to 1.1")
+	p := api.ProblemOf(err)
+	require.Equal(t, api.Refused, p.Code)
+	require.Contains(t, p.Next, "under a new version")
+}
+
+func TestWhoResemblesNoCanary(t *testing.T) {
+	of := func(kernel, firmware string) map[string]string {
+		return map[string]string{"kernel": kernel, "firmware": firmware}
+	}
+	facts := &node.Facts{Robots: map[member.ID]map[string]string{
+		"c1": of("6.1", "a"), "c2": of("6.6", "b"), "like": of("6.6", "b"), "part": {"kernel": "6.1"},
+		"r11": of("5.4", "b"), "r12": of("6.1", "c"), "r13": of("6.1", "c"), "r14": of("1", "a"), "r15": of("2", "a"),
+	}}
+	require.Equal(t, []string{
+		`r11 resembles no canary: kernel "5.4", and on c2 "6.6"; name it as a canary (--canary)`,
+		`r12 r13 resemble no canary: firmware "c", and on c1 "a"; name one of them as a canary (--canary)`,
+	}, unlikeByFacts(facts, []string{"c2", "c1"}, []string{"like", "part", "silent", "r13", "r12", "r11"}))
+	many := unlikeByFacts(facts, []string{"c1", "c3"}, []string{"r11", "r12", "r14", "r15"})
+	require.Len(t, many, maxUnlike+1)
+	require.Contains(t, many[0], "resembles no canary that has answered (c3 did not)")
+	require.Contains(t, many[maxUnlike], "no canary resembles r15 either")
+	require.Empty(t, unlikeByFacts(facts, []string{"c3"}, []string{"r11"}), "nothing is known of the canary")
+}
+
+// A robot whose starling reads no feature level from which on all know pins may go on with the others.
+func TestWhoMayIgnoreItsPin(t *testing.T) {
+	all := &node.Nodes{Nodes: []node.NodeView{
+		{ID: "r01", Index: 1, Level: 2},
+		{ID: "r02", Index: 2, Level: 3},
+		{ID: "r03", Index: 3}, // not heard
+		{ID: "r04", Index: 4, Level: 2},
+	}}
+	pinned := member.Set(nil).With(1).With(2).With(3)
+	require.Equal(t, []int{1}, loose(pinned, all).All())
+}

@@ -1,0 +1,26 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+func problem(code api.Code, hint, format string, args ...any) error {
+	return &api.Problem{Schema: api.ProblemSchema, Code: code, Reason: fmt.Sprintf(format, args...), Next: hint}
+}
+
+// listRobots formats a set of robots for an error.
+func listRobots(r *member.Roster, set member.Set) string {
+	return strings.Join(human.Shorten(r.Names(set), 8), " ")
+}
+
+// ended returns the error of a wait that ctx has ended. The text says what is still true.
+func ended(ctx context.Context, format string, args ...any) error {
+	p := api.ProblemOf(ctx.Err())
+	return problem(p.Code, p.Next, format, args...)
+}

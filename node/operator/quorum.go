@@ -1,0 +1,82 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+const (
+	// quorumTime is how long a command waits for voters that this machine does not
+	// see: an agent that has just started hears them one after the other.
+	quorumTime = 15 * time.Second
+	// askTime bounds the question why something took too long.
+	askTime = 2 * time.Second
+)
+
+// AwaitQuorum waits briefly until the node sees a quorum of voters, so that nothing is signed in
+// vain. Otherwise it returns a problem of code [api.NoQuorum] that names the missing voters.
+func (v *Operator) AwaitQuorum(ctx context.Context) error {
+	if v.Status.Order == nil || v.Status.Quorum.OK {
+		return nil
+	}
+	if !mayCome(&v.Status.Quorum) {
+		return noQuorum(v.Status, "nothing was done")
+	}
+	v.notify("waiting for deciding robots: %s", v.Status.Quorum.Text)
+	short, cancel := context.WithTimeout(ctx, quorumTime)
+	defer cancel()
+	for s, err := range v.Client.Watch(short) {
+		if err != nil {
+			return err
+		}
+		if v.Status = s; s.Quorum.OK {
+			return nil
+		}
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return ended(ctx, "nothing was done")
+	}
+	return noQuorum(v.Status, "nothing was done")
+}
+
+// mayCome reports whether voters that were never heard would make a quorum. One that
+// fell silent or said goodbye does not come back within seconds.
+func mayCome(q *node.Quorum) bool {
+	n := q.Alive
+	for _, w := range q.Voters {
+		if !w.Alive && w.State == "unheard" {
+			n++
+		}
+	}
+	return n >= q.Need
+}
+
+// noQuorum says which voters are missing, and what came of what was asked.
+func noQuorum(s *node.Status, outcome string) error {
+	return problem(api.NoQuorum, "switch those on, or bring them within reach, and run it again; starling status shows who is there",
+		"%s: %s", outcome, s.Quorum.Text)
+}
+
+// Propose brings a signed decision, such as a test result, to the voters. If it times out for lack
+// of a quorum, the error says so.
+func (v *Operator) Propose(ctx context.Context, d *rollout.Decision) (*api.Outcome, error) {
+	out, err := v.Client.Propose(ctx, d)
+	var p *api.Problem
+	if !errors.As(err, &p) || (p.Code != api.TimedOut && p.Code != api.NoQuorum) {
+		if p != nil {
+			p.Reason = rollout.Named(p.Reason, v.Roster) // the swarm knows robots by their numbers
+		}
+		return out, err
+	}
+	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTime) // ctx's time is over
+	defer cancel()
+	if s, askErr := v.Client.Status(short); askErr == nil && !s.Quorum.OK {
+		return nil, noQuorum(s, "it is not decided, and may still be when enough of them are back")
+	}
+	return nil, err
+}

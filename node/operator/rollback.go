@@ -1,0 +1,233 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// A RollbackRequest describes what to roll back. The zero value rolls back the last rollout.
+type RollbackRequest struct {
+	ID uint64 // of the rollout; 0 is the last one
+	// Version is the release to return to, which must be a fallback of the active one. The default is
+	// the release before the rollout. Component defaults to the rollout's.
+	Component, Version string
+	Reason             string
+	// Confirm receives a yes-or-no question before anything is signed, and cancels the rollback by
+	// returning an error. It may be nil.
+	Confirm func(question string) error
+}
+
+// A RollbackResult describes a rollback that the swarm has decided. Robots may still be switching.
+type RollbackResult struct {
+	// Rollout is the rollout that is rolled back; follow it with [Watch].
+	Rollout *node.RolloutView
+	// If Rollout is nil, the active release of Component has changed From one To another without a
+	// rollout; follow it with [AwaitRollback].
+	Component string
+	From, To  manifest.Ref
+}
+
+// Rollback sends all robots back to an earlier release, and blocks the release that they leave. It works
+// during a rollout, after it, and while updates are frozen.
+func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackResult, error) {
+	id, to := q.ID, q.Version
+	r, err := v.FindRollout(ctx, id)
+	if v.Status.Rollout == nil && id == 0 && to != "" {
+		r, err = v.before(ctx, q, err)
+	}
+	if err != nil {
+		return nil, v.stillActive(ctx, id, err)
+	}
+	if id == 0 && to == "" {
+		if err := v.newest(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	if r.Status == "reverted" && to == "" {
+		next := "nothing is left to go back to: ship a better release with starling ship PATH --version V"
+		if i := slices.IndexFunc(v.Status.Components, func(s node.SwarmComponent) bool { return s.Name == r.Component && s.Previous != nil }); i >= 0 {
+			next = fmt.Sprintf("to go back from what is active, too: starling rollback --to %s/%s", r.Component, v.Status.Components[i].Previous)
+		}
+		return nil, problem(api.Refused, next,
+			"rollout %d of %s %s is reverted already: %s", r.ID, r.Component, &r.Release, r.Text)
+	}
+	if to == "" && r.Final && v.first(r.Component) {
+		next := "on each robot, back to the program it had before: starling rollback --local; or ship a better release: starling ship"
+		if r.Component == manifest.AgentComponent {
+			next = "ship the older package: starling ship --component agent FILE.deb --version V; or on each robot: starling rollback --local --component agent"
+		}
+		return nil, problem(api.Refused, next, "%s is the first release of %s, and rolled out: the swarm has none to go back to", &r.Release, r.Component)
+	}
+	in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: r.ID, Reason: q.Reason}
+	comp, what, goal := r.Component, r.Release.Version, r.From.String()
+	if to != "" {
+		comp = cmp.Or(q.Component, r.Component)
+		l, err := v.FindRelease(comp, to)
+		if err != nil {
+			return nil, err
+		}
+		in.To, goal = l.Ref, l.Ref.Version
+	}
+	// With a release it is about what is active, whichever rollout brought that.
+	beyond := r.Status == "reverted" || comp != r.Component
+	was := v.Swarm().Active(comp)
+	if beyond && in.To == was {
+		all, err := v.Client.Nodes(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if was = aboveActive(all, comp, was); was.IsZero() || v.Status.Order.Level < rollout.ChoiceLevel {
+			return nil, problem(api.Refused, "starling status", "%s %s is active already", comp, in.To.Version)
+		}
+		if v.Status.Rollout == nil {
+			return nil, forgotten(all, comp, was)
+		}
+	}
+	if beyond {
+		what = was.Version
+	}
+	if err := v.AwaitQuorum(ctx); err != nil {
+		return nil, err
+	}
+	if q.Confirm != nil {
+		if err := q.Confirm(fmt.Sprintf("Take %s %s back everywhere, to %s, and block it?", comp, what, goal)); err != nil {
+			return nil, err
+		}
+	}
+	if err := v.Submit(ctx, in); err != nil {
+		return nil, err
+	}
+	if beyond {
+		return &RollbackResult{Component: comp, From: was, To: in.To}, v.awaitActive(ctx, comp, in.To)
+	}
+	r, err = v.AwaitIntent(ctx, in)
+	return &RollbackResult{Rollout: r}, err
+}
+
+// AwaitRollback waits until all robots that can leave a release by themselves have left it. It returns
+// the robots that still run it.
+func AwaitRollback(ctx context.Context, cl *api.Client, component string, was manifest.Ref) ([]string, error) {
+	on := func(n *node.NodeView) bool { return !n.Revoked && n.Runs(component, was.Digest) }
+	if err := await(ctx, cl, func(n *node.NodeView) bool { return on(n) && !cannotLeave(n, component, was.Digest) }, func(*node.Status) error { return nil }); err != nil {
+		return nil, err
+	}
+	all, err := cl.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var left []string
+	for i := range all.Nodes {
+		if on(&all.Nodes[i]) {
+			left = append(left, string(all.Nodes[i].ID))
+		}
+	}
+	return left, nil
+}
+
+// newest refuses to take r for the last rollout if another component's has begun after it.
+func (v *Operator) newest(ctx context.Context, r *node.RolloutView) error {
+	all, err := v.Client.Rollouts(ctx)
+	if err != nil {
+		return err
+	}
+	if len(all.Rollouts) == 0 || all.Rollouts[0].ID <= r.ID {
+		return nil
+	}
+	last := &all.Rollouts[0]
+	next := fmt.Sprintf("this one: starling rollback %d", r.ID)
+	if i := slices.IndexFunc(v.Status.Components, func(s node.SwarmComponent) bool { return s.Name == last.Component && s.Previous != nil }); i >= 0 {
+		next += fmt.Sprintf("; the other: starling rollback --to %s/%s", last.Component, v.Status.Components[i].Previous)
+	}
+	return problem(api.Usage, next, "rollout %d of %s %s is %s, and rollout %d of %s %s has begun after it: which?",
+		r.ID, r.Component, &r.Release, r.Status, last.ID, last.Component, &last.Release)
+}
+
+// aboveActive is the newest release of a component that robots run though an older one is active: it was for
+// some of them only, or another rollout took its place.
+func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newest manifest.Ref) {
+	for i := range all.Nodes {
+		for _, rep := range all.Nodes[i].Reports {
+			if r := rep.Running.Ref(); rep.Component == component && r.Counter > max(active.Counter, newest.Counter) {
+				newest = r
+			}
+		}
+	}
+	return newest
+}
+
+// forgotten says how robots leave a release that they got before the swarm was started anew: the deciding
+// robots block only what they know a rollout of.
+func forgotten(all *node.Nodes, component string, release manifest.Ref) error {
+	var names []string
+	for i := range all.Nodes {
+		if n := &all.Nodes[i]; !n.Revoked && n.Runs(component, release.Digest) {
+			names = append(names, string(n.ID))
+		}
+	}
+	on := strings.Join(names, ",")
+	return problem(api.Refused, fmt.Sprintf("starling rollout start %s/%s --only %s, and then starling rollback; or ship a newer release", component, release.Version, on),
+		"nothing has changed: %s got %s before the swarm was started anew, and only a rollout of it can be taken back", on, release.Version)
+}
+
+// stillActive says how to take back what a rollout brought that is over, and not the last one: another
+// component's came after it. Else it returns none, the error for such a rollout.
+func (v *Operator) stillActive(ctx context.Context, id uint64, none error) error {
+	if id == 0 {
+		return none
+	}
+	r, err := v.Client.Rollout(ctx, id)
+	if err != nil {
+		return none
+	}
+	for _, s := range v.Status.Components {
+		if s.Name == r.Component && s.Active != nil && s.Previous != nil && s.Active.Digest == r.Release.Digest {
+			return problem(api.Usage, fmt.Sprintf("starling rollback --to %s/%s", s.Name, s.Previous), "rollout %d is over, and another one came after it; %s %s is still active", id, s.Name, s.Active)
+		}
+	}
+	return none
+}
+
+// before stands for the rollouts of the generations before this one, which are over: what they
+// made active can be taken back as ever. none is the error if there were none.
+func (v *Operator) before(ctx context.Context, q RollbackRequest, none error) (*node.RolloutView, error) {
+	all, err := v.Client.Rollouts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if all.Started == 0 || len(v.Status.Components) == 0 {
+		return nil, none
+	}
+	if len(v.Status.Components) > 1 && q.Component == "" {
+		return nil, problem(api.Usage, "starling rollback --to COMPONENT/"+human.ShellQuote(q.Version), "robots have several components, and no last rollout says which is meant")
+	}
+	return &node.RolloutView{ID: all.Started, Component: v.Status.Components[0].Name, Status: "reverted", Final: true}, nil
+}
+
+// first reports whether a release is active and none was before it.
+func (v *Operator) first(component string) bool {
+	return slices.ContainsFunc(v.Status.Components, func(s node.SwarmComponent) bool {
+		return s.Name == component && s.Active != nil && s.Previous == nil
+	})
+}
+
+// awaitActive waits until the node reports that a release is active.
+func (v *Operator) awaitActive(ctx context.Context, component string, to manifest.Ref) error {
+	for s, err := range v.Client.Watch(ctx) {
+		if err != nil {
+			return err
+		}
+		if v.Status = s; v.Swarm().Active(component).Digest == to.Digest {
+			return nil
+		}
+	}
+	return ended(ctx, unheard)
+}

@@ -1,0 +1,69 @@
+package operator
+
+import (
+	"encoding/json"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// What some robots kept can be taken back though nothing else becomes active.
+func TestAboveTheActiveRelease(t *testing.T) {
+	runs := func(component string, counter uint64) node.NodeView {
+		return node.NodeView{Reports: []node.ReportView{{Component: component, Running: &node.ReleaseName{Version: "v", Counter: counter}}}}
+	}
+	active := manifest.Ref{Counter: 5}
+	all := &node.Nodes{Nodes: []node.NodeView{runs("app", 5), runs("app", 4), runs("maps", 9), {Reports: []node.ReportView{{Component: "app"}}}}}
+	require.True(t, aboveActive(all, "app", active).IsZero())
+	all.Nodes = append(all.Nodes, runs("app", 7), runs("app", 6))
+	require.EqualValues(t, 7, aboveActive(all, "app", active).Counter)
+}
+
+// A rollout that is over is taken back by what it brought, if another component's came after it.
+func TestAnEarlierRolloutIsTakenBackByItsRelease(t *testing.T) {
+	grip := node.ReleaseName{Component: "arm", Version: "3.0", Digest: manifest.Sum([]byte("3.0"))}
+	path := agentThat(t, func(*http.Request) any {
+		return node.RolloutDetail{RolloutView: node.RolloutView{ID: 13, Component: "arm", Release: grip, Status: "done", Final: true}}
+	})
+	cl := api.Dial(path)
+	defer cl.Close()
+	v := &Operator{Client: cl, Status: &node.Status{
+		Rollout:    &node.RolloutView{ID: 17, Component: "app", Status: "done", Final: true},
+		Components: []node.SwarmComponent{{Name: "app"}, {Name: "arm", Active: &grip, Previous: &node.ReleaseName{Component: "arm", Version: "1.0"}}},
+	}}
+	_, none := v.current(13)
+	err := v.stillActive(t.Context(), 13, none)
+	require.ErrorContains(t, err, "arm 3.0 is still active")
+	require.Equal(t, "starling rollback --to arm/1.0", api.ProblemOf(err).Next)
+	v.Status.Components = v.Status.Components[:1]
+	require.Equal(t, none, v.stillActive(t.Context(), 13, none))
+}
+
+// A rollback without a number is about the last rollout: which that is must not be guessed.
+func TestRollbackAsksWhichRollout(t *testing.T) {
+	name := func(component, version string) node.ReleaseName {
+		return node.ReleaseName{Component: component, Version: version, Digest: manifest.Sum([]byte(component + version))}
+	}
+	models := node.RolloutView{ID: 2, Component: "models", Release: name("models", "2"), Status: "running"}
+	app := node.RolloutView{ID: 3, Component: "app", Release: name("app", "1.1"), Status: "done", Final: true}
+	before := name("app", "1.0")
+	for _, all := range [][]node.RolloutView{{models}, {app, models}} {
+		cl := api.Dial(agentServing(t, func(w http.ResponseWriter, _ *http.Request) {
+			require.NoError(t, json.NewEncoder(w).Encode(node.Rollouts{Rollouts: all}))
+		}))
+		defer cl.Close()
+		v := &Operator{Client: cl, Status: &node.Status{Components: []node.SwarmComponent{{Name: "app", Previous: &before}}}}
+		err := v.newest(t.Context(), &models)
+		if len(all) == 1 {
+			require.NoError(t, err)
+			continue
+		}
+		require.Contains(t, api.ProblemOf(err).Reason, "rollout 3 of app 1.1 has begun after it: which?")
+		require.Equal(t, "this one: starling rollback 2; the other: starling rollback --to app/1.0", api.ProblemOf(err).Next)
+	}
+}

@@ -1,0 +1,142 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"crypto"
+	"errors"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/halt"
+)
+
+// A Keystore provides the operator's key and the counters of the messages that it signs.
+type Keystore interface {
+	// Signer returns the operator's Ed25519 key. It is called only when something must be signed.
+	Signer() (crypto.Signer, error)
+	// NextCounter returns a number above known and above all that it has returned for this kind of
+	// message ("intent" or "halt"). The swarm rejects a counter that is not the highest so far. Use the
+	// time in Unix nanoseconds if that is higher, so that machines that share a key rarely conflict.
+	NextCounter(kind string, known uint64) (uint64, error)
+}
+
+// StaticKey returns a Keystore that signs with key, and keeps its counter in memory.
+func StaticKey(key crypto.Signer) Keystore { return &staticKey{key: key} }
+
+type staticKey struct {
+	key     crypto.Signer
+	counter uint64
+}
+
+// Signer implements Keystore.
+func (k *staticKey) Signer() (crypto.Signer, error) { return k.key, nil }
+
+// NextCounter implements Keystore.
+func (k *staticKey) NextCounter(_ string, known uint64) (uint64, error) {
+	k.counter = max(uint64(max(time.Now().UnixNano(), 0)), k.counter+1, known+1)
+	return k.counter, nil
+}
+
+// signer returns the operator's key.
+func (v *Operator) signer() (crypto.Signer, error) {
+	if v.Keys == nil {
+		return nil, errors.New("operator: cannot sign without a Keystore")
+	}
+	return v.Keys.Signer()
+}
+
+// signEnvelope signs e and returns its encoding.
+func signEnvelope(e *envelope.Envelope, key crypto.Signer) ([]byte, error) {
+	if err := e.SignWith(key); err != nil {
+		return nil, err
+	}
+	return e.Encode(), nil
+}
+
+// signWithCounter signs the message that seal returns for the next counter, and passes it to send.
+// If another machine has used a higher counter, it retries above that one.
+func (v *Operator) signWithCounter(kind string, seal func(counter uint64) *envelope.Envelope, send func(signed []byte) error) error {
+	key, err := v.signer()
+	if err != nil {
+		return err
+	}
+	var known uint64
+	for try := 1; ; try++ {
+		n, err := v.Keys.NextCounter(kind, known)
+		if err != nil {
+			return err
+		}
+		signed, err := signEnvelope(seal(n), key)
+		if err != nil {
+			return err
+		}
+		err = send(signed)
+		higher, old := StaleCounter(err, n)
+		if !old || try == counterTries {
+			return err
+		}
+		if higher == math.MaxUint64 {
+			return ErrCounterExhausted
+		}
+		if known = higher; known > halt.CounterAt(time.Now().Add(10*node.LongestRest)) {
+			v.notify("warning: somebody has signed with a date that is years ahead: a clock is wrong, or a key is stolen")
+			v.notify("→ after a theft, replace the key here as well: starling key rotate operator --stolen")
+		}
+	}
+}
+
+// Submit signs an intent for a rollout, and returns when the voters have accepted it. Unlike Pause,
+// Resume and Rollback, it checks nothing beforehand. It fills in the swarm, the format and the counter.
+func (v *Operator) Submit(ctx context.Context, in rollout.Intent) error {
+	return v.submit(ctx, in, func(signed []byte) *rollout.Decision {
+		return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: signed}
+	})
+}
+
+// submit proposes the decision that wrap makes of the signed intent.
+func (v *Operator) submit(ctx context.Context, in rollout.Intent, wrap func(signed []byte) *rollout.Decision) error {
+	in.Swarm, in.Format = v.Status.Swarm, cmp.Or(in.Format, rollout.IntentFormat)
+	return v.signWithCounter("intent", func(counter uint64) *envelope.Envelope {
+		in.Counter = counter
+		return in.Seal()
+	}, func(signed []byte) error {
+		_, err := v.Propose(ctx, wrap(signed))
+		return err
+	})
+}
+
+// ErrCounterExhausted means that a message with the highest possible counter has been signed. Only
+// a new key helps.
+var ErrCounterExhausted = problem(api.Refused, "if that key is yours: starling key rotate operator --stolen; else: starling operator rm NAME --stolen",
+	"nothing has changed: somebody has signed the highest number that there is, as only a thief would")
+
+// counterTries is how often a word is signed again with a higher counter: once for each of
+// several laptops that say something at the same moment.
+const counterTries = 4
+
+// highest is the counter that a refusal names. The refusals come from voters and nodes of any
+// version, in words.
+var highest = regexp.MustCompile(`(?:has used|known is) ([0-9]+)`)
+
+// StaleCounter reports whether err rejects a message because its counter was not the highest, and
+// returns the highest counter that the swarm knows.
+func StaleCounter(err error, counter uint64) (uint64, bool) {
+	var p *api.Problem
+	if !errors.As(err, &p) || !(strings.Contains(p.Reason, rollout.ErrReplay.Error()) || strings.Contains(p.Reason, halt.ErrOld.Error())) {
+		return 0, false
+	}
+	if m := highest.FindStringSubmatch(p.Reason); m != nil {
+		if n, err := strconv.ParseUint(m[1], 10, 64); err == nil {
+			return n, true
+		}
+	}
+	return counter, true // used by somebody else at the same moment
+}

@@ -1,0 +1,258 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// StartOptions customize [Operator.Start]. All fields are optional.
+type StartOptions struct {
+	// Confirm is called when the rollout can start, before anything is changed. An error cancels the start.
+	Confirm func() error
+	// Publish must publish and import the release if the draft was made from [PlanRequest.File].
+	Publish func(context.Context) error
+	// AwaitRollback waits for the end of the rollout that the draft replaces, if the swarm's feature
+	// level requires rolling that one back first. The default is [Watch].
+	AwaitRollback func(ctx context.Context, id uint64) error
+	// NoPacks skips building delta packs from the active release.
+	NoPacks bool
+}
+
+// Start signs the draft and starts its rollout. It returns when the node has seen the rollout begin.
+// From then on, the swarm needs no operator to finish it.
+func (v *Operator) Start(ctx context.Context, p *Draft, o StartOptions) (*node.RolloutView, error) {
+	if !p.repeats {
+		if err := v.CheckCanStart(p.Plan.Component, p.Plan.Choice.Replaces != 0 || p.mustRollBack(v) != nil); err != nil {
+			return nil, err
+		}
+		if err := v.AwaitQuorum(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if o.Confirm != nil {
+		if err := o.Confirm(); err != nil {
+			return nil, err
+		}
+	}
+	if err := v.rollBackReplaced(ctx, p, o.AwaitRollback); err != nil {
+		return nil, err
+	}
+	if p.star != "" {
+		if err := v.publishDrafted(ctx, p, o.Publish); err != nil {
+			return nil, err
+		}
+	} else if !p.repeats {
+		v.warnUnserved(ctx, p)
+	}
+	reportPacks := func() {}
+	if !o.NoPacks {
+		reportPacks = v.makePacks(ctx, p)
+	}
+	r, err := v.proposeStart(ctx, p)
+	if err == nil {
+		reportPacks()
+	}
+	return r, err
+}
+
+// publishDrafted publishes the release of a draft that was made from a file, and checks the draft
+// against the new trust metadata. The robots of each stage stay the same.
+func (v *Operator) publishDrafted(ctx context.Context, p *Draft, publish func(context.Context) error) error {
+	if publish == nil {
+		return errors.New("operator: a draft of an unpublished release needs StartOptions.Publish")
+	}
+	if err := publish(ctx); err != nil {
+		return err
+	}
+	if err := v.Refresh(ctx); err != nil {
+		return err
+	}
+	p.star = ""
+	_, err := completeDraft(ctx, v, p)
+	return err
+}
+
+// CheckCanStart returns an error if an open rollout prevents a new one for a component. replace
+// means that the new rollout is to replace the component's open one.
+func (v *Operator) CheckCanStart(component string, replace bool) error {
+	for _, r := range v.Status.Open() {
+		switch level := v.Status.Order.Level; {
+		case level < rollout.ChoiceLevel && replace && r.Component == component && r.Status != "reverting": // see endOpen
+		case level < rollout.ChoiceLevel:
+			return problem(api.Refused, fmt.Sprintf("wait for it: starling rollout wait %d; or take it back: starling rollback", r.ID),
+				"%srollout %d of %s %s is %s, and at feature level %d there is one at a time", v.whoWasFirst(r.ID), r.ID, r.Component, &r.Release, r.Status, level)
+		case r.Component == component && (!replace || r.Status == "reverting"):
+			return problem(api.Refused, fmt.Sprintf("wait for it: starling rollout wait %d; or end it with the new one: --replace; or take it back: starling rollback %d", r.ID, r.ID),
+				"%srollout %d of %s %s is %s, and a component has one at a time", v.whoWasFirst(r.ID), r.ID, r.Component, &r.Release, r.Status)
+		}
+	}
+	return nil
+}
+
+// mustRollBack is the open rollout that has to be taken back before the plan's can start, for the swarm
+// cannot replace it; nil is none.
+func (p *Draft) mustRollBack(v *Operator) *node.RolloutView {
+	if !p.selection.Replace || v.Status.Order.Level >= rollout.ChoiceLevel {
+		return nil
+	}
+	return v.Swarm().OpenRollout(p.Plan.Component)
+}
+
+// rollBackReplaced takes back what stands in the plan's way, if a person wants that.
+func (v *Operator) rollBackReplaced(ctx context.Context, p *Draft, wait func(ctx context.Context, id uint64) error) error {
+	if p.mustRollBack(v) == nil {
+		return nil
+	}
+	if err := v.Refresh(ctx); err != nil { // it may have ended since
+		return err
+	}
+	if r := p.mustRollBack(v); r != nil {
+		in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: r.ID, Reason: "another one takes its place"}
+		if err := v.Submit(ctx, in); err != nil {
+			return err
+		}
+		back, err := v.AwaitIntent(ctx, in)
+		if err != nil {
+			return err
+		}
+		if wait != nil {
+			err = wait(ctx, back.ID)
+		} else {
+			_, err = Watch(ctx, v.Client, back.ID, nil, nil)
+		}
+		if err != nil {
+			return err
+		}
+		if err := v.Refresh(ctx); err != nil {
+			return err
+		}
+	}
+	if p.sealed == nil {
+		p.Plan.From = v.Swarm().Active(p.Plan.Component)
+	}
+	return nil
+}
+
+// warnUnserved says that nobody here serves what is to be rolled out.
+func (v *Operator) warnUnserved(ctx context.Context, p *Draft) {
+	all, err := v.Client.Releases(ctx)
+	if err != nil {
+		return // the start itself will say what is wrong with the agent
+	}
+	for _, r := range all.Releases {
+		if r.Digest == p.Plan.Release.Digest && len(r.Held) < len(p.Release.Variants) {
+			v.notify("warning: this node serves %d of %d images of it; starling release import FILE.star", len(r.Held), len(p.Release.Variants))
+		}
+	}
+}
+
+// makePacks has the agent make the packs from what the swarm runs to what it is about to run,
+// while the rollout starts. They only save bytes, and nobody waits for them. say tells what came of
+// it; call it when the rollout has started.
+func (v *Operator) makePacks(ctx context.Context, p *Draft) (say func()) {
+	if p.Plan.From.IsZero() {
+		return func() {}
+	}
+	type answer struct {
+		packs *node.Packs
+		err   error
+	}
+	done := make(chan answer, 1)
+	go func() {
+		packs, err := v.Client.PackBeside(ctx, p.Plan.From.Digest, p.Plan.Release.Digest)
+		done <- answer{packs, err}
+	}()
+	return func() {
+		a := <-done
+		switch {
+		case a.err != nil && strings.Contains(api.ProblemOf(a.err).Reason, `unknown field "beside"`):
+			v.notify("no pack from %s, robots fetch whole chunks: the agent is older than this command; start it again", p.Plan.From.Version)
+		case a.err != nil:
+			v.notify("no pack from %s, robots fetch whole chunks: %s", p.Plan.From.Version, api.ProblemOf(a.err).Reason)
+		case a.packs.Making:
+			v.notify("a pack from %s is being made meanwhile: robots that still fetch when it is ready take it", a.packs.From)
+		default:
+			if words := packWords(a.packs); words != "" {
+				v.notify("%s", words)
+			}
+		}
+	}
+}
+
+// packWords is one line about what packs save, or nothing if they save nothing.
+func packWords(packs *node.Packs) string {
+	var out []string
+	for _, p := range packs.Packs {
+		if p.Fetch < p.Wire {
+			out = append(out, p.Variant+" "+human.FormatBytes(p.Fetch)+" in place of "+human.FormatBytes(p.Wire))
+		}
+	}
+	if len(out) == 0 {
+		return ""
+	}
+	return "packed: robots on " + packs.From + " fetch " + strings.Join(out, ", ")
+}
+
+// proposeStart signs the plan and the intent to start it, and returns when the rollout has begun.
+func (v *Operator) proposeStart(ctx context.Context, p *Draft) (*node.RolloutView, error) {
+	plan, err := v.SignPlan(p)
+	if err != nil {
+		return nil, err
+	}
+	s := &rollout.Start{Plan: plan, Release: p.doc, Extract: p.extract}
+	if p.Plan.From.Counter > p.Plan.Release.Counter {
+		if _, s.From, err = v.FetchRelease(ctx, p.Plan.From); err != nil {
+			return nil, err
+		}
+	}
+	in := rollout.Intent{Verb: rollout.VerbStart, Plan: p.sealed.Digest(), Extract: p.extract.Digest()}
+	err = v.submit(ctx, in, func(signed []byte) *rollout.Decision {
+		s.Intent = signed
+		return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: s}
+	})
+	if err != nil {
+		return nil, v.explainLostRace(ctx, p, err)
+	}
+	return v.until(ctx, func(r *node.RolloutView) bool { return r.Plan == in.Plan.String() })
+}
+
+// explainLostRace says who was first, if the swarm has refused a start for that of a colleague.
+func (v *Operator) explainLostRace(ctx context.Context, p *Draft, refusal error) error {
+	if len(v.Trust.Operator().Keys) == 1 || api.ProblemOf(refusal).Code != api.Refused {
+		return refusal
+	}
+	short, cancel := context.WithTimeout(ctx, 3*time.Second) // voters know it before the agent does
+	defer cancel()
+	theirs := func(r *node.RolloutView) bool { return !r.Final && LatestRollout(v.Status, r.ID) == nil }
+	if _, err := v.until(short, theirs); err != nil || v.Refresh(ctx) != nil {
+		return refusal
+	}
+	return cmp.Or(v.CheckCanStart(p.Plan.Component, false), refusal)
+}
+
+// until waits for the agent to see a rollout that is as it should be.
+func (v *Operator) until(ctx context.Context, is func(*node.RolloutView) bool) (*node.RolloutView, error) {
+	for s, err := range v.Client.Watch(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if s.Rollout != nil && is(s.Rollout) {
+			return s.Rollout, nil
+		}
+		for i := range s.Beside {
+			if is(&s.Beside[i]) {
+				return &s.Beside[i], nil
+			}
+		}
+	}
+	return nil, ended(ctx, unheard)
+}

@@ -1,0 +1,130 @@
+package operator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// Warnings returns what a user should know before starting the rollout, one sentence each.
+func (p *Draft) Warnings(v *Operator) []string {
+	out := []string{}
+
+	if r := p.mustRollBack(v); r != nil {
+		out = append(out, fmt.Sprintf("rollout %d is taken back first, and %s %s blocked: to replace it as it is takes feature level %d, and the swarm is at %d",
+			r.ID, r.Component, &r.Release, rollout.ChoiceLevel, v.Status.Order.Level))
+	}
+	for _, w := range p.Preview.Warnings {
+		out = append(out, rollout.Named(w, v.Roster))
+	}
+	for i := range p.lacks {
+		out = append(out, p.lacks[i].warnings(v, p.Release)...)
+	}
+	if w := p.roomWarning(v); w != "" {
+		out = append(out, w)
+	}
+	if len(p.away) > 0 {
+		out = append(out, fmt.Sprintf("not within reach now: %s; %s", strings.Join(human.Shorten(p.away, 8), " "), p.patience(v.Roster)))
+	}
+	if unlike := p.unlikeCanaries(v.Roster); len(unlike) > 0 {
+		out = append(out, fmt.Sprintf("no canary is like %s, by model and role: name one of them (--canary)", strings.Join(human.Shorten(unlike, 8), " ")))
+	}
+	out = append(out, p.factWarnings(v)...)
+	if pins := v.Roster.Names(v.Swarm().pinned(p.Plan.Component).Minus(p.loose)); len(pins) > 0 {
+		out = append(out, fmt.Sprintf("pinned, and passed by: %s (starling pin ROBOT --clear lets one go on)", strings.Join(human.Shorten(pins, 8), " ")))
+	}
+	if pins := v.Roster.Names(p.loose); len(pins) > 0 {
+		out = append(out, fmt.Sprintf("pinned, and may switch all the same: %s; starling is older there and may not know pins: update it first", strings.Join(human.Shorten(pins, 8), " ")))
+	}
+	out = append(out, p.metricWarnings()...)
+	return out
+}
+
+// taking are the robots that take part in a plan.
+func taking(p *rollout.Preview) member.Set {
+	in := member.Set(nil)
+	for _, st := range p.Stages {
+		for _, i := range st.Robots.All() {
+			in = in.With(i)
+		}
+	}
+	return in
+}
+
+// away are the robots of a plan that this machine does not hear now.
+func away(all *node.Nodes, p *rollout.Preview) []string {
+	in := taking(p)
+	var out []string
+	for _, w := range all.Nodes {
+		if in.Has(int(w.Index)) && w.State != "alive" && w.State != "suspect" {
+			out = append(out, string(w.ID))
+		}
+	}
+	return out
+}
+
+// patience says how long a batch waits for those that are away, at the longest.
+func (p *Draft) patience(roster *member.Roster) string {
+	var waits uint32
+	for _, name := range p.away {
+		if m := roster.ByID(member.ID(name)); m != nil {
+			waits = max(waits, p.Plan.SecondsWaitedFor(m.Index))
+		}
+	}
+	if waits < p.Plan.InstallDeadlineSeconds {
+		return fmt.Sprintf("a batch waits %s for one that stays away, and then goes on without", human.FormatDuration(time.Duration(waits)*time.Second))
+	}
+	return fmt.Sprintf("a batch waits up to %s for a robot (--install-deadline)", human.FormatDuration(time.Duration(waits)*time.Second))
+}
+
+// unlikeCanaries are the robots of a plan that no canary is like: what the canaries show says little
+// of them. Robots are alike that have the same model and role.
+func (p *Draft) unlikeCanaries(r *member.Roster) []string {
+	if p.Preview.Canaries.Count() == 0 {
+		return nil
+	}
+	kind := func(i int) string {
+		m := r.At(member.Index(i))
+		return m.Labels["model"] + "\x00" + m.Labels["role"]
+	}
+	seen := map[string]bool{}
+	for _, i := range p.Preview.Canaries.All() {
+		seen[kind(i)] = true
+	}
+	var out []string
+	for _, s := range p.Preview.Stages {
+		if s.Stage == order.Wave {
+			for _, i := range s.Robots.All() {
+				if !seen[kind(i)] {
+					out = append(out, string(r.At(member.Index(i)).ID))
+				}
+			}
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// pinLevel is the feature level that only robots read which keep to pins. Older ones may not know
+// them, and go on with the others.
+const pinLevel = 3
+
+// MayIgnorePins reports whether a robot's version of Starling may be too old to respect pins.
+func MayIgnorePins(w *node.NodeView) bool { return w.Level > 0 && w.Level < pinLevel }
+
+// loose are those of the pinned robots that may go on all the same.
+func loose(pinned member.Set, all *node.Nodes) (out member.Set) {
+	for i := range all.Nodes {
+		if w := &all.Nodes[i]; pinned.Has(int(w.Index)) && MayIgnorePins(w) {
+			out = out.With(int(w.Index))
+		}
+	}
+	return out
+}

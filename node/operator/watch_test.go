@@ -1,0 +1,123 @@
+package operator
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"iter"
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// A rollout has finished, and one robot follows while the status shows another component's rollout.
+func TestRobotsFollowWhileAnotherRolloutIsShown(t *testing.T) {
+	fix := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
+	old := node.ReleaseName{Component: "app", Version: "1.0", Digest: manifest.Sum([]byte("1.0"))}
+	r := &node.RolloutView{ID: 4, Component: "app", Release: fix, Status: "done", Final: true, Missing: []string{"r01", "r02"}, Text: "rollout 4 of app 1.1 is finished"}
+	for _, tt := range []struct {
+		name    string
+		shown   node.RolloutView
+		runs    []node.ReleaseName // by r01 and r02, look by look
+		missing []string
+		text    string
+	}{
+		{"both arrive", node.RolloutView{ID: 5, Component: "maps"}, []node.ReleaseName{old, old, fix, old, fix, fix}, []string{}, "rollout 4 of app 1.1 is done"},
+		{"another of the component follows", node.RolloutView{ID: 5, Component: "app"}, []node.ReleaseName{old, old}, []string{}, "rollout 4 of app 1.1 is finished"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			looks := 0
+			path := agentServing(t, func(w http.ResponseWriter, q *http.Request) {
+				var out any = node.Status{Joined: true, Rollout: &tt.shown}
+				if q.URL.Path == "/v1/nodes" {
+					all := node.Nodes{}
+					for i, id := range []string{"r01", "r02"} {
+						runs := tt.runs[2*looks+i]
+						all.Nodes = append(all.Nodes, node.NodeView{ID: member.ID(id), State: "alive", Reports: []node.ReportView{{Component: "app", Running: &runs}}})
+					}
+					looks++
+					out = all
+				}
+				require.NoError(t, json.NewEncoder(w).Encode(out))
+			})
+			cl := api.Dial(path)
+			defer cl.Close()
+			was := *r
+			was.Missing = append([]string{}, r.Missing...)
+			got, err := settle(t.Context(), cl, &was, nil)
+			require.NoError(t, err)
+			require.Equal(t, tt.missing, got.Missing)
+			require.Equal(t, tt.text, got.Text)
+			require.Equal(t, len(tt.runs)/2, looks)
+		})
+	}
+}
+
+// Who did not get a release in its turn follows what is active, and nothing else.
+func TestWhoStaysBehind(t *testing.T) {
+	fix := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
+	all := &node.RolloutView{Component: "app", Release: fix, Status: "done", Missing: []string{"r01", "r02"}, Counts: &node.RolloutCounts{}}
+	some := *all
+	some.Counts = &node.RolloutCounts{Apart: 3}
+	says := func(component, phase, result string) []node.ReportView {
+		return []node.ReportView{{Component: component, Release: &fix, Phase: phase, Result: result}}
+	}
+	for _, tt := range []struct {
+		name    string
+		r       *node.RolloutView
+		reports []node.ReportView
+		want    bool
+	}{
+		{"nothing heard", all, nil, false},
+		{"it gets ready", all, says("app", "staged", "unknown"), false},
+		{"it failed", all, says("app", "reverted", "failed"), true},
+		{"it has no such component", all, says("maps", "committed", "good"), true},
+		{"for some only: missed", &some, says("app", "idle", "unknown"), true},
+		{"for some only: nearly there", &some, says("app", "trial", "unknown"), false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			require.Equal(t, tt.want, staysBehind(&node.NodeView{Reports: tt.reports}, tt.r))
+		})
+	}
+}
+
+func TestAQuietWatchLooksEverySecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, gone := time.Now(), errors.New("the agent is gone")
+		watch := func(ctx context.Context) iter.Seq2[*node.Status, error] {
+			return func(yield func(*node.Status, error) bool) {
+				if !yield(&node.Status{Time: time.Now()}, nil) {
+					return
+				}
+				select {
+				case <-time.After(2500 * time.Millisecond):
+					yield(nil, gone)
+				case <-ctx.Done():
+				}
+			}
+		}
+		var at []time.Duration
+		var last error
+		for s, err := range repeated(t.Context(), watch) {
+			if last = err; err == nil {
+				at = append(at, s.Time.Sub(began))
+			}
+		}
+		require.Equal(t, []time.Duration{0, time.Second, 2 * time.Second}, at)
+		require.Equal(t, gone, last)
+
+		began = time.Now()
+		for range repeated(t.Context(), watch) {
+			break
+		}
+		require.Zero(t, time.Since(began), "who has seen enough does not wait for the watch")
+	})
+}
