@@ -69,9 +69,6 @@ func InBubble(b Bubble, body func(ctx context.Context) int) {
 		b.Limit = DefaultLimit
 	}
 	rtSeed, rtStall = mix(b.Seed), int64(b.Stall)
-	if rtPins != 0 {
-		_ = moveToHugePages() // where the system refuses, a run only takes longer
-	}
 	args := os.Args
 	if !flag.Parsed() {
 		os.Args = args[:1:1]

@@ -19,7 +19,7 @@ type Source struct {
 	// Dir is where the go command runs: inside the package's module. Empty is
 	// the current directory.
 	Dir string
-	// Flags are further flags of go build, such as -tags. -overlay, -modfile,
+	// Flags are further flags of go build, such as -tags. -overlay,
 	// -o and -ldflags are Build's own.
 	Flags []string
 }
@@ -55,17 +55,7 @@ func Build(ctx context.Context, src Source, out string) (Built, error) {
 	}
 	var broken error
 	if b.Exact {
-		cache, err := cacheDir()
-		if err != nil {
-			return Built{}, err
-		}
-		library, err := libraryFlags(ctx, src.Dir, cache)
-		if err != nil {
-			return Built{}, err
-		}
-		if broken = compile(ctx, src, b.Path, append(library, "-overlay", file)...); broken != nil && library != nil {
-			broken = compile(ctx, src, b.Path, "-overlay", file)
-		}
+		broken = compile(ctx, src, b.Path, "-overlay", file)
 		b.Exact = broken == nil
 	}
 	if !b.Exact {

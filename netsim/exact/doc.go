@@ -24,7 +24,7 @@
 //
 // Such a program can also give the machines it simulates clocks of their own (UseClocks, As,
 // SetClock), and answer the system calls that touch files (HookFiles; see package disk).
-// Some edits only save work: see shortcuts, runtimeShortcuts, and gossipShortcuts for a copy of memberlist.
+// Some edits only save work: see shortcuts.
 //
 // If a patch does not fit the installed Go version, the program is built
 // without any: it then runs in virtual time, not bit for bit, and both Built and

@@ -197,7 +197,7 @@ func TestBuildTellsCompilersWords(t *testing.T) {
 // TestPatchesExplainThemselves: each is somebody's work at the next Go version.
 func TestPatchesExplainThemselves(t *testing.T) {
 	seen := map[string]bool{}
-	for _, p := range slices.Concat(patches, gossipShortcuts) {
+	for _, p := range patches {
 		require.False(t, seen[p.Name], p.Name)
 		seen[p.Name] = true
 		require.NotEmpty(t, p.Why, p.Name)

@@ -35,4 +35,4 @@ var filePatches = []Patch{
 }
 
 // patches are all edits.
-var patches = slices.Concat(pins, contextPatches, clockPatches, filePatches, runtimeShortcuts, shortcuts)
+var patches = slices.Concat(pins, contextPatches, clockPatches, filePatches, shortcuts)

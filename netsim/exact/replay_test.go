@@ -2,13 +2,10 @@ package exact
 
 import (
 	"bytes"
-	"debug/buildinfo"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -180,9 +177,4 @@ func TestQuietBoundsMemory(t *testing.T) {
 func TestShortcutsChangeNoResult(t *testing.T) {
 	pinned, plain := needChild(t)
 	require.Equal(t, digests(t, plain, 1, 1, "-parts=shortcuts"), digests(t, pinned, 1, 1, "-parts=shortcuts"))
-
-	built, err := buildinfo.ReadFile(pinned)
-	require.NoError(t, err)
-	require.True(t, slices.ContainsFunc(built.Deps, func(m *debug.Module) bool { return m.Path == gossipModule && m.Replace != nil }),
-		"gossipShortcuts do not fit the version in go.mod")
 }

@@ -3,13 +3,7 @@ package main
 import (
 	"bytes"
 	"compress/lzw"
-	"crypto/aes"
-	"crypto/cipher"
-	"crypto/ecdh"
-	"crypto/ecdsa"
 	"crypto/ed25519"
-	"crypto/elliptic"
-	crand "crypto/rand"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -29,15 +23,6 @@ func shortcuts(t *exact.Writer) {
 			t.Event("%v %v %v", ed25519.Verify(key, []byte("go"), sig), ed25519.Verify(key, []byte("no"), sig), ed25519.Verify(key, []byte("o"), append(sig, 'g')))
 		}
 	}
-	one, _ := ecdsa.ParseRawPrivateKey(elliptic.P256(), b[:32]) // both are below the order
-	two, _ := ecdsa.ParseRawPrivateKey(elliptic.P256(), a[32:])
-	for range 2 {
-		sig, err := ecdsa.SignASN1(crand.Reader, one, b)
-		t.Event("%v %v %v %v", err, ecdsa.VerifyASN1(&one.PublicKey, a, sig), ecdsa.VerifyASN1(&one.PublicKey, b, sig), ecdsa.VerifyASN1(&two.PublicKey, b, sig))
-	}
-	secrets(t, a[32:], b[32:])
-	handshakes(t, a)
-	gossip(t)
 	for n := range 20 {
 		var out bytes.Buffer
 		w := lzw.NewWriter(&out, lzw.LSB, 8)
@@ -69,19 +54,4 @@ func shortcuts(t *exact.Writer) {
 	}
 	all.Wait()
 	t.Event("%v", late)
-}
-
-// secrets uses keys of 32 bytes, again and in turns. What fails is nil, and panics.
-func secrets(t *exact.Writer, a, b []byte) {
-	for _, key := range [][]byte{a, a, b, a} {
-		block, _ := aes.NewCipher(key)
-		mode, _ := cipher.NewGCM(block)
-		t.Event("%x", mode.Seal(nil, a[:12], b, nil))
-	}
-	for _, pair := range [][2][]byte{{a, b}, {b, a}, {a, a}, {b, b}, {a, b}} {
-		mine, _ := ecdh.X25519().NewPrivateKey(pair[0])
-		other, _ := ecdh.X25519().NewPrivateKey(pair[1])
-		secret, err := mine.ECDH(other.PublicKey())
-		t.Event("%x %x %v", mine.PublicKey().Bytes(), secret, err)
-	}
 }
