@@ -2,8 +2,8 @@ package exact
 
 import _ "embed"
 
-//go:embed facts.go.txt
-var factsCode string
+//go:embed signatures.go.txt
+var signatureCacheCode string
 
 // shortcuts are optimizations for a process that runs many nodes. They change no result: the same
 // bytes are produced, the same signatures verify, and timers fire at the same times.
@@ -15,7 +15,7 @@ var shortcuts = []Patch{
 		Name: "signature-known", File: "crypto/ed25519/ed25519.go",
 		Why:  "every node verifies the same signatures, which another node has just made",
 		find: "\treturn VerifyWithOptions(publicKey, message, sig, &Options{Hash: crypto.Hash(0)}) == nil\n}\n",
-		with: "\treturn exactKnown(exactDigest(publicKey, message, sig), func() bool { return VerifyWithOptions(publicKey, message, sig, &Options{}) == nil })\n}\n\n" + factsCode,
+		with: "\treturn exactKnown(exactDigest(publicKey, message, sig), func() bool { return VerifyWithOptions(publicKey, message, sig, &Options{}) == nil })\n}\n\n" + signatureCacheCode,
 	},
 	{
 		Name: "signature-made", File: "crypto/ed25519/ed25519.go",
