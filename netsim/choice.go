@@ -78,7 +78,7 @@ func (o *operator) assign(n *node.Node, p *rollout.Plan, r *release, s *scenario
 }
 
 func (o *operator) planOf(r *node.RolloutView) (*rollout.Plan, error) {
-	if p := o.w.checks.planNamed(r.Plan); p != nil {
+	if p := o.w.checks.Plan(r.Plan); p != nil {
 		return p, nil
 	}
 	return nil, fmt.Errorf("no operator of the scenario signed the plan of rollout %d", r.ID)
@@ -96,7 +96,7 @@ func (o *operator) skip(ctx context.Context, who *scenario.Pick, a *attempt) err
 			return nil, errors.New("no rollout is open")
 		}
 		for _, r := range open {
-			o.w.checks.onSkip(r.ID, set)
+			o.w.checks.OnSkip(r.ID, set)
 			intents = append(intents, o.signIntent(rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: &set, Reason: "in repair"}))
 		}
 		return intents, nil

@@ -8,6 +8,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/netsim/internal/format"
+	"github.com/starling-swarm/starling/netsim/internal/invariant"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
@@ -30,12 +32,12 @@ func (w *World) unmet() []string {
 	if most := e.MaxOutOfService; most != nil && worst > most.Of(len(w.allRobots())) {
 		list = append(list, fmt.Sprintf("max_out_of_service: %d robots were between two releases at once, at most %d may be", worst, most.Of(len(w.allRobots()))))
 	}
-	return append(list, w.checks.outcomes.unmet(e, w.scenario.Duration, w.observer.seedSent())...)
+	return append(list, w.outcomes.unmet(e, w.scenario.Duration, w.observer.seedSent())...)
 }
 
 // notConverged are robots of the swarm for which one of their payloads is not as it should
 // be.
-func (w *World) notConverged(is func(p *payload, s payloadState) string) (list []string) {
+func (w *World) notConverged(is func(p *payload, s invariant.PayloadState) string) (list []string) {
 	for _, r := range w.allRobots() {
 		if w.observer.isRevoked(r.name) {
 			continue
@@ -68,13 +70,13 @@ func (w *World) notActive(ref scenario.Ref) []string {
 	if err != nil {
 		return []string{fmt.Sprintf("active %s: %v", ref, err)}
 	}
-	return w.tolerated("active "+string(ref), w.notConverged(func(p *payload, s payloadState) string {
+	return w.tolerated("active "+string(ref), w.notConverged(func(p *payload, s invariant.PayloadState) string {
 		switch {
 		case p.component != want.Component || !want.fits(p.r.model):
 			return ""
-		case s.running.Digest != want.Digest():
-			return "runs " + s.running.String()
-		case s.committed.Digest != want.Digest():
+		case s.Running.Digest != want.Digest():
+			return "runs " + s.Running.String()
+		case s.Committed.Digest != want.Digest():
 			return "has it on trial"
 		}
 		return ""
@@ -89,12 +91,12 @@ func (w *World) notReverted(ref scenario.Ref) []string {
 	}
 	ran := 0
 	for _, r := range w.allRobots() {
-		if slices.ContainsFunc(r.parts, func(p *payload) bool { return slices.Contains(w.truth.stateOf(p).ran, bad.Digest()) }) {
+		if slices.ContainsFunc(r.parts, func(p *payload) bool { return slices.Contains(w.truth.stateOf(p).Ran, bad.Digest()) }) {
 			ran++
 		}
 	}
-	on := w.notConverged(func(_ *payload, s payloadState) string {
-		if s.running.Digest == bad.Digest() || s.committed.Digest == bad.Digest() {
+	on := w.notConverged(func(_ *payload, s invariant.PayloadState) string {
+		if s.Running.Digest == bad.Digest() || s.Committed.Digest == bad.Digest() {
 			return "still runs it"
 		}
 		return ""
@@ -127,7 +129,7 @@ func (w *World) disturbed() (list []string) {
 			continue
 		}
 		for _, p := range r.parts {
-			if slices.ContainsFunc(w.truth.stateOf(p).ran, func(d manifest.Digest) bool { return d != first[p.component] }) {
+			if slices.ContainsFunc(w.truth.stateOf(p).Ran, func(d manifest.Digest) bool { return d != first[p.component] }) {
 				list = append(list, "untouched: "+name+" ran another release of "+p.component)
 			}
 		}
@@ -158,7 +160,7 @@ func endOf(o *order.Order) string {
 	if o == nil || o.Rollout == nil {
 		return "there was no rollout"
 	}
-	return fmt.Sprintf("rollout %d is %s%s", o.Rollout.ID, o.Rollout.Status, because(o.Rollout.Reason))
+	return fmt.Sprintf("rollout %d is %s%s", o.Rollout.ID, o.Rollout.Status, format.Reason(o.Rollout.Reason))
 }
 
 // outcomes is what was noted on the way for what is expected of the end. The observer's
@@ -176,11 +178,9 @@ func (x *outcomes) observe(w *World, now time.Duration) {
 		x.unsettledAt, x.why = now, why
 	}
 	if o := w.observer.order(); o != nil {
-		x.atOnce = max(x.atOnce, len(w.checks.underWay(o)))
+		x.atOnce = max(x.atOnce, len(w.checks.UnderWay(o)))
 	}
-	w.checks.mu.Lock()
-	x.ships = append(x.ships, w.checks.shipped[len(x.ships):]...)
-	w.checks.mu.Unlock()
+	x.ships = append(x.ships, clone(w, &w.shipped)[len(x.ships):]...)
 	for i := range x.ships {
 		x.ships[i].observe(w, now)
 	}
@@ -217,20 +217,15 @@ func (w *World) unsettledRobot() string {
 	if o == nil {
 		return "nothing was decided yet"
 	}
-	for _, c := range w.checks.underWay(o) {
-		if r := c.last.Rollout; r.Status == order.Running || r.Status == order.RollingOff {
+	for _, r := range w.checks.UnderWay(o) {
+		if r.Status == order.Running || r.Status == order.RollingOff {
 			return fmt.Sprintf("rollout %d was %s", r.ID, r.Status)
 		}
 	}
-	for _, m := range w.checks.live.core {
-		r := w.robotNamed(m.name)
-		if r == nil || m.running() == nil {
-			continue
-		}
-		for _, p := range r.parts {
-			s := w.truth.stateOf(p)
-			if text := unsettled(s, true, false, ""); text != "" {
-				return m.name + " " + text
+	for _, m := range w.checks.Core() {
+		for _, p := range m.Payloads {
+			if text := p.State().Transition(); text != "" && m.Node() != nil {
+				return m.Name + " " + text
 			}
 		}
 	}

@@ -9,20 +9,21 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/netsim/exact"
+	"github.com/starling-swarm/starling/netsim/internal/invariant"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
 // aWorld has two robots that run 1.0 of app, and releases 1.0 and 1.1 for any model.
-func aWorld(t *testing.T, e scenario.Expect) (*World, []*payloadState) {
+func aWorld(t *testing.T, e scenario.Expect) (*World, []*invariant.PayloadState) {
 	t.Helper()
 	s := &scenario.Scenario{Duration: 3 * time.Minute, Expect: e, Fleet: []scenario.Group{{Name: "cart", Count: 2, Model: "m"}}}
 	w := &World{scenario: s, expect: &s.Expect, trace: exact.NewWriter(nil), observer: newObserver(), byName: map[string]*machine{}}
-	w.truth, w.checks = newGroundTruth(w), newChecks(w)
+	w.truth, w.violationCounts = newGroundTruth(w), map[string]int{}
 	for i, ref := range []manifest.Ref{old, fresh} {
 		rel := &manifest.Release{Component: "app", Version: ref.Version, Counter: uint64(i + 1)}
 		w.releases = append(w.releases, &release{Release: rel, spec: &scenario.Release{Component: "app", Version: ref.Version}, files: map[string]map[string][]byte{"": nil}})
 	}
-	var list []*payloadState
+	var list []*invariant.PayloadState
 	for _, name := range []string{"cart-1", "cart-2"} {
 		r := &robot{machine: machine{name: name}, model: "m", group: &s.Fleet[0]}
 		r.parts = []*payload{{r: r, w: w, component: "app"}}
@@ -35,62 +36,70 @@ func aWorld(t *testing.T, e scenario.Expect) (*World, []*payloadState) {
 	return w, list
 }
 
-// runs is the payloadState of a robot that runs release i, committed, after 1.0.
-func runs(w *World, i int) *payloadState {
-	s := &payloadState{}
+// runs is the invariant.PayloadState of a robot that runs release i, committed, after 1.0.
+func runs(w *World, i int) *invariant.PayloadState {
+	s := &invariant.PayloadState{}
 	for _, r := range w.releases[:i+1] {
-		s.ran = append(s.ran, r.Digest())
-		s.running = r.Ref()
+		s.Ran = append(s.Ran, r.Digest())
+		s.Running = r.Ref()
 	}
-	s.committed = s.running
+	s.Committed = s.Running
 	return s
 }
 
 func TestUnmet(t *testing.T) {
 	one, two := scenario.Named("cart-1"), scenario.Amount{Count: 1}
 	rolledOut := func(s order.Status, reason string) *order.Order {
-		return at(9, &order.Rollout{ID: 1, Component: "app", Release: fresh, Status: s, Reason: reason})
+		return &order.Order{Rollout: &order.Rollout{ID: 1, Component: "app", Release: fresh, Status: s, Reason: reason}}
 	}
-	both := func(w *World, s []*payloadState) { *s[0], *s[1] = *runs(w, 1), *runs(w, 1) }
-	went := func(w *World, s []*payloadState) { // to 1.1 and back
+	both := func(w *World, s []*invariant.PayloadState) { *s[0], *s[1] = *runs(w, 1), *runs(w, 1) }
+	went := func(w *World, s []*invariant.PayloadState) { // to 1.1 and back
 		both(w, s)
-		s[0].running, s[0].committed = w.releases[0].Ref(), w.releases[0].Ref()
-		s[1].running, s[1].committed = s[0].running, s[0].committed
+		s[0].Running, s[0].Committed = w.releases[0].Ref(), w.releases[0].Ref()
+		s[1].Running, s[1].Committed = s[0].Running, s[0].Committed
 	}
 	for name, c := range map[string]struct {
 		expect scenario.Expect
-		is     func(w *World, s []*payloadState)
+		is     func(w *World, s []*invariant.PayloadState)
 		want   []string
 	}{
 		"nothing":                {scenario.Expect{}, nil, nil},
 		"active":                 {scenario.Expect{Active: []scenario.Ref{"1.1"}}, both, nil},
-		"active, one is behind":  {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*payloadState) { *s[0] = *runs(w, 1) }, []string{"active 1.1: cart-2 runs 1.0"}},
-		"active, one may be":     {scenario.Expect{Active: []scenario.Ref{"1.1"}, LeftBehind: two}, func(w *World, s []*payloadState) { *s[0] = *runs(w, 1) }, nil},
-		"active, one is revoked": {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*payloadState) { *s[0] = *runs(w, 1); w.observer.revoke("cart-2") }, nil},
-		"active, on trial":       {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*payloadState) { both(w, s); s[0].committed = w.releases[0].Ref() }, []string{"active 1.1: cart-1 has it on trial"}},
-		"active, not for m":      {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*payloadState) { w.releases[1].files = nil }, nil},
+		"active, one is behind":  {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { *s[0] = *runs(w, 1) }, []string{"active 1.1: cart-2 runs 1.0"}},
+		"active, one may be":     {scenario.Expect{Active: []scenario.Ref{"1.1"}, LeftBehind: two}, func(w *World, s []*invariant.PayloadState) { *s[0] = *runs(w, 1) }, nil},
+		"active, one is revoked": {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { *s[0] = *runs(w, 1); w.observer.revoke("cart-2") }, nil},
+		"active, on trial":       {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { both(w, s); s[0].Committed = w.releases[0].Ref() }, []string{"active 1.1: cart-1 has it on trial"}},
+		"active, not for m":      {scenario.Expect{Active: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { w.releases[1].files = nil }, nil},
 		"active, never built":    {scenario.Expect{Active: []scenario.Ref{"2.0"}}, nil, []string{"active 2.0: no release 2.0 has been built"}},
 		"reverted":               {scenario.Expect{Reverted: []scenario.Ref{"1.1"}}, went, nil},
 		"reverted, never ran":    {scenario.Expect{Reverted: []scenario.Ref{"1.1"}}, nil, []string{"reverted 1.1: it never ran anywhere"}},
-		"reverted, still runs":   {scenario.Expect{Reverted: []scenario.Ref{"1.1"}}, func(w *World, s []*payloadState) { *s[1] = *runs(w, 1) }, []string{"reverted 1.1: cart-2 still runs it"}},
-		"untouched":              {scenario.Expect{Untouched: &one}, func(w *World, s []*payloadState) { *s[1] = *runs(w, 1) }, nil},
+		"reverted, still runs":   {scenario.Expect{Reverted: []scenario.Ref{"1.1"}}, func(w *World, s []*invariant.PayloadState) { *s[1] = *runs(w, 1) }, []string{"reverted 1.1: cart-2 still runs it"}},
+		"untouched":              {scenario.Expect{Untouched: &one}, func(w *World, s []*invariant.PayloadState) { *s[1] = *runs(w, 1) }, nil},
 		"untouched, but was":     {scenario.Expect{Untouched: &one}, went, []string{"untouched: cart-1 ran another release of app"}},
-		"holds":                  {scenario.Expect{Holds: "canary"}, func(w *World, _ []*payloadState) { w.observer.take(rolledOut(order.Held, "canary failed"), nil) }, nil},
-		"holds, for another":     {scenario.Expect{Holds: "lease"}, func(w *World, _ []*payloadState) { w.observer.take(rolledOut(order.Held, "canary failed"), nil) }, []string{`holds "lease": rollout 1 is held: canary failed`}},
-		"holds, but runs":        {scenario.Expect{Holds: "canary"}, func(w *World, _ []*payloadState) { w.observer.take(rolledOut(order.Running, "canary"), nil) }, []string{`holds "canary": rollout 1 is running: canary`}},
-		"holds, no rollout":      {scenario.Expect{Holds: "canary"}, nil, []string{`holds "canary": there was no rollout`}},
-		"says":                   {scenario.Expect{Says: "2 of 2"}, func(w *World, _ []*payloadState) { w.observer.take(rolledOut(order.Reverted, "2 of 2 failed"), nil) }, nil},
-		"says, not over":         {scenario.Expect{Says: "2 of 2"}, func(w *World, _ []*payloadState) { w.observer.take(rolledOut(order.RollingOff, "2 of 2 failed"), nil) }, []string{`says "2 of 2": rollout 1 is reverting: 2 of 2 failed`}},
-		"out of service":         {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*payloadState) { w.truth.worst = 1 }, nil},
-		"too many":               {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*payloadState) { w.truth.worst = 2 }, []string{"max_out_of_service: 2 robots were between two releases at once, at most 1 may be"}},
-		"at once":                {scenario.Expect{AtOnce: 2}, func(w *World, _ []*payloadState) { w.checks.outcomes.atOnce = 2 }, nil},
-		"one after the other":    {scenario.Expect{AtOnce: 2}, func(w *World, _ []*payloadState) { w.checks.outcomes.atOnce = 1 }, []string{"at_once 2: there were never more than 1 rollouts under way"}},
-		"converges":              {scenario.Expect{ConvergeWithin: time.Minute}, func(w *World, _ []*payloadState) { w.checks.outcomes.unsettledAt = time.Minute }, nil},
-		"converges too late": {scenario.Expect{ConvergeWithin: time.Minute}, func(w *World, _ []*payloadState) {
-			w.checks.outcomes.unsettledAt, w.checks.outcomes.why = 61*time.Second, "cart-1 did"
+		"holds": {scenario.Expect{Holds: "canary"}, func(w *World, _ []*invariant.PayloadState) {
+			w.observer.take(rolledOut(order.Held, "canary failed"), nil)
+		}, nil},
+		"holds, for another": {scenario.Expect{Holds: "lease"}, func(w *World, _ []*invariant.PayloadState) {
+			w.observer.take(rolledOut(order.Held, "canary failed"), nil)
+		}, []string{`holds "lease": rollout 1 is held: canary failed`}},
+		"holds, but runs":   {scenario.Expect{Holds: "canary"}, func(w *World, _ []*invariant.PayloadState) { w.observer.take(rolledOut(order.Running, "canary"), nil) }, []string{`holds "canary": rollout 1 is running: canary`}},
+		"holds, no rollout": {scenario.Expect{Holds: "canary"}, nil, []string{`holds "canary": there was no rollout`}},
+		"says": {scenario.Expect{Says: "2 of 2"}, func(w *World, _ []*invariant.PayloadState) {
+			w.observer.take(rolledOut(order.Reverted, "2 of 2 failed"), nil)
+		}, nil},
+		"says, not over": {scenario.Expect{Says: "2 of 2"}, func(w *World, _ []*invariant.PayloadState) {
+			w.observer.take(rolledOut(order.RollingOff, "2 of 2 failed"), nil)
+		}, []string{`says "2 of 2": rollout 1 is reverting: 2 of 2 failed`}},
+		"out of service":      {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.worst = 1 }, nil},
+		"too many":            {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.worst = 2 }, []string{"max_out_of_service: 2 robots were between two releases at once, at most 1 may be"}},
+		"at once":             {scenario.Expect{AtOnce: 2}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.atOnce = 2 }, nil},
+		"one after the other": {scenario.Expect{AtOnce: 2}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.atOnce = 1 }, []string{"at_once 2: there were never more than 1 rollouts under way"}},
+		"converges":           {scenario.Expect{ConvergeWithin: time.Minute}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.unsettledAt = time.Minute }, nil},
+		"converges too late": {scenario.Expect{ConvergeWithin: time.Minute}, func(w *World, _ []*invariant.PayloadState) {
+			w.outcomes.unsettledAt, w.outcomes.why = 61*time.Second, "cart-1 did"
 		}, []string{"converge_within 1m0s: at 1m1s cart-1 did"}},
-		"never converges": {scenario.Expect{ConvergeWithin: 3 * time.Minute}, func(w *World, _ []*payloadState) {
-			w.checks.outcomes.unsettledAt, w.checks.outcomes.why = 3*time.Minute, "cart-1 did"
+		"never converges": {scenario.Expect{ConvergeWithin: 3 * time.Minute}, func(w *World, _ []*invariant.PayloadState) {
+			w.outcomes.unsettledAt, w.outcomes.why = 3*time.Minute, "cart-1 did"
 		}, []string{"converge_within 3m0s: at 3m0s cart-1 did"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -130,12 +139,17 @@ func TestUnmetOfShips(t *testing.T) {
 func TestViolations(t *testing.T) {
 	w, _ := aWorld(t, scenario.Expect{Safety: []string{"one-order"}})
 	for range maxViolations + 5 {
-		w.checks.violate("one-leader", "x")
-		w.checks.violate("one-order", "seen by %s", "a")
+		w.violate("one-leader", "x")
+		w.violate("one-order", "seen by a")
 	}
-	got := w.checks.violations()
+	got := w.breaches()
 	require.Len(t, got, maxViolations)
 	require.Equal(t, "one-order", got[0].Invariant)
 	require.Equal(t, "seen by a", got[0].Detail)
 	require.Len(t, got[19].Trace, traceBefore, "what happened before is told too")
 }
+
+var (
+	old   = manifest.Ref{Version: "1.0", Counter: 1, Digest: manifest.Sum([]byte("1.0"))}
+	fresh = manifest.Ref{Version: "1.1", Counter: 2, Digest: manifest.Sum([]byte("1.1"))}
+)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/netsim/internal/invariant"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/install"
 )
@@ -21,51 +22,34 @@ import (
 type groundTruth struct {
 	w *World
 
-	mu            sync.Mutex
-	parts         map[*payload]*payloadState // guarded by mu
-	notes         []Note                     // guarded by mu: oldest first
-	out           int                        // guarded by mu: robots out of service now
-	worst         int                        // guarded by mu: the most there ever were
-	switchRecords []switchRecord             // guarded by mu: oldest first
-}
-
-// payloadState is how one payload stands.
-type payloadState struct {
-	running   manifest.Ref      // what was started last; zero while nothing runs
-	committed manifest.Ref      // zero before the first
-	trial     bool              // activated, and neither committed nor gone back since
-	out       bool              // out of service by an update: stopped for one, or on trial
-	ran       []manifest.Digest // every release that was ever started, in that order
-}
-
-// A Note is one thing that happened.
-type Note struct {
-	At      time.Duration `json:"at"` // since the start
-	Machine string        `json:"machine"`
-	Kind    string        `json:"kind"` // "activate", "commit", "order", "fault", …
-	Text    string        `json:"text"`
+	mu       sync.Mutex
+	parts    map[*payload]*invariant.PayloadState // guarded by mu
+	notes    []Note                               // guarded by mu: oldest first
+	out      int                                  // guarded by mu: robots out of service now
+	worst    int                                  // guarded by mu: the most there ever were
+	switches []Switch                             // guarded by mu: oldest first
 }
 
 func newGroundTruth(w *World) *groundTruth {
-	return &groundTruth{w: w, parts: map[*payload]*payloadState{}}
+	return &groundTruth{w: w, parts: map[*payload]*invariant.PayloadState{}}
 }
 
-// of is the payloadState of p; the caller holds mu.
-func (t *groundTruth) of(p *payload) *payloadState {
+// of is the invariant.PayloadState of p; the caller holds mu.
+func (t *groundTruth) of(p *payload) *invariant.PayloadState {
 	s := t.parts[p]
 	if s == nil {
-		s = &payloadState{}
+		s = &invariant.PayloadState{}
 		t.parts[p] = s
 	}
 	return s
 }
 
 // stateOf is how p stands now.
-func (t *groundTruth) stateOf(p *payload) payloadState {
+func (t *groundTruth) stateOf(p *payload) invariant.PayloadState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := *t.of(p)
-	s.ran = slices.Clip(s.ran) // it only grows
+	s.Ran = slices.Clip(s.Ran) // it only grows
 	return s
 }
 
@@ -77,7 +61,7 @@ func (t *groundTruth) note(machine, kind, format string, args ...any) {
 }
 
 func (t *groundTruth) noteLocked(machine, kind, format string, args ...any) {
-	t.add(Note{time.Since(Start), machine, kind, fmt.Sprintf(format, args...)})
+	t.add(Note{At: time.Since(Start), Machine: machine, Kind: kind, Text: fmt.Sprintf(format, args...)})
 }
 
 func (t *groundTruth) add(n Note) {
@@ -92,7 +76,7 @@ func (t *groundTruth) add(n Note) {
 func (t *groundTruth) onEvent(at time.Duration, machine string, e node.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.add(Note{at, machine, e.Kind, e.Text})
+	t.add(Note{At: at, Machine: machine, Kind: e.Kind, Text: e.Text})
 }
 
 // since returns the notes from number n on.
@@ -103,11 +87,11 @@ func (t *groundTruth) since(n int) []Note {
 }
 
 // setOut counts robots out of service.
-func (t *groundTruth) setOut(s *payloadState, out bool) {
-	if s.out == out {
+func (t *groundTruth) setOut(s *invariant.PayloadState, out bool) {
+	if s.OutOfService == out {
 		return
 	}
-	s.out = out
+	s.OutOfService = out
 	if out {
 		t.out++
 	} else {
@@ -117,13 +101,12 @@ func (t *groundTruth) setOut(s *payloadState, out bool) {
 }
 
 func (t *groundTruth) activates(p *payload, to install.Payload, back bool) {
-	wrong := t.wrongBytes(p, to)
 	t.mu.Lock()
 	s := t.of(p)
 	was := *s
-	s.running, s.trial = to.Release, !back && s.committed != to.Release
-	s.ran = append(s.ran, to.Release.Digest)
-	t.setOut(s, !back && !was.committed.IsZero())
+	s.Running, s.Trial = to.Release, !back && s.Committed != to.Release
+	s.Ran = append(s.Ran, to.Release.Digest)
+	t.setOut(s, !back && !was.Committed.IsZero())
 	verb := "activates"
 	if back {
 		verb = "goes back to"
@@ -131,51 +114,41 @@ func (t *groundTruth) activates(p *payload, to install.Payload, back bool) {
 	t.noteLocked(p.r.name, "activate", "%s %s", verb, to.Release)
 	t.noteSwitch(p, map[bool]string{false: Activated, true: WentBack}[back], to.Release)
 	t.mu.Unlock()
-	t.w.checks.onActivate(p, was, to, back, wrong)
+	t.w.checks.OnActivate(p.checked, was, to, back)
 }
 
 func (t *groundTruth) starts(p *payload, what install.Payload) {
-	wrong := t.wrongBytes(p, what)
 	t.mu.Lock()
 	s := t.of(p)
 	was := *s
-	s.running = what.Release
-	s.ran = append(s.ran, what.Release.Digest)
-	if s.trial && what.Release == s.committed { // the trial is given up
-		s.trial = false
+	s.Running = what.Release
+	s.Ran = append(s.Ran, what.Release.Digest)
+	if s.Trial && what.Release == s.Committed { // the trial is given up
+		s.Trial = false
 		t.setOut(s, false)
 	}
 	t.noteLocked(p.r.name, "start", "starts %s", what.Release)
 	t.mu.Unlock()
-	t.w.checks.onStart(p, was, what, wrong)
+	t.w.checks.OnStart(p.checked, was, what)
 }
 
 func (t *groundTruth) commits(p *payload, what install.Payload) {
 	t.mu.Lock()
 	s := t.of(p)
 	was := *s
-	s.committed, s.trial = what.Release, false
+	s.Committed, s.Trial = what.Release, false
 	t.setOut(s, false)
 	t.noteSwitch(p, Committed, what.Release)
 	t.noteLocked(p.r.name, "commit", "commits %s", what.Release)
 	t.mu.Unlock()
-	t.w.checks.onCommit(p, was, what)
+	t.w.checks.OnCommit(p.checked, was, what)
 }
 
 func (t *groundTruth) stops(p *payload) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.of(p).running = manifest.Ref{}
+	t.of(p).Running = manifest.Ref{}
 }
-
-func (t *groundTruth) powerOff(p *payload) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.of(p).running = manifest.Ref{}
-}
-
-// errNotAgreed is wrapped when a release is none that the owner signed for a robot.
-var errNotAgreed = errors.New("not agreed")
 
 // fileHolds compares a file with want, a piece at a time.
 func fileHolds(path string, want []byte) (bool, error) {
@@ -200,12 +173,12 @@ func fileHolds(path string, want []byte) (bool, error) {
 func (t *groundTruth) wrongBytes(p *payload, what install.Payload) error {
 	rel := t.w.release(what.Release.Digest)
 	if rel == nil {
-		return fmt.Errorf("%w: %s was never built", errNotAgreed, what.Release)
+		return fmt.Errorf("%w: %s was never built", invariant.ErrNotAgreed, what.Release)
 	}
 	files, ok := rel.files[p.r.model]
 	if !ok {
 		if files, ok = rel.files[""]; !ok {
-			return fmt.Errorf("%w: no variant of %s is for model %q", errNotAgreed, what.Release, p.r.model)
+			return fmt.Errorf("%w: no variant of %s is for model %q", invariant.ErrNotAgreed, what.Release, p.r.model)
 		}
 	}
 	for name, want := range files {
@@ -218,4 +191,9 @@ func (t *groundTruth) wrongBytes(p *payload, what install.Payload) error {
 		}
 	}
 	return nil
+}
+
+// noteSwitch records a change of release. The caller holds mu.
+func (t *groundTruth) noteSwitch(p *payload, did string, to manifest.Ref) {
+	t.switches = append(t.switches, Switch{At: time.Since(Start).Seconds(), Robot: p.r.name, Release: string(t.w.refOf(p.component, to.Version)), Did: did})
 }

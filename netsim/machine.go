@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/disk"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/fabric"
+	"github.com/starling-swarm/starling/netsim/internal/invariant"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -23,9 +24,10 @@ type machine struct {
 	name        string
 	host        *fabric.Host
 	cfg         node.Config
-	number      exact.Machine // whose clock the node reads
-	disk        *disk.Disk    // nil if its files are the host's own
-	switchedOff atomic.Int32  // by so many faults that last: power that comes back does not boot it
+	checked     *invariant.Machine // the same machine in the invariant checker
+	number      exact.Machine      // whose clock the node reads
+	disk        *disk.Disk         // nil if its files are the host's own
+	switchedOff atomic.Int32       // by so many faults that last: power that comes back does not boot it
 
 	mu       sync.Mutex
 	current  *nodeRun  // guarded by mu: nil while the machine is off

@@ -5,8 +5,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 )
@@ -20,15 +23,16 @@ type observer struct {
 	mu       sync.Mutex
 	phase    map[*payload]string                  // guarded by mu, like all below: as the node says
 	newest   *order.Order                         // that anybody has verified; nil before the first
-	since    time.Duration                        // when newest was first seen
 	canaryOf uint64                               // the rollout that canaries belongs to
 	canaries []string                             // names
 	reached  map[scenario.Condition]time.Duration // when an event was first so
 	rollouts map[uint64]*order.Rollout            // as last seen
 	revoked  map[string]bool                      // names
 	halted   bool
-	whole    map[string]map[string]float64 // release, robot: when it first had the whole image, seconds
-	timeline
+	whole    map[string]map[string]float64     // release, robot: when it first had the whole image, seconds
+	sent     map[*nodeRun]map[string]float64   // by operator node run and release: image copies uploaded
+	plans    map[manifest.Digest]*rollout.Plan // by the digest of the plan's envelope
+	asked    map[manifest.Digest]time.Duration // by the same digest: when the command was given
 }
 
 // lastSeen is one machine at the last look.
@@ -43,7 +47,8 @@ func newObserver() *observer {
 	return &observer{
 		seen: map[*machine]lastSeen{}, phase: map[*payload]string{}, reached: map[scenario.Condition]time.Duration{},
 		revoked: map[string]bool{}, rollouts: map[uint64]*order.Rollout{}, whole: map[string]map[string]float64{},
-		timeline: newTimeline(), called: make(chan chan struct{}),
+		sent: map[*nodeRun]map[string]float64{}, plans: map[manifest.Digest]*rollout.Plan{}, asked: map[manifest.Digest]time.Duration{},
+		called: make(chan chan struct{}),
 	}
 }
 
@@ -128,7 +133,8 @@ func (x *observer) when(c scenario.Condition) (time.Duration, bool) {
 // observe reads every node once, and lets the invariants look too.
 func (w *World) observe() {
 	w.readNodes()
-	w.checks.step()
+	w.checks.Step()
+	w.outcomes.observe(w, time.Since(Start))
 }
 
 func (w *World) readNodes() {
@@ -145,7 +151,7 @@ func (w *World) readNodes() {
 		}
 		v := l.node.View()
 		if v != nil && (s.view == nil || *v != *s.view) {
-			w.checks.onVerified(m, s.view, v)
+			w.checks.OnVerified(m.checked, v)
 			w.onOrder(v.Order)
 		}
 		s.view = v
@@ -197,7 +203,7 @@ func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 		return // sees tells it once, not once for each node
 	}
 	w.truth.onEvent(l.since.Add(lived).Sub(Start), m.name, e)
-	w.checks.onReport(m, e)
+	w.checks.OnEvent(m.checked, e)
 }
 
 func (w *World) refOf(component, version string) scenario.Ref {
@@ -217,16 +223,16 @@ func (w *World) onOrder(o *order.Order) {
 	opened := []string(nil)
 	if r := o.Rollout; r != nil {
 		opened = w.members(r.Opened)
-		stands := standing(r.Status.String(), stageOf(r))
+		stands := format.Progress(r.Status.String(), format.Stage(r))
 		if open := w.members(r.Open); len(open) > 0 {
 			stands += fmt.Sprintf(", open %v", open)
 		}
-		w.truth.note("swarm", "order", "%s: rollout %d of %s: %s%s", o.Pointer(), r.ID, w.refOf(r.Component, r.Release.Version), stands, because(w.nameRobots(r.Reason)))
+		w.truth.note("swarm", "order", "%s: rollout %d of %s: %s%s", o.Pointer(), r.ID, w.refOf(r.Component, r.Release.Version), stands, format.Reason(w.nameRobots(r.Reason)))
 	}
 	w.observer.take(o, opened)
 	w.record(was, o)
 	if r := o.Rollout; r != nil {
-		w.checks.report(w.checks.absentCanaries(r))
+		w.checks.OnRollout(r)
 		for _, event := range eventsOf(o) {
 			w.observer.reach(scenario.Condition{Event: event, Release: w.refOf(r.Component, r.Release.Version)})
 		}
@@ -237,7 +243,7 @@ func (w *World) onOrder(o *order.Order) {
 func (x *observer) take(o *order.Order, opened []string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.newest, x.since = o, time.Since(Start)
+	x.newest = o
 	r := o.Rollout
 	if r == nil {
 		return
@@ -246,13 +252,6 @@ func (x *observer) take(o *order.Order, opened []string) {
 	if r.Stage == order.Canary && len(opened) > 0 {
 		x.canaryOf, x.canaries = r.ID, opened
 	}
-}
-
-func stageOf(r *order.Rollout) string {
-	if r.Stage == order.Wave {
-		return fmt.Sprintf("wave %d", r.Wave)
-	}
-	return r.Stage.String()
 }
 
 // eventsOf are what has come true of an order's rollout.
@@ -272,13 +271,6 @@ func eventsOf(o *order.Order) []string {
 		}
 	}
 	return list
-}
-
-func because(reason string) string {
-	if reason == "" {
-		return ""
-	}
-	return ": " + reason
 }
 
 // isSo reports whether a condition has come true, without its delay.
@@ -305,7 +297,7 @@ func (w *World) joined() bool {
 	robots := w.allRobots()
 	for _, r := range robots {
 		for _, p := range r.parts {
-			if w.truth.stateOf(p).committed.IsZero() {
+			if w.truth.stateOf(p).Committed.IsZero() {
 				return false
 			}
 		}
@@ -358,4 +350,22 @@ func (w *World) anyView() *node.View {
 		}
 	}
 	return nil
+}
+
+// shipped keeps the plan that an operator signed.
+func (x *observer) shipped(p *rollout.Plan, digest manifest.Digest, asked time.Duration) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.plans[digest], x.asked[digest] = p, asked
+}
+
+// planOf is the plan of a rollout, if this run's operators made it.
+func (x *observer) planOf(id uint64) *rollout.Plan {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	o := x.rollouts[id]
+	if o == nil {
+		return nil
+	}
+	return x.plans[o.Plan]
 }

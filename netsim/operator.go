@@ -107,6 +107,7 @@ func (w *World) build(ctx context.Context, s *scenario.Release) (*release, error
 	if out.Release, err = bundle.Build(ctx, spec, w.owner, out.star, nil); err != nil {
 		return nil, fmt.Errorf("build %s: %w", s.Ref(), err)
 	}
+	w.checks.AddRelease(out.Release, s)
 	add(w, &w.releases, out)
 	return out, nil
 }
@@ -308,7 +309,8 @@ func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Shi
 	if err != nil {
 		return err
 	}
-	o.w.checks.onShip(p, sealed.Digest(), r.Release, v)
+	o.w.checks.OnShip(p, sealed.Digest(), r.Release, v)
+	o.w.noteShipped(r)
 	o.w.observer.shipped(p, sealed.Digest(), asked.Sub(Start))
 	start := &rollout.Start{
 		Intent: o.signIntent(rollout.Intent{Verb: rollout.VerbStart, Plan: sealed.Digest(), Extract: x.Digest()}),
@@ -339,9 +341,9 @@ func (o *operator) submitIntent(ctx context.Context, in rollout.Intent, a *attem
 		}
 		switch in.Verb {
 		case rollout.VerbResume:
-			o.w.checks.onResume(in.Rollout)
+			o.w.checks.OnResume(in.Rollout)
 		case rollout.VerbPause:
-			o.w.checks.onPause(in.Rollout)
+			o.w.checks.OnPause(in.Rollout)
 		}
 		return [][]byte{o.signIntent(in)}, nil
 	})
@@ -367,4 +369,11 @@ func (o *operator) halt(ctx context.Context, halted bool, reason string) error {
 		return errors.New("no robot has heard it; the laptop passes it on if it meets one")
 	}
 	return nil
+}
+
+// fits reports whether the release has a variant for a model.
+func (r *release) fits(model string) bool {
+	_, own := r.files[model]
+	_, any := r.files[""]
+	return own || any
 }

@@ -44,7 +44,7 @@ func (w *World) who(t scenario.Term) []string {
 	for _, r := range w.allRobots() {
 		for _, p := range r.parts {
 			s := w.truth.stateOf(p)
-			if t.Key == "phase" && w.observer.phaseOf(p) == t.Value || t.Key == "running" && w.isRelease(p.component, s.running.Version, scenario.Ref(t.Value)) {
+			if t.Key == "phase" && w.observer.phaseOf(p) == t.Value || t.Key == "running" && w.isRelease(p.component, s.Running.Version, scenario.Ref(t.Value)) {
 				list = append(list, r.name)
 				break
 			}

@@ -6,10 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/netsim/scenario/strict"
-
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
 // endActions are a scenario's values for what happens at the end of something.

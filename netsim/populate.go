@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/netsim/exact"
+	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 )
@@ -34,6 +36,7 @@ func (w *World) populate(ctx context.Context) error {
 			return err
 		}
 		o.cfg.OperatorKey = o.key
+		w.addToChecker(&o.machine, nil)
 		add(w, &w.operators, o)
 		if i > 0 {
 			continue // brought in by addOperators
@@ -96,6 +99,7 @@ func (w *World) addMember(ctx context.Context, m scenario.Machine) error {
 	if err := w.machine(&r.machine, m.Name, attachment{b.Radio, b.Range, b.Up, b.Down}); err != nil {
 		return err
 	}
+	w.addToChecker(&r.machine, nil)
 	add(w, &w.bases, r)
 	return w.admit(ctx, r, node.InviteRequest{Role: "base"})
 }
@@ -112,7 +116,7 @@ func (w *World) otherVoters(all []Electorate) (list []string) {
 	preferred := w.pick(want.Prefer, 0)
 	without := slices.DeleteFunc(slices.Clone(preferred), func(name string) bool { return slices.Contains(got, name) })
 	if len(preferred)-len(without) < min(len(preferred), len(got)) {
-		list = append(list, fmt.Sprintf("world.voters.prefer: %s came within reach too late to vote", some(without)))
+		list = append(list, fmt.Sprintf("world.voters.prefer: %s came within reach too late to vote", format.Names(without)))
 	}
 	return list
 }
@@ -169,11 +173,10 @@ func (w *World) addRobot(ctx context.Context, g *scenario.Group, i int) error {
 		return err
 	}
 	r.cfg.DownloadBytesPerSec = int64(min(g.Device.Flash, cmp.Or(g.Device.Receive, g.Device.Flash))) / int64(g.Device.Slow)
+	w.addToChecker(&r.machine, r)
 	add(w, &w.robots, r)
 	labels := map[string]string{"model": g.Model}
-	for k, v := range g.Labels {
-		labels[k] = v
-	}
+	maps.Copy(labels, g.Labels)
 	return w.admit(ctx, r, node.InviteRequest{Labels: labels})
 }
 

@@ -45,19 +45,9 @@ expect: {active: "1.1"}
 	require.Contains(t, b.String(), "did not happen: story[1], halt")
 	require.Contains(t, b.String(), "but not all that should have happened did")
 	b.Reset()
-	require.NoError(t, Text(&b, []*Report{r, r, told()}))
+	require.NoError(t, Text(&b, []*Report{r, r, {}}))
 	require.Contains(t, b.String(), "did not happen in 2 of 3 runs: faults[0], crash")
-	require.Contains(t, pageOf(t, r), "What did not happen")
-}
-
-// What was expected and did not come is the same only if the story came equally far.
-func TestEnd(t *testing.T) {
-	r := told()
-	require.Equal(t, r.Kind(), r.End(), "a broken promise says it all")
-	r.Violations = nil
-	require.Equal(t, "does not meet active 1.1; 1.1 is running", r.End())
-	r.Untold = []string{"story[1]"}
-	require.Equal(t, "does not meet active 1.1; 1.1 is running; 1 of the story's steps not done", r.End())
-	r.Unmet = nil
-	require.Empty(t, r.End())
+	b.Reset()
+	require.NoError(t, HTML(&b, s.scenario, []*Report{r}))
+	require.Contains(t, b.String(), "What did not happen")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
@@ -77,7 +78,7 @@ func variantsFor(s *scenario.Scenario, r *manifest.Release) (list []scenario.Var
 		size := max(scenario.Bytes(v.Bytes), 1<<10) // the least that a scenario knows
 		largest = max(largest, size)
 		if at := slices.IndexFunc(list, func(x scenario.Variant) bool { return x.Model == g.Model }); at >= 0 {
-			list[at].Size = ptr(max(*list[at].Size, size))
+			list[at].Size = new(max(*list[at].Size, size))
 			continue
 		}
 		list = append(list, scenario.Variant{Model: g.Model, Size: &size})
@@ -120,8 +121,6 @@ func wants(r *manifest.Release) string {
 	}
 	return strings.Join(each, ", or ")
 }
-
-func ptr[T any](x T) *T { return &x }
 
 // others are the releases of other components, and how much the last release of
 // component shares with the one before it.
@@ -216,7 +215,7 @@ func longEnough(p *rollout.Plan, robots int) time.Duration {
 	canaries := max(uint64(p.CanaryMin), uint64(robots)*uint64(p.CanaryPermille)/1000, 1)
 	exposure := time.Duration(p.CanaryGate.ExposureSeconds/canaries) * time.Second
 	installs := time.Duration(len(p.Waves)+2) * min(time.Duration(p.InstallDeadlineSeconds)*time.Second, 10*time.Minute)
-	return 2 * (patienceOf(p) + exposure + installs).Round(time.Minute)
+	return 2 * (report.SoakTime(p) + exposure + installs).Round(time.Minute)
 }
 
 // rehearsedPlan is the plan of a rehearsal for this world: the plan as it is, for the

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
@@ -139,7 +140,7 @@ func TestRehearsalShipsThePlanItself(t *testing.T) {
 	sub.Plan.WaveGate.ExposureSeconds = 77
 	sub.Plan.WaveGate.MaxFailuresPermille = 9
 	sub.Plan.HIL = true
-	sub.Plan.Choose(rollout.Choice{Generation: 9, First: setOf(300), Last: setOf(301), Only: setOf(300, 301), Replaces: 4}) // of the real swarm
+	sub.Plan.Choose(rollout.Choice{Generation: 9, First: member.Set{}.With(300), Last: member.Set{}.With(301), Only: member.Set{}.With(300).With(301), Replaces: 4}) // of the real swarm
 	c, err := Rehearsal(parse(t, orchard), sub.Plan, sub.Release)
 	require.NoError(t, err)
 	dir := onRAM(t)
@@ -176,7 +177,7 @@ func TestRehearsalTakesWorldAndFaults(t *testing.T) {
 	require.Len(t, c.Releases, 2)
 	require.Equal(t, scenario.Ref("6.9"), c.Releases[0].Ref())
 	require.Empty(t, c.Releases[0].Variants, "what runs now is for all")
-	require.Equal(t, []scenario.Variant{{Model: "mk1", Size: ptr(scenario.Bytes(6 << 20))}}, c.Releases[1].Variants, "the larger of two that only the platform tells apart")
+	require.Equal(t, []scenario.Variant{{Model: "mk1", Size: new(scenario.Bytes(6 << 20))}}, c.Releases[1].Variants, "the larger of two that only the platform tells apart")
 	require.Equal(t, s.Releases[2].Shared, c.Releases[1].Shared)
 	require.Equal(t, scenario.OK, c.Releases[1].Behaviour.Kind)
 	require.Len(t, c.Story, 1)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/gossip"
 )
 
 // takenForDead says who takes whom for gone, of the machines that are on and belong to the swarm.
@@ -20,7 +22,7 @@ func (w *World) takenForDead() (list []string) {
 			continue
 		}
 		for _, n := range l.node.Nodes().Nodes {
-			if of := w.machineNamed(string(n.ID)); n.State != "alive" && !n.Revoked && of != nil && of.running() != nil {
+			if of := w.machineNamed(string(n.ID)); n.State != gossip.Alive.String() && !n.Revoked && of != nil && of.running() != nil {
 				list = append(list, fmt.Sprintf("%s takes %s for %s", m.name, n.ID, n.State))
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/netsim/exact"
+	"github.com/starling-swarm/starling/netsim/internal/invariant"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/install"
@@ -35,7 +36,6 @@ type robot struct {
 	mu             sync.Mutex
 	plannedCrashes []plannedCrash                      // guarded by mu: those that faults have planned for the machine
 	forced         map[scenario.Ref]scenario.Behaviour // guarded by mu: by faults; "" is any release
-	harmed         bool                                // guarded by mu: a fault has hit it that a node cannot tell from a bad release
 	slow           int                                 // guarded by mu: how many times slower a fault makes the computer; 0 is not
 }
 
@@ -46,7 +46,8 @@ type payload struct {
 	r         *robot
 	w         *World
 	component string
-	gauges    []*gauge // of the first component; its probe's
+	checked   *invariant.Payload // the same payload in the invariant checker
+	gauges    []*gauge           // of the first component; its probe's
 }
 
 var _ install.Driver = (*payload)(nil)
@@ -56,7 +57,7 @@ func (p *payload) Install(ctx context.Context, what install.Payload) error {
 	p.r.exitIfDead()
 	err := p.Driver.Install(ctx, what)
 	if err == nil {
-		p.w.checks.onInstall(p, what.Release)
+		p.w.checks.OnInstall(p.checked, what.Release)
 	}
 	return err
 }
@@ -153,8 +154,8 @@ func (r *robot) crashAt(step string, die func()) {
 func (r *robot) losePower(how powerLoss) {
 	r.crash()
 	for _, p := range r.parts {
-		p.w.truth.powerOff(p)
-		p.w.checks.onPowerOff(p, how)
+		p.w.truth.stops(p)
+		p.w.checks.OnPowerOff(p.checked, how == cleanShutdown)
 		p.PowerOff()
 	}
 }

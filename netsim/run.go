@@ -13,6 +13,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/fabric"
+	"github.com/starling-swarm/starling/netsim/internal/invariant"
+	"github.com/starling-swarm/starling/netsim/internal/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 )
@@ -46,7 +48,7 @@ type Options struct {
 	Expect func() (*scenario.Expect, error)
 }
 
-const lookEvery = time.Second
+const lookEvery = invariant.StepInterval
 
 var routings = map[string]fabric.Routing{"none": fabric.None, "mesh": fabric.Mesh, "star": fabric.Star}
 
@@ -86,9 +88,9 @@ func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 	w := &World{
 		scenario: s, expect: &s.Expect, clocks: clocks, seed: o.Seed, swarm: "netsim", dir: o.Dir, log: o.Log, trace: exact.NewWriter(nil), events: o.Trace, watch: o.Watch,
 		byName: map[string]*machine{}, discoverable: discoverable{by: map[int]node.Neighbour{}}, counters: map[string]uint64{}, observer: newObserver(), rehearsed: o.Plan, populated: make(chan struct{}), faultCounts: map[int]faultCount{},
-		steps: make([]stepProgress, len(s.Story)),
+		steps: make([]stepProgress, len(s.Story)), timeline: report.NewTimeline(s.Duration), violationCounts: map[string]int{},
 	}
-	w.truth, w.checks = newGroundTruth(w), newChecks(w)
+	w.truth = newGroundTruth(w)
 	w.owner = w.random("owner").key()
 	if w.moves, err = newMoves(s, o.Files); err != nil {
 		return nil, err
@@ -104,6 +106,7 @@ func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 	if w.net, err = fabric.New(c); err != nil {
 		return nil, err
 	}
+	w.checks = w.newChecker()
 	if err := os.MkdirAll(w.dir, 0o755); err != nil {
 		return nil, err
 	}
@@ -178,7 +181,7 @@ func (w *World) play(ctx context.Context, o Options) error {
 			stirred = time.Now()
 		}
 		// The last step of the story is decided, and may take as long as an election to show.
-		if over && time.Since(stirred) >= limitsOf(w.scenario.World.Profile, 1).leader/4 || time.Since(Start) >= w.scenario.Duration {
+		if over && time.Since(stirred) >= invariant.ElectionLimit(w.scenario.World.Profile)/4 || time.Since(Start) >= w.scenario.Duration {
 			return nil
 		}
 		if time.Since(Start)%sampleEvery < lookEvery {
@@ -195,7 +198,7 @@ func (w *World) play(ctx context.Context, o Options) error {
 // to fall ill. What is expected has no part in it.
 func (w *World) settled() bool {
 	o := w.observer.order()
-	if o == nil || w.faultsPending() || len(w.checks.underWay(o)) > 0 || o.Rollouts < w.started.Load() {
+	if o == nil || w.faultsPending() || len(w.checks.UnderWay(o)) > 0 || o.Rollouts < w.started.Load() {
 		return false
 	}
 	for _, r := range w.allRobots() {
@@ -203,7 +206,7 @@ func (w *World) settled() bool {
 			continue
 		}
 		for _, p := range r.parts {
-			if w.checks.unsettledReason(p, o) != "" || misbehaves(w.behaviour(p, w.truth.stateOf(p).running)) {
+			if w.checks.Unsettled(p.checked, o) != "" || misbehaves(w.behaviour(p, w.truth.stateOf(p).Running)) {
 				return false
 			}
 		}

@@ -3,33 +3,16 @@ package netsim
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/netsim/fabric"
+	"github.com/starling-swarm/starling/netsim/internal/report"
 )
 
-const (
-	sampleEvery = 5 * time.Second // of virtual time, between two looks at traffic and airtime
-	placeEvery  = 10              // samples, between two maps
-	// maxSamples bounds what is kept of a run of any length: when there are more, every
-	// second one goes, and from then on half as many are taken.
-	maxSamples = 400
-)
+// sampleEvery is the interval, in virtual time, at which traffic and airtime are measured.
+const sampleEvery = report.SampleInterval
 
-// A Sample is the swarm at one moment. Lists are indexed as Report.Machines; machines
-// that are not there yet are at the end, and missing.
-type Sample struct {
-	At      float64           `json:"at"`
-	Out     int               `json:"out_of_service"`
-	Islands int               `json:"islands"`        // of machines that reach each other, as it was
-	Largest int               `json:"largest_island"` // nodes that run on one of them, at most
-	Seen    map[string]int    `json:"seen,omitempty"` // members alive, as each voter sees it
-	Bytes   map[string]uint64 `json:"bytes"`          // so far, by class
-	Busiest float64           `json:"busiest_cell"`   // share of airtime since the sample before, in the fullest cell
-	Places  [][2]float64      `json:"places,omitempty"`
-	Island  []int             `json:"island,omitempty"` // number of the island each machine is on
-}
-
-// sample looks at traffic, airtime and leaders, and now and then adds the swarm as it
-// is to the report's time line. The observer's goroutine calls it.
+// sample adds the current traffic, airtime and leader to the timeline. The observer's goroutine
+// calls it.
 func (w *World) sample() {
 	now, traffic := time.Since(Start), w.net.Traffic()
 	leader := ""
@@ -37,33 +20,21 @@ func (w *World) sample() {
 		leader = list[0]
 	}
 	w.noteSent()
-	x := w.observer
-	machines := w.sent(traffic)
-	x.mu.Lock()
-	x.air.look(now, traffic.Cells)
-	if x.last.at == 0 && w.scenario.Duration > 2*lastStretch && now >= w.scenario.Duration-lastStretch {
-		x.last = stretch{at: now, sent: machines, streams: map[string]int{}}
-		for _, h := range traffic.Hosts {
-			x.last.streams[h.Name] = h.Streams
-		}
+	w.timeline.RecordLeader(now, leader)
+	w.timeline.RecordTraffic(now, traffic, w.sent(traffic))
+	w.timeline.RecordSample(now, func(places bool) Sample { return w.snapshot(now, traffic, places) })
+}
+
+// record adds the voters and the rollout state of a new order to the timeline. was is the
+// previous order, or nil.
+func (w *World) record(was, o *order.Order) {
+	now := time.Since(Start)
+	if was == nil || was.Generation != o.Generation || was.Electorate.Version != o.Electorate.Version {
+		w.timeline.RecordVoters(now, w.voters())
 	}
-	if n := len(x.leaders); n == 0 && leader != "" || n > 0 && x.leaders[n-1].Leader != leader {
-		x.leaders = append(x.leaders, Leadership{now.Seconds(), leader})
+	if r := o.Rollout; r != nil {
+		w.timeline.RecordRollout(now, r, w.members(r.Open))
 	}
-	due, places := now >= x.nextSample, len(x.samples)%placeEvery == 0
-	x.mu.Unlock()
-	if !due {
-		return
-	}
-	s := w.snapshot(now, traffic, places)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	s.Busiest, x.air.now = x.air.now, 0
-	x.samples = append(x.samples, s)
-	if len(x.samples) > maxSamples {
-		x.samples, x.sampleGap = everySecond(x.samples), 2*x.sampleGap
-	}
-	x.nextSample = now + x.sampleGap
 }
 
 // snapshot is the swarm as it is now, with places if they are asked for.
@@ -82,14 +53,6 @@ func (w *World) snapshot(now time.Duration, traffic fabric.Traffic, places bool)
 		s.Places, s.Island = w.places(islands)
 	}
 	return s
-}
-
-// everySecond keeps the first and each second one after it.
-func everySecond(all []Sample) (kept []Sample) {
-	for i := 0; i < len(all); i += 2 {
-		kept = append(kept, all[i])
-	}
-	return kept
 }
 
 // largestCrowd is how many nodes run on the fullest island.

@@ -15,6 +15,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/disk"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/fabric"
+	"github.com/starling-swarm/starling/netsim/internal/invariant"
+	"github.com/starling-swarm/starling/netsim/internal/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 )
@@ -38,7 +40,9 @@ type World struct {
 	net          *fabric.Net
 	owner        ed25519.PrivateKey
 	truth        *groundTruth
-	checks       *checks
+	checks       *invariant.Checker
+	timeline     *report.Timeline // owned by the observer's goroutine, like outcomes
+	outcomes     outcomes
 	observer     *observer
 	moves        *moves
 	links        links
@@ -52,18 +56,21 @@ type World struct {
 	started   atomic.Uint64 // rollouts that the swarm has taken
 	populated chan struct{} // closed when all who are not late are there
 
-	mu          sync.Mutex
-	operators   []*operator         // guarded by mu, like all below; first the one that founds the swarm
-	bases       []*robot            // without payloads
-	robots      []*robot            // as they were switched on
-	releases    []*release          // as built, oldest first
-	byName      map[string]*machine // all of them
-	counters    map[string]uint64   // of releases, by component
-	halts       uint64              // the counter of halt tokens
-	pending     int                 // faults that are still to come or to be lifted
-	steps       []stepProgress      // of the story
-	lateSteps   []string            // see noteIfLate
-	faultCounts map[int]faultCount  // by index in the scenario's faults
+	mu              sync.Mutex
+	operators       []*operator         // guarded by mu, like all below; first the one that founds the swarm
+	bases           []*robot            // without payloads
+	robots          []*robot            // as they were switched on
+	releases        []*release          // as built, oldest first
+	byName          map[string]*machine // all of them
+	counters        map[string]uint64   // of releases, by component
+	halts           uint64              // the counter of halt tokens
+	pending         int                 // faults that are still to come or to be lifted
+	steps           []stepProgress      // of the story
+	lateSteps       []string            // see noteIfLate
+	faultCounts     map[int]faultCount  // by index in the scenario's faults
+	shipped         []shippedRelease    // oldest first
+	violations      []Violation         // at most maxViolations of each invariant
+	violationCounts map[string]int      // by invariant
 }
 
 // clone copies a slice that others append to.

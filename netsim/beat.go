@@ -1,0 +1,46 @@
+package netsim
+
+import (
+	"time"
+
+	"github.com/starling-swarm/starling/netsim/internal/format"
+)
+
+// A Beat is how far a run is.
+type Beat struct {
+	At        float64 `json:"at"` // seconds of virtual time
+	Release   string  `json:"release,omitempty"`
+	Status    string  `json:"status,omitempty"`
+	Stage     string  `json:"stage,omitempty"`
+	Committed int     `json:"committed"` // robots of For that have it
+	For       int     `json:"for"`
+}
+
+// Standing is how far the rollout is, in words: "running in wave 1", or "done".
+func (b Beat) Standing() string { return format.Progress(b.Status, b.Stage) }
+
+func (w *World) beat() Beat {
+	b := Beat{At: time.Since(Start).Seconds()}
+	o := w.observer.order()
+	if o == nil || o.Rollout == nil {
+		return b
+	}
+	x := o.Rollout
+	b.Release, b.Status, b.Stage = string(w.refOf(x.Component, x.Release.Version)), x.Status.String(), format.Stage(x)
+	rel := w.release(x.Release.Digest)
+	if rel == nil {
+		return b
+	}
+	for _, r := range w.allRobots() {
+		for _, p := range r.parts {
+			if p.component != x.Component || !rel.fits(r.model) {
+				continue
+			}
+			b.For++
+			if w.truth.stateOf(p).Committed == x.Release {
+				b.Committed++
+			}
+		}
+	}
+	return b
+}

@@ -1,0 +1,144 @@
+package netsim
+
+import (
+	"cmp"
+	"encoding/hex"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/netsim/fabric"
+	"github.com/starling-swarm/starling/netsim/internal/format"
+	"github.com/starling-swarm/starling/netsim/internal/report"
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+// report collects the observations of the run and analyzes them. All machines have stopped.
+func (w *World) report(behind []Left, without map[string][]Left) *Report {
+	digest, traffic, x := w.net.Digest(), w.net.Traffic(), w.observer
+	r := &Report{
+		Schema: ReportSchema, Scenario: w.scenario.Name, Seed: w.seed, Digest: hex.EncodeToString(digest[:8]) + w.trace.Digest()[:16],
+		Virtual: time.Since(Start).Seconds(), Nodes: len(w.machines()), Robots: len(w.allRobots()),
+		Violations: w.breaches(), Unmet: append([]string{}, w.unmet()...), Untold: w.unfinishedSteps(),
+		Bytes: byClass(traffic), Machines: w.sent(traffic), SeedSent: x.seedSent(), Seeding: w.seedings(without), Behind: behind,
+		Hints: append([]string{}, slices.Concat(clone(w, &w.lateSteps), w.earlyFaults(), w.lateFaults())...),
+	}
+	w.truth.mu.Lock()
+	r.OutOfService, r.Switches = w.truth.worst, append([]Switch{}, w.truth.switches...)
+	w.truth.mu.Unlock()
+
+	facts := report.Facts{
+		Scenario: w.scenario, Expect: w.expect, Notes: w.truth.since(0), Timeline: w.timeline, Cells: traffic.Cells,
+		Plans: map[uint64]*rollout.Plan{}, Targets: w.goals(), Downloaded: x.whole,
+		Frozen: slices.ContainsFunc(w.allRobots(), func(r *robot) bool { v := x.seen[&r.machine].view; return v != nil && v.Halted }),
+	}
+	x.mu.Lock()
+	rollouts, asked := maps.Clone(x.rollouts), maps.Clone(x.asked)
+	facts.Reached = maps.Clone(x.reached)
+	x.mu.Unlock()
+	r.Rollouts = []RolloutResult{}
+	for _, id := range slices.Sorted(maps.Keys(rollouts)) {
+		facts.Plans[id] = x.planOf(id)
+		result := w.result(rollouts[id])
+		result.Asked, result.Flags = asked[rollouts[id].Plan].Seconds(), timesOf(facts.Plans[id])
+		result.Without = append([]Left{}, without[result.Release]...)
+		r.Rollouts = append(r.Rollouts, result)
+	}
+	r.Answers = slices.Concat(w.neverJoined(), w.neverShipped(r))
+
+	report.Analyze(r, facts)
+	r.Idle = append(append(w.idleFaults(), w.links.idle()...), w.otherVoters(r.Voters)...)
+	return r
+}
+
+// result describes a rollout from its last observed state and the timeline.
+func (w *World) result(last *order.Rollout) RolloutResult {
+	ref := w.refOf(last.Component, last.Release.Version)
+	x := RolloutResult{
+		ID: last.ID, Release: string(ref), Status: last.Status.String(), Stage: format.Stage(last), Reason: w.nameRobots(last.Reason),
+		Touched: w.touched(ref), Unwanted: slices.Contains(w.expect.Reverted, ref),
+	}
+	x.Steps, x.Canaries = w.timeline.Rollout(last.ID)
+	for i := range x.Steps {
+		x.Steps[i].Reason = w.nameRobots(x.Steps[i].Reason)
+	}
+	return x
+}
+
+// classes are what the ports of a node carry.
+var classes = map[uint16]string{7946: "gossip", 7947: "bulk", 7948: "control"}
+
+// byClass is what all machines have sent, by class.
+func byClass(t fabric.Traffic) map[string]uint64 {
+	sum := map[string]uint64{"gossip": 0, "bulk": 0, "control": 0}
+	for _, h := range t.Hosts {
+		for port, c := range h.Ports {
+			sum[cmp.Or(classes[port], "other")] += c.SentBytes
+		}
+	}
+	return sum
+}
+
+// sent are all machines with what each has sent.
+func (w *World) sent(t fabric.Traffic) []Machine {
+	of := map[string]map[string]uint64{}
+	for _, h := range t.Hosts {
+		of[h.Name] = map[string]uint64{}
+		for port, c := range h.Ports {
+			of[h.Name][cmp.Or(classes[port], "other")] += c.SentBytes
+		}
+	}
+	list := []Machine{}
+	for _, m := range w.machines() {
+		model := ""
+		if r := w.robotNamed(m.name); r != nil {
+			model = r.model
+		}
+		list = append(list, Machine{Name: m.name, Model: model, Sent: of[m.name]})
+	}
+	return list
+}
+
+// touched are the robots that ever ran a release.
+func (w *World) touched(ref scenario.Ref) []string {
+	names := []string{}
+	rel, err := w.named(ref)
+	if err != nil {
+		return names
+	}
+	for _, r := range w.allRobots() {
+		for _, p := range r.parts {
+			if slices.Contains(w.truth.stateOf(p).Ran, rel.Digest()) {
+				names = append(names, r.name)
+			}
+		}
+	}
+	return names
+}
+
+// goals are the robots that each release is for.
+func (w *World) goals() map[string]map[string]bool {
+	goals := map[string]map[string]bool{}
+	for _, rel := range w.built() {
+		set := map[string]bool{}
+		for _, r := range w.allRobots() {
+			if rel.fits(r.model) && !w.observer.isRevoked(r.name) {
+				set[r.name] = true
+			}
+		}
+		goals[string(rel.spec.Ref())] = set
+	}
+	return goals
+}
+
+// nameRobots puts names of robots for their numbers in a reason.
+func (w *World) nameRobots(reason string) string {
+	for _, m := range w.machines() {
+		if v := m.lastView(); v != nil && v.Roster != nil {
+			return rollout.Named(reason, v.Roster)
+		}
+	}
+	return reason
+}

@@ -1,0 +1,176 @@
+package netsim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/netsim/fabric"
+	"github.com/starling-swarm/starling/netsim/internal/adversary"
+	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/netsim/scenario/strict"
+)
+
+// lie lets attackers take machines over, each as soon as it has its first releases: a
+// robot that never joined has no keys to steal.
+func (w *World) lie(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
+	lying, free := context.WithCancel(ctx)
+	var out sync.WaitGroup
+	lift := func() {
+		free()
+		out.Wait()
+	}
+	if f.Lie.How == scenario.LieStranger {
+		s, err := w.newOutsider(lying)
+		if err != nil {
+			free()
+			return nil, err
+		}
+		out.Go(func() { s.Run(lying) })
+		return lift, nil
+	}
+	w.each(names, func(m *machine) {
+		out.Go(func() {
+			if err := w.capture(ctx, lying, m, f.Lie, f.Draw); err != nil && ctx.Err() == nil {
+				w.truth.note(m.name, "lie-failed", "%v", err)
+			}
+		})
+	})
+	return lift, nil
+}
+
+// capture is one machine under an attacker's control for as long as the fault lasts.
+// Then its own node starts again, unless ctx, the run, ends too.
+func (w *World) capture(ctx, lying context.Context, m *machine, l *scenario.Lie, draw uint64) error {
+	if err := w.awaitCommitted(lying, m); err != nil {
+		return err
+	}
+	life, view := m.running(), m.view()
+	if life == nil || view == nil || !m.crash() {
+		return errors.New("it is off")
+	}
+	<-life.done // it writes nothing any more: the directory is the adversary's
+	m.host.Start()
+	w.checks.OnCompromise(m.name)
+	w.truth.note(m.name, "lie", "%s: it is in the wrong hands", l.How)
+	lies, err := adversary.Run(lying, adversary.Config{
+		World: exposedWorld{w}, Host: m.host, Node: m.cfg, View: view, Lie: l, Seed: w.random("lie", m.name, l.How, draw),
+	})
+	if m.running() == nil {
+		m.host.Crash()
+	}
+	w.truth.note(m.name, "lie-over", "%s: it has lied %d times", l.How, lies)
+	if ctx.Err() == nil {
+		w.boot(ctx, m)
+	}
+	return err
+}
+
+// awaitCommitted waits until a machine has joined, and committed what it joined with.
+func (w *World) awaitCommitted(ctx context.Context, m *machine) error {
+	for {
+		ready := m.view() != nil && m.view().Me() != nil && m.view().Order != nil
+		if r := w.robotNamed(m.name); r != nil {
+			for _, p := range r.parts {
+				ready = ready && !w.truth.stateOf(p).Committed.IsZero()
+			}
+		}
+		if ready {
+			return nil
+		}
+		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
+			return err
+		}
+	}
+}
+
+// newOutsider adds a machine that is not a member at the position of the first operator.
+func (w *World) newOutsider(ctx context.Context) (*adversary.Outsider, error) {
+	spec := w.scenario.Operators[0]
+	radio, ok := fabric.Preset(spec.Radio)
+	if !ok {
+		return nil, fmt.Errorf("no radio %q", spec.Radio)
+	}
+	name := fmt.Sprintf("stranger-%d", len(w.net.Hosts()))
+	h, err := w.net.AddHost(name, radio, point(spec.At))
+	if err != nil {
+		return nil, err
+	}
+	return adversary.NewOutsider(ctx, exposedWorld{w}, h, w.random(name).key(), w.log.With("me", name))
+}
+
+// exposedWorld implements adversary.World.
+type exposedWorld struct{ w *World }
+
+func (e exposedWorld) Order() *order.Order            { return e.w.observer.order() }
+func (e exposedWorld) Random(purpose ...any) [32]byte { return e.w.random(purpose...) }
+func (e exposedWorld) Violate(name, detail string)    { e.w.violate(name, detail) }
+
+func (e exposedWorld) Note(machine, kind, format string, args ...any) {
+	e.w.truth.note(machine, kind, format, args...)
+}
+
+func (e exposedWorld) Peers() (list []adversary.Peer) {
+	for _, m := range e.w.machines() {
+		list = append(list, m.asPeer())
+	}
+	return list
+}
+
+func (e exposedWorld) Peer(k envelope.Key) (adversary.Peer, bool) {
+	if v := e.w.anyView(); v != nil && v.Member(k) != nil {
+		if m := e.w.machineNamed(string(v.Member(k).ID)); m != nil {
+			return m.asPeer(), true
+		}
+	}
+	return adversary.Peer{}, false
+}
+
+func (m *machine) asPeer() adversary.Peer {
+	p := adversary.Peer{Name: m.name, Gossip: m.at(m.cfg.Gossip), Bulk: m.at(m.cfg.Bulk), Control: m.at(m.cfg.Control)}
+	if v := m.view(); v != nil && v.Me() != nil {
+		p.Key = v.Me().Key
+	}
+	return p
+}
+
+func (e exposedWorld) Payloads(robot string) (list []adversary.Payload) {
+	if r := e.w.robotNamed(robot); r != nil {
+		for _, p := range r.parts {
+			s := e.w.truth.stateOf(p) // capture has waited for a commit, so Ran is not empty
+			list = append(list, adversary.Payload{Component: p.component, Committed: s.Committed, First: s.Ran[0]})
+		}
+	}
+	return list
+}
+
+func (e exposedWorld) Image(d manifest.Digest) (*bundle.Bundle, *manifest.Manifest, error) {
+	for _, r := range e.w.built() {
+		if slices.ContainsFunc(r.Variants, func(v manifest.Variant) bool { return v.Manifest == d }) {
+			b, err := bundle.Open(r.star)
+			if err != nil {
+				return nil, nil, err
+			}
+			m, err := b.Manifest(d)
+			return b, m, err
+		}
+	}
+	return nil, nil, fmt.Errorf("image %s was never built", d.Short())
+}
+
+func (e exposedWorld) DefaultPlan() (*rollout.Plan, *manifest.Release, error) {
+	all := e.w.built()
+	r := all[len(all)-1]
+	ship := &scenario.Ship{Version: r.spec.Ref()}
+	strict.Fill(ship)
+	p, err := e.w.plan(r, ship)
+	return p, r.Release, err
+}

@@ -1,0 +1,93 @@
+package adversary
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+var gossipProfiles = map[string]gossip.Profile{"lan": gossip.LAN, "mesh": gossip.Mesh, "narrow": gossip.Narrow, "local": gossip.Local}
+
+// gossiper takes part in the gossip under an index, from the robot's address.
+func (v *adversary) gossiper(ctx context.Context, as member.Index) (*gossip.Membership, error) {
+	packets, err := v.Host.ListenPacket(ctx, v.Node.Gossip)
+	if err != nil {
+		return nil, err
+	}
+	streams, err := v.Host.Listen(ctx, v.Node.Gossip)
+	if err != nil {
+		return nil, errors.Join(err, packets.Close())
+	}
+	return gossip.New(gossip.Config{
+		Self: as, Swarm: v.View.Swarm, Keys: v.keys, Packets: packets, Streams: streams, Dial: v.Host.Dial,
+		Advertise: v.Host.IP() + v.Node.Gossip, Profile: gossipProfiles[v.Node.Profile], Log: v.Node.Log,
+		Seeds: v.others, Meta: gossip.Meta{Bulk: port(v.Node.Bulk), Control: port(v.Node.Control), Level: 1},
+	})
+}
+
+// others are the gossip addresses of all other machines.
+func (v *adversary) others() (list []string) {
+	for _, p := range v.World.Peers() {
+		if p.Name != v.Node.Name {
+			list = append(list, p.Gossip)
+		}
+	}
+	return list
+}
+
+func port(addr string) uint16 {
+	a, err := net.ResolveTCPAddr("tcp", addr) // an address of digits: nobody is asked
+	if err != nil {
+		return 0
+	}
+	return uint16(a.Port)
+}
+
+// impersonateFor is how long an adversary goes about under another member's name, until
+// it says goodbye in that name.
+const impersonateFor = 3 * time.Second
+
+// forgeMembership goes about in the gossip as one member after the other: says that
+// they are elsewhere, and then that they are gone.
+func forgeMembership(ctx context.Context, v *adversary) error {
+	var last error
+	repeat(ctx, lieEvery, func() {
+		if v.lies() {
+			if err := v.impersonate(ctx, v.pickVictim()); err != nil && ctx.Err() == nil {
+				last = err
+			}
+		}
+	})
+	return last
+}
+
+// pickVictim is another member, by chance.
+func (v *adversary) pickVictim() member.Index {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	n := len(v.View.Roster.Members)
+	return member.Index((int(v.View.Self) + 1 + v.rng.IntN(max(n-1, 1))) % n)
+}
+
+// impersonate takes part under another's name for a while and leaves in it.
+func (v *adversary) impersonate(ctx context.Context, as member.Index) error {
+	g, err := v.gossiper(ctx, as)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- g.Run(ctx) }()
+	if sleep(ctx, impersonateFor) == nil {
+		bye, enough := context.WithTimeout(ctx, callFor)
+		err = g.Leave(bye)
+		enough()
+	}
+	cancel()
+	return errors.Join(err, <-done)
+}

@@ -1,0 +1,145 @@
+package adversary
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+const (
+	// lieEvery is how often an adversary that speaks unasked does so, and callFor is how
+	// long it waits for an answer.
+	lieEvery, callFor = 2 * time.Second, 5 * time.Second
+	// future is how far ahead of the swarm's orders an announced one is that there is not.
+	future = 1000
+)
+
+var errLie = errors.New("netsim: there is no better answer")
+
+// answerStale shows everybody who asks what was decided when the machine was taken.
+func answerStale(v *adversary) {
+	v.bulk.Handle(join.MetaProtocol, p2p.Answer(join.MaxMetaRequestBytes, callFor, func(context.Context, envelope.Key, []byte) ([]byte, error) {
+		v.mu.Lock()
+		old := v.oldOrders
+		v.mu.Unlock()
+		if old == nil || !v.lies() {
+			return nil, errLie
+		}
+		return old, nil
+	}))
+}
+
+// announceFuture learns how things stand, to show nothing else from then on, and draws
+// others to ask: it claims to hold orders that there are not.
+func announceFuture(ctx context.Context, v *adversary) error {
+	for v.oldOrders == nil { // nobody else writes it
+		old := v.askForOrders(ctx)
+		v.mu.Lock()
+		v.oldOrders = old
+		v.mu.Unlock()
+		if err := sleep(ctx, lieEvery); err != nil {
+			return nil // the lie was over before it began
+		}
+	}
+	at := v.View.Pointer()
+	repeat(ctx, 5*lieEvery, func() {
+		if o := v.World.Order(); o != nil && at.Before(o.Pointer()) {
+			at = o.Pointer()
+		}
+		at.Index += future
+		p := gossip.Pointer{Pointer: at}
+		fill(v.World.Random("future", v.Node.Name, at.Index), p.Digest[:])
+		v.gossip.Announce(p)
+	})
+	return nil
+}
+
+// forgeHealth tells the voters the contrary of what is so, and the same in the name
+// of another robot.
+func forgeHealth(ctx context.Context, v *adversary) error {
+	sequence := uint64(time.Now().Unix()) << 32 // as a node that has just started
+	seed := v.World.Random("boot", v.Node.Name, sequence)
+	boot := binary.LittleEndian.Uint64(seed[:])
+	repeat(ctx, lieEvery, func() {
+		payloads := v.World.Payloads(v.Node.Name)
+		if len(payloads) == 0 || !v.lies() {
+			return
+		}
+		for _, p := range payloads {
+			sequence++
+			h := v.oppositeReport(p)
+			h.Boot, h.Sequence = boot, sequence
+			for _, robot := range []member.Index{v.View.Self, (v.View.Self + 1) % member.Index(len(v.View.Roster.Members))} {
+				h.Robot = robot
+				v.sendRequest(ctx, v.voters(), reportProtocol, h.Seal(v.View.Swarm).Sign(v.key).Encode())
+			}
+		}
+	})
+	return nil
+}
+
+// oppositeReport is a report that says the opposite of how a payload does: of the release
+// that is going out if there is one, else of what runs.
+func (v *adversary) oppositeReport(p Payload) *member.Health {
+	about, o := p.Committed, v.World.Order()
+	if o != nil && o.Rollout != nil && o.Rollout.Component == p.Component {
+		about = o.Rollout.Release
+	}
+	h := &member.Health{
+		Format: member.HealthFormat, Component: p.Component, Release: about.Digest, Running: about.Digest,
+		Phase: member.Committed, Result: member.Good, Healthy: math.MaxInt32, Level: order.Level,
+	}
+	if o != nil {
+		h.Generation, h.Order = o.Generation, o.Index
+	}
+	if p.Committed == about { // it runs, and well
+		h.Phase, h.Result, h.Healthy, h.Running = member.Reverted, member.Failed, 0, p.First
+		h.Reason = "it fell over"
+	}
+	return h
+}
+
+// sendRequest sends a request to members' control hosts, and waits for all answers.
+func (v *adversary) sendRequest(ctx context.Context, to []envelope.Key, protocol string, request []byte) {
+	done := make(chan struct{})
+	for _, k := range to {
+		go func() {
+			ctx, cancel := context.WithTimeout(ctx, callFor)
+			defer cancel()
+			if _, err := v.control.Call(ctx, k, protocol, request, 2<<10); err != nil {
+				v.Node.Log.Debug("a lie was not taken", "protocol", protocol, "err", err)
+			}
+			done <- struct{}{}
+		}()
+	}
+	for range to {
+		<-done
+	}
+}
+
+// askForOrders asks other members what there is, as a robot that knows nothing.
+func (v *adversary) askForOrders(ctx context.Context) []byte {
+	ask := canonical.Encode(join.MetaRequest{Format: join.MetaFormat})
+	for _, m := range v.View.Roster.Members {
+		if m.Index == v.View.Self {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, callFor)
+		data, err := v.bulk.Call(ctx, m.Key, join.MetaProtocol, ask, join.MaxMetaReplyBytes)
+		cancel()
+		if err == nil {
+			return data
+		}
+	}
+	return nil
+}

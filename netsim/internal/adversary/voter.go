@@ -1,0 +1,172 @@
+package adversary
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/hostile"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// signTwice signs two orders at one index as a voter, again and again.
+func signTwice(ctx context.Context, v *adversary) error {
+	n := uint64(0)
+	repeat(ctx, lieEvery, func() {
+		o := v.World.Order()
+		if o == nil || !v.lies() {
+			return
+		}
+		n++
+		for side := range 2 {
+			s := order.Statement{Swarm: v.View.Swarm, Generation: o.Generation, Index: o.Index + 1 + n%3}
+			fill(v.World.Random("order", v.Node.Name, n, side), s.Order[:])
+			fill(v.World.Random("state", v.Node.Name, n, side), s.State[:])
+			signed := consensus.SignedStatement{Statement: s, Signature: s.Sign(v.key), Certified: o.Index}
+			v.sendRequest(ctx, v.voters(), signProtocol, signed.Encode())
+		}
+	})
+	return nil
+}
+
+// heartbeats are the nodes' own, by profile.
+var heartbeats = map[string]time.Duration{"lan": time.Second, "mesh": 5 * time.Second, "narrow": 20 * time.Second, "local": 500 * time.Millisecond}
+
+// electionSpeedup is how many times shorter a captured voter's election timeout is than
+// that of honest ones: when nobody leads, it is the first to ask for votes.
+const electionSpeedup = 4
+
+// A capturedSeat is what a voter's seat needs in hostile hands: connections with other
+// voters, and a replica that signs whatever it applies.
+type capturedSeat struct {
+	v        *adversary
+	replica  atomic.Pointer[consensus.Replica] // nil until it runs
+	accepted chan *p2p.Stream                  // from take to Accept; unbuffered
+	done     chan struct{}                     // closed by the first Close
+	once     sync.Once
+}
+
+// serveSeat answers other voters from the seat.
+func serveSeat(v *adversary) {
+	v.seat = &capturedSeat{v: v, accepted: make(chan *p2p.Stream), done: make(chan struct{})}
+	v.control.Handle(raftProtocol, v.seat.take)
+	v.control.Handle(signProtocol, p2p.Answer(consensus.MaxSignedBytes, callFor, v.seat.sign))
+}
+
+// decideAll runs the seat and, as soon as it leads, decides what no plan allows.
+func decideAll(ctx context.Context, v *adversary) error {
+	o := v.World.Order()
+	seat := o.Electorate.Seat(envelope.KeyOf(v.key))
+	if seat < 0 {
+		return errors.New("it has no seat, and so nothing to decide")
+	}
+	known, err := v.known(ctx)
+	if err != nil {
+		return err
+	}
+	r, err := consensus.New(consensus.Config{
+		Dir: filepath.Join(v.Node.Dir, "raft", fmt.Sprintf("g%d", v.View.Genesis.Order.Generation)), Key: v.key, Self: v.View.Self,
+		Server: o.Electorate.Voters[seat].Server, Genesis: v.View.Genesis, GenesisDigest: v.View.GenesisRef, TrustRoot: v.View.Root,
+		Known: known, Streams: v.seat, Push: v.seat.push, Heartbeat: heartbeats[v.Node.Profile] / electionSpeedup, Log: v.Node.Log,
+	})
+	if err != nil {
+		return err
+	}
+	v.seat.replica.Store(r)
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return r.Run(ctx) })
+	g.Go(func() error {
+		v.forceDecisions(ctx, r)
+		return nil
+	})
+	return errors.Join(g.Wait(), r.Close())
+}
+
+// known are the certified orders that the robot had, for its replica to start from.
+func (v *adversary) known(ctx context.Context) (list []order.Proven, err error) {
+	reply, err := join.DecodeMetaReply(v.askForOrders(ctx))
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range append(reply.Chain, reply.Order...) {
+		o, err := order.Decode(p.Order)
+		if err != nil {
+			return nil, err
+		}
+		c, err := order.DecodeCertificate(p.Certificate)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, order.Proven{Order: o, Certificate: c})
+	}
+	return list, nil
+}
+
+func (s *capturedSeat) push(ctx context.Context, to order.Voter, word consensus.SignedStatement) error {
+	_, err := s.v.control.Call(ctx, to.Key, signProtocol, word.Encode(), 16)
+	return err
+}
+
+func (s *capturedSeat) sign(_ context.Context, peer envelope.Key, b []byte) ([]byte, error) {
+	word, err := consensus.DecodeSigned(b)
+	if err != nil {
+		return nil, err
+	}
+	r := s.replica.Load()
+	if r == nil {
+		return nil, errLie
+	}
+	return nil, r.AddSignature(peer, word)
+}
+
+func (s *capturedSeat) take(ctx context.Context, c *p2p.Stream) {
+	select {
+	case s.accepted <- c:
+	case <-s.done:
+		_ = c.Reset() // the peer finds out
+	case <-ctx.Done():
+		_ = c.Reset()
+	}
+}
+
+// Dial connects to a voter.
+func (s *capturedSeat) Dial(ctx context.Context, to envelope.Key) (net.Conn, error) {
+	return s.v.control.Open(ctx, to, raftProtocol)
+}
+
+// Accept waits for a voter's connection.
+func (s *capturedSeat) Accept() (net.Conn, envelope.Key, error) {
+	select {
+	case c := <-s.accepted:
+		return c, c.Peer(), nil
+	case <-s.done:
+		return nil, envelope.Key{}, net.ErrClosed
+	}
+}
+
+// Close ends Accept.
+func (s *capturedSeat) Close() error {
+	s.once.Do(func() { close(s.done) })
+	return nil
+}
+
+// claimTerm speaks raft of a term after which no election can come.
+func claimTerm(ctx context.Context, v *adversary) error {
+	o := v.World.Order()
+	h := hostile.Voter{
+		Key: envelope.KeyOf(v.key), Streams: v.seat, Genesis: v.View.GenesisRef, Electorate: &o.Electorate,
+		Call: callFor, Every: lieEvery, Lies: v.lies,
+	}
+	return h.ClaimLastTerm(ctx)
+}

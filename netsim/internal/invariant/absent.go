@@ -1,0 +1,127 @@
+package invariant
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/format"
+)
+
+// A rolloutRobot is one robot that the release of a rollout is for.
+type rolloutRobot struct {
+	absent  bool // off since before the plan was made, or revoked
+	present bool // on, and within reach of the others
+	opened  bool // it was in a batch
+	runs    bool // it has committed the release, and is well
+}
+
+// waitsForAbsent reports whether a rollout could go on but for robots that are absent: others
+// have not had their turn, and all who had it and are not absent run the release. Who was
+// switched off since, or is on its way, may be waited for.
+func waitsForAbsent(robots []rolloutRobot) bool {
+	absent, next := false, false
+	for _, r := range robots {
+		switch {
+		case r.absent:
+			absent = true
+		case r.opened && !(r.present && r.runs):
+			return false
+		case r.present && !r.opened:
+			next = true
+		}
+	}
+	return absent && next
+}
+
+// standsForAbsent judges a rollout that opens nothing new.
+func (c *Checker) standsForAbsent(now time.Duration, o *order.Order) []finding {
+	r := o.Rollout
+	if r == nil {
+		return nil
+	}
+	if got := fmt.Sprintf("%d in %s, %d robots had their turn", r.ID, format.Stage(r), r.Opened.Count()); got != c.live.stage {
+		c.live.stage, c.live.advanced = got, now
+	}
+	plan := c.planOf(r)
+	if plan == nil {
+		return nil
+	}
+	stands := c.couldGoOn(o, plan) && waitsForAbsent(c.robotsOf(r, plan))
+	if limit := longest(plan.plan); c.live.late.overdue("absent", !stands, now, max(c.live.since, c.live.advanced), limit) {
+		return []finding{newFinding("nobody-waits-for-the-absent", "rollout %s, and nothing more for %s: it waits for robots that were off when it was planned, or are revoked%s", c.live.stage, limit, format.Reason(c.cfg.World.NameRobots(r.Reason)))}
+	}
+	return nil
+}
+
+// couldGoOn reports whether a rollout is one that switches robots, whose leader has a quorum, and
+// that neither people nor the plan's own word hold.
+func (c *Checker) couldGoOn(o *order.Order, plan *shipped) bool {
+	r, p := o.Rollout, plan.plan
+	c.mu.Lock()
+	paused := c.paused[r.ID]
+	c.mu.Unlock()
+	held := r.Status == order.Held && (paused || p.LeaseSeconds > 0 || p.CanaryGate.OnPass == rollout.Hold || p.WaveGate.OnPass == rollout.Hold || len(p.Metrics) > 0)
+	return (r.Status == order.Running || r.Status == order.Held) && !held && r.Stage > order.HIL && !c.cfg.World.Halted() &&
+		len(c.seats(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters))
+}
+
+// robotsOf are the robots that a plan is for.
+func (c *Checker) robotsOf(r *order.Rollout, plan *shipped) (list []rolloutRobot) {
+	core := map[*Machine]bool{}
+	for _, m := range c.live.core {
+		core[m] = true
+	}
+	c.mu.Lock()
+	skipped := c.skipped[r.ID]
+	c.mu.Unlock()
+	for _, robot := range c.robots() {
+		v := robot.LastView()
+		if v == nil || !plan.fits.Minus(skipped).Has(int(v.Self)) {
+			continue
+		}
+		x := rolloutRobot{present: core[robot], opened: member.Set(r.Opened).Has(int(v.Self))}
+		starts, off := plan.off[robot]
+		x.absent = c.cfg.World.Revoked(robot.Name) || (off && starts == robot.Starts())
+		for _, p := range robot.Payloads {
+			if p.Component == r.Component && x.present && x.opened {
+				x.runs = p.State().Committed == r.Release && !p.Unhealthy()
+			}
+		}
+		list = append(list, x)
+	}
+	return list
+}
+
+// longGone are the robots that have been off for so long that every member must know.
+func (c *Checker) longGone() (names []string) {
+	robots := c.robots()
+	for _, r := range robots {
+		if !r.WasOn(limitsOf(c.cfg.Profile, len(robots)).members) {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
+// absentCanaries judges the first batch of a rollout. Canaries that a person has named are that person's to answer for.
+func (c *Checker) absentCanaries(r *order.Rollout) (list []finding) {
+	plan := c.planOf(r)
+	if plan == nil || r.Stage != order.Canary || r.Batch != 1 || len(plan.plan.Choice.First) > 0 {
+		return nil
+	}
+	others := c.cfg.World.Names(plan.present.Minus(r.Opened).Minus(plan.cohorts[0]))
+	for _, name := range c.cfg.World.Names(r.Open) {
+		robot := c.machine(name)
+		if !slices.Contains(plan.gone, name) || robot.Node() != nil {
+			continue
+		}
+		if i := slices.IndexFunc(others, func(o string) bool { return c.machine(o).Model == robot.Model }); i >= 0 {
+			list = append(list, newFinding("canaries-are-present", "%s is a canary of rollout %d, and has been off for long; %s is on", name, r.ID, others[i]))
+		}
+	}
+	return list
+}

@@ -1,0 +1,32 @@
+package invariant
+
+import (
+	"strings"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/node"
+)
+
+// OnHarm records that a robot was hit by a fault that its node cannot distinguish from a bad
+// release. Such a robot may report a good release as failed.
+func (c *Checker) OnHarm(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.harmed[name] = true
+}
+
+// blamed checks that a robot reports a release as failed only if the release or a fault caused it.
+func (c *Checker) blamed(m *Machine, e node.Event) []finding {
+	if e.Kind != "phase" || !strings.Contains(e.Text, "result="+member.Failed.String()) {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.built() {
+		if r.Component == e.Component && r.Version == e.Release && r.spec.At(m.Model).Kind == scenario.OK && !c.harmed[m.Name] {
+			return []finding{newFinding("blamed-for-its-own", "%s does nothing wrong on %s, which says: %s", r.spec.Ref(), m.Name, e.Text)}
+		}
+	}
+	return nil
+}

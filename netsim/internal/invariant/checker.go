@@ -1,0 +1,198 @@
+package invariant
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/install"
+)
+
+// StepInterval is how often the simulator calls Step.
+const StepInterval = time.Second
+
+// A Checker checks the invariants of one run. One goroutine calls Step, OnVerified, OnEvent,
+// OnRollout and Core. The other methods are safe for concurrent use.
+type Checker struct {
+	cfg  Config
+	live liveness // owned by the goroutine that calls Step
+
+	// registry is separate from mu because machines and releases are looked up while mu is held.
+	registry sync.Mutex
+	all      []*Machine // guarded by registry, like the next two; append-only
+	byName   map[string]*Machine
+	releases []*release // append-only
+
+	mu             sync.Mutex
+	orders         *orders                    // guarded by mu, like all below
+	highWatermarks map[*Machine]highWatermark // across restarts of the node
+	leaderships    leaderships
+	histories      map[*Payload]*payloadHistory
+	plans          map[manifest.Digest]*shipped // by the digest of the plan's envelope
+	resumed        map[uint64]bool              // rollouts that an operator has resumed
+	paused         map[uint64]bool              // rollouts that an operator has paused and not resumed
+	skipped        map[uint64]member.Set        // robots that an operator has skipped, by rollout
+	adversaries    map[string]bool              // machines that were ever compromised
+	harmed         map[string]bool              // see OnHarm
+	groups         []*group                     // robots that switch together, oldest first
+	voterReachable map[*Machine]time.Duration   // when an armed robot last had a reachable voter
+}
+
+// New returns a Checker for a world that has no machines or releases yet.
+func New(cfg Config) *Checker {
+	return &Checker{
+		cfg: cfg, live: liveness{late: overdueTimer{}, asked: map[*Machine]uint64{}}, byName: map[string]*Machine{},
+		orders: newOrders(), highWatermarks: map[*Machine]highWatermark{}, leaderships: leaderships{},
+		histories: map[*Payload]*payloadHistory{}, plans: map[manifest.Digest]*shipped{},
+		resumed: map[uint64]bool{}, paused: map[uint64]bool{}, skipped: map[uint64]member.Set{},
+		adversaries: map[string]bool{}, harmed: map[string]bool{}, voterReachable: map[*Machine]time.Duration{},
+	}
+}
+
+// now returns the time since the start of the run.
+func (c *Checker) now() time.Duration { return time.Since(c.cfg.Start) }
+
+// OnVerified checks a new view of a node against everything that any node has verified before.
+func (c *Checker) OnVerified(m *Machine, v *node.View) { c.report(c.verifiedProblems(m, v)) }
+
+// OnEvent checks an event from the history of a node.
+func (c *Checker) OnEvent(m *Machine, e node.Event) {
+	c.report(c.blamed(m, e))
+	if e.Kind == "chunk-rejected" && !c.wasAdversary(e.Member) {
+		c.report([]finding{newFinding("verified-first", "%s: %s, and nobody has taught it to lie", m.Name, e.Text)})
+	}
+}
+
+// OnRollout checks the rollout in an order that is newer than all previous orders.
+func (c *Checker) OnRollout(r *order.Rollout) { c.report(c.absentCanaries(r)) }
+
+// OnCompromise records that an adversary controls a machine. The machine is exempt from the
+// invariants about honest machines for the rest of the run.
+func (c *Checker) OnCompromise(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.adversaries[name] = true
+}
+
+// A finding is a violation before it is written down.
+type finding struct{ invariant, detail string }
+
+func newFinding(invariant, format string, args ...any) finding {
+	return finding{invariant, fmt.Sprintf(format, args...)}
+}
+
+// report writes findings down; the caller does not hold mu.
+func (c *Checker) report(list []finding) {
+	for _, x := range list {
+		c.cfg.World.Violate(x.invariant, x.detail)
+	}
+}
+
+// historyOf is what is remembered of a payload; the caller holds mu.
+func (c *Checker) historyOf(p *Payload) *payloadHistory {
+	h := c.histories[p]
+	if h == nil {
+		h = &payloadHistory{}
+		c.histories[p] = h
+	}
+	return h
+}
+
+// OnCommit notes that a trial has ended well.
+func (c *Checker) OnCommit(p *Payload, was PayloadState, what install.Payload) {
+	now := c.now()
+	c.mu.Lock()
+	early := c.commitLocked(p, was, what, now)
+	c.mu.Unlock()
+	if early != "" {
+		c.report([]finding{newFinding("gate-first", "%s, before it could be known to be well", early)})
+	}
+}
+
+// commitLocked notes a commit, and says if it came too early. The caller holds mu.
+func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payload, now time.Duration) string {
+	h := c.historyOf(p)
+	if was.Committed.Digest != what.Release.Digest {
+		h.leaves(was.Committed.Digest, now)
+	}
+	t := h.release(what.Release.Digest)
+	t.activated, t.reverted = true, false
+	if t.from == 0 {
+		t.from = now
+	}
+	early := ""
+	if was.Trial && !was.Committed.IsZero() && h.served+now-h.begun < c.leastTrial(what.Release.Digest) {
+		early = fmt.Sprintf("%s commits %s which it has run for %s", p.Robot.Name, what.Release, h.served+now-h.begun)
+	}
+	h.slot, h.out = what.Slot, 0
+	h.good = append(h.good, what.Release.Digest)
+	return early
+}
+
+// leastTrial is how long any robot must have tried a release: as long as a robot that no
+// plan rules, or what a plan for it asks for if that is less. The caller holds mu.
+func (c *Checker) leastTrial(release manifest.Digest) time.Duration {
+	least := c.cfg.MinHealthy
+	for _, s := range c.plans {
+		if s.plan.Release.Digest == release {
+			least = min(least, time.Duration(s.plan.MinHealthySeconds)*time.Second)
+		}
+	}
+	return least
+}
+
+// OnStart judges a start after a restart.
+func (c *Checker) OnStart(p *Payload, was PayloadState, what install.Payload) {
+	list := bytesOf(p, p.Verify(what))
+	c.mu.Lock()
+	c.historyOf(p).begun = c.now()
+	if text := c.historyOf(p).boots(p.Robot.Name, was, what.Release); text != "" {
+		list = append(list, newFinding("good-slot", "%s", text))
+	}
+	c.mu.Unlock()
+	c.report(list)
+}
+
+// OnPowerOff notes that a payload ends with its machine. Of a trial that was told so, the time
+// counts.
+func (c *Checker) OnPowerOff(p *Payload, clean bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if h := c.historyOf(p); clean {
+		h.served += c.now() - h.begun
+	} else {
+		h.served = 0
+	}
+}
+
+// Step judges the whole swarm, at every look.
+func (c *Checker) Step() {
+	now := c.now()
+	c.noteReachable(now)
+	c.report(c.leaders())
+	c.report(c.checkStuck(now))
+	c.report(c.withWeakLink(c.atLast(now)))
+	c.report(c.finishedClaims(now))
+	c.report(c.leftApart(now))
+	if now%c.rarer(snapshotsEvery) < StepInterval {
+		c.report(c.sizes())
+	}
+}
+
+// snapshotsEvery is how often files and messages are measured.
+const snapshotsEvery = 30 * time.Second
+
+// rarer is how often this swarm is looked at pair by pair, if a small one is every so often.
+func (c *Checker) rarer(every time.Duration) time.Duration {
+	return every * time.Duration(1+len(c.live.core)/16)
+}
+
+func (c *Checker) wasAdversary(name string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.adversaries[name]
+}

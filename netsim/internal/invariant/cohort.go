@@ -1,0 +1,212 @@
+package invariant
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/format"
+)
+
+// The cohorts of a plan, computed again from the roster as the words of the design
+// have it, by the slowest and plainest way: a reference model of package rollout's.
+
+// candidate is one robot that a release is for.
+type candidate struct {
+	member  *member.Member
+	variant string
+	votes   bool
+	rank    [sha256.Size]byte
+}
+
+// candidates are the robots of a roster that a release has a variant for, without the
+// bench, ranked by SHA-256 of the plan, its seed and their key; those that go last come last.
+func candidates(p *rollout.Plan, plan manifest.Digest, rel *manifest.Release, r *member.Roster, votes func(member.Index) bool) []candidate {
+	var list []candidate
+	for i := range r.Members {
+		m := &r.Members[i]
+		v := rel.For(m.Labels)
+		if m.Revoked || m.Role != member.Robot || v == nil || m.Labels["role"] == "hil" || p.Choice.Only.Count() > 0 && !p.Choice.Only.Has(int(m.Index)) {
+			continue
+		}
+		list = append(list, candidate{m, v.Name, votes(m.Index), sha256.Sum256(slices.Concat(plan[:], p.Seed[:], m.Key[:]))})
+	}
+	sort.Slice(list, func(i, j int) bool {
+		a, b := list[i], list[j]
+		if late := p.Choice.Last.Has(int(a.member.Index)); late != p.Choice.Last.Has(int(b.member.Index)) {
+			return !late
+		}
+		return bytes.Compare(a.rank[:], b.rank[:]) < 0
+	})
+	return list
+}
+
+// canaryShares are the canaries of each variant: total by largest remainder, one at
+// least.
+func canaryShares(total int, list []candidate) map[string]int {
+	robots := map[string]int{}
+	for _, a := range list {
+		robots[a.variant]++
+	}
+	var names []string
+	for v := range robots {
+		names = append(names, v)
+	}
+	sort.Strings(names)
+	seats, left := map[string]int{}, total
+	for _, v := range names {
+		seats[v] = total * robots[v] / len(list)
+		left -= seats[v]
+	}
+	rest := func(v string) int { return total * robots[v] % len(list) }
+	byRest := slices.Clone(names)
+	sort.SliceStable(byRest, func(i, j int) bool { return rest(byRest[i]) > rest(byRest[j]) })
+	for i := range left {
+		seats[byRest[i]]++
+	}
+	for _, v := range names {
+		seats[v] = max(seats[v], 1)
+	}
+	return seats
+}
+
+// plannedCohorts is what a plan means on a roster, and with these voters.
+func plannedCohorts(p *rollout.Plan, digest manifest.Digest, rel *manifest.Release, r *member.Roster, e *order.Electorate) *shipped {
+	list := candidates(p, digest, rel, r, e.Has)
+	s := &shipped{plan: p, floors: make([]member.Set, len(p.Floors)), cohorts: expectedCohorts(p, list), voters: e.Version, variants: map[int]string{}, off: map[*Machine]int{}}
+	for _, a := range list {
+		s.fits, s.variants[int(a.member.Index)] = s.fits.With(int(a.member.Index)), a.variant
+	}
+	for i, f := range p.Floors {
+		for _, m := range r.Robots() {
+			if m.Labels[f.Label] == f.Value {
+				s.floors[i] = s.floors[i].With(int(m.Index))
+			}
+		}
+	}
+	return s
+}
+
+// expectedCohorts is the canaries, then each wave.
+func expectedCohorts(p *rollout.Plan, all []candidate) []member.Set {
+	var together member.Set
+	var list []candidate
+	for _, a := range all {
+		if p.Choice.Together.Has(int(a.member.Index)) {
+			together = together.With(int(a.member.Index))
+		} else {
+			list = append(list, a)
+		}
+	}
+	canaries := p.Choice.First
+	if canaries.Count() == 0 {
+		canaries = drawnCanaries(p, list)
+	}
+	out := []member.Set{canaries}
+	rest := slices.DeleteFunc(slices.Clone(list), func(a candidate) bool { return canaries.Has(int(a.member.Index)) })
+	from := 0
+	for _, share := range p.Waves {
+		var wave member.Set
+		to := permilleOf(len(rest), share)
+		for _, a := range rest[from:to] {
+			wave = wave.With(int(a.member.Index))
+		}
+		out, from = append(out, wave), to
+	}
+	out[len(out)-1] = out[len(out)-1].Union(together)
+	return out
+}
+
+// permilleOf is a share of n robots, rounded up.
+func permilleOf(n int, share uint16) int { return (n*int(share) + 999) / 1000 }
+
+// drawnCanaries are the canaries that nobody has named.
+func drawnCanaries(p *rollout.Plan, list []candidate) (canaries member.Set) {
+	if (p.CanaryMin > 0 || p.CanaryPermille > 0) && len(list) > 0 {
+		total := min(max(int(p.CanaryMin), permilleOf(len(list), p.CanaryPermille)), len(list))
+		seats := canaryShares(total, list)
+		voters := 0
+		var names []string
+		for v := range seats {
+			names = append(names, v)
+		}
+		sort.Strings(names)
+		for _, v := range names {
+			taken := 0
+			for _, kind := range []struct{ last, votes bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
+				for _, a := range list {
+					i := int(a.member.Index)
+					if a.variant != v || a.votes != kind.votes || p.Choice.Last.Has(i) != kind.last || taken == seats[v] || (a.votes && taken > 0 && voters > 0) {
+						continue
+					}
+					canaries = canaries.With(i)
+					taken++
+					if a.votes {
+						voters++
+					}
+				}
+			}
+		}
+	}
+	return canaries
+}
+
+// standIns are how many canaries of each variant are skipped: another one of it may go first for each.
+func (p *shipped) standIns(skipped member.Set) map[string]int {
+	out := map[string]int{}
+	for _, i := range skipped.All() {
+		if p.cohorts[0].Has(i) {
+			out[p.variants[i]]++
+		}
+	}
+	return out
+}
+
+// hasStandIn reports whether there is another robot for one of the canaries that are skipped.
+func (p *shipped) hasStandIn(skipped member.Set) bool {
+	missing := p.standIns(skipped)
+	for _, i := range p.fits.Minus(skipped).Minus(p.plan.Choice.Together).All() {
+		if missing[p.variants[i]] > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// strays are robots of a rollout's open batches that are of no cohort up to its stage, nor go first
+// in the place of one that is skipped; empty if there are none.
+func (p *shipped) strays(r *order.Rollout, skipped member.Set) string {
+	cohorts, standIns := p.cohorts, p.standIns(skipped)
+	last := -1
+	switch r.Stage {
+	case order.Canary:
+		last = 0
+	case order.Wave:
+		last = int(r.Wave)
+	case order.Soak, order.Done:
+		last = len(cohorts) - 1
+	case order.HIL:
+		return "" // the bench is in no cohort
+	}
+	var allowed member.Set
+	for i := 0; i <= last && i < len(cohorts); i++ {
+		allowed = allowed.Union(cohorts[i])
+	}
+	out := r.Opened.Minus(allowed)
+	for _, i := range out.All() {
+		if v := p.variants[i]; standIns[v] > 0 {
+			standIns[v]--
+			out = out.Without(i)
+		}
+	}
+	if out.Count() > 0 {
+		return fmt.Sprintf("rollout %d has opened %v in %s, which are not of its cohorts", r.ID, out.All(), format.Stage(r))
+	}
+	return ""
+}

@@ -1,0 +1,128 @@
+package invariant
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// finishedSoon is how long after it was started a node may not know yet whom a finished
+// rollout has not reached: the robots have a minute to say what they run.
+const finishedSoon = time.Minute
+
+// A finishedClaim is what a node's status says of a rollout that has passed its stages.
+type finishedClaim struct {
+	done    bool     // every robot that has a variant runs the release
+	known   bool     // it says who does not
+	missing []string // those
+}
+
+func claimOf(r *node.RolloutView) finishedClaim {
+	return finishedClaim{done: strings.Contains(r.Text, " is done"), known: r.Missing != nil, missing: r.Missing}
+}
+
+// unfounded is what the claim says of a robot that nobody can have told the node; empty if
+// it is right, or was once: runs says that the robot has committed the release, ran that it
+// ever had.
+func (f finishedClaim) unfounded(robot string, runs, ran bool) string {
+	switch {
+	case runs || ran:
+	case f.done:
+		return "says that the rollout is done, and " + robot + " has never run the release"
+	case f.known && !slices.Contains(f.missing, robot):
+		return "does not name " + robot + ", which has never run the release"
+	}
+	return ""
+}
+
+// outdated is what of the claim is not so any more, or not so yet; empty if it is right.
+func (f finishedClaim) outdated(robot string, runs bool) string {
+	switch named := slices.Contains(f.missing, robot); {
+	case f.done && !runs:
+		return "says that the rollout is done, and " + robot + " does not run the release"
+	case !f.known:
+		return "does not say which robots do not run the release"
+	case named && runs:
+		return "names " + robot + ", which runs the release"
+	case !named && !runs:
+		return "does not name " + robot + ", which does not run the release"
+	}
+	return ""
+}
+
+// finishedClaims judges what nodes say of the last rollout once that has finished. Operators and
+// voters hear from all robots. Each is asked as soon as it knows of the end, and then one after
+// the other, for a status looks at every robot.
+func (c *Checker) finishedClaims(now time.Duration) (list []finding) {
+	turn := int(now / judgeEvery)
+	var hear []*Machine
+	for _, m := range c.machines() {
+		if v := m.View(); v != nil && v.Me() != nil && (v.Votes() || v.Me().Role == member.Operator) && !c.wasAdversary(m.Name) {
+			hear = append(hear, m)
+		}
+	}
+	for i, m := range hear {
+		v := m.View()
+		if v == nil || v.Order == nil || v.Order.Rollout == nil || v.Order.Rollout.Status != order.Finished {
+			continue
+		}
+		r := v.Order.Rollout
+		if c.live.asked[m] == r.ID && (turn%len(hear) != i || now%judgeEvery >= StepInterval) {
+			continue
+		}
+		if l := m.Node(); l != nil {
+			c.live.asked[m] = r.ID
+			if text := c.wrongClaim(now, m, v, l.Status().Rollout); text != "" {
+				list = append(list, newFinding("done-means-done", "%s %s", m.Name, text))
+			}
+		}
+	}
+	return list
+}
+
+// wrongClaim is what is wrong with what the node of m, which knows v, says of a finished rollout;
+// empty if it is right as far as that node can know.
+func (c *Checker) wrongClaim(now time.Duration, m *Machine, v *node.View, said *node.RolloutView) (wrong string) {
+	r := v.Order.Rollout
+	rel := c.release(r.Release.Digest)
+	if rel == nil || said == nil || said.ID != r.ID || said.Status != r.Status.String() {
+		return ""
+	}
+	plan := c.planOf(r)
+	claim, within := claimOf(said), limitsOf(c.cfg.Profile, len(c.live.core)).order+finishedSoon
+	for _, who := range v.Roster.Robots() {
+		robot := c.machine(string(who.ID))
+		if robot == nil || rel.For(who.Labels) == nil || who.Labels[member.PinLabel(r.Component)] != "" || c.wasAdversary(robot.Name) || plan != nil && !plan.takes(who.Index) {
+			continue
+		}
+		runs, ran := c.hasCommitted(robot, r.Component, r.Release)
+		text, late := claim.unfounded(robot.Name, runs, ran), claim.outdated(robot.Name, runs)
+		apart := !slices.Contains(c.live.core, m) || !slices.Contains(c.live.core, robot)
+		if c.live.late.overdue("claim "+m.Name+" "+robot.Name, late == "" || apart, now, c.live.since, within) && text == "" {
+			text = late + ", and has had " + within.String() + " to hear of it"
+		}
+		if text != "" && wrong == "" {
+			wrong = fmt.Sprintf("%s: %q", text, said.Text)
+		}
+	}
+	return wrong
+}
+
+// hasCommitted reports whether a robot has committed a release now, and whether it ever had.
+func (c *Checker) hasCommitted(r *Machine, component string, release manifest.Ref) (now, ever bool) {
+	for _, p := range r.Payloads {
+		if p.Component == component {
+			c.mu.Lock()
+			ever = slices.Contains(c.historyOf(p).good, release.Digest)
+			c.mu.Unlock()
+			return p.State().Committed == release, ever
+		}
+	}
+	return false, false
+}

@@ -1,0 +1,123 @@
+package invariant
+
+import (
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/format"
+)
+
+// unsettled is why a payload is not settled; empty if it is: it runs what it has
+// committed, and that is what is active, or it has gone back from that.
+func unsettled(s PayloadState, active, wanted bool, want string) string {
+	switch {
+	case s.Trial || s.OutOfService:
+		return "is on trial with " + s.Running.Version
+	case s.Running != s.Committed:
+		return "runs " + nameOf(s.Running) + ", and has committed " + nameOf(s.Committed)
+	case active || !wanted:
+		return ""
+	}
+	return "runs " + s.Running.Version + " and not " + want
+}
+
+// Transition describes why the payload is between two releases. It is empty if the payload runs
+// the release that it has committed.
+func (s PayloadState) Transition() string { return unsettled(s, true, false, "") }
+
+// nameOf is a release's version, or "nothing".
+func nameOf(r manifest.Ref) string {
+	if r.IsZero() {
+		return "nothing"
+	}
+	return r.Version
+}
+
+// settledAtLast: when the swarm has decided, robots do what it says; while it decides, it
+// does not wait for those who are gone.
+func (c *Checker) settledAtLast(now time.Duration, o *order.Order, within limits) (list []finding) {
+	since := max(c.live.since, c.live.moved)
+	if r := o.Rollout; r != nil && !r.Status.Final() {
+		plan := c.planOf(r)
+		waits := r.Status == order.Running && r.Stage > order.HIL && plan != nil && len(c.seats(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters)) && c.allReachable(r)
+		if plan != nil && c.live.late.overdue("rollout", !waits, now, since, longest(plan.plan)) {
+			list = append(list, newFinding("waits-for-nobody", "rollout %d shows the same order, %s in %s, for %s", r.ID, o.Pointer(), format.Stage(r), longest(plan.plan)))
+		}
+		return list
+	}
+	for _, m := range c.live.core {
+		r := c.machine(m.Name)
+		if r == nil {
+			continue
+		}
+		for _, p := range r.Payloads {
+			text := c.Unsettled(p, o)
+			if c.live.late.overdue("rest "+m.Name+" "+p.Component, text == "", now, since, within.settle+c.transfer(p)) {
+				list = append(list, newFinding("converges-after-heal", "%s %s, %s after %s", m.Name, text, within.settle+c.transfer(p), o.Pointer()))
+			}
+		}
+	}
+	return list
+}
+
+func (c *Checker) planOf(r *order.Rollout) *shipped {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.plans[r.Plan]
+}
+
+// Unsettled is why p is not settled under an order.
+func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
+	s := p.State()
+	a := o.Component(p.Component)
+	if a == nil || a.Active.IsZero() || p.StoppedByHand() {
+		return ""
+	}
+	rel := c.release(a.Active.Digest)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	h := c.historyOf(p)
+	fits := rel != nil && rel.fits(p.Robot.Model) && !h.release(a.Active.Digest).reverted && !c.keeps(o, p, s.Committed) &&
+		!slices.ContainsFunc(c.orders.underWay(o), func(x *rolloutHistory) bool { return x.component == p.Component })
+	return unsettled(s, s.Committed.Digest == a.Active.Digest, fits, a.Active.Version)
+}
+
+// allReachable reports whether every robot that committed or tries the rollout's
+// release is in the core: for others the gate may wait.
+func (c *Checker) allReachable(r *order.Rollout) bool {
+	in := map[*Machine]bool{}
+	for _, m := range c.live.core {
+		in[m] = true
+	}
+	for _, robot := range c.robots() {
+		v := robot.LastView()
+		if v == nil || !member.Set(r.Opened).Has(int(v.Self)) || in[robot] {
+			continue
+		}
+		for _, p := range robot.Payloads {
+			if p.Component == r.Component && p.State().Running == r.Release {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// transfer is how long a robot may take to get an image and its place in a batch, three
+// times over: every robot of the core gets it over the same radio, and few may catch up
+// at once.
+func (c *Checker) transfer(p *Payload) time.Duration {
+	var bytes int64
+	for _, r := range c.built() {
+		if r.Component == p.Component {
+			bytes = max(bytes, int64(r.spec.Bytes(p.Robot.Model)))
+		}
+	}
+	n := len(c.live.core)
+	each := time.Duration(float64(bytes*8) / p.Robot.Rate * float64(time.Second))
+	results := n/max(2, n/10) + 1
+	return 3*time.Duration(n)*each + time.Duration(results)*c.cfg.HealthyDeadline/2
+}

@@ -1,0 +1,331 @@
+package invariant
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/format"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/install"
+)
+
+// What brings the facts to the invariants of a switch, of a new order and of a look.
+
+// bytesOf judges what lies in a slot that is about to run.
+func bytesOf(p *Payload, wrong error) []finding {
+	switch {
+	case wrong == nil:
+		return nil
+	case errors.Is(wrong, ErrNotAgreed):
+		return []finding{newFinding("only-agreed-bytes", "%s: %v", p.Robot.Name, wrong)}
+	}
+	return []finding{newFinding("verified-first", "%s: %v", p.Robot.Name, wrong)}
+}
+
+// proofOf is the proof of a view's order; nil before the first.
+func proofOf(v *node.View) *proof {
+	if v == nil || v.Order == nil || v.Genesis == nil {
+		return nil
+	}
+	_, chain, newest := v.Proof()
+	return &proof{genesis: v.Genesis, digest: v.GenesisRef, chain: chain, newest: newest}
+}
+
+// highWatermarkOf is how far a view has got.
+func highWatermarkOf(v *node.View) highWatermark {
+	h := highWatermark{pointer: v.Pointer(), roster: v.RosterRef.Epoch, halt: v.HaltCounter()}
+	if v.Trust != nil {
+		t := v.Trust.Ref()
+		h.root, h.targets, h.snapshot, h.timestamp = t.Root, t.Targets, t.Snapshot, t.Timestamp
+	}
+	return h
+}
+
+// verifiedProblems is what is wrong with what a machine's node has verified.
+func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := highWatermarkOf(v)
+	for _, fall := range c.highWatermarks[m].regressions(now) {
+		list = append(list, newFinding("never-backwards", "%s: %s", m.Name, fall))
+	}
+	if was := c.highWatermarks[m].pointer.Generation; now.pointer.Generation < was {
+		list = append(list, newFinding("one-generation", "%s has seen generation %d and follows %d", m.Name, was, now.pointer.Generation))
+	}
+	c.highWatermarks[m] = now
+	p := proofOf(v)
+	if p == nil {
+		return list
+	}
+	if _, known := c.orders.at[v.Pointer()]; !known {
+		list = append(list, overLimit(m.Name, sizesOf(v))...)
+	}
+	more, over := c.orders.learn(m.Name, p, c.now())
+	list = append(list, more...)
+	r := v.Order.Rollout
+	if r == nil {
+		return list
+	}
+	plan := c.plans[r.Plan]
+	if plan == nil {
+		return list
+	}
+	if text := plan.strays(r, c.skipped[r.ID]); text != "" && c.orders.rollouts[r.ID].voters == plan.voters {
+		list = append(list, newFinding("same-cohort", "%s: %s", m.Name, text))
+	}
+	for _, stage := range over {
+		list = append(list, c.checkPassedStage(v, plan, r, stage)...)
+	}
+	return list
+}
+
+// checkPassedStage judges a stage that is over; the caller holds mu.
+func (c *Checker) checkPassedStage(v *node.View, plan *shipped, r *order.Rollout, s stageRecord) []finding {
+	gate, has := gateOf(plan.plan, s.stage)
+	if !has || c.resumed[r.ID] {
+		return nil // an operator may excuse robots
+	}
+	robots := s.opened
+	if s.stage != order.Soak {
+		robots = robots.Minus(c.orders.rollouts[r.ID].openedBefore(s.stage, s.wave))
+	}
+	robots = robots.Minus(c.skipped[r.ID])
+	if s.stage == order.Canary && robots.Count() == 0 && plan.hasStandIn(c.skipped[r.ID]) {
+		return []finding{newFinding("gate-first", "rollout %d left canary: those that should go first were skipped, and nobody went in their place", r.ID)}
+	}
+	var results []robotResult
+	for _, i := range robots.All() {
+		if v.Roster == nil || i >= len(v.Roster.Members) {
+			continue
+		}
+		name := string(v.Roster.Members[i].ID)
+		robot := c.machine(name)
+		if robot == nil || c.adversaries[name] {
+			continue
+		}
+		for _, p := range robot.Payloads {
+			if p.Component != r.Component {
+				continue
+			}
+			t := c.historyOf(p).release(r.Release.Digest)
+			results = append(results, robotResult{
+				robot: name, held: t.longest(c.now()), activated: t.activated, reverted: t.reverted,
+				present: robot.Up() && v.Roster.At(member.Index(i)) != nil,
+			})
+		}
+	}
+	n := robots.Count()
+	if i := cohortAt(s); i < len(plan.cohorts) {
+		n = plan.cohorts[i].Count()
+	}
+	if s.stage == order.Soak {
+		n = plan.fits.Count()
+	}
+	if text := gateNotMet(gate, n, results); text != "" {
+		return []finding{newFinding("gate-first", "rollout %d left %s: %s", r.ID, format.Stage(&order.Rollout{Stage: s.stage, Wave: s.wave}), text)}
+	}
+	return nil
+}
+
+// cohortAt is where the cohort of a canary stage or wave stands.
+func cohortAt(s stageRecord) int {
+	if s.stage == order.Wave {
+		return int(s.wave)
+	}
+	return 0
+}
+
+// OnActivate judges a switch, at the moment that it happens.
+func (c *Checker) OnActivate(p *Payload, was PayloadState, to install.Payload, back bool) {
+	list := bytesOf(p, p.Verify(to))
+	c.mu.Lock()
+	slot := c.historyOf(p).slot
+	c.mu.Unlock()
+	var intact error
+	if !was.Committed.IsZero() && !back {
+		intact = p.Verify(install.Payload{Slot: slot, Release: was.Committed})
+	}
+	v := p.Robot.LastView()
+	if v != nil {
+		list = append(list, c.verifiedProblems(p.Robot, v)...)
+	}
+	c.mu.Lock()
+	h := c.historyOf(p)
+	if back {
+		list = append(list, c.checkRevert(p, h, was, to.Release)...)
+	} else {
+		if text := h.switches(p.Robot.Name, was, to.Slot, intact); text != "" {
+			list = append(list, newFinding("good-slot", "%s", text))
+		}
+		list = append(list, c.checkSwitch(p, h, v, was, to.Release)...)
+	}
+	c.mu.Unlock()
+	c.report(list)
+}
+
+// checkRevert judges a way back; the caller holds mu.
+func (c *Checker) checkRevert(p *Payload, h *payloadHistory, was PayloadState, to manifest.Ref) []finding {
+	now := c.now()
+	if was.Trial && !h.trying.IsZero() {
+		h.release(h.trying.Digest).reverted = true
+	}
+	if !was.Committed.IsZero() && was.Committed.Digest != to.Digest {
+		h.leaves(was.Committed.Digest, now)
+		h.release(was.Committed.Digest).reverted = true
+	}
+	h.out, h.trying = 0, manifest.Ref{}
+	if text := h.returns(p.Robot.Name, to); text != "" {
+		return []finding{newFinding("good-slot", "%s", text)}
+	}
+	return nil
+}
+
+// checkSwitch judges a switch to a release; the caller holds mu.
+func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was PayloadState, to manifest.Ref) (list []finding) {
+	resumes := was.Trial && len(was.Ran) > 0 && was.Ran[len(was.Ran)-1] == to.Digest
+	t := h.release(to.Digest)
+	t.activated, t.reverted = true, false
+	if v == nil {
+		return []finding{newFinding("permitted-switch", "%s activates %s and knows nothing", p.Robot.Name, to)}
+	}
+	h.trying, h.begun, h.served = to, c.now(), 0
+	if was.Committed.IsZero() {
+		h.out = 0
+	} else if !resumes {
+		h.out = p.Robot.Starts()
+	}
+	s := &switching{robot: p.Robot.Name, me: v.Self, component: p.Component, from: was.Committed, to: to, order: v.Order, stopped: haltReason(v), alone: c.noVoterReachable(p.Robot, v)}
+	if pr := proofOf(v); pr != nil {
+		s.proven = pr.check()
+	}
+	if resumes {
+		return nil // it was let go before a restart
+	}
+	if text := s.forbidden(); text != "" {
+		list = append(list, newFinding("permitted-switch", "%s activates %s: %s", p.Robot.Name, to, text))
+	}
+	if text := s.ignoredHalt(); text != "" {
+		list = append(list, newFinding("stop-stops", "%s activates %s: %s", p.Robot.Name, to, text))
+	}
+	if text := s.downgrade(); text != "" {
+		list = append(list, newFinding("never-backwards", "%s: %s", p.Robot.Name, text))
+	}
+	if text := c.orders.notInBatch(s); text != "" {
+		list = append(list, newFinding("cohort-only", "%s: %s", p.Robot.Name, text))
+	}
+	if text := c.outOfStep(p, s); text != "" {
+		list = append(list, newFinding("in-step", "%s", text))
+	}
+	return append(list, c.checkService(s)...)
+}
+
+// ackWindow is how long ago an order may have become the newest that a voter did not
+// know yet when it let a robot switch.
+const ackWindow = 2 * time.Second
+
+// noVoterReachable is why no voter but the robot itself can have let it switch just
+// now; empty if one can: it can be reached and does not know more. The caller holds mu.
+func (c *Checker) noVoterReachable(m *Machine, v *node.View) string {
+	if v.Order == nil || v.Roster == nil || len(v.Electorate.Voters) == 1 {
+		return ""
+	}
+	best := "reaches no voter"
+	if met, ok := c.voterReachable[m]; ok && c.now()-met <= reachWindow {
+		return ""
+	}
+	for _, voter := range c.voters(v) {
+		if voter.Node() == nil && voter.WasOn(reachWindow) {
+			return ""
+		}
+	}
+	for _, voter := range c.reached(m, v) {
+		u := voter.View()
+		if u == nil || !v.Pointer().Before(u.Pointer()) || c.now()-c.orders.since < ackWindow {
+			return "" // nil: a liar, or one that went down since
+		}
+		best = fmt.Sprintf("is at %s, and every voter that it reaches knows more", v.Pointer())
+	}
+	return best
+}
+
+// haltReason is why a node suspends updates.
+func haltReason(v *node.View) string {
+	switch {
+	case v.Alarm != "":
+		return "it is in alarm: " + v.Alarm
+	case v.Halted:
+		return underHalt
+	}
+	return ""
+}
+
+// checkService judges who is out of service now; the caller holds mu. Robots that a fault
+// has switched off meanwhile, or that say goodbye, are not out by an update.
+func (c *Checker) checkService(s *switching) (list []finding) {
+	var inPlan, all member.Set
+	var underWay []*rolloutHistory // what one of them has switched counts for all
+	if s.order != nil {
+		underWay = c.orders.underWay(s.order)
+	}
+	for p, h := range c.histories {
+		v := p.Robot.View()
+		if h.out != p.Robot.Starts() || !p.Robot.Up() || v == nil {
+			continue
+		}
+		all = all.With(int(v.Self))
+		if h.trying.Digest == s.to.Digest || slices.ContainsFunc(underWay, func(x *rolloutHistory) bool { return x.last.Rollout.Release.Digest == h.trying.Digest }) {
+			inPlan = inPlan.With(int(v.Self))
+		}
+	}
+	if r := s.rollout(); r != nil && !r.Status.Final() {
+		if plan := c.plans[r.Plan]; plan != nil {
+			if text := plan.tooMany(inPlan); text != "" {
+				list = append(list, newFinding("enough-in-service", "when %s activates %s: %s", s.robot, s.to, text))
+			}
+		}
+	}
+	if s.order != nil && s.order.Electorate.Has(s.me) {
+		if text := fewVoters(&s.order.Electorate, all); text != "" {
+			list = append(list, newFinding("quorum-kept", "when %s activates %s: %s", s.robot, s.to, text))
+		}
+	}
+	return list
+}
+
+// OnShip notes the plan that an operator brings to the swarm, with the roster and the
+// voters that it was made on.
+func (c *Checker) OnShip(p *rollout.Plan, digest manifest.Digest, rel *manifest.Release, v *node.View) {
+	s := plannedCohorts(p, digest, rel, v.Roster, &v.Order.Electorate)
+	for _, r := range c.robots() {
+		if r.Node() == nil {
+			s.off[r] = r.Starts()
+		} else if at := r.View(); at != nil && !at.Votes() && s.takes(at.Self) && s.fits.Minus(p.Choice.Together).Minus(p.Choice.Last).Has(int(at.Self)) {
+			s.present = s.present.With(int(at.Self))
+		}
+	}
+	s.gone = c.longGone()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.plans[digest], c.orders.expires[digest], c.orders.replaces[digest] = s, p.Expires, p.Choice.Replaces
+}
+
+// OnResume notes that an operator lets a rollout go on past what held it.
+func (c *Checker) OnResume(id uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.resumed[id] = true
+	delete(c.paused, id)
+}
+
+// OnPause notes that an operator holds a rollout.
+func (c *Checker) OnPause(id uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.paused[id] = true
+}

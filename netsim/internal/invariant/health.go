@@ -1,0 +1,69 @@
+package invariant
+
+import (
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// illWithin is how long a committed program may fail its probes before its robot must have
+// said so.
+const illWithin = time.Minute
+
+// unnoticed judges robots whose committed program fails its probes for good: people or the
+// swarm must know.
+func (c *Checker) unnoticed(now time.Duration, o *order.Order, within limits) (list []finding) {
+	limit := illWithin + within.order
+	for _, m := range c.live.core {
+		r := c.machine(m.Name)
+		if r == nil {
+			continue
+		}
+		for _, p := range r.Payloads {
+			s := p.State()
+			ill := !s.Committed.IsZero() && s.Running == s.Committed && !s.Trial && p.Unhealthy() && !p.StoppedByHand()
+			if c.live.late.overdue("ill "+m.Name+" "+p.Component, !ill, now, c.live.since, limit) && !actedOn(o, s.Committed) && !c.isNamedIll(m.Name) {
+				list = append(list, newFinding("sick-is-noticed", "%s has committed %s and fails its probes for %s, and no operator's node or leader names it", m.Name, s.Committed, limit))
+			}
+		}
+	}
+	return list
+}
+
+// actedOn reports whether the swarm has stopped a release or takes it back.
+func actedOn(o *order.Order, release manifest.Ref) bool {
+	r := o.Rollout
+	return o.Quarantined(release.Digest) || (r != nil && r.Release == release && r.Status != order.Running && r.Status != order.Finished)
+}
+
+// isNamedIll reports whether an operator's node or the leader, of the core, says that something
+// is wrong with a robot.
+func (c *Checker) isNamedIll(robot string) bool {
+	asked := false
+	for _, m := range c.live.core {
+		l, v := m.Node(), m.View()
+		if l == nil || v == nil || v.Me() == nil {
+			continue
+		}
+		if _, leads := l.Leads(); !leads && v.Me().Role != member.Operator {
+			continue
+		}
+		if asked = true; warnsOf(l.Status(), robot) {
+			return true
+		}
+	}
+	return !asked // then nobody is there to tell
+}
+
+// warnsOf reports whether a status has a warning about a robot.
+func warnsOf(s *node.Status, robot string) bool {
+	return slices.ContainsFunc(s.Warnings, func(w node.Warning) bool {
+		return slices.Contains(strings.FieldsFunc(w.Text, func(r rune) bool { return r != '-' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }), robot)
+	})
+}

@@ -1,0 +1,293 @@
+package invariant
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// What brings the facts of a look, and what must be so at last.
+
+// liveness is what the observer remembers between two looks.
+type liveness struct {
+	late     overdueTimer
+	topology string              // who is on and together, as text; a change restarts all clocks
+	since    time.Duration       // since when the topology is so, and no fault is left
+	core     []*Machine          // of the largest island, honest, as of topology
+	newest   order.Pointer       // in the core
+	moved    time.Duration       // when newest last changed
+	stage    string              // where the last rollout is, as text
+	advanced time.Duration       // when stage last changed
+	asked    map[*Machine]uint64 // the last finished rollout that its node was asked about
+}
+
+// Islands are looked for, and what must be so at last is judged, at this pace; the
+// members that each node sees are compared more rarely still, for that is quadratic.
+const (
+	judgeEvery   = 5 * time.Second
+	membersEvery = 30 * time.Second
+)
+
+// Core returns the largest group of honest, running members that can reach each other, as of the
+// last Step.
+func (c *Checker) Core() []*Machine { return c.live.core }
+
+// leaders judges who leads now.
+func (c *Checker) leaders() (list []finding) {
+	for _, m := range c.machines() {
+		l := m.Node()
+		if l == nil {
+			continue
+		}
+		v := l.View()
+		if v == nil || !v.Votes() {
+			continue
+		}
+		if term, leads := l.Leads(); leads {
+			c.mu.Lock()
+			list = append(list, c.leaderships.secondLeader(leaderTerm{v.Genesis.Order.Generation, term}, m.Name)...)
+			c.mu.Unlock()
+		}
+	}
+	return list
+}
+
+// checkStuck judges payloads that should have come to rest.
+func (c *Checker) checkStuck(now time.Duration) (list []finding) {
+	for _, r := range c.robots() {
+		if r.Node() == nil {
+			continue
+		}
+		for _, p := range r.Payloads {
+			s := p.State()
+			if p.StoppedByHand() { // its time stands still
+				s = PayloadState{}
+			}
+			c.mu.Lock()
+			if text := c.historyOf(p).stuckReason(r.Name, s, now, r.StartedAt().Sub(c.cfg.Start), c.trialLimit(p)); text != "" {
+				list = append(list, newFinding("good-slot", "%s", text))
+			}
+			c.mu.Unlock()
+		}
+	}
+	return list
+}
+
+// trialLimit is how long what p has on trial may take to be judged: its plan's deadline
+// or its own, and a moment to go back. The caller holds mu.
+func (c *Checker) trialLimit(p *Payload) time.Duration {
+	limit := c.cfg.HealthyDeadline
+	for _, plan := range c.plans {
+		if plan.plan.Component == p.Component {
+			limit = max(limit, time.Duration(plan.plan.HealthyDeadlineSeconds)*time.Second)
+		}
+	}
+	return limit + 30*time.Second
+}
+
+// sizes measures what nodes keep and say.
+func (c *Checker) sizes() (list []finding) {
+	for _, m := range c.machines() {
+		l := m.Node()
+		if l == nil || l.View() == nil {
+			continue
+		}
+		report, meta := l.Longest()
+		list = append(list, overLimit(m.Name, heard(report, meta))...)
+		if files, half, err := filesOf(m.Dir); err == nil { // a directory may go while it is read
+			list = append(list, overLimit(m.Name, files)...)
+			if half > maxHalfFiles {
+				list = append(list, newFinding("within-caps", "%s: %d files are there that were never finished, %d may be while it writes", m.Name, half, maxHalfFiles))
+			}
+		}
+	}
+	return list
+}
+
+// honestCore is the largest group of machines that are on, never lied, belong to the
+// swarm and reach each other.
+func (c *Checker) honestCore() (core []*Machine) {
+	byHost := map[int]*Machine{}
+	for _, m := range c.machines() {
+		if v := m.View(); v != nil && v.Me() != nil && !c.wasAdversary(m.Name) && !c.cfg.World.Revoked(m.Name) {
+			byHost[m.Host] = m
+		}
+	}
+	for _, island := range c.cfg.Network.Islands() {
+		var list []*Machine
+		for _, i := range island {
+			if m := byHost[i]; m != nil {
+				list = append(list, m)
+			}
+		}
+		if len(list) > len(core) {
+			core = list
+		}
+	}
+	return core
+}
+
+// atLast judges what must be so once faults have ended and nobody comes or goes.
+func (c *Checker) atLast(now time.Duration) (list []finding) {
+	x := &c.live
+	if now%judgeEvery < StepInterval {
+		x.core = c.honestCore()
+		var runs strings.Builder
+		for _, m := range x.core {
+			fmt.Fprintf(&runs, "%s#%d ", m.Name, m.Starts())
+		}
+		if scene := runs.String(); scene != x.topology || c.cfg.World.FaultsPending() {
+			x.topology, x.since = scene, now
+		}
+	}
+	if now == x.since || len(x.core) == 0 {
+		return nil
+	}
+	limits := limitsOf(c.cfg.Profile, len(x.core))
+	o := c.orderOf(x.core)
+	if o == nil {
+		return nil
+	}
+	list = append(list, c.ledAtLast(now, o, limits)...)
+	if now%judgeEvery >= StepInterval {
+		return list
+	}
+	list = append(list, c.knownAtLast(now, limits)...)
+	list = append(list, c.settledAtLast(now, o, limits)...)
+	list = append(list, c.seatedAtLast(now, o, limits)...)
+	list = append(list, c.unnoticed(now, o, limits)...)
+	list = append(list, c.standsForAbsent(now, o)...)
+	if _, amiss := x.late["members"]; now%c.rarer(membersEvery) < StepInterval || amiss && now%membersEvery < StepInterval {
+		list = append(list, c.seenAtLast(now, limits)...)
+	}
+	return list
+}
+
+// orderOf is the newest order that any of some machines has verified, or nil.
+func (c *Checker) orderOf(core []*Machine) (newest *order.Order) {
+	for _, m := range core {
+		if v := m.View(); v != nil && v.Order != nil && (newest == nil || newest.Pointer().Before(v.Order.Pointer())) {
+			newest = v.Order
+		}
+	}
+	return newest
+}
+
+// seats are the voters in the core that reach all its other voters.
+func (c *Checker) seats(e *order.Electorate) (seats []*Machine) {
+	var voters []*Machine
+	for _, m := range c.live.core {
+		if v := m.View(); v != nil && e.Has(v.Self) {
+			voters = append(voters, m)
+		}
+	}
+	for _, a := range voters {
+		reaches := true
+		for _, b := range voters {
+			reaches = reaches && (a == b || c.cfg.Network.Reach(a.Host, b.Host) && c.cfg.Network.Reach(b.Host, a.Host))
+		}
+		if reaches {
+			seats = append(seats, a)
+		}
+	}
+	return seats
+}
+
+// ledAtLast: a core with a quorum has a leader.
+func (c *Checker) ledAtLast(now time.Duration, o *order.Order, within limits) []finding {
+	seats := c.seats(&o.Electorate)
+	led := len(seats) < quorumOf(len(o.Electorate.Voters))
+	for _, m := range seats {
+		if l := m.Node(); l != nil {
+			_, leads := l.Leads()
+			led = led || leads
+		}
+	}
+	if c.live.late.overdue("leader", led, now, c.live.since, within.leader) {
+		return []finding{newFinding("one-leader-at-last", "%d of %d voters reach each other and none has led for %s", len(seats), len(o.Electorate.Voters), within.leader)}
+	}
+	return nil
+}
+
+// knownAtLast: all of the core know its newest order.
+func (c *Checker) knownAtLast(now time.Duration, within limits) []finding {
+	var members []coreMember
+	for _, m := range c.live.core {
+		if v := m.View(); v != nil {
+			members = append(members, coreMember{name: m.Name, order: v.Pointer()})
+		}
+	}
+	newest, late := outdated(members)
+	if newest != c.live.newest {
+		c.live.newest, c.live.moved = newest, now
+	}
+	if c.live.late.overdue("order", len(late) == 0, now, max(c.live.since, c.live.moved), within.order) {
+		return []finding{newFinding("newest-order-at-last", "%v do not have the newest decision, %s, after %s", late, newest, within.order)}
+	}
+	return nil
+}
+
+// seenAtLast: all of the core see each other, if each can send to each.
+func (c *Checker) seenAtLast(now time.Duration, within limits) []finding {
+	var members []coreMember
+	var want []string
+	for _, m := range c.live.core {
+		want = append(want, m.Name)
+	}
+	slices.Sort(want)
+	for _, m := range c.live.core {
+		l := m.Node()
+		if l == nil {
+			continue
+		}
+		for _, b := range c.live.core {
+			if m != b && !c.cfg.Network.Reach(m.Host, b.Host) {
+				return nil
+			}
+		}
+		alive := []string{}
+		for _, n := range l.Nodes().Nodes {
+			if n.State == gossip.Alive.String() && !n.Revoked && !c.wasAdversary(string(n.ID)) {
+				alive = append(alive, string(n.ID))
+			}
+		}
+		slices.Sort(alive)
+		members = append(members, coreMember{name: m.Name, alive: alive})
+	}
+	text := membershipProblem(members, want)
+	if c.live.late.overdue("members", text == "", now, c.live.since, within.members) {
+		return []finding{newFinding("same-members-at-last", "after %s %s", within.members, text)}
+	}
+	return nil
+}
+
+// seatedAtLast: the voters are there, and as many as there should be.
+func (c *Checker) seatedAtLast(now time.Duration, o *order.Order, within limits) []finding {
+	can, there := 0, 0
+	for _, m := range c.live.core {
+		v := m.View()
+		if v == nil || v.Me() == nil {
+			continue
+		}
+		if !v.Me().NoVote && v.Me().Role != member.Operator {
+			can++
+		}
+		if o.Electorate.Has(v.Self) {
+			there++
+		}
+	}
+	want := min(c.cfg.Voters, defaultVoters, can)
+	so := there >= want || len(c.UnderWay(o)) > 0
+	if c.live.late.overdue("voters", so || len(c.seats(&o.Electorate)) < quorumOf(len(o.Electorate.Voters)), now, c.live.since, within.voters) {
+		return []finding{newFinding("voters-at-last", "%d voters are there after %s, %d could be", there, within.voters, want)}
+	}
+	return nil
+}
+
+// defaultVoters is how many voters a swarm has by itself.
+const defaultVoters = 4

@@ -1,0 +1,102 @@
+package invariant
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/audit"
+)
+
+// The bounds of DESIGN.md §5 and §7 that the packages do not name themselves.
+const (
+	maxRosterBytes  = 256 << 10
+	maxGenesisBytes = 8 << 10
+	maxReportBytes  = 512
+	// maxFileBytes is enough for what a machine with small images writes in any time.
+	maxFileBytes = 16 << 20
+	// maxHalfFiles is more than a node writes at once; what a power cut left is removed at
+	// the next start.
+	maxHalfFiles = 12
+)
+
+// A size is how large something is, and may be.
+type size struct {
+	what      string
+	got, most int
+}
+
+// overLimit are those sizes that are above their bounds.
+func overLimit(who string, sizes []size) (list []finding) {
+	for _, s := range sizes {
+		if s.got > s.most {
+			list = append(list, newFinding("within-caps", "%s: %s is %d bytes long, %d is the most", who, s.what, s.got, s.most))
+		}
+	}
+	return list
+}
+
+// sizesOf are those of what a node has verified.
+func sizesOf(v *node.View) []size {
+	genesis, chain, newest := v.Proof()
+	list := []size{{"the genesis", len(genesis), maxGenesisBytes}, {"the roster", v.RosterBytes(), maxRosterBytes}}
+	for _, p := range append(chain[:len(chain):len(chain)], newest) {
+		if p.Order != nil {
+			list = append(list, size{"order " + p.Order.Pointer().String(), len(p.Order.Encode()), order.MaxBytes})
+		}
+		if p.Certificate != nil {
+			list = append(list, size{"the certificate of " + p.Order.Pointer().String(), len(p.Certificate.Encode()), order.MaxCertificateBytes})
+		}
+	}
+	return list
+}
+
+// heard are those of the longest health report and gossip metadata that a node has.
+func heard(report, meta int) []size {
+	return []size{{"a health report", report, maxReportBytes}, {"the gossip metadata", meta, gossip.MaxMetaBytes}}
+}
+
+// filesOf measures what lies below a machine's directory, but for images, what programs
+// write, and the space that is reserved. half counts files that were never finished.
+func filesOf(dir string) (list []size, half int, err error) {
+	all, audited := 0, 0
+	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if os.IsNotExist(err) {
+			return nil // it went while we looked
+		}
+		if err != nil {
+			return err
+		}
+		if d.IsDir() {
+			if name := d.Name(); filepath.Dir(path) == dir && (name == "slots" || name == "images") || name == "pack" {
+				return fs.SkipDir
+			}
+			return nil
+		}
+		info, err := d.Info()
+		if err != nil || path == filepath.Join(dir, "reserve") {
+			return nil
+		}
+		if filepath.Dir(path) == filepath.Join(dir, "audit") {
+			audited += int(info.Size())
+		} else {
+			all += int(info.Size())
+		}
+		if strings.HasPrefix(d.Name(), ".") {
+			half++
+		}
+		if d.Name() == "state.bin" {
+			list = append(list, size{"a snapshot", int(info.Size()), consensus.MaxSnapshotBytes})
+		}
+		return nil
+	})
+	if audited > 0 {
+		list = append(list, size{"its audit", audited, audit.MaxBytes})
+	}
+	return append(list, size{"what its files hold beside images", all, maxFileBytes}), half, err
+}

@@ -1,0 +1,95 @@
+package invariant
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+)
+
+// A group is robots that switch together: those of one batch.
+type group struct {
+	release manifest.Ref
+	began   time.Duration
+	due     map[*Payload]int // those that were ready as the first began, and how often they had been started
+}
+
+// groupOf are the payloads that switch together with p, for the rollout that its robot knows; and
+// since when their batch is open. The caller holds mu.
+func (c *Checker) groupOf(p *Payload, s *switching) (others []*Payload, open time.Duration) {
+	r := s.rollout()
+	if r == nil || r.Status.Final() || c.plans[r.Plan] == nil || !c.plans[r.Plan].plan.Choice.Together.Has(int(s.me)) {
+		return nil, 0
+	}
+	for _, robot := range c.robots() {
+		v := robot.LastView()
+		if v == nil || v.Self == s.me || !r.Open.Has(int(v.Self)) || !c.plans[r.Plan].plan.Choice.Together.Has(int(v.Self)) {
+			continue
+		}
+		for _, q := range robot.Payloads {
+			if q.Component == p.Component {
+				others = append(others, q)
+			}
+		}
+	}
+	return others, c.orders.rollouts[r.ID].openedAt
+}
+
+// outOfStep judges the first of a group that switches: the others must be ready, unless they had their
+// time. It notes who is to follow at once. The caller holds mu.
+func (c *Checker) outOfStep(p *Payload, s *switching) string {
+	others, open := c.groupOf(p, s)
+	now, release := c.now(), s.to.Digest
+	if len(others) == 0 {
+		return ""
+	}
+	var late []string
+	g := &group{release: s.to, began: now, due: map[*Payload]int{}}
+	for _, q := range others {
+		switch ready := c.historyOf(q).release(release); {
+		case ready.activated:
+			return "" // p is not the first
+		case ready.installed && q.Robot.WasOn(reachWindow): // that it has gone since may not be known yet
+			g.due[q] = q.Robot.Starts()
+		default:
+			late = append(late, q.Robot.Name)
+		}
+	}
+	c.groups = append(c.groups, g)
+	half := time.Duration(c.plans[s.rollout().Plan].plan.InstallDeadlineSeconds) * time.Second / 2
+	if len(late) == 0 || now-open >= half-reportDelay {
+		return ""
+	}
+	return fmt.Sprintf("%s activates %s, and %s, which should switch together with it, could not", s.robot, s.to, strings.Join(late, ", "))
+}
+
+// leftApart judges who should have followed the first of its group long ago.
+func (c *Checker) leftApart(now time.Duration) (list []finding) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	within := 2 * limitsOf(c.cfg.Profile, len(c.live.core)).leader
+	for _, g := range c.groups {
+		for q, starts := range g.due {
+			o := c.orders.newest
+			goesOn := o.Rollout != nil && o.Rollout.Release == g.release && o.Rollout.Status == order.Running && !c.cfg.World.Halted()
+			switch {
+			case !goesOn || c.historyOf(q).release(g.release.Digest).activated || q.Robot.Starts() != starts || !q.Robot.Up() || !slices.Contains(c.live.core, q.Robot):
+				delete(g.due, q)
+			case now-g.began > within:
+				list = append(list, newFinding("in-step", "%s has not switched to %s for %s since the first that it switches together with", q.Robot.Name, g.release, within))
+				delete(g.due, q)
+			}
+		}
+	}
+	return list
+}
+
+// OnInstall notes that a payload could run a release.
+func (c *Checker) OnInstall(p *Payload, release manifest.Ref) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.historyOf(p).release(release.Digest).installed = true
+}

@@ -1,0 +1,258 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/netsim/fabric"
+	"github.com/starling-swarm/starling/netsim/internal/format"
+	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/netsim/scenario/strict"
+)
+
+// An Alternative is a scenario with one change that an operator could make.
+type Alternative struct {
+	Change   string
+	Scenario *scenario.Scenario
+}
+
+// Tried is what an Alternative came to, beside the run without its change.
+type Tried struct {
+	Change string   `json:"change"`
+	Better []string `json:"better"`
+	Worse  []string `json:"worse"`
+	// Unsure was better or worse with this seed, but not with all others: see Confirm.
+	Unsure []string `json:"unsure,omitempty"`
+
+	stranded bool              // nobody can finish with the change either
+	subjects map[string]string // of findings that need another seed's word: what each is about, without figures
+}
+
+// Confirm keeps those findings that other has as well, which is the same change tried with another seed.
+// Any change draws other canaries and losses, and that alone can make a run sooner. A broken promise
+// stays, however rare.
+func (t *Tried) Confirm(other Tried) {
+	keep := func(found, again []string) []string {
+		return slices.DeleteFunc(found, func(f string) bool {
+			subject, open := t.subjects[f]
+			chance := open && !slices.ContainsFunc(again, func(g string) bool { return other.subjects[g] == subject })
+			if chance {
+				t.Unsure = append(t.Unsure, f)
+			}
+			return chance
+		})
+	}
+	t.Better, t.Worse = keep(t.Better, other.Better), keep(t.Worse, other.Worse)
+}
+
+// say notes a finding, if it is one. Its subject is its format, up to what it is compared with.
+func (t *Tried) say(better, worse bool, format string, args ...any) {
+	finding := fmt.Sprintf(format, args...)
+	if better {
+		t.Better = append(t.Better, finding)
+	} else if worse {
+		t.Worse = append(t.Worse, finding)
+	}
+	t.subjects[finding], _, _ = strings.Cut(format, ", not ")
+}
+
+// Alternatives are changes worth a try for the last rollout of r, a run of s.
+func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
+	if len(r.Rollouts) == 0 {
+		return nil
+	}
+	x := &r.Rollouts[len(r.Rollouts)-1]
+	step := slices.IndexFunc(s.Story, func(st scenario.Step) bool { return st.Ship != nil && string(st.Ship.Version) == x.Release })
+	if step < 0 {
+		return nil
+	}
+	try := func(worth bool, change string, do func(c *scenario.Scenario, p *scenario.Ship)) {
+		c := s.Clone()
+		if do(c, c.Story[step].Ship); worth && c.Validate() == nil {
+			list = append(list, Alternative{change, c})
+		}
+	}
+	was, seeding := s.Story[step].Ship, r.seedingOf(x.Release)
+	early := seeding != nil && seeding.Left != nil && seeding.SafeToLeave == nil
+	try(early, "the laptop stays until it is safe to leave", func(c *scenario.Scenario, p *scenario.Ship) { stay(c, step, p.Version) })
+	try(betterProfile(s) != "", "profile: "+betterProfile(s), func(c *scenario.Scenario, _ *scenario.Ship) { c.World.Profile = betterProfile(s) })
+	for _, prefetch := range []string{"all", "stage"} {
+		try(was.Prefetch != prefetch && !x.cameBack(), "prefetch: "+prefetch, func(_ *scenario.Scenario, p *scenario.Ship) { p.Prefetch = prefetch })
+	}
+	base := "one more base node"
+	if s.Base.Count == 0 {
+		base = "a base node where the laptop stands"
+	}
+	off, _ := r.waitedFor(x)
+	try(len(off) > 0, "skip: "+strings.Join(off, " "), func(c *scenario.Scenario, p *scenario.Ship) {
+		started := scenario.Condition{Event: scenario.Started, Release: p.Version}
+		c.Story = slices.Insert(c.Story, step+1, scenario.Step{After: &started, By: c.Story[step].By, Skip: new(scenario.Named(off...))})
+	})
+	try(!x.cameBack(), base, func(c *scenario.Scenario, _ *scenario.Ship) { addBase(c) })
+	try(r.OutOfService > 1, fmt.Sprint("batch: ", r.OutOfService/2), func(_ *scenario.Scenario, p *scenario.Ship) { p.Batch = scenario.Amount{Count: r.OutOfService / 2} })
+	try(r.OutOfService > 0 && !x.cameBack(), fmt.Sprint("batch: ", 2*r.OutOfService), func(_ *scenario.Scenario, p *scenario.Ship) { p.Batch = scenario.Amount{Count: 2 * r.OutOfService} })
+	deadline := r.shorterDeadline(x, off, was.InstallDeadline)
+	if deadline == 0 && len(x.Without) > 0 && x.Status == statusRunning && was.InstallDeadline > 10*time.Minute {
+		deadline = 10 * time.Minute
+	}
+	try(deadline > 0 && !early, "install_deadline: "+strict.FormatDuration(deadline), func(_ *scenario.Scenario, p *scenario.Ship) { p.InstallDeadline = deadline })
+	// What failed after the canaries had passed it took at most so long to show.
+	late, soak := failedIn(x) != "" && failedIn(x) != stageCanary && len(x.Touched) > len(x.Canaries), time.Duration(x.ended()-x.began()+60)*time.Second
+	soak = soak.Truncate(time.Minute)
+	try(late, "soak: "+strict.FormatDuration(soak), func(_ *scenario.Scenario, p *scenario.Ship) { p.Soak = soak })
+	return list
+}
+
+// stay has operators, who went after a step of the story, wait until a release is out.
+func stay(c *scenario.Scenario, shipped int, release scenario.Ref) {
+	safe := scenario.Condition{Event: scenario.SafeToLeave, Release: release}
+	for i := shipped; i < len(c.Story); i++ {
+		if st := &c.Story[i]; st.Leave != nil {
+			st.At, st.After = nil, &safe
+		}
+	}
+	laptops := c.Who(scenario.Term{Key: scenario.Operators})
+	for i := range c.Faults {
+		f := &c.Faults[i]
+		if f.SwitchOff != nil && f.Every == 0 && !f.Pick.Truth() && slices.Equal(f.Pick.Choose(0, c.Who), laptops) {
+			f.At, f.From, f.When = nil, nil, &safe
+		}
+	}
+}
+
+// addBase puts a base machine among the others, or the first one where the laptop stands.
+func addBase(c *scenario.Scenario) {
+	if o := c.Operators[0]; c.Base.Count == 0 {
+		c.Base = scenario.Base{Radio: o.Radio, Range: o.Range, Up: o.Up, Down: o.Down, Place: scenario.Place{At: &o.At}}
+	}
+	c.Base.Count++
+}
+
+// noticeable is by how much two times must differ: any change draws other canaries and losses, too.
+const noticeable = 0.1
+
+// keepsBelow reports whether the change is a batch of fewer robots than so many. With any other, fewer are
+// out of service at once only where their switches happen not to overlap.
+func (a Alternative) keepsBelow(robots int) bool {
+	batch, err := strconv.Atoi(strings.TrimPrefix(a.Change, "batch: "))
+	return err == nil && batch < robots
+}
+
+// Compare says what the run of an alternative has done better and worse than r, for which it was made.
+func (a Alternative) Compare(r, tried *Report) Tried {
+	t := Tried{Change: a.Change, Better: []string{}, Worse: []string{}, subjects: map[string]string{}}
+	say := t.say
+	sooner := func(what string, now, was float64) {
+		say(now < was*(1-noticeable)-2, now > was*(1+noticeable)+2, what+" after %s, not %s", format.Seconds(now), format.Seconds(was))
+	}
+	x := &r.Rollouts[len(r.Rollouts)-1]
+	y := tried.rolloutOf(x.Release)
+	if len(tried.Violations) > 0 && len(r.Violations) == 0 {
+		t.Worse = append(t.Worse, "it "+tried.Kind())
+	}
+	if y == nil {
+		say(false, true, "%s never starts", x.Release)
+		return t
+	}
+	was, now := r.completionOf(x.Release), tried.completionOf(x.Release)
+	if x.cameBack() || y.cameBack() && failedIn(x) != "" {
+		say(len(y.Touched) < len(x.Touched), len(y.Touched) > len(x.Touched), "%d robots run it before it is stopped, not %d", len(y.Touched), len(x.Touched))
+		return t
+	}
+	say(now.Robots > was.Robots, now.Robots < was.Robots, "%d of %d robots have it when the run ends, not %d", now.Robots, now.For, was.Robots)
+	if now.Robots == was.Robots && now.Robots > 0 {
+		sooner("the last robot has it", tried.lastCommit(y)-y.began(), r.lastCommit(x)-x.began())
+		say(tried.OutOfService < r.OutOfService && a.keepsBelow(r.OutOfService), tried.OutOfService > r.OutOfService, "%d out of service at once, not %d", tried.OutOfService, r.OutOfService)
+	}
+	// Where the last robot only catches up when it is back, no plan brings it sooner; the others it may.
+	if x.Status == statusDone && y.Status == statusDone && (r.lastCommit(x) > x.ended() || tried.lastCommit(y) > y.ended()) {
+		sooner("the rollout is over", y.ended()-y.began(), x.ended()-x.began())
+	}
+	switch old, s := r.seedingOf(x.Release), tried.seedingOf(x.Release); {
+	case old == nil || s == nil:
+	case s.SafeToLeave == nil:
+		t.stranded = now.Robots == was.Robots && len(s.Stranded) > 0
+		say(s.Most > old.Most+noticeable, false, "a robot gets %d %% of it, not %d %%", int(100*s.Most), int(100*old.Most))
+		say(false, old.SafeToLeave != nil || old.Left != nil && s.Left == nil, "when the run ends %s", s.sentence())
+	case old.SafeToLeave == nil:
+		say(true, false, "safe to leave after %s", clockOf(s.SafeToLeave, &s.Shipped))
+	default:
+		sooner("safe to leave", *s.SafeToLeave-s.Shipped, *old.SafeToLeave-old.Shipped)
+	}
+	if p, q := x.plan, y.plan; len(t.Better) > 0 && p != nil && q != nil && q.InstallDeadlineSeconds < min(p.InstallDeadlineSeconds, q.SilenceDeadlineSeconds) {
+		t.Worse = append(t.Worse, passesTheDead(q))
+	}
+	return t
+}
+
+// Findings is in a few words what a change has done with one seed.
+func (t *Tried) Findings() string {
+	return cmp.Or(strings.Join(slices.Concat(t.Better, t.Worse), "; "), "no effect")
+}
+
+// advice is what all tries come to.
+func (r *Report) advice() string {
+	var helps, trades []string
+	for _, t := range r.Tried {
+		switch {
+		case len(t.Better) > 0 && len(t.Worse) > 0:
+			trades = append(trades, t.Change)
+		case len(t.Better) > 0 && !t.stranded:
+			helps = append(helps, t.Change)
+		}
+	}
+	switch {
+	case len(helps) > 0:
+		return "what helps is " + strings.Join(helps, ", or ")
+	case len(trades) > 0:
+		return "nothing that was tried helps without a price; a trade is " + strings.Join(trades, ", or ")
+	}
+	return "nothing that was tried helps"
+}
+
+func (r *Report) textTried(b *strings.Builder) {
+	if len(r.Tried) == 0 {
+		return
+	}
+	fmt.Fprintf(b, "advice: %s\ntried, each by itself; the figures are of this seed:\n", r.advice())
+	for _, t := range r.Tried {
+		better, worse := strings.Join(t.Better, "; "), strings.Join(t.Worse, "; ")
+		switch {
+		case better != "" && worse != "":
+			fmt.Fprintf(b, "  a trade    %s → %s; but %s\n", t.Change, better, worse)
+		case better != "" && t.stranded:
+			fmt.Fprintf(b, "  too little %s → %s\n", t.Change, better)
+		case better != "":
+			fmt.Fprintf(b, "  helps      %s → %s\n", t.Change, better)
+		case worse != "":
+			fmt.Fprintf(b, "  worse      %s → %s\n", t.Change, worse)
+		case len(t.Unsure) == 0:
+			fmt.Fprintf(b, "  no effect  %s\n", t.Change)
+		}
+		if len(t.Unsure) > 0 {
+			fmt.Fprintf(b, "  by chance  %s → %s, but not with every seed\n", t.Change, strings.Join(t.Unsure, "; "))
+		}
+	}
+	b.WriteString("\n")
+}
+
+// narrowBelow is the rate, in bits per second, below which the timers of other profiles run out on a busy link.
+const narrowBelow = 1e6
+
+// betterProfile is the one that the robots' radios call for; empty if the scenario has it.
+func betterProfile(s *scenario.Scenario) (profile string) {
+	for i := range s.Fleet {
+		switch r, ok := fabric.Preset(s.Fleet[i].Radio); {
+		case !ok || s.World.Profile == "narrow":
+		case cmp.Or(float64(s.Fleet[i].Up), r.Rate) < narrowBelow:
+			return "narrow"
+		case r.Shared && s.World.Profile != "mesh":
+			profile = "mesh"
+		}
+	}
+	return profile
+}

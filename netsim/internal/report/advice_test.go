@@ -1,0 +1,59 @@
+package report
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAdviceHoldsWithOtherSeeds(t *testing.T) {
+	run := func(outOfService int, safeAfter float64, broken ...Breach) *Report {
+		return &Report{
+			Rollouts: []RolloutResult{{Release: "1.1", Status: "done"}}, Completion: []Completion{{Release: "1.1", Robots: 4, For: 4}},
+			Seeding: []Seeding{{Release: "1.1", SafeToLeave: &safeAfter}}, OutOfService: outOfService, Violations: broken,
+		}
+	}
+	a, r := Alternative{Change: "batch: 1"}, run(2, 30)
+	tried := a.Compare(r, run(1, 20, Breach{Invariant: "done-means-done"}))
+	tried.Confirm(a.Compare(run(3, 110), run(1, 200)))
+	r.Tried = []Tried{tried}
+	var b strings.Builder
+	r.textTried(&b)
+	require.Contains(t, b.String(), "advice: nothing that was tried helps without a price; a trade is batch: 1\n")
+	require.Regexp(t, `a trade +batch: 1 → 1 out of service at once, not 2; but it .*done-means-done.*
+  by chance +batch: 1 → safe to leave after 20.0 s, not 30.0 s, but not with every seed
+`, b.String())
+}
+
+func TestAChangeThatStillStrandsAllIsTooLittle(t *testing.T) {
+	run := func(most float64, stranded ...string) *Report {
+		return &Report{Rollouts: []RolloutResult{{Release: "1.1"}}, Seeding: []Seeding{{Release: "1.1", Most: most, Stranded: stranded}}}
+	}
+	for word, tried := range map[string]*Report{"too little": run(0.6, ""), "helps     ": run(0.6)} {
+		r := run(0.3, "")
+		r.Tried = []Tried{Alternative{Change: "prefetch: stage"}.Compare(r, tried)}
+		var b strings.Builder
+		r.textTried(&b)
+		require.Contains(t, b.String(), map[string]string{"too little": "advice: nothing that was tried helps\n", "helps     ": "advice: what helps is prefetch: stage\n"}[word])
+		require.Contains(t, b.String(), word+" prefetch: stage → a robot gets 60 % of it, not 30 %")
+	}
+}
+
+func TestOnlyRobotsThatAreOffAreExcused(t *testing.T) {
+	for why, excused := range map[string]bool{WhyOff: true, "it failed": false} {
+		r := &Report{Unmet: []string{"active 1.1: r-1 runs 1.0"}, Behind: []Left{{Robot: "r-1", Release: "1.1", Why: why}}}
+		var b strings.Builder
+		r.text(&b)
+		require.Equal(t, excused, strings.Contains(b.String(), "left_behind: 1\n"), why)
+	}
+}
+
+func TestOnlyASmallerBatchIsCreditedWithFewerRobotsOutOfService(t *testing.T) {
+	run := func(out int) *Report {
+		return &Report{Rollouts: []RolloutResult{{Release: "1.1"}}, Completion: []Completion{{Release: "1.1", Robots: 4}}, OutOfService: out}
+	}
+	for change, findings := range map[string]int{"batch: 1": 1, "batch: 4": 0, "one more base node": 0} {
+		require.Len(t, Alternative{Change: change}.Compare(run(2), run(1)).Better, findings, change)
+	}
+}

@@ -1,0 +1,189 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/netsim/internal/format"
+)
+
+const (
+	// fullFor is how long a cell must have been saturated before a hint says so.
+	fullFor = 30 * time.Second
+	// sentOften is how often an operator may send an image before that is worth a word:
+	// once is the least, and a robot that asks twice costs a little.
+	sentOften = 1.5
+)
+
+// hints say what an operator could change, where the run shows that it would help.
+func (r *Report) hints(f Facts) (list []string) {
+	for i := range r.Rollouts {
+		x := &r.Rollouts[i]
+		p := x.plan
+		if p == nil {
+			continue
+		}
+		whole := maps.Clone(f.Downloaded[x.Release])
+		maps.DeleteFunc(whole, func(robot string, _ float64) bool { return slices.Contains(x.Restarted, robot) })
+		for _, h := range []string{
+			cmp.Or(hintFrozen(x, f.Frozen), hintCutShort(r, x, p, f.Scenario.Duration)), hintWideFailure(r, x, p), hintBriefCanary(r, x, p),
+			hintWaitedInVain(r, x, p), hintFellSilent(r, x, p), hintSecondTurn(x), hintDeadlineTooShort(r, x, p, whole),
+		} {
+			if h != "" {
+				list = append(list, h)
+			}
+		}
+	}
+	if p := betterProfile(f.Scenario); p != "" && r.shortfall() != "" {
+		list = append(list, fmt.Sprintf("profile %s is made for better links than these: world: {profile: %s}, and starling init --profile %[2]s", f.Scenario.World.Profile, p))
+	}
+	list = append(append(list, hintFullChannel(r)...), hintSentOften(r)...)
+	return append(list, hintStuckStep(f.Notes)...)
+}
+
+// hintStuckStep is about a step of the story that was tried to the end, in vain.
+func hintStuckStep(notes []Note) []string {
+	last := map[string]Note{} // by machine: of its steps
+	for _, n := range notes {
+		if n.Kind == "step" || n.Kind == "step-failed" {
+			last[n.Machine] = n
+		}
+	}
+	var list []string
+	for _, machine := range slices.Sorted(maps.Keys(last)) {
+		if n := last[machine]; n.Kind == "step-failed" {
+			list = append(list, fmt.Sprintf("%s tried until %s, and never could: %s", machine, format.Seconds(n.At.Seconds()), n.Text))
+		}
+	}
+	return list
+}
+
+// hintFrozen is about a rollout that no duration would see end.
+func hintFrozen(x *RolloutResult, frozen bool) string {
+	if x.Status != statusRunning || !frozen {
+		return ""
+	}
+	return x.Release + " cannot go on while updates are frozen: clear in the story ends a halt"
+}
+
+// hintCutShort is about a run that ended while its rollout still had to wait.
+func hintCutShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Duration) string {
+	if x.Status != statusRunning || r.Virtual < lasts.Seconds()-1 || len(x.Steps) == 0 {
+		return ""
+	}
+	if s := r.seedingOf(x.Release); s != nil && s.CutOff != nil && (s.Most < 1 || len(s.Stranded) > 0) {
+		return fmt.Sprintf("the laptop must stay within reach of a robot until %s is safe to leave: see its place, and the faults at %s", x.Release, format.Seconds(*s.CutOff))
+	} else if s != nil && len(s.Stranded) > 0 {
+		return fmt.Sprintf("the laptop must stay longer for %s, or come back: {after: safe-to-leave %[1]s, leave: operator} in the story shows how long", x.Release)
+	}
+	if len(x.Without) > 0 && !slices.ContainsFunc(x.Without, func(l Left) bool { return l.Why != WhyOff }) {
+		return "" // time does not switch them on
+	}
+	if p.Transfer.OnlyWhen&rollout.WhenCharging != 0 {
+		return fmt.Sprintf("robots fetch %s only when they charge, and nobody says that of a simulated one: leave charging out of only_when to see what follows", x.Release)
+	}
+	soak := SoakTime(p)
+	left := lasts.Seconds() - x.began()
+	if soak.Seconds() > left {
+		return fmt.Sprintf("soak longer than duration: %s had %s of the run, and soaks and exposure alone take %s; raise duration, or shorten them", x.Release, format.Seconds(left), format.Seconds(soak.Seconds()))
+	}
+	return fmt.Sprintf("%s was still in %s when the run ended at %s: raise duration to see how it ends", x.Release, x.Stage, format.Seconds(r.Virtual))
+}
+
+// SoakTime is how long a plan waits at the least, whatever the swarm does.
+func SoakTime(p *rollout.Plan) time.Duration {
+	sum := uint64(p.WaveGate.SoakSeconds)*uint64(len(p.Waves)) + uint64(p.SoakGate.SoakSeconds)
+	if p.CanaryPermille > 0 || p.CanaryMin > 0 {
+		sum += uint64(p.CanaryGate.SoakSeconds)
+	}
+	return time.Duration(sum) * time.Second
+}
+
+// hintWideFailure is about a release that failed when many robots had it already.
+func hintWideFailure(r *Report, x *RolloutResult, p *rollout.Plan) string {
+	at := failedIn(x)
+	if at == "" || at == stageCanary || len(p.Waves) == 0 || r.Robots == 0 {
+		return ""
+	}
+	share := 100 * len(x.Touched) / r.Robots
+	if share < 50 {
+		return ""
+	}
+	return fmt.Sprintf("stage too wide: %s failed in %s, when %d of %d robots had run it; a smaller wave before it meets the fault with fewer", x.Release, at, len(x.Touched), r.Robots)
+}
+
+// failedIn is the stage in which a rollout failed first; empty if it did not.
+func failedIn(x *RolloutResult) string {
+	bad := []string{statusHeld, statusReverting, statusReverted}
+	for _, s := range x.Steps {
+		if slices.Contains(bad, s.Status) && s.Reason != "" {
+			return s.Stage
+		}
+	}
+	return ""
+}
+
+// hintBriefCanary is about canaries that passed what others failed later.
+func hintBriefCanary(r *Report, x *RolloutResult, p *rollout.Plan) string {
+	at := failedIn(x)
+	if at == "" || at == stageCanary || len(x.Canaries) == 0 {
+		return ""
+	}
+	soak := float64(p.CanaryGate.SoakSeconds)
+	var late float64 // longest time from activation to going back
+	on := map[string]float64{}
+	for _, s := range r.Switches {
+		switch {
+		case s.Did == Activated && s.Release == x.Release:
+			on[s.Robot] = s.At
+		case s.Did == WentBack && on[s.Robot] > 0:
+			if !slices.ContainsFunc(x.Steps, func(st Step) bool { return st.Status == statusReverting && st.At <= s.At }) { // by itself
+				late = max(late, s.At-on[s.Robot])
+			}
+			delete(on, s.Robot)
+		}
+	}
+	if late <= soak {
+		return ""
+	}
+	return fmt.Sprintf("canary soak too brief: robots failed %s after they had switched to %s, the canaries soaked for %s", format.Seconds(late), x.Release, format.Seconds(soak))
+}
+
+// hintFullChannel is about radios that had no airtime left.
+func hintFullChannel(r *Report) (list []string) {
+	worst := -1
+	for i, c := range r.Cells {
+		if c.Full >= max(fullFor.Seconds(), r.Virtual/20) && (worst < 0 || c.Full > r.Cells[worst].Full) {
+			worst = i
+		}
+	}
+	if worst < 0 {
+		return nil
+	}
+	c := r.Cells[worst]
+	var all uint64
+	for _, n := range r.Bytes {
+		all += n
+	}
+	// The order in which robots fetch does not change how much they do.
+	images, cure := 100*r.Bytes["bulk"]/max(all, 1), "only a smaller release or a faster radio takes less of its time, and max_rate leaves room for the robots' own traffic"
+	if images < 50 {
+		cure = "the rest is the swarm's own talk, of which a slower profile has less"
+	}
+	return append(list, fmt.Sprintf("radio saturated: cell %s %d,%d was at least %.0f %% busy for %s (at most %.0f %%); images were %d %% of all that was sent: %s",
+		c.Radio, c.X, c.Y, 100*saturated, format.Seconds(c.Full), 100*c.Peak, images, cure))
+}
+
+// hintSentOften is about images that the operator sent again and again.
+func hintSentOften(r *Report) (list []string) {
+	for _, c := range r.Completion {
+		if n := r.SeedSent[c.Release]; n > sentOften && c.Shipped != nil {
+			list = append(list, fmt.Sprintf("the operator sent %s %.1f times: it was fetched before other robots had it, or they could not reach each other", c.Release, n))
+		}
+	}
+	return list
+}

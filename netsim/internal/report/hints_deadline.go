@@ -1,0 +1,168 @@
+package report
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/format"
+	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/netsim/scenario/strict"
+)
+
+// stepResolution is the accuracy of Step.At in seconds. The simulator polls the nodes once a second.
+const stepResolution = 1
+
+// turnOf is from when until when a robot's batch was open first; both are 0 if it never was.
+func (x *RolloutResult) turnOf(robot string) (from, until float64) {
+	open := false
+	for _, s := range x.Steps {
+		is := slices.Contains(s.Open, robot)
+		if is && !open {
+			from, open = s.At, true
+		}
+		if open {
+			until = s.At
+		}
+		if open && !is {
+			break
+		}
+	}
+	return from, until
+}
+
+// switchedAt is when each robot first switched to the release of a rollout.
+func (r *Report) switchedAt(x *RolloutResult) map[string]float64 {
+	at := map[string]float64{}
+	for _, s := range slices.Backward(r.Switches) {
+		if s.Did == Activated && s.Release == x.Release && s.At >= x.began() {
+			at[s.Robot] = s.At
+		}
+	}
+	return at
+}
+
+// enoughTime is twice the longest that a robot, but for some, took from its turn to its switch, in whole minutes.
+func (r *Report) enoughTime(x *RolloutResult, but ...string) time.Duration {
+	longest := 1.0
+	for robot, at := range r.switchedAt(x) {
+		if from, _ := x.turnOf(robot); from > 0 && !slices.Contains(but, robot) {
+			longest = max(longest, at-from)
+		}
+	}
+	return time.Duration(math.Ceil(2*longest/60)) * time.Minute
+}
+
+// hintDeadlineTooShort is about robots that did not have the image when their batch went on without them. whole is
+// when they had it, without those that were down meanwhile.
+func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole map[string]float64) string {
+	var late []string
+	for _, robot := range slices.Sorted(maps.Keys(whole)) {
+		if from, until := x.turnOf(robot); until-from >= float64(p.InstallDeadlineSeconds)-stepResolution && from > 0 && whole[robot] > until {
+			late = append(late, robot)
+		}
+	}
+	if len(late) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s went on without %s, which did not have the image after --install-deadline %s; %s is twice what the slowest needed",
+		x.Release, format.Names(late), strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), strict.FormatDuration(r.enoughTime(x)))
+}
+
+// shorterDeadline is an install deadline that would end the wait for these robots much sooner, and leave all
+// others their time; 0 if there is none.
+func (r *Report) shorterDeadline(x *RolloutResult, off []string, deadline time.Duration) time.Duration {
+	enough := r.enoughTime(x, off...)
+	for _, robot := range off {
+		if from, until := x.turnOf(robot); enough < deadline && until-from > 2*enough.Seconds() {
+			return enough
+		}
+	}
+	return 0
+}
+
+// armed lists RolloutResult.Armed, from when each condition came true.
+func (x *RolloutResult) armed(reached map[scenario.Condition]time.Duration) (robots []string) {
+	for c, at := range reached {
+		if c.Event != member.Armed.String() || string(c.Release) != x.Release {
+			continue
+		}
+		if _, until := x.turnOf(c.Robot); at.Seconds() < until {
+			robots = append(robots, c.Robot)
+		}
+	}
+	slices.Sort(robots)
+	return robots
+}
+
+// waitedFor parts the robots of waitedInVain: those that are absent can be skipped, those that fell silent
+// while they were switching cannot.
+func (r *Report) waitedFor(x *RolloutResult) (absent, silent []string) {
+	_, names := r.waitedInVain(x)
+	for _, robot := range names {
+		if slices.Contains(x.Armed, robot) {
+			silent = append(silent, robot)
+		} else {
+			absent = append(absent, robot)
+		}
+	}
+	return absent, silent
+}
+
+// hintWaitedInVain is what shortens the wait for absent robots.
+func hintWaitedInVain(r *Report, x *RolloutResult, p *rollout.Plan) string {
+	absent, _ := r.waitedFor(x)
+	if len(absent) == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("%s need not wait for %s: starling rollout skip goes on at once", x.Release, format.Names(absent))
+	if enough := r.shorterDeadline(x, absent, time.Duration(p.InstallDeadlineSeconds)*time.Second); enough > 0 {
+		text += "; --install-deadline " + strict.FormatDuration(enough) + " is twice what the slowest of the others needed"
+		if enough < time.Duration(p.SilenceDeadlineSeconds)*time.Second {
+			text += ", but " + passesTheDead(p)
+		}
+	}
+	return text
+}
+
+// passesTheDead is the price of an install deadline that is shorter than the silence deadline of p.
+func passesTheDead(p *rollout.Plan) string {
+	return fmt.Sprintf("a rollout then goes on past a robot that dies in its switch, until --silence-deadline %s is over", strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
+}
+
+// hintFellSilent names the deadline that the wait for silent robots goes by.
+func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
+	_, silent := r.waitedFor(x)
+	if len(silent) == 0 {
+		return ""
+	}
+	if p.InstallDeadlineSeconds < p.SilenceDeadlineSeconds {
+		return fmt.Sprintf("%s fell silent while switching to %s, and --install-deadline is only %s: %s",
+			format.Names(silent), x.Release, strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), passesTheDead(p))
+	}
+	return fmt.Sprintf("%s fell silent while switching to %s: the swarm cannot tell why, waits for --silence-deadline %s, and then counts it as a failure",
+		format.Names(silent), x.Release, strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
+}
+
+// hintSecondTurn explains the first pause of a stage before it asks again robots that let their turn pass.
+func hintSecondTurn(x *RolloutResult) string {
+	for i := 1; i < len(x.Steps); i++ {
+		idle, next := x.Steps[i-1], x.Steps[i]
+		if len(idle.Open) > 0 || idle.Status != next.Status || idle.Stage != next.Stage || next.At-idle.At < 60 {
+			continue
+		}
+		again := slices.DeleteFunc(slices.Clone(next.Open), func(robot string) bool {
+			from, _ := x.turnOf(robot)
+			return from == next.At
+		})
+		if len(again) > 0 {
+			return fmt.Sprintf("%s stood for %s in %s, which needs %s: who restarts, is busy or is not ready in its turn is asked again %s after that began, at the earliest; starling rollout skip goes on without",
+				x.Release, strict.FormatDuration(time.Duration(next.At-idle.At)*time.Second), next.Stage, format.Names(again), strict.FormatDuration(rollout.RetrySeconds*time.Second))
+		}
+	}
+	return ""
+}

@@ -1,0 +1,103 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/netsim/internal/format"
+)
+
+// lastStretch is the end of a run in which it is measured what each machine sends.
+const lastStretch = 10 * time.Minute
+
+// A Stretch is what machines of one role sent towards the end of a run. Where nothing went
+// on, that is what a swarm costs at rest.
+type Stretch struct {
+	Role     string  `json:"role"` // "member", "voter", "leader"
+	Machines int     `json:"machines"`
+	Seconds  float64 `json:"seconds"`
+	// Median is what the machine in the middle sent, headers included, in bits by second.
+	Median float64 `json:"median_bits_per_second"`
+	// Classes is the average of all by what it carried.
+	Classes map[string]float64 `json:"average_by_class"`
+	// Connections is how many the machine in the middle had when it began.
+	Connections int `json:"median_connections"`
+}
+
+// A stretch is what had been sent when the last stretch of a run began. Short runs have none.
+type stretch struct {
+	at   time.Duration // 0 is not yet
+	sent []Machine
+	// streams is how many each machine had open, by name.
+	streams map[string]int
+}
+
+// stretches are the roles in the end, with what they sent since s.
+func (r *Report) stretches(s stretch) []Stretch {
+	list := []Stretch{}
+	if s.at == 0 {
+		return list
+	}
+	took := r.Virtual - s.at.Seconds()
+	leader, voters := "", []string{}
+	if n := len(r.Leaders); n > 0 {
+		leader = r.Leaders[n-1].Leader
+	}
+	if n := len(r.Voters); n > 0 {
+		voters = r.Voters[n-1].Voters
+	}
+	before := map[string]map[string]uint64{}
+	for _, m := range s.sent {
+		before[m.Name] = m.Sent
+	}
+	rates, open, classes := map[string][]float64{}, map[string][]int{}, map[string]map[string]float64{}
+	for _, m := range r.Machines {
+		role := "member"
+		switch {
+		case m.Name == leader:
+			role = "leader"
+		case slices.Contains(voters, m.Name):
+			role = "voter"
+		}
+		if classes[role] == nil {
+			classes[role] = map[string]float64{}
+		}
+		sum := 0.0
+		for class, n := range m.Sent {
+			bits := 8 * float64(n-before[m.Name][class]) / took
+			classes[role][class] += bits
+			sum += bits
+		}
+		rates[role], open[role] = append(rates[role], sum), append(open[role], s.streams[m.Name])
+	}
+	for _, role := range []string{"member", "voter", "leader"} {
+		all := rates[role]
+		if len(all) == 0 {
+			continue
+		}
+		slices.Sort(all)
+		slices.Sort(open[role])
+		for c := range classes[role] {
+			classes[role][c] /= float64(len(all))
+		}
+		list = append(list, Stretch{role, len(all), took, all[len(all)/2], classes[role], open[role][len(all)/2]})
+	}
+	return list
+}
+
+func (r *Report) textStretches(b *strings.Builder) {
+	if len(r.Rest) == 0 {
+		return
+	}
+	fmt.Fprintf(b, "  sent in the last %s, median kbit/s:", format.Seconds(r.Rest[0].Seconds))
+	for _, s := range r.Rest {
+		fmt.Fprintf(b, " %s %.1f", s.Role, s.Median/1000)
+	}
+	b.WriteString("; connections:")
+	for _, s := range r.Rest {
+		fmt.Fprintf(b, " %s %d", s.Role, s.Connections)
+	}
+	b.WriteString("\n")
+}

@@ -1,0 +1,126 @@
+package report
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/netsim/internal/format"
+)
+
+// An Outage is a time in which a machine's node did not run; To is the end of the run if it never came back.
+type Outage struct {
+	Machine string  `json:"machine"`
+	From    float64 `json:"from"`
+	To      float64 `json:"to"`
+}
+
+// outages pairs the notes of machines that fell with those of their next start.
+func outages(notes []Note, end float64) []Outage {
+	list, open := []Outage{}, map[string]int{}
+	for _, n := range notes {
+		switch i, down := open[n.Machine]; {
+		case !down && (n.Kind == "power" || n.Kind == "crash"):
+			open[n.Machine], list = len(list), append(list, Outage{n.Machine, n.At.Seconds(), end})
+		case down && n.Kind == "boot":
+			list[i].To = n.At.Seconds()
+			delete(open, n.Machine)
+		}
+	}
+	return list
+}
+
+// downAt reports whether a machine's node was down at a time.
+func (r *Report) downAt(machine string, at float64) bool {
+	return slices.ContainsFunc(r.Outages, func(o Outage) bool { return o.Machine == machine && o.From <= at && at < o.To })
+}
+
+// worthAWord is the shortest delay of a rollout that its report explains.
+func (x *RolloutResult) worthAWord() float64 {
+	return max(time.Minute.Seconds(), (x.ended()-x.began())/20)
+}
+
+// waitedInVain is how long batches stayed open for robots that were off to their end, when all others in them had
+// committed, and for whom; nothing unless that is worth a word.
+func (r *Report) waitedInVain(x *RolloutResult) (waited float64, robots []string) {
+	committed, off := map[string]float64{}, map[string]bool{}
+	for _, s := range r.arrivals(x) {
+		committed[s.Robot] = s.At
+	}
+	for i := 1; i < len(x.Steps); i++ {
+		step, until := x.Steps[i-1], x.Steps[i].At
+		from, absent := step.At, []string(nil)
+		for _, robot := range step.Open {
+			switch at, has := committed[robot]; {
+			case has && at <= until:
+				from = max(from, at)
+			case r.downAt(robot, until):
+				absent = append(absent, robot)
+			default:
+				from = until
+			}
+		}
+		if step.Status != statusRunning || absent == nil || from >= until {
+			continue
+		}
+		waited += until - from
+		for _, robot := range absent {
+			off[robot] = true
+		}
+	}
+	if waited < x.worthAWord() {
+		return 0, nil
+	}
+	return waited, slices.Sorted(maps.Keys(off))
+}
+
+// leaderless is for how long nobody led while a rollout was under way, and the middle of the longest such time.
+func (r *Report) leaderless(x *RolloutResult) (seconds, middle float64) {
+	end, longest := x.ended(), 0.0
+	if x.Status == statusRunning {
+		end = r.Virtual
+	}
+	for i, l := range r.Leaders {
+		from, until := max(l.From, x.began()), end
+		if i+1 < len(r.Leaders) {
+			until = min(until, r.Leaders[i+1].From)
+		}
+		if l.Leader != "" || from >= until {
+			continue
+		}
+		if seconds += until - from; until-from > longest {
+			longest, middle = until-from, (from+until)/2
+		}
+	}
+	return seconds, middle
+}
+
+// whyLeaderless is what kept the deciding robots from a majority at a time.
+func (r *Report) whyLeaderless(at float64) string {
+	var voters []string
+	for _, e := range r.Voters {
+		if e.From <= at {
+			voters = e.Voters
+		}
+	}
+	down := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return !r.downAt(name, at) })
+	switch {
+	case 2*len(down) >= len(voters):
+		return fmt.Sprintf("%d of its %d deciding robots were down: %s", len(down), len(voters), format.Names(down))
+	case len(down) > 0:
+		return fmt.Sprintf("without %s, its other %d deciding robots did not reach each other well enough", format.Names(down), len(voters)-len(down))
+	}
+	return "its deciding robots did not reach each other well enough"
+}
+
+// delays say where a rollout has lost time to machines that were not there.
+func (r *Report) delays(x *RolloutResult) (list []string) {
+	if seconds, middle := r.leaderless(x); seconds >= x.worthAWord() {
+		list = append(list, fmt.Sprintf("%s: for %s the swarm had no leader and decided nothing: %s", x.Release, format.Seconds(seconds), r.whyLeaderless(middle)))
+	}
+	if seconds, off := r.waitedInVain(x); seconds > 0 {
+		list = append(list, fmt.Sprintf("%s: for %s it waited for robots that were off: %s", x.Release, format.Seconds(seconds), format.Names(off)))
+	}
+	return list
+}

@@ -1,0 +1,69 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/netsim/internal/format"
+)
+
+// A Seeding is how long a release needed the operator. Times count from the start of the run.
+type Seeding struct {
+	Release string  `json:"release"`
+	Shipped float64 `json:"shipped"`
+	// SafeToLeave is when the operator's node said so, Left when the last laptop went off for good; nil is never.
+	SafeToLeave *float64 `json:"safe_to_leave"`
+	Left        *float64 `json:"left"`
+	// CutOff is since when no laptop that was needed reached a robot, if that lasted until Left or the end.
+	CutOff *float64 `json:"cut_off,omitempty"`
+	// Sent is the share of what is new in it that had left the laptops by either, or by the end.
+	Sent float64 `json:"sent"`
+	// Most is the largest share of its image that any robot has in the end: what is sent may be lost, or sent twice.
+	Most float64 `json:"most"`
+	// Stranded are the models whose image no robot has whole, and of which a part never left; "" is all.
+	Stranded []string `json:"stranded"`
+}
+
+// seedingOf is that of a release, or nil.
+func (r *Report) seedingOf(release string) *Seeding {
+	if i := slices.IndexFunc(r.Seeding, func(s Seeding) bool { return s.Release == release }); i >= 0 {
+		return &r.Seeding[i]
+	}
+	return nil
+}
+
+// sentence says how long the laptop is needed.
+func (s *Seeding) sentence() string {
+	if s.CutOff != nil {
+		return s.need() + "; it reached no robot after " + clockOf(s.CutOff, &s.Shipped)
+	}
+	return s.need()
+}
+
+func (s *Seeding) need() string {
+	switch {
+	case s.SafeToLeave != nil && s.Left != nil:
+		return fmt.Sprintf("safe to leave after %s; the laptop left after %s", clockOf(s.SafeToLeave, &s.Shipped), clockOf(s.Left, &s.Shipped))
+	case s.SafeToLeave != nil:
+		return "safe to leave after " + clockOf(s.SafeToLeave, &s.Shipped)
+	case s.Left == nil && s.Most < 1:
+		return fmt.Sprintf("the laptop is still needed: no robot has more than %d %%", int(100*s.Most))
+	case s.Left == nil:
+		return fmt.Sprintf("the laptop is still needed: it has sent %d %%", int(100*s.Sent))
+	}
+	text := fmt.Sprintf("the laptop left after %s with %d %% sent", clockOf(s.Left, &s.Shipped), int(100*s.Sent))
+	switch {
+	case len(s.Stranded) == 0:
+		return text + ", before its node said that it was safe"
+	case s.Stranded[0] == "":
+		text += ": nobody can finish"
+	default:
+		text += ": no robot of model " + format.Names(s.Stranded) + " can finish"
+	}
+	if s.Most < s.Sent/2 {
+		text += fmt.Sprintf("; no robot has more than %d %%", int(100*s.Most))
+	} else if s.Sent >= 0.05 && s.CutOff == nil {
+		text += "; at that pace all would be out after about " + format.Seconds((*s.Left-s.Shipped)/min(s.Sent, s.Most))
+	}
+	return text
+}

@@ -1,0 +1,231 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/netsim/internal/format"
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+// answers are what a person asks of each rollout: is it done, when, who is missing, when may I go. Times count
+// from its command.
+func (r *Report) answers() []string {
+	list := []string{}
+	for i := range r.Rollouts {
+		x := &r.Rollouts[i]
+		list = append(list, x.Release+" "+r.fate(x))
+		if x.cameBack() {
+			list = append(list, r.wayBack(x)...)
+		}
+		if x.cameBack() || r.rolloutOf(x.Release) != x {
+			continue
+		}
+		s := r.seedingOf(x.Release)
+		if s != nil && (s.SafeToLeave != nil || len(x.Without) > 0) {
+			list = append(list, x.Release+": "+s.sentence())
+		}
+		if s == nil || !slices.Contains(s.Stranded, "") {
+			list = append(list, x.missing()...)
+		}
+		list = slices.Concat(list, r.comebacks(x), r.delays(x), r.longerInTheField(x))
+	}
+	return list
+}
+
+// comebacks names the robots that were down and have the release all the same.
+func (r *Report) comebacks(x *RolloutResult) []string {
+	arrived := r.arrivals(x)
+	well := slices.DeleteFunc(slices.Clone(x.Restarted), func(robot string) bool {
+		return !slices.ContainsFunc(arrived, func(s Switch) bool { return s.Robot == robot }) ||
+			slices.ContainsFunc(x.Without, func(l Left) bool { return l.Robot == robot })
+	})
+	if len(well) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s is also on those that were down and came back: %s", x.Release, format.Names(well))}
+}
+
+// longerInTheField says when a rollout that is done would be so with the command line's watch times.
+func (r *Report) longerInTheField(x *RolloutResult) []string {
+	if x.plan == nil || x.Status != statusDone {
+		return nil
+	}
+	usual := rollout.DefaultPlan()
+	usualBefore, usualAll := x.watched(&usual)
+	before, all := x.watched(x.plan)
+	if usualAll-all < time.Hour.Seconds() {
+		return nil
+	}
+	last := 0.0
+	for _, s := range r.arrivals(x) {
+		if s.At <= x.ended() { // who catches up does so when it is back, however long others are watched
+			s.At += max(usualBefore-before, 0)
+		}
+		last = max(last, s.At)
+	}
+	about := func(at float64) string { return roughly(max(at-x.began(), 0)) }
+	return []string{fmt.Sprintf("%s: this plan watches for %s in all; with the command line's watch times the last robot would have it after about %s, and the rollout be over after about %s",
+		x.Release, format.Seconds(all), about(last), about(x.ended()+usualAll-all))}
+}
+
+// roughly is clock for an estimate: from an hour on, to ten minutes.
+func roughly(seconds float64) string {
+	if seconds >= time.Hour.Seconds() {
+		seconds = 600 * math.Round(seconds/600)
+	}
+	return format.Seconds(seconds)
+}
+
+// watched are the seconds for which p watches these canaries and waves: before the last of them opens, and in all.
+func (x *RolloutResult) watched(p *rollout.Plan) (before, all float64) {
+	if n := len(x.Canaries); n > 0 {
+		all = max(float64(p.CanaryGate.SoakSeconds), float64(p.CanaryGate.ExposureSeconds)/float64(n))
+	}
+	waves := map[string]bool{}
+	for _, s := range x.Steps {
+		if strings.HasPrefix(s.Stage, stageWave) && len(s.Open) > 0 && !waves[s.Stage] {
+			waves[s.Stage] = true
+			before, all = all, all+float64(p.WaveGate.SoakSeconds)
+		}
+	}
+	return before, max(all, before+float64(p.SoakGate.SoakSeconds)) // the final watch counts from each robot's commit
+}
+
+// cameBack reports whether the swarm has turned against the release.
+func (x *RolloutResult) cameBack() bool {
+	return slices.Contains([]string{statusReverting, statusReverted, statusAborted}, x.Status)
+}
+
+// wayBack says when the swarm stopped a release that it took back, and when the last robot had left it.
+func (r *Report) wayBack(x *RolloutResult) []string {
+	stop := slices.IndexFunc(x.Steps, func(s Step) bool { return s.Status != statusRunning })
+	on, back := map[string]bool{}, 0.0
+	for _, s := range r.Switches {
+		component, _ := scenario.Ref(s.Release).Split()
+		if of, _ := scenario.Ref(x.Release).Split(); component != of || s.At < x.began() {
+			continue
+		}
+		if s.Release == x.Release {
+			on[s.Robot] = true
+		} else if on[s.Robot] {
+			delete(on, s.Robot)
+			back = s.At
+		}
+	}
+	if stop < 0 || len(on) > 0 || back == 0 {
+		return nil
+	}
+	first := x.Steps[stop]
+	if first.Status != statusHeld {
+		first.Status, first.Reason = "stopped", ""
+	}
+	return []string{fmt.Sprintf("%s: all robots are back after %s; it was %s after %s%s", x.Release, format.Seconds(back-x.began()), first.Status, format.Seconds(max(first.At-x.began(), 0)), format.Reason(first.Reason))}
+}
+
+// completionOf is that of a release.
+func (r *Report) completionOf(release string) Completion {
+	if i := slices.IndexFunc(r.Completion, func(c Completion) bool { return c.Release == release }); i >= 0 {
+		return r.Completion[i]
+	}
+	return Completion{}
+}
+
+// arrivals are the switches by which robots committed the release of a rollout, one for each: not
+// again, when they came back to it from a later one.
+func (r *Report) arrivals(x *RolloutResult) (out []Switch) {
+	has := map[string]bool{}
+	for _, s := range r.Switches {
+		if s.Did == Committed && s.Release == x.Release && s.At >= x.began() && !has[s.Robot] {
+			has[s.Robot], out = true, append(out, s)
+		}
+	}
+	return out
+}
+
+// lastCommit is the time of the last of the arrivals; 0 is never.
+func (r *Report) lastCommit(x *RolloutResult) (at float64) {
+	for _, s := range r.arrivals(x) {
+		at = s.At
+	}
+	return at
+}
+
+// fate is what became of a rollout.
+func (r *Report) fate(x *RolloutResult) string {
+	c := r.completionOf(x.Release)
+	after := func(at float64) string { return format.Seconds(max(at-x.began(), 0)) }
+	if x.cameBack() {
+		return fmt.Sprintf("is %s after %s, in %s; %d of %d robots had run it%s", x.Status, after(x.ended()), x.Stage, len(x.Touched), c.For, format.Reason(x.Reason))
+	}
+	var text string
+	switch {
+	case len(x.Without) == 0 && c.Last != nil:
+		text = fmt.Sprintf("is on all %d robots after %s", c.For, after(*c.Last))
+	case c.Robots > 0:
+		text = fmt.Sprintf("is on %d of %d robots after %s", c.Robots, c.For, after(r.lastCommit(x)))
+	default:
+		text = "is on no robot"
+	}
+	switch x.Status {
+	case statusRunning:
+		return fmt.Sprintf("%s; when the run ends, after %s, its rollout is still in %s%s", text, after(r.Virtual), x.Stage, format.Reason(x.Reason))
+	case statusHeld:
+		return fmt.Sprintf("%s; after %s its rollout waits for a person, in %s%s", text, after(x.ended()), x.Stage, format.Reason(x.Reason))
+	}
+	text += "; its rollout is over after " + after(x.ended())
+	var late []string
+	for _, s := range r.arrivals(x) {
+		if s.At > x.ended() {
+			late = append(late, s.Robot)
+		}
+	}
+	if len(late) > 0 {
+		text += ", without " + format.Names(late) + ", which caught up later"
+	}
+	return text + format.Reason(x.Reason)
+}
+
+// shownReasons is how many reasons for missing robots are told.
+const shownReasons = 4
+
+// missing is a sentence for each reason for which robots do not have the release.
+func (x *RolloutResult) missing() (list []string) {
+	var reasons []string
+	robots := map[string][]string{}
+	for _, l := range x.Without {
+		why := l.Why
+		hadTurn := slices.ContainsFunc(x.Steps, func(s Step) bool { return slices.Contains(s.Open, l.Robot) })
+		if why == WhyNotSwitched && !hadTurn && (x.Status == statusRunning || x.Status == statusHeld) {
+			why = "its turn has not come"
+		} else if why == WhyNotSwitched && l.Says != "" {
+			why = strings.TrimLeft(strings.TrimPrefix(l.Says, l.Robot), ": ")
+		}
+		if robots[why] == nil {
+			reasons = append(reasons, why)
+		}
+		robots[why] = append(robots[why], l.Robot)
+	}
+	for i, why := range reasons {
+		if i == shownReasons {
+			return append(list, fmt.Sprintf("%s is not on others for %d more reasons; --json has all", x.Release, len(reasons)-i))
+		}
+		list = append(list, fmt.Sprintf("%s is not on %s: %s", x.Release, format.Names(robots[why]), why))
+	}
+	return list
+}
+
+// shortfall is what no expectation need have asked for, and a person would: empty if there is none.
+func (r *Report) shortfall() string {
+	for i := range slices.Backward(r.Rollouts) {
+		x := &r.Rollouts[i]
+		if c := r.completionOf(x.Release); len(x.Without) > 0 && !x.Unwanted {
+			return fmt.Sprintf("%s is on %d of %d robots", x.Release, c.Robots, c.For)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,239 @@
+package report
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/netsim/internal/format"
+)
+
+// shownBehind is how many robots left behind are named one by one.
+const shownBehind = 10
+
+// Text prints reports for people: one run whole, of many those that went wrong, and
+// what the whole series says.
+func Text(out io.Writer, reports []*Report) error {
+	var b strings.Builder
+	for _, r := range reports {
+		if len(reports) == 1 {
+			r.text(&b)
+		} else if !r.OK() {
+			fmt.Fprintf(&b, "seed %d: %s\n%s", r.Seed, r.Why(), r.replayLine("  "))
+		}
+	}
+	if len(reports) > 1 {
+		NewSeries(reports).text(&b)
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+// replayLine is the line that says how to replay the run.
+func (r *Report) replayLine(indent string) string {
+	if r.Replay == "" {
+		return ""
+	}
+	return indent + "replay: " + r.Replay + "\n"
+}
+
+func (r *Report) text(b *strings.Builder) {
+	exact := "exact"
+	if !r.Exact {
+		exact = "not exact: another run may differ"
+	}
+	fmt.Fprintf(b, "%s, seed %d: %d nodes, %s in %.1f s of real time (%.1f x), digest %.16s (%s)\n",
+		r.Scenario, r.Seed, r.Nodes, format.Seconds(r.Virtual), r.Wall, r.Virtual/max(r.Wall, 0.001), r.Digest, exact)
+	if r.CPU > 0 {
+		fmt.Fprintf(b, "  %.1f s of a core (%.1f x), at most %d MiB\n", r.CPU, r.Virtual/r.CPU, r.Memory>>20)
+	}
+	if r.Died != "" {
+		fmt.Fprintf(b, "DIED %s\n%s", r.Died, r.replayLine(""))
+		return
+	}
+	if len(r.Answers) > 0 {
+		fmt.Fprintf(b, "\n%s\n", strings.Join(r.Answers, "\n"))
+		if len(r.Rollouts) > 0 {
+			b.WriteString("(times count from the command that shipped it; they vary with the seed, and --runs 10 shows how much)\n")
+		}
+		b.WriteString("\n")
+	}
+	r.textTried(b)
+	r.textRollouts(b)
+	r.textTraffic(b)
+	r.textVerdicts(b)
+	r.textBehind(b)
+	r.textBroken(b)
+	r.textUnmet(b)
+	for _, n := range slices.Concat(r.Untold, r.Idle) {
+		fmt.Fprintf(b, "did not happen: %s\n", n)
+	}
+	for _, h := range r.Hints {
+		fmt.Fprintf(b, "hint: %s\n", h)
+	}
+	switch {
+	case !r.OK():
+		b.WriteString(r.replayLine(""))
+	case r.shortfall() != "":
+		fmt.Fprintf(b, "every promise held, and no expectation failed; but %s\n", r.shortfall())
+	case len(r.Untold)+len(r.Idle) > 0:
+		b.WriteString("every promise held, and everything expected came; but not all that should have happened did\n")
+	default:
+		b.WriteString("every promise held, and everything expected came\n")
+	}
+}
+
+// textBroken says each breach once, and what led to the first of each promise. textVerdicts has counted them.
+func (r *Report) textBroken(b *strings.Builder) {
+	said := map[string][]string{}
+	for _, v := range r.Violations {
+		before := said[v.Invariant]
+		if slices.Contains(before, v.Detail) {
+			continue
+		}
+		said[v.Invariant] = append(before, v.Detail)
+		fmt.Fprintf(b, "BROKEN %s at %s: %s\n", v.Invariant, format.Seconds(v.At), v.Detail)
+		if len(before) > 0 {
+			continue
+		}
+		for _, n := range v.Trace {
+			fmt.Fprintf(b, "    %9.3f s %-12s %-10s %s\n", n.At, n.Machine, n.Kind, n.Text)
+		}
+	}
+}
+
+// textUnmet is what was expected in vain; what holds for several robots alike is one line.
+func (r *Report) textUnmet(b *strings.Builder) {
+	type line struct{ what, how string }
+	var lines []line
+	robots := map[line][]string{}
+	var inactive []string
+	for _, u := range r.Unmet {
+		what, rest, _ := strings.Cut(u, ": ")
+		robot, how, _ := strings.Cut(rest, " ")
+		if strings.HasPrefix(what, "active ") {
+			inactive = append(inactive, robot)
+		}
+		l := line{what, how}
+		if !slices.ContainsFunc(r.Machines, func(m Machine) bool { return m.Name == robot }) {
+			lines = append(lines, line{what: u})
+		} else if robots[l] = append(robots[l], robot); len(robots[l]) == 1 {
+			lines = append(lines, l)
+		}
+	}
+	for i, l := range lines {
+		if i == shownBehind {
+			fmt.Fprintf(b, "NOT MET and %d more\n", len(lines)-i)
+			break
+		}
+		switch who := robots[l]; len(who) {
+		case 0:
+			fmt.Fprintf(b, "NOT MET %s\n", l.what)
+		case 1:
+			fmt.Fprintf(b, "NOT MET %s: %s %s\n", l.what, who[0], l.how)
+		default:
+			fmt.Fprintf(b, "NOT MET %s: each of %s %s\n", l.what, format.Names(who), l.how)
+		}
+	}
+	isOn := func(robot string) bool {
+		return !slices.ContainsFunc(r.Behind, func(l Left) bool { return l.Robot == robot && l.Why == WhyOff })
+	}
+	if len(inactive) > 0 && !slices.ContainsFunc(inactive, isOn) && !slices.ContainsFunc(r.Behind, func(l Left) bool { return l.Why != WhyOff }) {
+		fmt.Fprintf(b, "hint: if robots that are off may be left behind, say so under expect: left_behind: %d\n", len(r.Behind))
+	}
+}
+
+// textRollouts is a line for each rollout, and a table of who had what when.
+func (r *Report) textRollouts(b *strings.Builder) {
+	for _, x := range r.Rollouts {
+		fmt.Fprintf(b, "  rollout %d of %s: %s, ran on %d of %d robots%s\n", x.ID, x.Release, format.Progress(x.Status, x.Stage), len(x.Touched), r.Robots, format.Reason(x.Reason))
+		if x.Flags != "" {
+			fmt.Fprintf(b, "    unlike the command line's defaults: %s\n", x.Flags)
+		}
+	}
+	b.WriteString("\n  release      in the end   shipped   fetched       p50       p90      last   operator sent\n")
+	for _, c := range r.Completion {
+		fmt.Fprintf(b, "  %-14s %8s %9s %9s %9s %9s %9s %9.2f x\n", c.Release, fmt.Sprintf("%d/%d", c.Robots, c.For),
+			clockOf(c.Shipped, nil), clockOf(c.Fetched, c.Shipped), clockOf(c.P50, c.Shipped), clockOf(c.P90, c.Shipped), clockOf(c.Last, c.Shipped), r.SeedSent[c.Release])
+	}
+	b.WriteString("  (fetched: when the last robot had the image; p50, p90, last: when it ran on so many; after shipped, or after the start;\n" +
+		"  -: never so many. Robots that are off count, with what they have; operator sent: of the variant that it sent most)\n\n")
+}
+
+func (r *Report) textTraffic(b *strings.Builder) {
+	fmt.Fprintf(b, "  at most %d of %d robots out of service at once for an update\n  sent:", r.OutOfService, r.Robots)
+	for _, c := range slices.Sorted(maps.Keys(r.Bytes)) {
+		fmt.Fprintf(b, " %s %.1f MiB", c, float64(r.Bytes[c])/(1<<20))
+	}
+	b.WriteString("\n")
+	r.textStretches(b)
+	cells := slices.Clone(r.Cells)
+	slices.SortStableFunc(cells, func(x, y Cell) int { return int(1e6*y.Peak) - int(1e6*x.Peak) })
+	for _, c := range cells[:min(3, len(cells))] {
+		fmt.Fprintf(b, "  air: cell %s %d,%d busy %.0f %% of the run, %.0f %% at its fullest\n", c.Radio, c.X, c.Y, 100*c.Busy, 100*c.Peak)
+	}
+	if len(cells) > 0 {
+		b.WriteString("  (a cell is a square of ground in which radios share their rate, counted x,y from [0, 0])\n")
+	}
+	b.WriteString("\n")
+}
+
+// textVerdicts counts the promises that held, and names the others.
+func (r *Report) textVerdicts(b *strings.Builder) {
+	held, unchecked := 0, []string(nil)
+	for _, v := range r.Verdicts {
+		switch v.Verdict {
+		case Held:
+			held++
+		case Unchecked:
+			unchecked = append(unchecked, v.Invariant)
+		default:
+			fmt.Fprintf(b, "  %s BROKEN %d x; the promise: %s\n", v.Invariant, v.Times, v.Means)
+		}
+	}
+	fmt.Fprintf(b, "  %d of %d promises held (netsim help promises)", held, len(r.Verdicts))
+	if len(unchecked) > 0 {
+		fmt.Fprintf(b, "; not checked: %s", format.Names(unchecked))
+	}
+	b.WriteString("\n\n")
+}
+
+func (r *Report) textBehind(b *strings.Builder) {
+	for i, l := range r.Behind {
+		if i == shownBehind {
+			fmt.Fprintf(b, "  and %d more robots left behind\n", len(r.Behind)-i)
+			break
+		}
+		says := ""
+		if l.Says != "" {
+			says = "; it says: " + l.Says
+		}
+		does := fmt.Sprintf("runs %s, not %s", orNothing(l.Runs), l.Release)
+		if l.Why == WhyOff && l.Runs == "" {
+			does = "runs nothing"
+		} else if l.Runs == l.Release {
+			does = "has not committed " + l.Release
+		}
+		fmt.Fprintf(b, "  left behind: %s %s: %s%s\n", l.Robot, does, l.Why, says)
+	}
+}
+
+func orNothing(s string) string {
+	if s == "" {
+		return "nothing"
+	}
+	return s
+}
+
+// clockOf prints a time that may not have come, counted from another.
+func clockOf(at, from *float64) string {
+	switch {
+	case at == nil:
+		return "-"
+	case from == nil:
+		return format.Seconds(*at)
+	}
+	return format.Seconds(max(*at-*from, 0)) // before: a rollout of the same release had brought it
+}

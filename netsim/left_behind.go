@@ -1,0 +1,106 @@
+package netsim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/invariant"
+	"github.com/starling-swarm/starling/netsim/internal/report"
+)
+
+// behind lists the robots that run neither what is active nor what is rolling out, and why.
+func (w *World) behind() []Left {
+	list := []Left{}
+	o := w.observer.order()
+	if o == nil {
+		return list
+	}
+	core := w.largestIsland()
+	for _, r := range w.allRobots() {
+		for _, p := range r.parts {
+			c := o.Component(p.component)
+			s := w.truth.stateOf(p)
+			if c == nil || s.Running == c.Active && s.Committed == c.Active {
+				continue
+			}
+			if s.Running == s.Committed && w.checks.IsAhead(o, p.checked, s.Committed) {
+				continue
+			}
+			list = append(list, w.left(p, c.Active, core))
+		}
+	}
+	return list
+}
+
+// without lists, by each release that was shipped, the robots that it is for and that have not committed it.
+func (w *World) without() map[string][]Left {
+	all, core := map[string][]Left{}, w.largestIsland()
+	for _, s := range w.outcomes.ships {
+		rel := w.release(s.digest)
+		for _, r := range w.allRobots() {
+			for _, p := range r.parts {
+				if p.component == rel.Component && rel.fits(r.model) && !w.observer.isRevoked(r.name) && w.truth.stateOf(p).Committed.Counter < rel.Counter {
+					all[string(s.ref)] = append(all[string(s.ref)], w.left(p, rel.Ref(), core))
+				}
+			}
+		}
+	}
+	return all
+}
+
+// left says why a payload does not run a release.
+func (w *World) left(p *payload, want manifest.Ref, core []int) Left {
+	r, s := p.r, w.truth.stateOf(p)
+	l := Left{Robot: r.name, Release: string(w.refOf(p.component, want.Version)), Why: w.why(r, w.release(want.Digest), s, core)}
+	if !s.Running.IsZero() {
+		l.Runs = string(w.refOf(p.component, s.Running.Version))
+	}
+	if n := r.running(); n != nil {
+		if x, err := n.node.Explain(r.name); err == nil {
+			l.Says = x.Text
+		}
+		for _, c := range n.node.Status().Here {
+			if c.Release != nil && c.Release.Digest == want.Digest && c.Phase == member.Fetching.String() {
+				l.Fetched = float64(c.Progress) / 1000
+			}
+		}
+	}
+	return l
+}
+
+// why is what really keeps a robot from running a release, the strongest reason first.
+func (w *World) why(r *robot, want *release, s invariant.PayloadState, core []int) string {
+	switch {
+	case w.observer.isRevoked(r.name):
+		return "it is revoked"
+	case r.died() != nil:
+		return fmt.Sprintf("its node ended: %v", r.died())
+	case r.running() == nil:
+		return report.WhyOff
+	case want == nil:
+		return "nobody knows this release"
+	case !want.fits(r.model):
+		return fmt.Sprintf("%s has no variant for model %s", want.spec.Ref(), r.model)
+	case !slices.Contains(core, r.host.Index()):
+		return "it is out of reach of most others"
+	case s.Trial:
+		return "it has a release on trial"
+	case slices.Contains(s.Ran, want.Digest()):
+		return "it has tried the release and gone back"
+	case s.Running == (manifest.Ref{}):
+		return "nothing runs on it"
+	}
+	return report.WhyNotSwitched
+}
+
+// largestIsland are the hosts of the largest group that reach each other.
+func (w *World) largestIsland() (core []int) {
+	for _, i := range w.net.Islands() {
+		if len(i) > len(core) {
+			core = i
+		}
+	}
+	return core
+}

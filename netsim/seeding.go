@@ -1,0 +1,184 @@
+package netsim
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+// A shippedRelease is a release that an operator took to the swarm.
+type shippedRelease struct {
+	ref    scenario.Ref
+	digest manifest.Digest
+	at     time.Duration // of the try that began its first rollout; until then of the first try
+	begun  bool
+	safe   time.Duration // when the operator was not needed any more; 0 is not yet
+	left   time.Duration // since when no laptop is on; 0 while one is
+	sent   []sentImage
+
+	// While it is needed: when a laptop was last on, and when one last reached a robot.
+	lastOn, lastInReach time.Duration
+}
+
+// A sentImage is how much of a variant one run of an operator's node has sent.
+type sentImage struct {
+	by      *nodeRun
+	variant string
+	bytes   int64
+}
+
+// observe notes what operators' nodes say of the release now.
+func (s *shippedRelease) observe(w *World, now time.Duration) {
+	if at, ok := w.observer.when(scenario.Condition{Event: scenario.SafeToLeave, Release: s.ref}); ok && s.safe == 0 {
+		s.safe = at // who has waited for it may be gone already
+	}
+	if !s.begun {
+		if at, ok := w.observer.askedFor(s.digest); ok {
+			s.at, s.begun = at, true
+		}
+	}
+	on := false
+	for _, o := range clone(w, &w.operators) {
+		l := o.running()
+		if on = on || l != nil; l == nil || s.safe != 0 || l.node.View() == nil {
+			continue
+		}
+		if s.lastOn = now; s.lastInReach == 0 || !o.isCutOff() {
+			s.lastInReach = now
+		}
+		s.sent = slices.DeleteFunc(s.sent, func(x sentImage) bool { return x.by == l })
+		safe := 0
+		for _, seed := range l.node.Seeds() {
+			if seed.Release.Digest != s.digest {
+				continue
+			}
+			if s.sent = append(s.sent, sentImage{l, seed.Variant, seed.SentBytes}); seed.SafeToLeave {
+				safe++
+			}
+		}
+		if safe == len(w.release(s.digest).files) {
+			s.safe = now
+		}
+	}
+	if on {
+		s.left = 0
+	} else if s.left == 0 {
+		s.left = now
+	}
+}
+
+func (w *World) seedings(without map[string][]Left) []Seeding {
+	list := []Seeding{}
+	for _, s := range w.outcomes.ships {
+		x := Seeding{Release: string(s.ref), Shipped: s.at.Seconds(), SafeToLeave: ever(s.safe), Left: ever(s.left), Sent: 1, Stranded: []string{}}
+		if s.safe == 0 && s.lastOn-s.lastInReach >= time.Minute {
+			x.CutOff = ever(max(s.lastInReach, s.at))
+		}
+		rel := w.release(s.digest)
+		for _, l := range without[x.Release] {
+			x.Most = max(x.Most, l.Fetched)
+		}
+		if w.hasWhole(s.ref, "") {
+			x.Most = 1
+		}
+		var all, out float64
+		for _, v := range rel.Variants {
+			model := v.Match["model"]
+			needed, sent := float64(v.Bytes)*(1-rel.spec.Shared.Float()), 0.0
+			for _, image := range s.sent {
+				if image.variant == v.Name {
+					sent += float64(image.bytes)
+				}
+			}
+			all, out = all+needed, out+min(sent, needed)
+			if s.left != 0 && s.safe == 0 && !w.hasWhole(s.ref, model) && sent < needed {
+				x.Stranded = append(x.Stranded, model)
+			}
+		}
+		if all > 0 {
+			x.Sent = out / all
+		}
+		list = append(list, x)
+	}
+	return list
+}
+
+// hasWhole reports whether a robot of a model, or with "" of any, ever had a release's whole image.
+func (w *World) hasWhole(ref scenario.Ref, model string) bool {
+	return slices.ContainsFunc(w.allRobots(), func(r *robot) bool {
+		_, had := w.observer.whole[string(ref)][r.name]
+		return had && (model == "" || r.model == model)
+	})
+}
+
+func ever(d time.Duration) *float64 {
+	if d == 0 {
+		return nil
+	}
+	return new(d.Seconds())
+}
+
+// askedFor is when the command was given that began the first rollout of a release.
+func (x *observer) askedFor(release manifest.Digest) (time.Duration, bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(x.rollouts)) {
+		if r := x.rollouts[id]; r.Release.Digest == release {
+			at, ok := x.asked[r.Plan]
+			return at, ok
+		}
+	}
+	return 0, false
+}
+
+// sentNow is how often each operator's node has sent each release in its run: the most of any variant.
+func (w *World) sentNow() map[*nodeRun]map[string]float64 {
+	out := map[*nodeRun]map[string]float64{}
+	for _, o := range clone(w, &w.operators) {
+		l := o.running()
+		if l == nil || l.node.View() == nil {
+			continue
+		}
+		out[l] = map[string]float64{}
+		for _, s := range l.node.Seeds() {
+			if r := w.release(s.Release.Digest); r != nil && s.Bytes > 0 {
+				name := string(r.spec.Ref())
+				out[l][name] = max(out[l][name], float64(s.SentBytes)/float64(s.Bytes))
+			}
+		}
+	}
+	return out
+}
+
+// seedSent adds up all runs of all operators' nodes.
+func (x *observer) seedSent() map[string]float64 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	sum := map[string]float64{}
+	for _, of := range x.sent {
+		for name, times := range of {
+			sum[name] += times
+		}
+	}
+	return sum
+}
+
+// noteSent keeps what sentNow says: a node that has ended says nothing.
+func (w *World) noteSent() {
+	sent := w.sentNow()
+	w.observer.mu.Lock()
+	defer w.observer.mu.Unlock()
+	maps.Copy(w.observer.sent, sent)
+}
+
+// noteShipped records that an operator has tried to ship r. Retries are recorded only once.
+func (w *World) noteShipped(r *release) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !slices.ContainsFunc(w.shipped, func(s shippedRelease) bool { return s.digest == r.Digest() }) {
+		w.shipped = append(w.shipped, shippedRelease{ref: r.spec.Ref(), digest: r.Digest(), at: time.Since(Start)})
+	}
+}

@@ -1,0 +1,62 @@
+package netsim
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/starling-swarm/starling/netsim/internal/format"
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+// neverJoined says which robots the swarm has never had, and what their radios and places have to do with it.
+func (w *World) neverJoined() (list []string) {
+	laptop, err := attachment{preset: w.scenario.Operators[0].Radio}.radio()
+	if err != nil {
+		return nil // then no machine was made
+	}
+	for g := range w.scenario.Fleet {
+		group := &w.scenario.Fleet[g]
+		var names []string
+		nearest := math.Inf(1)
+		for _, r := range w.allRobots() {
+			if r.group == group && w.observer.seen[&r.machine].view == nil && w.truth.stateOf(r.parts[0]).Committed.IsZero() {
+				names, nearest = append(names, r.name), min(nearest, w.nearestMember(r))
+			}
+		}
+		radio, err := attachmentOf(group).radio()
+		if len(names) == 0 || err != nil {
+			continue
+		}
+		text := format.Names(names) + " never joined"
+		switch {
+		case radio.Name != laptop.Name && radio.Range+laptop.Range > 0:
+			text += fmt.Sprintf(": radio %s does not hear the laptop's %s; give operators the same radio", radio.Name, laptop.Name)
+		case radio.Range > 0 && nearest > 0.8*radio.Range:
+			text += fmt.Sprintf(": the nearest member is %.0f m away, and the radio fades out before %.0f m; move them, or put a base machine between", nearest, radio.Range)
+		}
+		list = append(list, text)
+	}
+	return list
+}
+
+// nearestMember is how many metres a robot is from a machine that has joined.
+func (w *World) nearestMember(r *robot) float64 {
+	nearest := math.Inf(1)
+	for _, m := range w.machines() {
+		if w.observer.seen[m].view != nil {
+			nearest = min(nearest, scenario.Point(r.host.Position()).Distance(scenario.Point(m.host.Position())))
+		}
+	}
+	return nearest
+}
+
+// isCutOff reports whether the laptop reaches no robot, not even over others.
+func (o *operator) isCutOff() bool {
+	for _, island := range o.w.net.Islands() {
+		if slices.Contains(island, o.host.Index()) {
+			return !slices.ContainsFunc(o.w.allRobots(), func(r *robot) bool { return slices.Contains(island, r.host.Index()) })
+		}
+	}
+	return true
+}
