@@ -32,7 +32,7 @@ func (w *World) beat() Beat {
 		return b
 	}
 	for _, r := range w.allRobots() {
-		for _, p := range r.parts {
+		for _, p := range r.payloads {
 			if p.component != x.Component || !rel.fits(r.model) {
 				continue
 			}

@@ -74,7 +74,7 @@ func (w *World) addToChecker(m *machine, r *robot) {
 	if r != nil {
 		radio, _ := attachmentOf(r.group).radio() // it was valid when the machine was created
 		m.checked.Model, m.checked.Rate = r.model, w.links.slowest(min(radio.Rate, cmp.Or(radio.Down, radio.Rate)))
-		for _, p := range r.parts {
+		for _, p := range r.payloads {
 			p.checked = &invariant.Payload{Robot: m.checked, Component: p.component, Program: checkedProgram{p}}
 			m.checked.Payloads = append(m.checked.Payloads, p.checked)
 		}
@@ -88,7 +88,7 @@ type checkedWorld struct{ w *World }
 func (c checkedWorld) Revoked(name string) bool        { return c.w.observer.isRevoked(name) }
 func (c checkedWorld) Halted() bool                    { return c.w.observer.isHalted() }
 func (c checkedWorld) FaultsPending() bool             { return c.w.faultsPending() }
-func (c checkedWorld) Names(s member.Set) []string     { return c.w.members(s) }
+func (c checkedWorld) Names(s member.Set) []string     { return c.w.memberNames(s) }
 func (c checkedWorld) NameRobots(reason string) string { return c.w.nameRobots(reason) }
 func (c checkedWorld) Violate(name, detail string)     { c.w.violate(name, detail) }
 
@@ -100,7 +100,7 @@ func (c checkedProcess) LastView() *node.View       { return c.m.lastView() }
 func (c checkedProcess) Starts() int                { return c.m.startCount() }
 func (c checkedProcess) StartedAt() time.Time       { return c.m.lastRun().since }
 func (c checkedProcess) WasOn(d time.Duration) bool { return c.m.wasOn(d) }
-func (c checkedProcess) Up() bool                   { return c.m.stays() }
+func (c checkedProcess) Up() bool                   { return c.m.isUp() }
 
 func (c checkedProcess) Node() invariant.Node {
 	if l := c.m.running(); l != nil {
@@ -113,7 +113,7 @@ func (c checkedProcess) Node() invariant.Node {
 type checkedProgram struct{ p *payload }
 
 func (c checkedProgram) State() invariant.PayloadState     { return c.p.w.truth.stateOf(c.p) }
-func (c checkedProgram) Verify(slot install.Payload) error { return c.p.w.truth.wrongBytes(c.p, slot) }
+func (c checkedProgram) Verify(slot install.Payload) error { return c.p.w.truth.verifySlot(c.p, slot) }
 func (c checkedProgram) Armed() bool                       { return c.p.w.observer.phaseOf(c.p) == member.Armed.String() }
 func (c checkedProgram) StoppedByHand() bool               { return c.p.stoppedByHand() }
 

@@ -16,10 +16,10 @@ import (
 	planning "github.com/starling-swarm/starling/node/operator"
 )
 
-// askRobots asks all for their facts and whether they have room, as starling does before it plans, and returns
+// queryRobots asks all for their facts and whether they have room, as starling does before it plans, and returns
 // those that have none. A start waits for the slowest answer: where packets are lost, that is most of what links add to it.
-func (o *operator) askRobots(ctx context.Context, r *release) (full []member.ID, err error) {
-	n, err := o.on()
+func (o *operator) queryRobots(ctx context.Context, r *release) (full []member.ID, err error) {
+	n, err := o.activeNode()
 	if err != nil {
 		return nil, err
 	}

@@ -22,27 +22,27 @@ func (w *World) report(behind []Left, without map[string][]Left) *Report {
 		Schema: ReportSchema, Scenario: w.scenario.Name, Seed: w.seed, Digest: hex.EncodeToString(digest[:8]) + w.trace.Digest()[:16],
 		Virtual: time.Since(Start).Seconds(), Nodes: len(w.machines()), Robots: len(w.allRobots()),
 		Violations: w.breaches(), Unmet: append([]string{}, w.unmet()...), Untold: w.unfinishedSteps(),
-		Bytes: byClass(traffic), Machines: w.sent(traffic), SeedSent: x.seedSent(), Seeding: w.seedings(without), Behind: behind,
+		Bytes: byClass(traffic), Machines: w.machineTraffic(traffic), SeedSent: x.seedSent(), Seeding: w.seedings(without), Behind: behind,
 		Hints: append([]string{}, slices.Concat(clone(w, &w.lateSteps), w.earlyFaults(), w.lateFaults())...),
 	}
 	w.truth.mu.Lock()
-	r.OutOfService, r.Switches = w.truth.worst, append([]Switch{}, w.truth.switches...)
+	r.OutOfService, r.Switches = w.truth.maxOut, append([]Switch{}, w.truth.switches...)
 	w.truth.mu.Unlock()
 
 	facts := report.Facts{
 		Scenario: w.scenario, Expect: w.expect, Notes: w.truth.since(0), Timeline: w.timeline, Cells: traffic.Cells,
-		Plans: map[uint64]*rollout.Plan{}, Targets: w.goals(), Downloaded: x.whole,
+		Plans: map[uint64]*rollout.Plan{}, Targets: w.releaseTargets(), Downloaded: x.downloaded,
 		Frozen: slices.ContainsFunc(w.allRobots(), func(r *robot) bool { v := x.seen[&r.machine].view; return v != nil && v.Halted }),
 	}
 	x.mu.Lock()
-	rollouts, asked := maps.Clone(x.rollouts), maps.Clone(x.asked)
+	rollouts, asked := maps.Clone(x.rollouts), maps.Clone(x.commandTimes)
 	facts.Reached = maps.Clone(x.reached)
 	x.mu.Unlock()
 	r.Rollouts = []RolloutResult{}
 	for _, id := range slices.Sorted(maps.Keys(rollouts)) {
 		facts.Plans[id] = x.planOf(id)
 		result := w.result(rollouts[id])
-		result.Asked, result.Flags = asked[rollouts[id].Plan].Seconds(), timesOf(facts.Plans[id])
+		result.Asked, result.Flags = asked[rollouts[id].Plan].Seconds(), planFlags(facts.Plans[id])
 		result.Without = append([]Left{}, without[result.Release]...)
 		r.Rollouts = append(r.Rollouts, result)
 	}
@@ -81,8 +81,8 @@ func byClass(t fabric.Traffic) map[string]uint64 {
 	return sum
 }
 
-// sent are all machines with what each has sent.
-func (w *World) sent(t fabric.Traffic) []Machine {
+// machineTraffic are all machines with what each has sent.
+func (w *World) machineTraffic(t fabric.Traffic) []Machine {
 	of := map[string]map[string]uint64{}
 	for _, h := range t.Hosts {
 		of[h.Name] = map[string]uint64{}
@@ -104,12 +104,12 @@ func (w *World) sent(t fabric.Traffic) []Machine {
 // touched are the robots that ever ran a release.
 func (w *World) touched(ref scenario.Ref) []string {
 	names := []string{}
-	rel, err := w.named(ref)
+	rel, err := w.releaseNamed(ref)
 	if err != nil {
 		return names
 	}
 	for _, r := range w.allRobots() {
-		for _, p := range r.parts {
+		for _, p := range r.payloads {
 			if slices.Contains(w.truth.stateOf(p).Ran, rel.Digest()) {
 				names = append(names, r.name)
 			}
@@ -118,8 +118,8 @@ func (w *World) touched(ref scenario.Ref) []string {
 	return names
 }
 
-// goals are the robots that each release is for.
-func (w *World) goals() map[string]map[string]bool {
+// releaseTargets are the robots that each release is for.
+func (w *World) releaseTargets() map[string]map[string]bool {
 	goals := map[string]map[string]bool{}
 	for _, rel := range w.built() {
 		set := map[string]bool{}

@@ -24,10 +24,10 @@ func (w *World) unmet() []string {
 	for _, ref := range e.Reverted {
 		list = append(list, w.notReverted(ref)...)
 	}
-	list = append(list, w.disturbed()...)
-	list = append(list, w.otherwise()...)
+	list = append(list, w.unmetUntouched()...)
+	list = append(list, w.unmetOutcome()...)
 	w.truth.mu.Lock()
-	worst := w.truth.worst
+	worst := w.truth.maxOut
 	w.truth.mu.Unlock()
 	if most := e.MaxOutOfService; most != nil && worst > most.Of(len(w.allRobots())) {
 		list = append(list, fmt.Sprintf("max_out_of_service: %d robots were between two releases at once, at most %d may be", worst, most.Of(len(w.allRobots()))))
@@ -42,7 +42,7 @@ func (w *World) notConverged(is func(p *payload, s invariant.PayloadState) strin
 		if w.observer.isRevoked(r.name) {
 			continue
 		}
-		for _, p := range r.parts {
+		for _, p := range r.payloads {
 			if text := is(p, w.truth.stateOf(p)); text != "" {
 				list = append(list, r.name+" "+text)
 				break
@@ -66,7 +66,7 @@ func (w *World) tolerated(what string, list []string) []string {
 // notActive lists the robots that have not committed a release that is for them, or do
 // not run it.
 func (w *World) notActive(ref scenario.Ref) []string {
-	want, err := w.named(ref)
+	want, err := w.releaseNamed(ref)
 	if err != nil {
 		return []string{fmt.Sprintf("active %s: %v", ref, err)}
 	}
@@ -85,13 +85,13 @@ func (w *World) notActive(ref scenario.Ref) []string {
 
 // notReverted lists what speaks against a release having gone out and come back.
 func (w *World) notReverted(ref scenario.Ref) []string {
-	bad, err := w.named(ref)
+	bad, err := w.releaseNamed(ref)
 	if err != nil {
 		return []string{fmt.Sprintf("reverted %s: %v", ref, err)}
 	}
 	ran := 0
 	for _, r := range w.allRobots() {
-		if slices.ContainsFunc(r.parts, func(p *payload) bool { return slices.Contains(w.truth.stateOf(p).Ran, bad.Digest()) }) {
+		if slices.ContainsFunc(r.payloads, func(p *payload) bool { return slices.Contains(w.truth.stateOf(p).Ran, bad.Digest()) }) {
 			ran++
 		}
 	}
@@ -111,8 +111,8 @@ func (w *World) notReverted(ref scenario.Ref) []string {
 	return list
 }
 
-// disturbed lists robots that should not have been, and were.
-func (w *World) disturbed() (list []string) {
+// unmetUntouched lists robots that should not have been, and were.
+func (w *World) unmetUntouched() (list []string) {
 	names := w.pick(w.expect.Untouched, w.random("untouched").number())
 	if len(names) == 0 {
 		return nil
@@ -128,7 +128,7 @@ func (w *World) disturbed() (list []string) {
 		if r == nil {
 			continue
 		}
-		for _, p := range r.parts {
+		for _, p := range r.payloads {
 			if slices.ContainsFunc(w.truth.stateOf(p).Ran, func(d manifest.Digest) bool { return d != first[p.component] }) {
 				list = append(list, "untouched: "+name+" ran another release of "+p.component)
 			}
@@ -137,14 +137,14 @@ func (w *World) disturbed() (list []string) {
 	return list
 }
 
-// otherwise is what the last rollout should have come to, and has not.
-func (w *World) otherwise() (list []string) {
+// unmetOutcome is what the last rollout should have come to, and has not.
+func (w *World) unmetOutcome() (list []string) {
 	e, o := w.expect, w.observer.order()
 	if e.Holds != "" && !w.holds() {
-		list = append(list, fmt.Sprintf("holds %q: %s", e.Holds, endOf(o)))
+		list = append(list, fmt.Sprintf("holds %q: %s", e.Holds, describeRollout(o)))
 	}
 	if e.Says != "" && (o == nil || o.Rollout == nil || !o.Rollout.Status.Final() || !strings.Contains(o.Rollout.Reason, e.Says)) {
-		list = append(list, fmt.Sprintf("says %q: %s", e.Says, endOf(o)))
+		list = append(list, fmt.Sprintf("says %q: %s", e.Says, describeRollout(o)))
 	}
 	return list
 }
@@ -155,8 +155,8 @@ func (w *World) holds() bool {
 	return text != "" && o != nil && o.Rollout != nil && o.Rollout.Status == order.Held && strings.Contains(o.Rollout.Reason, text)
 }
 
-// endOf says how the last rollout stands.
-func endOf(o *order.Order) string {
+// describeRollout says how the last rollout stands.
+func describeRollout(o *order.Order) string {
 	if o == nil || o.Rollout == nil {
 		return "there was no rollout"
 	}
@@ -166,10 +166,10 @@ func endOf(o *order.Order) string {
 // outcomes is what was noted on the way for what is expected of the end. The observer's
 // goroutine owns it.
 type outcomes struct {
-	unsettledAt time.Duration // when somebody was not settled last; 0 is never
-	why         string
-	ships       []shippedRelease // oldest first
-	atOnce      int              // the most rollouts that were under way
+	unsettledAt   time.Duration // when somebody was not settled last; 0 is never
+	why           string
+	ships         []shippedRelease // oldest first
+	maxConcurrent int              // the most rollouts that were under way
 }
 
 // observe notes what is so now.
@@ -178,7 +178,7 @@ func (x *outcomes) observe(w *World, now time.Duration) {
 		x.unsettledAt, x.why = now, why
 	}
 	if o := w.observer.order(); o != nil {
-		x.atOnce = max(x.atOnce, len(w.checks.UnderWay(o)))
+		x.maxConcurrent = max(x.maxConcurrent, len(w.checks.UnderWay(o)))
 	}
 	x.ships = append(x.ships, clone(w, &w.shipped)[len(x.ships):]...)
 	for i := range x.ships {
@@ -192,8 +192,8 @@ func (x *outcomes) unmet(e *scenario.Expect, lasts time.Duration, seedSent map[s
 	if e.ConvergeWithin > 0 && (x.unsettledAt > e.ConvergeWithin || x.unsettledAt >= lasts) {
 		list = append(list, fmt.Sprintf("converge_within %s: at %s %s", e.ConvergeWithin, x.unsettledAt.Round(time.Second), x.why))
 	}
-	if x.atOnce < e.AtOnce {
-		list = append(list, fmt.Sprintf("at_once %d: there were never more than %d rollouts under way", e.AtOnce, x.atOnce))
+	if x.maxConcurrent < e.AtOnce {
+		list = append(list, fmt.Sprintf("at_once %d: there were never more than %d rollouts under way", e.AtOnce, x.maxConcurrent))
 	}
 	for _, s := range x.ships {
 		if sent := seedSent[string(s.ref)]; e.SeedSends > 0 && sent > e.SeedSends {

@@ -26,10 +26,10 @@ func aWorld(t *testing.T, e scenario.Expect) (*World, []*invariant.PayloadState)
 	var list []*invariant.PayloadState
 	for _, name := range []string{"cart-1", "cart-2"} {
 		r := &robot{machine: machine{name: name}, model: "m", group: &s.Fleet[0]}
-		r.parts = []*payload{{r: r, w: w, component: "app"}}
+		r.payloads = []*payload{{r: r, w: w, component: "app"}}
 		w.robots = append(w.robots, r)
 		w.byName[name] = &r.machine
-		st := w.truth.of(r.parts[0])
+		st := w.truth.stateLocked(r.payloads[0])
 		*st = *runs(w, 0)
 		list = append(list, st)
 	}
@@ -77,23 +77,25 @@ func TestUnmet(t *testing.T) {
 		"untouched":              {scenario.Expect{Untouched: &one}, func(w *World, s []*invariant.PayloadState) { *s[1] = *runs(w, 1) }, nil},
 		"untouched, but was":     {scenario.Expect{Untouched: &one}, went, []string{"untouched: cart-1 ran another release of app"}},
 		"holds": {scenario.Expect{Holds: "canary"}, func(w *World, _ []*invariant.PayloadState) {
-			w.observer.take(rolledOut(order.Held, "canary failed"), nil)
+			w.observer.setOrder(rolledOut(order.Held, "canary failed"), nil)
 		}, nil},
 		"holds, for another": {scenario.Expect{Holds: "lease"}, func(w *World, _ []*invariant.PayloadState) {
-			w.observer.take(rolledOut(order.Held, "canary failed"), nil)
+			w.observer.setOrder(rolledOut(order.Held, "canary failed"), nil)
 		}, []string{`holds "lease": rollout 1 is held: canary failed`}},
-		"holds, but runs":   {scenario.Expect{Holds: "canary"}, func(w *World, _ []*invariant.PayloadState) { w.observer.take(rolledOut(order.Running, "canary"), nil) }, []string{`holds "canary": rollout 1 is running: canary`}},
+		"holds, but runs": {scenario.Expect{Holds: "canary"}, func(w *World, _ []*invariant.PayloadState) {
+			w.observer.setOrder(rolledOut(order.Running, "canary"), nil)
+		}, []string{`holds "canary": rollout 1 is running: canary`}},
 		"holds, no rollout": {scenario.Expect{Holds: "canary"}, nil, []string{`holds "canary": there was no rollout`}},
 		"says": {scenario.Expect{Says: "2 of 2"}, func(w *World, _ []*invariant.PayloadState) {
-			w.observer.take(rolledOut(order.Reverted, "2 of 2 failed"), nil)
+			w.observer.setOrder(rolledOut(order.Reverted, "2 of 2 failed"), nil)
 		}, nil},
 		"says, not over": {scenario.Expect{Says: "2 of 2"}, func(w *World, _ []*invariant.PayloadState) {
-			w.observer.take(rolledOut(order.RollingOff, "2 of 2 failed"), nil)
+			w.observer.setOrder(rolledOut(order.RollingOff, "2 of 2 failed"), nil)
 		}, []string{`says "2 of 2": rollout 1 is reverting: 2 of 2 failed`}},
-		"out of service":      {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.worst = 1 }, nil},
-		"too many":            {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.worst = 2 }, []string{"max_out_of_service: 2 robots were between two releases at once, at most 1 may be"}},
-		"at once":             {scenario.Expect{AtOnce: 2}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.atOnce = 2 }, nil},
-		"one after the other": {scenario.Expect{AtOnce: 2}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.atOnce = 1 }, []string{"at_once 2: there were never more than 1 rollouts under way"}},
+		"out of service":      {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.maxOut = 1 }, nil},
+		"too many":            {scenario.Expect{MaxOutOfService: &two}, func(w *World, _ []*invariant.PayloadState) { w.truth.maxOut = 2 }, []string{"max_out_of_service: 2 robots were between two releases at once, at most 1 may be"}},
+		"at once":             {scenario.Expect{AtOnce: 2}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.maxConcurrent = 2 }, nil},
+		"one after the other": {scenario.Expect{AtOnce: 2}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.maxConcurrent = 1 }, []string{"at_once 2: there were never more than 1 rollouts under way"}},
 		"converges":           {scenario.Expect{ConvergeWithin: time.Minute}, func(w *World, _ []*invariant.PayloadState) { w.outcomes.unsettledAt = time.Minute }, nil},
 		"converges too late": {scenario.Expect{ConvergeWithin: time.Minute}, func(w *World, _ []*invariant.PayloadState) {
 			w.outcomes.unsettledAt, w.outcomes.why = 61*time.Second, "cart-1 did"

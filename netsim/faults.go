@@ -23,12 +23,12 @@ var injectors = map[string]injector{
 	"delay": (*World).delay, "duplicate": (*World).duplicate, "reorder": (*World).reorder, "garble": (*World).garble, "mtu": (*World).mtu,
 	"crash": (*World).crash, "power_cut": (*World).powerCut, "restart": (*World).restart, "pause": (*World).pause, "slow_cpu": (*World).slowCPU,
 	"out_of_memory": (*World).outOfMemory, "stop_program": (*World).stopProgram, "switch_off": (*World).switchOff, "behave": (*World).behave, "lie": (*World).lie,
-	"clock": (*World).wrongClock, "disk_full": (*World).diskFull, "bad_write": (*World).badWrite,
+	"clock": (*World).skewClock, "disk_full": (*World).diskFull, "bad_write": (*World).badWrite,
 	"new_address": (*World).newAddress, "move_voters": (*World).moveVoters, "move": (*World).move, "race": (*World).race,
 }
 
-// atOnce are the faults of the network itself: they may come before everybody is there.
-var atOnce = []string{"partition", "clog", "loss", "bandwidth", "delay", "duplicate", "reorder", "garble", "mtu"}
+// maxConcurrent are the faults of the network itself: they may come before everybody is there.
+var networkFaults = []string{"partition", "clog", "loss", "bandwidth", "delay", "duplicate", "reorder", "garble", "mtu"}
 
 // Unsupported lists what s asks for and this simulator cannot do in any build, so that
 // it is said before anything starts.
@@ -84,7 +84,7 @@ func (w *World) addPending(n int) {
 func (w *World) inject(ctx context.Context, o scenario.Occurrence) error {
 	f := &o.Fault
 	if f.When != nil {
-		if err := w.asSoonAs(ctx, *f.When); err != nil {
+		if err := w.awaitImmediately(ctx, *f.When); err != nil {
 			return err
 		}
 	} else if err := sleepUntil(ctx, Start.Add(o.At)); err != nil {
@@ -115,7 +115,7 @@ func (w *World) targets(ctx context.Context, f *scenario.Fault) ([]string, error
 	there := func() bool {
 		missing := 0
 		strict.Each(f, func(_ string, p *scenario.Pick) { missing += len(w.absent(w.pick(p, f.Draw))) })
-		return missing == 0 && slices.Contains(atOnce, key)
+		return missing == 0 && slices.Contains(networkFaults, key)
 	}
 	for !there() {
 		select {

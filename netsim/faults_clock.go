@@ -33,12 +33,12 @@ func (m *machine) clock() (t time.Time) {
 	return t
 }
 
-// wrongClock lets the clocks of machines jump, and run faster or slower until it is
+// skewClock lets the clocks of machines jump, and run faster or slower until it is
 // lifted. Only their wall clocks: timers and what is measured go on at the right pace.
-func (w *World) wrongClock(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
+func (w *World) skewClock(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
 	c := f.Clock
 	var err error
-	w.each(names, func(m *machine) {
+	w.eachMachine(names, func(m *machine) {
 		if y := m.clock().Add(c.Jump).Year(); y < firstYear || y > lastYear {
 			err = fmt.Errorf("the clock of %s would show the year %d", m.name, y)
 			return
@@ -47,6 +47,6 @@ func (w *World) wrongClock(_ context.Context, f *scenario.Fault, names []string)
 		w.truth.note(m.name, "clock", "shows %s", m.clock().UTC().Format(time.DateTime))
 	})
 	return func() {
-		w.each(names, func(m *machine) { exact.SetClock(m.number, 0, 0) })
+		w.eachMachine(names, func(m *machine) { exact.SetClock(m.number, 0, 0) })
 	}, err
 }

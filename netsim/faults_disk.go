@@ -71,18 +71,18 @@ const (
 
 // diskFull leaves machines so much space.
 func (w *World) diskFull(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	w.each(names, func(m *machine) { m.disk.Fill(int64(f.DiskFull.Free)) })
+	w.eachMachine(names, func(m *machine) { m.disk.Fill(int64(f.DiskFull.Free)) })
 	return func() {
-		w.each(names, func(m *machine) { m.disk.Empty() })
+		w.eachMachine(names, func(m *machine) { m.disk.Empty() })
 	}, nil
 }
 
 // badWrite lets the disks of machines spoil writes.
 func (w *World) badWrite(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
 	rate := float64(f.BadWrite.Rate) / float64(scenario.Whole)
-	w.each(names, func(m *machine) { m.disk.Lie(f.BadWrite.Kind, rate, w.random("lie", m.name, f.Draw).number()) })
+	w.eachMachine(names, func(m *machine) { m.disk.Lie(f.BadWrite.Kind, rate, w.random("lie", m.name, f.Draw).number()) })
 	return func() {
-		w.each(names, func(m *machine) {
+		w.eachMachine(names, func(m *machine) {
 			spoilt, writes := m.disk.Honest()
 			w.truth.note(m.name, "disk", "has spoilt %d of %d writes", spoilt, writes)
 		})

@@ -37,7 +37,7 @@ func (w *World) lie(ctx context.Context, f *scenario.Fault, names []string) (fun
 		out.Go(func() { s.Run(lying) })
 		return lift, nil
 	}
-	w.each(names, func(m *machine) {
+	w.eachMachine(names, func(m *machine) {
 		out.Go(func() {
 			if err := w.capture(ctx, lying, m, f.Lie, f.Draw); err != nil && ctx.Err() == nil {
 				w.truth.note(m.name, "lie-failed", "%v", err)
@@ -79,7 +79,7 @@ func (w *World) awaitCommitted(ctx context.Context, m *machine) error {
 	for {
 		ready := m.view() != nil && m.view().Me() != nil && m.view().Order != nil
 		if r := w.robotNamed(m.name); r != nil {
-			for _, p := range r.parts {
+			for _, p := range r.payloads {
 				ready = ready && !w.truth.stateOf(p).Committed.IsZero()
 			}
 		}
@@ -135,7 +135,7 @@ func (e exposedWorld) Peer(k envelope.Key) (adversary.Peer, bool) {
 }
 
 func (m *machine) asPeer() adversary.Peer {
-	p := adversary.Peer{Name: m.name, Gossip: m.at(m.cfg.Gossip), Bulk: m.at(m.cfg.Bulk), Control: m.at(m.cfg.Control)}
+	p := adversary.Peer{Name: m.name, Gossip: m.address(m.cfg.Gossip), Bulk: m.address(m.cfg.Bulk), Control: m.address(m.cfg.Control)}
 	if v := m.view(); v != nil && v.Me() != nil {
 		p.Key = v.Me().Key
 	}
@@ -144,7 +144,7 @@ func (m *machine) asPeer() adversary.Peer {
 
 func (e exposedWorld) Payloads(robot string) (list []adversary.Payload) {
 	if r := e.w.robotNamed(robot); r != nil {
-		for _, p := range r.parts {
+		for _, p := range r.payloads {
 			s := e.w.truth.stateOf(p) // capture has waited for a commit, so Ran is not empty
 			list = append(list, adversary.Payload{Component: p.component, Committed: s.Committed, First: s.Ran[0]})
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// each calls f with the machines of these names.
-func (w *World) each(names []string, f func(*machine)) {
+// eachMachine calls f with the machines of these names.
+func (w *World) eachMachine(names []string, f func(*machine)) {
 	for _, n := range names {
 		if m := w.machineNamed(n); m != nil {
 			f(m)
@@ -41,7 +41,7 @@ func (w *World) atStep(m *machine, step string, f func()) {
 
 // crash ends nodes' processes; their payloads go on. Later they are started again.
 func (w *World) crash(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
-	w.each(names, func(m *machine) {
+	w.eachMachine(names, func(m *machine) {
 		w.atStep(m, f.Crash.Step, func() {
 			if !m.crash() {
 				return
@@ -57,7 +57,7 @@ func (w *World) crash(ctx context.Context, f *scenario.Fault, names []string) (f
 
 // powerCut ends whole machines at once.
 func (w *World) powerCut(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
-	w.each(names, func(m *machine) {
+	w.eachMachine(names, func(m *machine) {
 		w.atStep(m, f.PowerCut.Step, func() {
 			how := suddenLoss
 			if f.PowerCut.Torn {
@@ -90,7 +90,7 @@ func (w *World) endPayloads(m *machine, how powerLoss) {
 
 // shutDown switches a machine off in order: its node says goodbye, then all ends.
 func (w *World) shutDown(ctx context.Context, m *machine) {
-	if err := m.off(ctx); err != nil && ctx.Err() == nil {
+	if err := m.shutDown(ctx); err != nil && ctx.Err() == nil {
 		w.truth.note(m.name, "goodbye", "not everybody heard it: %v", err)
 	}
 	w.losePower(m, cleanShutdown)
@@ -98,7 +98,7 @@ func (w *World) shutDown(ctx context.Context, m *machine) {
 
 // restart shuts machines down in order and boots them again.
 func (w *World) restart(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
-	w.each(names, func(m *machine) {
+	w.eachMachine(names, func(m *machine) {
 		w.afterDelay(ctx, 0, func() {
 			if gap := f.Restart.ProgramFirst; gap > 0 {
 				w.eachPayload([]string{m.name}, func(p *payload) { p.Kill("signal: terminated") })
@@ -117,7 +117,7 @@ func (w *World) restart(ctx context.Context, f *scenario.Fault, names []string) 
 func (w *World) switchOff(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
 	w.noteSent()
 	var off sync.WaitGroup
-	w.each(names, func(m *machine) {
+	w.eachMachine(names, func(m *machine) {
 		if m.switchedOff.Add(1); f.SwitchOff.Silent {
 			w.losePower(m, suddenLoss)
 		} else {
@@ -126,7 +126,7 @@ func (w *World) switchOff(ctx context.Context, f *scenario.Fault, names []string
 	})
 	off.Wait()
 	return func() {
-		w.each(names, func(m *machine) {
+		w.eachMachine(names, func(m *machine) {
 			m.switchedOff.Add(-1)
 			w.afterDelay(ctx, w.bootTime(m), func() { w.boot(ctx, m) })
 		})
@@ -135,7 +135,7 @@ func (w *World) switchOff(ctx context.Context, f *scenario.Fault, names []string
 
 // pause holds back all that goes in and out of machines; then all of it goes.
 func (w *World) pause(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	w.each(names, func(m *machine) { m.host.Pause(f.For) })
+	w.eachMachine(names, func(m *machine) { m.host.Pause(f.For) })
 	return func() {}, nil // it ends by itself, at that moment
 }
 
@@ -147,7 +147,7 @@ func (w *World) slowCPU(ctx context.Context, f *scenario.Fault, names []string) 
 	rest := time.Second - time.Second/time.Duration(f.SlowCPU.Factor)
 	go func() {
 		for next := time.Now(); ; {
-			w.each(names, func(m *machine) { m.host.Pause(rest) })
+			w.eachMachine(names, func(m *machine) { m.host.Pause(rest) })
 			if next = next.Add(time.Second); sleepUntil(ctx, next) != nil {
 				return
 			}

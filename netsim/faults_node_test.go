@@ -33,7 +33,7 @@ expect: {active: "1.0"}
 	})
 	require.Empty(t, s.report.Unmet)
 	for name, starts := range map[string]int{"cart-1": 1, "cart-2": 2, "cart-3": 2, "cart-4": 2, "cart-5": 2} {
-		p := s.robotNamed(name).parts[0]
+		p := s.robotNamed(name).payloads[0]
 		require.Len(t, s.truth.stateOf(p).Ran, starts, name)
 		away := s.first(name, "boot", "").At - 20*time.Second
 		if name == "cart-1" { // its machine was on all the time
@@ -111,7 +111,7 @@ expect: {active: "1.1", left_behind: 1}
 		if r.name == "cart-4" {
 			want = "1.0"
 		}
-		require.Equal(t, want, s.truth.stateOf(r.parts[0]).Running.Version, r.name)
+		require.Equal(t, want, s.truth.stateOf(r.payloads[0]).Running.Version, r.name)
 	}
 	require.NotEmpty(t, s.first("cart-4", "activate", "goes back"))
 	require.NotEmpty(t, s.notes("", "fault-over"))

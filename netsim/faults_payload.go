@@ -11,7 +11,7 @@ import (
 func (w *World) eachPayload(names []string, f func(*payload)) {
 	for _, name := range names {
 		if r := w.robotNamed(name); r != nil {
-			for _, p := range r.parts {
+			for _, p := range r.payloads {
 				exact.As(r.number, func() { f(p) })
 			}
 		}
@@ -24,7 +24,7 @@ func (w *World) behave(_ context.Context, f *scenario.Fault, names []string) (fu
 		for _, n := range names {
 			if r := w.robotNamed(n); r != nil {
 				r.force(f.Behave.Release, as)
-				for _, p := range r.parts {
+				for _, p := range r.payloads {
 					p.Reconsider()
 				}
 			}

@@ -16,7 +16,7 @@ import (
 func (w *World) race(ctx context.Context, f *scenario.Fault, _ []string) (func(), error) {
 	all := clone(w, &w.operators)
 	for i := range f.Race {
-		for _, err := all[i].on(); err != nil; _, err = all[i].on() {
+		for _, err := all[i].activeNode(); err != nil; _, err = all[i].activeNode() {
 			if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
 				return nil, err
 			}

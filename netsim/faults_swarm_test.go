@@ -50,7 +50,7 @@ func TestMove(t *testing.T) {
 faults: [{at: 10s, for: 20s, pick: cart-1 cart-2, move: {by: [0, 30], speed: 3}}]
 `
 	stationaryWorld(t, text, func(t *testing.T, w *World) {
-		go w.drive(t.Context())
+		go w.moveMachines(t.Context())
 		at := func(name string, x, y float64) {
 			t.Helper()
 			p := w.machineNamed(name).host.Position()
@@ -89,7 +89,7 @@ fleet:
 releases: [{version: "1.0"}]
 `
 	stationaryWorld(t, text, func(t *testing.T, w *World) {
-		go w.drive(t.Context())
+		go w.moveMachines(t.Context())
 		at := func(name string) fabric.Point { return w.machineNamed(name).host.Position() }
 		time.Sleep(10*time.Second + time.Millisecond)
 		require.Equal(t, fabric.Point{X: 20}, at("way-1"))

@@ -114,13 +114,13 @@ func stationaryWorld(t *testing.T, text string, look func(t *testing.T, w *World
 		require.NoError(t, err)
 		for _, spec := range s.Operators {
 			o := &operator{w: w}
-			require.NoError(t, w.machine(&o.machine, spec.Name, attachment{preset: spec.Radio, reach: spec.Range}))
+			require.NoError(t, w.machine(&o.machine, spec.Name, attachment{preset: spec.Radio, radioRange: spec.Range}))
 			add(w, &w.operators, o)
 		}
 		for g := range s.Fleet {
 			for i := range s.Fleet[g].Count {
 				r := &robot{group: &s.Fleet[g]}
-				require.NoError(t, w.machine(&r.machine, s.Fleet[g].Robot(i), attachment{preset: s.Fleet[g].Radio, reach: s.Fleet[g].Range}))
+				require.NoError(t, w.machine(&r.machine, s.Fleet[g].Robot(i), attachment{preset: s.Fleet[g].Radio, radioRange: s.Fleet[g].Range}))
 				add(w, &w.robots, r)
 			}
 		}

@@ -23,23 +23,23 @@ type groundTruth struct {
 	w *World
 
 	mu       sync.Mutex
-	parts    map[*payload]*invariant.PayloadState // guarded by mu
+	states   map[*payload]*invariant.PayloadState // guarded by mu
 	notes    []Note                               // guarded by mu: oldest first
 	out      int                                  // guarded by mu: robots out of service now
-	worst    int                                  // guarded by mu: the most there ever were
+	maxOut   int                                  // guarded by mu: the most there ever were
 	switches []Switch                             // guarded by mu: oldest first
 }
 
 func newGroundTruth(w *World) *groundTruth {
-	return &groundTruth{w: w, parts: map[*payload]*invariant.PayloadState{}}
+	return &groundTruth{w: w, states: map[*payload]*invariant.PayloadState{}}
 }
 
-// of is the invariant.PayloadState of p; the caller holds mu.
-func (t *groundTruth) of(p *payload) *invariant.PayloadState {
-	s := t.parts[p]
+// stateLocked is the invariant.PayloadState of p; the caller holds mu.
+func (t *groundTruth) stateLocked(p *payload) *invariant.PayloadState {
+	s := t.states[p]
 	if s == nil {
 		s = &invariant.PayloadState{}
-		t.parts[p] = s
+		t.states[p] = s
 	}
 	return s
 }
@@ -48,7 +48,7 @@ func (t *groundTruth) of(p *payload) *invariant.PayloadState {
 func (t *groundTruth) stateOf(p *payload) invariant.PayloadState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s := *t.of(p)
+	s := *t.stateLocked(p)
 	s.Ran = slices.Clip(s.Ran) // it only grows
 	return s
 }
@@ -97,12 +97,12 @@ func (t *groundTruth) setOut(s *invariant.PayloadState, out bool) {
 	} else {
 		t.out--
 	}
-	t.worst = max(t.worst, t.out)
+	t.maxOut = max(t.maxOut, t.out)
 }
 
-func (t *groundTruth) activates(p *payload, to install.Payload, back bool) {
+func (t *groundTruth) onActivate(p *payload, to install.Payload, back bool) {
 	t.mu.Lock()
-	s := t.of(p)
+	s := t.stateLocked(p)
 	was := *s
 	s.Running, s.Trial = to.Release, !back && s.Committed != to.Release
 	s.Ran = append(s.Ran, to.Release.Digest)
@@ -117,9 +117,9 @@ func (t *groundTruth) activates(p *payload, to install.Payload, back bool) {
 	t.w.checks.OnActivate(p.checked, was, to, back)
 }
 
-func (t *groundTruth) starts(p *payload, what install.Payload) {
+func (t *groundTruth) onStart(p *payload, what install.Payload) {
 	t.mu.Lock()
-	s := t.of(p)
+	s := t.stateLocked(p)
 	was := *s
 	s.Running = what.Release
 	s.Ran = append(s.Ran, what.Release.Digest)
@@ -132,9 +132,9 @@ func (t *groundTruth) starts(p *payload, what install.Payload) {
 	t.w.checks.OnStart(p.checked, was, what)
 }
 
-func (t *groundTruth) commits(p *payload, what install.Payload) {
+func (t *groundTruth) onCommit(p *payload, what install.Payload) {
 	t.mu.Lock()
-	s := t.of(p)
+	s := t.stateLocked(p)
 	was := *s
 	s.Committed, s.Trial = what.Release, false
 	t.setOut(s, false)
@@ -144,14 +144,14 @@ func (t *groundTruth) commits(p *payload, what install.Payload) {
 	t.w.checks.OnCommit(p.checked, was, what)
 }
 
-func (t *groundTruth) stops(p *payload) {
+func (t *groundTruth) onStop(p *payload) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.of(p).Running = manifest.Ref{}
+	t.stateLocked(p).Running = manifest.Ref{}
 }
 
-// fileHolds compares a file with want, a piece at a time.
-func fileHolds(path string, want []byte) (bool, error) {
+// fileEquals compares a file with want, a piece at a time.
+func fileEquals(path string, want []byte) (bool, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return false, err
@@ -169,8 +169,8 @@ func fileHolds(path string, want []byte) (bool, error) {
 	}
 }
 
-// wrongBytes compares a slot with what was built, byte for byte.
-func (t *groundTruth) wrongBytes(p *payload, what install.Payload) error {
+// verifySlot compares a slot with what was built, byte for byte.
+func (t *groundTruth) verifySlot(p *payload, what install.Payload) error {
 	rel := t.w.release(what.Release.Digest)
 	if rel == nil {
 		return fmt.Errorf("%w: %s was never built", invariant.ErrNotAgreed, what.Release)
@@ -182,7 +182,7 @@ func (t *groundTruth) wrongBytes(p *payload, what install.Payload) error {
 		}
 	}
 	for name, want := range files {
-		same, err := fileHolds(filepath.Join(p.SlotDir(what.Slot), name), want)
+		same, err := fileEquals(filepath.Join(p.SlotDir(what.Slot), name), want)
 		if err != nil {
 			return err
 		}

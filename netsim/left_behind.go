@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/report"
 )
 
-// behind lists the robots that run neither what is active nor what is rolling out, and why.
-func (w *World) behind() []Left {
+// leftBehind lists the robots that run neither what is active nor what is rolling out, and why.
+func (w *World) leftBehind() []Left {
 	list := []Left{}
 	o := w.observer.order()
 	if o == nil {
@@ -19,7 +19,7 @@ func (w *World) behind() []Left {
 	}
 	core := w.largestIsland()
 	for _, r := range w.allRobots() {
-		for _, p := range r.parts {
+		for _, p := range r.payloads {
 			c := o.Component(p.component)
 			s := w.truth.stateOf(p)
 			if c == nil || s.Running == c.Active && s.Committed == c.Active {
@@ -28,21 +28,21 @@ func (w *World) behind() []Left {
 			if s.Running == s.Committed && w.checks.IsAhead(o, p.checked, s.Committed) {
 				continue
 			}
-			list = append(list, w.left(p, c.Active, core))
+			list = append(list, w.describeLeft(p, c.Active, core))
 		}
 	}
 	return list
 }
 
-// without lists, by each release that was shipped, the robots that it is for and that have not committed it.
-func (w *World) without() map[string][]Left {
+// missingRobots lists, by each release that was shipped, the robots that it is for and that have not committed it.
+func (w *World) missingRobots() map[string][]Left {
 	all, core := map[string][]Left{}, w.largestIsland()
 	for _, s := range w.outcomes.ships {
 		rel := w.release(s.digest)
 		for _, r := range w.allRobots() {
-			for _, p := range r.parts {
+			for _, p := range r.payloads {
 				if p.component == rel.Component && rel.fits(r.model) && !w.observer.isRevoked(r.name) && w.truth.stateOf(p).Committed.Counter < rel.Counter {
-					all[string(s.ref)] = append(all[string(s.ref)], w.left(p, rel.Ref(), core))
+					all[string(s.ref)] = append(all[string(s.ref)], w.describeLeft(p, rel.Ref(), core))
 				}
 			}
 		}
@@ -50,10 +50,10 @@ func (w *World) without() map[string][]Left {
 	return all
 }
 
-// left says why a payload does not run a release.
-func (w *World) left(p *payload, want manifest.Ref, core []int) Left {
+// describeLeft says why a payload does not run a release.
+func (w *World) describeLeft(p *payload, want manifest.Ref, core []int) Left {
 	r, s := p.r, w.truth.stateOf(p)
-	l := Left{Robot: r.name, Release: string(w.refOf(p.component, want.Version)), Why: w.why(r, w.release(want.Digest), s, core)}
+	l := Left{Robot: r.name, Release: string(w.refOf(p.component, want.Version)), Why: w.whyLeft(r, w.release(want.Digest), s, core)}
 	if !s.Running.IsZero() {
 		l.Runs = string(w.refOf(p.component, s.Running.Version))
 	}
@@ -70,13 +70,13 @@ func (w *World) left(p *payload, want manifest.Ref, core []int) Left {
 	return l
 }
 
-// why is what really keeps a robot from running a release, the strongest reason first.
-func (w *World) why(r *robot, want *release, s invariant.PayloadState, core []int) string {
+// whyLeft is what really keeps a robot from running a release, the strongest reason first.
+func (w *World) whyLeft(r *robot, want *release, s invariant.PayloadState, core []int) string {
 	switch {
 	case w.observer.isRevoked(r.name):
 		return "it is revoked"
-	case r.died() != nil:
-		return fmt.Sprintf("its node ended: %v", r.died())
+	case r.exitError() != nil:
+		return fmt.Sprintf("its node ended: %v", r.exitError())
 	case r.running() == nil:
 		return report.WhyOff
 	case want == nil:

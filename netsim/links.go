@@ -11,9 +11,9 @@ import (
 
 // An attachment is what a scenario says of how a machine is on the network.
 type attachment struct {
-	preset   string
-	reach    float64
-	up, down scenario.Rate
+	preset     string
+	radioRange float64
+	up, down   scenario.Rate
 }
 
 func attachmentOf(g *scenario.Group) attachment { return attachment{g.Radio, g.Range, g.Up, g.Down} }
@@ -26,7 +26,7 @@ func (a attachment) radio() (fabric.Radio, error) {
 	if !r.Shared {
 		r.Down = cmp.Or(float64(a.down), r.Down, r.Rate)
 	}
-	r.Range, r.Rate = cmp.Or(a.reach, r.Range), cmp.Or(float64(a.up), r.Rate)
+	r.Range, r.Rate = cmp.Or(a.radioRange, r.Range), cmp.Or(float64(a.up), r.Rate)
 	return r, nil
 }
 

@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// stopping is how long an orderly end may take.
-const stopping = 20 * time.Second
+// shutdownTimeout is how long an orderly end may take.
+const shutdownTimeout = 20 * time.Second
 
 // A machine is one computer: what outlives its node, and the node that runs on it
 // now. The story's goroutine starts and ends it; a fail point may end it too.
@@ -46,8 +46,8 @@ type nodeRun struct {
 	leaving atomic.Bool   // it is being switched off, and says so
 }
 
-// at is where others reach a port of the machine now; listen is ":port".
-func (m *machine) at(listen string) string { return m.host.IP() + listen }
+// address is where others reach a port of the machine now; listen is ":port".
+func (m *machine) address(listen string) string { return m.host.IP() + listen }
 
 // start boots the machine. It waits for the end of the run before: a dead
 // process writes nothing any more.
@@ -107,14 +107,14 @@ func (m *machine) crash() bool {
 	return true
 }
 
-// off switches the machine off in order: it says goodbye first.
-func (m *machine) off(ctx context.Context) error {
+// shutDown switches the machine off in order: it says goodbye first.
+func (m *machine) shutDown(ctx context.Context) error {
 	l := m.running()
 	if l == nil {
 		return nil
 	}
 	l.leaving.Store(true)
-	leaving, cancel := context.WithTimeout(ctx, stopping)
+	leaving, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
 	err := l.node.Leave(leaving)
 	m.crash()
@@ -140,8 +140,8 @@ func (m *machine) wasOn(moment time.Duration) bool {
 	return m.current != nil || (!m.lost.IsZero() && time.Since(m.lost) <= moment)
 }
 
-// stays reports whether the machine is on and has not said goodbye.
-func (m *machine) stays() bool {
+// isUp reports whether the machine is on and has not said goodbye.
+func (m *machine) isUp() bool {
 	l := m.running()
 	return l != nil && !l.leaving.Load()
 }
@@ -177,8 +177,8 @@ func (m *machine) view() *node.View {
 	return l.node.View()
 }
 
-// died is the error that a node ended with by itself, if it did.
-func (m *machine) died() error {
+// exitError is the error that a node ended with by itself, if it did.
+func (m *machine) exitError() error {
 	l := m.running()
 	if l == nil {
 		return nil

@@ -40,11 +40,11 @@ func newMoves(s *scenario.Scenario, files fs.FS) (*moves, error) {
 func (v *moves) place(name string) fabric.Point {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return point(v.spot(name))
+	return point(v.placeLocked(name))
 }
 
-// spot is place; the caller holds mu.
-func (v *moves) spot(name string) scenario.Point {
+// placeLocked is place; the caller holds mu.
+func (v *moves) placeLocked(name string) scenario.Point {
 	if t := v.trips[name]; t != nil {
 		return t.at
 	}
@@ -55,7 +55,7 @@ func (v *moves) spot(name string) scenario.Point {
 func (v *moves) send(name string, m *scenario.Move) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	t := &trip{at: v.spot(name), speed: m.Speed}
+	t := &trip{at: v.placeLocked(name), speed: m.Speed}
 	if t.to = t.at; m.By != nil {
 		t.to = scenario.Point{X: t.at.X + m.By.X, Y: t.at.Y + m.By.Y, Z: t.at.Z + m.By.Z}
 	} else if m.To != nil {
@@ -99,8 +99,8 @@ func (v *moves) step(name string, d time.Duration) (fabric.Point, bool) {
 	return point(t.at), true
 }
 
-// drive moves all machines until ctx ends.
-func (w *World) drive(ctx context.Context) {
+// moveMachines moves all machines until ctx ends.
+func (w *World) moveMachines(ctx context.Context) {
 	for next := time.Now(); ; {
 		if next = next.Add(moveEvery); sleepUntil(ctx, next) != nil {
 			return

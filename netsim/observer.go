@@ -17,22 +17,22 @@ import (
 // An observer is what was seen of the swarm by looking at every node, once a second, in
 // the order of machines.
 type observer struct {
-	seen   map[*machine]lastSeen // the observer's alone
-	called chan chan struct{}    // to read the nodes now, and then to close what was sent
+	seen         map[*machine]lastSeen // the observer's alone
+	pollRequests chan chan struct{}    // to read the nodes now, and then to close what was sent
 
-	mu       sync.Mutex
-	phase    map[*payload]string                  // guarded by mu, like all below: as the node says
-	newest   *order.Order                         // that anybody has verified; nil before the first
-	canaryOf uint64                               // the rollout that canaries belongs to
-	canaries []string                             // names
-	reached  map[scenario.Condition]time.Duration // when an event was first so
-	rollouts map[uint64]*order.Rollout            // as last seen
-	revoked  map[string]bool                      // names
-	halted   bool
-	whole    map[string]map[string]float64     // release, robot: when it first had the whole image, seconds
-	sent     map[*nodeRun]map[string]float64   // by operator node run and release: image copies uploaded
-	plans    map[manifest.Digest]*rollout.Plan // by the digest of the plan's envelope
-	asked    map[manifest.Digest]time.Duration // by the same digest: when the command was given
+	mu           sync.Mutex
+	phase        map[*payload]string                  // guarded by mu, like all below: as the node says
+	newest       *order.Order                         // that anybody has verified; nil before the first
+	canaryOf     uint64                               // the rollout that canaries belongs to
+	canaries     []string                             // names
+	reached      map[scenario.Condition]time.Duration // when an event was first so
+	rollouts     map[uint64]*order.Rollout            // as last seen
+	revoked      map[string]bool                      // names
+	halted       bool
+	downloaded   map[string]map[string]float64     // release, robot: when it first had the whole image, seconds
+	sent         map[*nodeRun]map[string]float64   // by operator node run and release: image copies uploaded
+	plans        map[manifest.Digest]*rollout.Plan // by the digest of the plan's envelope
+	commandTimes map[manifest.Digest]time.Duration // by the same digest: when the command was given
 }
 
 // lastSeen is one machine at the last look.
@@ -46,9 +46,9 @@ type lastSeen struct {
 func newObserver() *observer {
 	return &observer{
 		seen: map[*machine]lastSeen{}, phase: map[*payload]string{}, reached: map[scenario.Condition]time.Duration{},
-		revoked: map[string]bool{}, rollouts: map[uint64]*order.Rollout{}, whole: map[string]map[string]float64{},
-		sent: map[*nodeRun]map[string]float64{}, plans: map[manifest.Digest]*rollout.Plan{}, asked: map[manifest.Digest]time.Duration{},
-		called: make(chan chan struct{}),
+		revoked: map[string]bool{}, rollouts: map[uint64]*order.Rollout{}, downloaded: map[string]map[string]float64{},
+		sent: map[*nodeRun]map[string]float64{}, plans: map[manifest.Digest]*rollout.Plan{}, commandTimes: map[manifest.Digest]time.Duration{},
+		pollRequests: make(chan chan struct{}),
 	}
 }
 
@@ -71,18 +71,18 @@ func (x *observer) setPhase(p *payload, phase string) {
 	x.phase[p] = phase
 }
 
-// setWhole notes that a robot's phase is beyond fetching this release.
-func (x *observer) setWhole(release, robot, phase string, at time.Duration) {
+// setDownloaded notes that a robot's phase is beyond fetching this release.
+func (x *observer) setDownloaded(release, robot, phase string, at time.Duration) {
 	if phase == member.Idle.String() || phase == member.Fetching.String() {
 		return
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.whole[release] == nil {
-		x.whole[release] = map[string]float64{}
+	if x.downloaded[release] == nil {
+		x.downloaded[release] = map[string]float64{}
 	}
-	if _, ok := x.whole[release][robot]; !ok {
-		x.whole[release][robot] = at.Seconds()
+	if _, ok := x.downloaded[release][robot]; !ok {
+		x.downloaded[release][robot] = at.Seconds()
 	}
 }
 
@@ -110,10 +110,10 @@ func (x *observer) isHalted() bool {
 	return x.halted
 }
 
-// reach notes that something has come true for the first time.
-func (x *observer) reach(c scenario.Condition) { x.reachAt(c, time.Since(Start)) }
+// markReached notes that something has come true for the first time.
+func (x *observer) markReached(c scenario.Condition) { x.markReachedAt(c, time.Since(Start)) }
 
-func (x *observer) reachAt(c scenario.Condition, at time.Duration) {
+func (x *observer) markReachedAt(c scenario.Condition, at time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if _, ok := x.reached[c]; !ok {
@@ -121,8 +121,8 @@ func (x *observer) reachAt(c scenario.Condition, at time.Duration) {
 	}
 }
 
-// when is when c first came true.
-func (x *observer) when(c scenario.Condition) (time.Duration, bool) {
+// reachedAt is when c first came true.
+func (x *observer) reachedAt(c scenario.Condition) (time.Duration, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c.Delay = 0
@@ -170,7 +170,7 @@ func (w *World) readNodes() {
 func (w *World) readEnded(m *machine, s lastSeen) {
 	for _, e := range s.run.node.Events(s.events) {
 		if e.Number > s.events && e.Kind == "phase" && e.Phase == member.Armed.String() {
-			w.observer.reach(scenario.Condition{Event: e.Phase, Release: w.refOf(e.Component, e.Release), Robot: m.name})
+			w.observer.markReached(scenario.Condition{Event: e.Phase, Release: w.refOf(e.Component, e.Release), Robot: m.name})
 		}
 	}
 	s.ended = true
@@ -187,18 +187,18 @@ func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 	switch e.Kind {
 	case "phase":
 		if r := w.robotNamed(m.name); r != nil {
-			for _, p := range r.parts {
+			for _, p := range r.payloads {
 				if p.component == e.Component {
 					w.observer.setPhase(p, e.Phase)
-					w.observer.setWhole(string(w.refOf(e.Component, e.Release)), m.name, e.Phase, l.since.Add(lived).Sub(Start))
+					w.observer.setDownloaded(string(w.refOf(e.Component, e.Release)), m.name, e.Phase, l.since.Add(lived).Sub(Start))
 				}
 			}
 		}
 		for _, whose := range []string{"", m.name} {
-			w.observer.reachAt(scenario.Condition{Event: e.Phase, Release: w.refOf(e.Component, e.Release), Robot: whose}, l.since.Add(lived).Sub(Start))
+			w.observer.markReachedAt(scenario.Condition{Event: e.Phase, Release: w.refOf(e.Component, e.Release), Robot: whose}, l.since.Add(lived).Sub(Start))
 		}
 	case "leader":
-		w.observer.reach(scenario.Condition{Event: scenario.HasLeader})
+		w.observer.markReached(scenario.Condition{Event: scenario.HasLeader})
 	case "order":
 		return // sees tells it once, not once for each node
 	}
@@ -218,29 +218,29 @@ func (w *World) onOrder(o *order.Order) {
 		return
 	}
 	if was != nil && was.Electorate.Version != o.Electorate.Version {
-		w.observer.reach(scenario.Condition{Event: "voters-changed"})
+		w.observer.markReached(scenario.Condition{Event: "voters-changed"})
 	}
 	opened := []string(nil)
 	if r := o.Rollout; r != nil {
-		opened = w.members(r.Opened)
+		opened = w.memberNames(r.Opened)
 		stands := format.Progress(r.Status.String(), format.Stage(r))
-		if open := w.members(r.Open); len(open) > 0 {
+		if open := w.memberNames(r.Open); len(open) > 0 {
 			stands += fmt.Sprintf(", open %v", open)
 		}
 		w.truth.note("swarm", "order", "%s: rollout %d of %s: %s%s", o.Pointer(), r.ID, w.refOf(r.Component, r.Release.Version), stands, format.Reason(w.nameRobots(r.Reason)))
 	}
-	w.observer.take(o, opened)
+	w.observer.setOrder(o, opened)
 	w.record(was, o)
 	if r := o.Rollout; r != nil {
 		w.checks.OnRollout(r)
 		for _, event := range eventsOf(o) {
-			w.observer.reach(scenario.Condition{Event: event, Release: w.refOf(r.Component, r.Release.Version)})
+			w.observer.markReached(scenario.Condition{Event: event, Release: w.refOf(r.Component, r.Release.Version)})
 		}
 	}
 }
 
-// take makes o the newest order; opened are the names of its rollout's robots.
-func (x *observer) take(o *order.Order, opened []string) {
+// setOrder makes o the newest order; opened are the names of its rollout's robots.
+func (x *observer) setOrder(o *order.Order, opened []string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.newest = o
@@ -273,8 +273,8 @@ func eventsOf(o *order.Order) []string {
 	return list
 }
 
-// isSo reports whether a condition has come true, without its delay.
-func (w *World) isSo(c scenario.Condition) bool {
+// isMet reports whether a condition has come true, without its delay.
+func (w *World) isMet(c scenario.Condition) bool {
 	switch c.Event {
 	case scenario.Joined:
 		return w.joined()
@@ -287,7 +287,7 @@ func (w *World) isSo(c scenario.Condition) bool {
 	case scenario.SafeToLeave:
 		return w.safeToLeave(c.Release)
 	}
-	_, ok := w.observer.when(c)
+	_, ok := w.observer.reachedAt(c)
 	return ok
 }
 
@@ -296,7 +296,7 @@ func (w *World) isSo(c scenario.Condition) bool {
 func (w *World) joined() bool {
 	robots := w.allRobots()
 	for _, r := range robots {
-		for _, p := range r.parts {
+		for _, p := range r.payloads {
 			if w.truth.stateOf(p).Committed.IsZero() {
 				return false
 			}
@@ -319,12 +319,12 @@ func (w *World) published(name scenario.Ref) bool {
 
 // safeToLeave reports whether the operator's node has said so of every variant.
 func (w *World) safeToLeave(name scenario.Ref) bool {
-	r, err := w.named(name)
+	r, err := w.releaseNamed(name)
 	if err != nil {
 		return false
 	}
 	for _, o := range clone(w, &w.operators) {
-		n, err := o.on()
+		n, err := o.activeNode()
 		if err != nil {
 			continue
 		}
@@ -335,7 +335,7 @@ func (w *World) safeToLeave(name scenario.Ref) bool {
 			}
 		}
 		if safe == len(r.files) {
-			w.observer.reach(scenario.Condition{Event: scenario.SafeToLeave, Release: name})
+			w.observer.markReached(scenario.Condition{Event: scenario.SafeToLeave, Release: name})
 			return true
 		}
 	}
@@ -356,7 +356,7 @@ func (w *World) anyView() *node.View {
 func (x *observer) shipped(p *rollout.Plan, digest manifest.Digest, asked time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.plans[digest], x.asked[digest] = p, asked
+	x.plans[digest], x.commandTimes[digest] = p, asked
 }
 
 // planOf is the plan of a rollout, if this run's operators made it.

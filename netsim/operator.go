@@ -87,7 +87,7 @@ func (w *World) build(ctx context.Context, s *scenario.Release) (*release, error
 	}
 	spec := bundle.Spec{Component: s.Component, Version: s.Version, Counter: counter, Fallbacks: w.fallbacks(s.Component)}
 	for _, model := range models {
-		files := map[string][]byte{"run": fmt.Appendf(nil, "%s %s %s\n", s.Component, s.Version, model), "data": w.bytesOf(s, model)}
+		files := map[string][]byte{"run": fmt.Appendf(nil, "%s %s %s\n", s.Component, s.Version, model), "data": w.imageBytes(s, model)}
 		v := bundle.VariantSpec{Name: "all", Path: filepath.Join(dir, "v-"+model), Run: []string{"run"}}
 		if model != "" {
 			v.Name, v.Match = model, map[string]string{"model": model}
@@ -123,8 +123,8 @@ func (w *World) fallbacks(component string) []manifest.Ref {
 	return refs[max(0, len(refs)-4):]
 }
 
-// bytesOf draws an image: its first part is that of the component's release before.
-func (w *World) bytesOf(s *scenario.Release, model string) []byte {
+// imageBytes draws an image: its first part is that of the component's release before.
+func (w *World) imageBytes(s *scenario.Release, model string) []byte {
 	data := make([]byte, s.Bytes(model))
 	w.random("image", s.Ref(), model).fill(data)
 	for _, r := range slices.Backward(w.built()) {
@@ -189,8 +189,8 @@ func (m *machine) ready(ctx context.Context) error {
 	}
 }
 
-// on is the operator's node, or errOff.
-func (o *operator) on() (*node.Node, error) {
+// activeNode is the operator's node, or errOff.
+func (o *operator) activeNode() (*node.Node, error) {
 	l := o.running()
 	if l == nil || l.node.View() == nil {
 		return nil, errOff
@@ -200,7 +200,7 @@ func (o *operator) on() (*node.Node, error) {
 
 // invite lets one machine in.
 func (o *operator) invite(ctx context.Context, r node.InviteRequest) (*join.Invite, error) {
-	n, err := o.on()
+	n, err := o.activeNode()
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func (o *operator) invite(ctx context.Context, r node.InviteRequest) (*join.Invi
 // publish lists a release under the owner's key and seeds it; a second time, it only
 // waits for the voters.
 func (o *operator) publish(ctx context.Context, r *release) error {
-	n, err := o.on()
+	n, err := o.activeNode()
 	if err != nil {
 		return err
 	}
@@ -270,14 +270,14 @@ func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Shi
 		return err
 	}
 	asked := time.Now()
-	full, err := o.askRobots(ctx, r)
+	full, err := o.queryRobots(ctx, r)
 	if err != nil {
 		return err
 	}
 	if err := sleepUntil(ctx, asked.Add(o.starting)); err != nil { // the command opens its key meanwhile
 		return err
 	}
-	n, err := o.on()
+	n, err := o.activeNode()
 	if err != nil {
 		return err
 	}
@@ -351,7 +351,7 @@ func (o *operator) submitIntent(ctx context.Context, in rollout.Intent, a *attem
 
 // halt freezes the swarm, or ends that.
 func (o *operator) halt(ctx context.Context, halted bool, reason string) error {
-	n, err := o.on()
+	n, err := o.activeNode()
 	if err != nil {
 		return err
 	}

@@ -13,11 +13,11 @@ func (w *World) pick(p *scenario.Pick, draw uint64) []string {
 	if p == nil {
 		return nil
 	}
-	return p.Choose(draw, w.who)
+	return p.Choose(draw, w.resolveTerm)
 }
 
-// who lists the machines that a term names, from the truth where it needs that.
-func (w *World) who(t scenario.Term) []string {
+// resolveTerm lists the machines that a term names, from the truth where it needs that.
+func (w *World) resolveTerm(t scenario.Term) []string {
 	if !t.Truth() {
 		return w.scenario.Who(t)
 	}
@@ -36,13 +36,13 @@ func (w *World) who(t scenario.Term) []string {
 		return nil
 	case scenario.Opened:
 		if o := w.observer.order(); o != nil && o.Rollout != nil {
-			return w.members(o.Rollout.Open)
+			return w.memberNames(o.Rollout.Open)
 		}
 		return nil
 	}
 	var list []string
 	for _, r := range w.allRobots() {
-		for _, p := range r.parts {
+		for _, p := range r.payloads {
 			s := w.truth.stateOf(p)
 			if t.Key == "phase" && w.observer.phaseOf(p) == t.Value || t.Key == "running" && w.isRelease(p.component, s.Running.Version, scenario.Ref(t.Value)) {
 				list = append(list, r.name)
@@ -58,8 +58,8 @@ func (w *World) isRelease(component, version string, name scenario.Ref) bool {
 	return c == component && v == version
 }
 
-// members are the names of a set of roster indexes.
-func (w *World) members(s member.Set) []string {
+// memberNames are the names of a set of roster indexes.
+func (w *World) memberNames(s member.Set) []string {
 	var v = w.anyView()
 	if v == nil || v.Roster == nil {
 		return nil
@@ -81,7 +81,7 @@ func (w *World) voters() []string {
 	for _, v := range o.Electorate.Voters {
 		set = set.With(int(v.Member))
 	}
-	return w.members(set)
+	return w.memberNames(set)
 }
 
 // leaders are the machines that believe they lead; two are possible for a moment,

@@ -86,8 +86,8 @@ func seconds(d time.Duration) uint32 { return uint32(d / time.Second) }
 
 func permille(s scenario.Share) uint16 { return uint16(int64(s) * 1000 / int64(scenario.Whole)) }
 
-// timesOf are the flags that give starling rollout start the times and the patience of p, which may be nil.
-func timesOf(p *rollout.Plan) string {
+// planFlags are the flags that give starling rollout start the times and the patience of p, which may be nil.
+func planFlags(p *rollout.Plan) string {
 	if p == nil {
 		return ""
 	}

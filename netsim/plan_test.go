@@ -18,5 +18,5 @@ func TestAPlanThatSaysNothingIsTheCommandLines(t *testing.T) {
 	want := rollout.DefaultPlan()
 	want.Release, want.Created, want.Expires, want.Seed = p.Release, p.Created, p.Expires, p.Seed
 	require.Equal(t, &want, p)
-	require.Empty(t, timesOf(p))
+	require.Empty(t, planFlags(p))
 }

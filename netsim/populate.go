@@ -81,7 +81,7 @@ func (w *World) addMembers(ctx context.Context) error {
 			cancel()
 		}
 		if i+1 == voters {
-			go func() { begun <- w.begin(ctx, voters) }()
+			go func() { begun <- w.bootstrap(ctx, voters) }()
 		}
 	}
 	return <-begun
@@ -121,15 +121,15 @@ func (w *World) otherVoters(all []Electorate) (list []string) {
 	return list
 }
 
-// begin starts a swarm with another number of voters by hand, as starling begin does.
+// bootstrap starts a swarm with another number of voters by hand, as starling begin does.
 // It is tried again until they have been heard of.
-func (w *World) begin(ctx context.Context, n int) error {
+func (w *World) bootstrap(ctx context.Context, n int) error {
 	if n == foundingVoters {
 		return nil
 	}
 	o := clone(w, &w.operators)[0]
 	for {
-		node, err := o.on()
+		node, err := o.activeNode()
 		if err == nil && node.View().Order == nil {
 			err = node.Begin(ctx, n)
 		}
@@ -169,7 +169,7 @@ func (w *World) addRobot(ctx context.Context, g *scenario.Group, i int) error {
 	if err := w.machine(&r.machine, g.Robot(i), attachmentOf(g)); err != nil {
 		return err
 	}
-	if err := w.equip(r, r.cfg.Dir); err != nil {
+	if err := w.addPayloads(r, r.cfg.Dir); err != nil {
 		return err
 	}
 	r.cfg.DownloadBytesPerSec = int64(min(g.Device.Flash, cmp.Or(g.Device.Receive, g.Device.Flash))) / int64(g.Device.Slow)
@@ -195,14 +195,14 @@ func (w *World) admit(ctx context.Context, r *robot, q node.InviteRequest) error
 	}
 	for _, rel := range w.built() {
 		if rel.spec.Installed {
-			go w.bring(ctx, r, rel)
+			go w.preinstall(ctx, r, rel)
 		}
 	}
 	return nil
 }
 
-// bring gives a machine a release as from a stick, in the instant in which it has joined.
-func (w *World) bring(ctx context.Context, r *robot, rel *release) {
+// preinstall gives a machine a release as from a stick, in the instant in which it has joined.
+func (w *World) preinstall(ctx context.Context, r *robot, rel *release) {
 	l, err := r.running(), r.ready(ctx)
 	if err == nil {
 		exact.As(r.number, func() { _, err = l.node.Import(ctx, rel.star) })

@@ -24,9 +24,9 @@ const RehearsalJudges = "it judges the plan and the network, not the release's o
 // ErrRehearsal is wrapped when a plan, a release and a swarm do not go together.
 var ErrRehearsal = errors.New("netsim: rehearsal")
 
-// before names the release that robots run before the plan's, if the plan was made for
+// placeholderVersion names the release that robots run before the plan's, if the plan was made for
 // a swarm that runs none.
-const before = "before"
+const placeholderVersion = "before"
 
 // Rehearsal is a scenario in which the swarm of s gets release r, for Options.Plan to
 // ship: with the image sizes that r has for the swarm's models, and the world, the
@@ -41,7 +41,7 @@ func Rehearsal(s *scenario.Scenario, p *rollout.Plan, r *manifest.Release) (*sce
 	c := s.Clone()
 	from := scenario.Release{Component: p.Component, Version: p.From.Version}
 	if from.Version == "" {
-		from.Version = before
+		from.Version = placeholderVersion
 	}
 	to := scenario.Release{Component: p.Component, Version: r.Version, Behaviour: scenario.Behaviour{Kind: scenario.OK}}
 	if from.Version == to.Version {
@@ -54,12 +54,12 @@ func Rehearsal(s *scenario.Scenario, p *rollout.Plan, r *manifest.Release) (*sce
 	to.Variants, to.Size = variants, largest
 	from.Size, from.Behaviour = largest, to.Behaviour
 	from.Installed = slices.ContainsFunc(c.Releases, func(r scenario.Release) bool { return r.Component == p.Component && r.Installed })
-	c.Releases, to.Shared = others(c.Releases, p.Component)
+	c.Releases, to.Shared = otherReleases(c.Releases, p.Component)
 	c.Releases = append(c.Releases, from, to)
 	rename(c, s, p.Component, from.Ref(), to.Ref())
 	keepOneShip(c, p.Component, to.Ref())
 	expectEverywhere(c, p.Component, to.Ref())
-	c.Duration = max(c.Duration, min(longEnough(p, len(c.Machines())), 30*24*time.Hour))
+	c.Duration = max(c.Duration, min(rehearsalDuration(p, len(c.Machines())), 30*24*time.Hour))
 	c.Defaults()
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrRehearsal, err)
@@ -84,7 +84,7 @@ func variantsFor(s *scenario.Scenario, r *manifest.Release) (list []scenario.Var
 		list = append(list, scenario.Variant{Model: g.Model, Size: &size})
 	}
 	if len(list) == 0 {
-		return nil, 0, fmt.Errorf("%w: %s has no variant for any group of %s: its variants want %s", ErrRehearsal, r.Version, s.Name, wants(r))
+		return nil, 0, fmt.Errorf("%w: %s has no variant for any group of %s: its variants want %s", ErrRehearsal, r.Version, s.Name, describeVariants(r))
 	}
 	return list, largest, nil
 }
@@ -108,8 +108,8 @@ func variantFor(g *scenario.Group, r *manifest.Release) (best *manifest.Variant)
 	return best
 }
 
-// wants are the labels of each variant: "model=a site=north, or model=b".
-func wants(r *manifest.Release) string {
+// describeVariants are the labels of each variant: "model=a site=north, or model=b".
+func describeVariants(r *manifest.Release) string {
 	var each []string
 	for i := range r.Variants {
 		var labels []string
@@ -122,9 +122,9 @@ func wants(r *manifest.Release) string {
 	return strings.Join(each, ", or ")
 }
 
-// others are the releases of other components, and how much the last release of
+// otherReleases are the releases of other components, and how much the last release of
 // component shares with the one before it.
-func others(all []scenario.Release, component string) (rest []scenario.Release, shared scenario.Share) {
+func otherReleases(all []scenario.Release, component string) (rest []scenario.Release, shared scenario.Share) {
 	for _, r := range all {
 		if r.Component == component {
 			shared = r.Shared
@@ -174,19 +174,19 @@ func keepOneShip(c *scenario.Scenario, component string, to scenario.Ref) {
 	shipped := false
 	c.Story = slices.DeleteFunc(c.Story, func(st scenario.Step) bool {
 		switch {
-		case st.Ship != nil && of(st.Ship.Version, component):
+		case st.Ship != nil && isOfComponent(st.Ship.Version, component):
 			again := shipped
 			shipped = true
 			return again
 		case st.Publish != nil:
-			return of(*st.Publish, component)
+			return isOfComponent(*st.Publish, component)
 		}
 		return st.Rollback != nil
 	})
 	ship := scenario.Ship{Version: to}
 	strict.Fill(&ship)
 	for i := range c.Story {
-		if st := &c.Story[i]; st.Ship != nil && of(st.Ship.Version, component) {
+		if st := &c.Story[i]; st.Ship != nil && isOfComponent(st.Ship.Version, component) {
 			st.Ship = &ship
 			return
 		}
@@ -194,7 +194,7 @@ func keepOneShip(c *scenario.Scenario, component string, to scenario.Ref) {
 	c.Story = append(c.Story, scenario.Step{After: &scenario.Condition{Event: scenario.Joined}, Ship: &ship})
 }
 
-func of(name scenario.Ref, component string) bool {
+func isOfComponent(name scenario.Ref, component string) bool {
 	c, _ := name.Split()
 	return c == component
 }
@@ -205,13 +205,13 @@ func of(name scenario.Ref, component string) bool {
 func expectEverywhere(c *scenario.Scenario, component string, to scenario.Ref) {
 	e := &c.Expect
 	e.Safety = []string{"all"}
-	e.Active = append(slices.DeleteFunc(e.Active, func(r scenario.Ref) bool { return of(r, component) }), to)
+	e.Active = append(slices.DeleteFunc(e.Active, func(r scenario.Ref) bool { return isOfComponent(r, component) }), to)
 	e.Reverted, e.Holds, e.Says, e.Untouched, e.AtOnce = nil, "", "", nil, 0
 }
 
-// longEnough is a run in which a plan that goes well is over: its soaks and exposure,
+// rehearsalDuration is a run in which a plan that goes well is over: its soaks and exposure,
 // and for each wave some time to install, twice.
-func longEnough(p *rollout.Plan, robots int) time.Duration {
+func rehearsalDuration(p *rollout.Plan, robots int) time.Duration {
 	canaries := max(uint64(p.CanaryMin), uint64(robots)*uint64(p.CanaryPermille)/1000, 1)
 	exposure := time.Duration(p.CanaryGate.ExposureSeconds/canaries) * time.Second
 	installs := time.Duration(len(p.Waves)+2) * min(time.Duration(p.InstallDeadlineSeconds)*time.Second, 10*time.Minute)
@@ -259,7 +259,7 @@ func (w *World) isRehearsed(r *release) bool {
 // openGates opens the sim and hil stages of a plan that is rehearsed, as their reports
 // will.
 func (o *operator) openGates(ctx context.Context, r *release) error {
-	n, err := o.on()
+	n, err := o.activeNode()
 	if err != nil {
 		return err
 	}

@@ -29,9 +29,9 @@ const (
 // A robot is a machine with payloads.
 type robot struct {
 	machine
-	group *scenario.Group // nil for a base machine
-	model string
-	parts []*payload
+	group    *scenario.Group // nil for a base machine
+	model    string
+	payloads []*payload
 
 	mu             sync.Mutex
 	plannedCrashes []plannedCrash                      // guarded by mu: those that faults have planned for the machine
@@ -66,33 +66,33 @@ func (p *payload) Install(ctx context.Context, what install.Payload) error {
 // time, whatever the robot's clock shows.
 func (p *payload) Activate(ctx context.Context, to install.Payload, back bool) error {
 	p.r.exitIfDead()
-	exact.As(0, func() { p.w.truth.activates(p, to, back) })
+	exact.As(0, func() { p.w.truth.onActivate(p, to, back) })
 	return p.Driver.Activate(ctx, to, back)
 }
 
 // Start is the same after a restart.
 func (p *payload) Start(ctx context.Context, what install.Payload) error {
 	p.r.exitIfDead()
-	exact.As(0, func() { p.w.truth.starts(p, what) })
+	exact.As(0, func() { p.w.truth.onStart(p, what) })
 	return p.Driver.Start(ctx, what)
 }
 
 // Commit ends a trial.
 func (p *payload) Commit(ctx context.Context, what install.Payload) error {
 	p.r.exitIfDead()
-	exact.As(0, func() { p.w.truth.commits(p, what) })
+	exact.As(0, func() { p.w.truth.onCommit(p, what) })
 	return p.Driver.Commit(ctx, what)
 }
 
 // Stop ends the payload.
 func (p *payload) Stop(ctx context.Context) error {
 	p.r.exitIfDead()
-	exact.As(0, func() { p.w.truth.stops(p) })
+	exact.As(0, func() { p.w.truth.onStop(p) })
 	return p.Driver.Stop(ctx)
 }
 
-// equip gives the robot a payload for each component that the scenario has.
-func (w *World) equip(r *robot, dir string) error {
+// addPayloads gives the robot a payload for each component that the scenario has.
+func (w *World) addPayloads(r *robot, dir string) error {
 	for _, c := range w.components() {
 		p := &payload{r: r, w: w, component: c}
 		if c == w.scenario.Releases[0].Component {
@@ -105,7 +105,7 @@ func (w *World) equip(r *robot, dir string) error {
 			}
 		}
 		p.Driver = installtest.New(root, func(ref manifest.Ref) installtest.Behaviour { return w.behaviour(p, ref) })
-		r.parts = append(r.parts, p)
+		r.payloads = append(r.payloads, p)
 		r.cfg.Components = append(r.cfg.Components, node.Component{
 			Name: c, Installer: p, MinHealthy: minHealthy, HealthyDeadline: healthyDeadline,
 			Watches: []install.Watch{{Name: "health", Prober: p, Every: probeEvery, Timeout: probeEvery, FailAfter: 2}},
@@ -153,8 +153,8 @@ func (r *robot) crashAt(step string, die func()) {
 // losePower is a loss of power: node and payloads end.
 func (r *robot) losePower(how powerLoss) {
 	r.crash()
-	for _, p := range r.parts {
-		p.w.truth.stops(p)
+	for _, p := range r.payloads {
+		p.w.truth.onStop(p)
 		p.w.checks.OnPowerOff(p.checked, how == cleanShutdown)
 		p.PowerOff()
 	}
@@ -190,7 +190,7 @@ func (w *World) behaviour(p *payload, ref manifest.Ref) installtest.Behaviour {
 	}
 	slow := max(p.r.slow, 1)
 	p.r.mu.Unlock()
-	out := acts(b, p.r.startCount() > 1)
+	out := driverBehaviour(b, p.r.startCount() > 1)
 	if g := p.r.group; g != nil { // the image is read back whole before it is run
 		out.StartTakes = g.Device.Switch
 		out.InstallTakes = time.Duration(float64(rel.spec.Bytes(p.r.model)) / float64(g.Device.Hash) * float64(g.Device.Slow*slow) * float64(time.Second))
@@ -198,9 +198,9 @@ func (w *World) behaviour(p *payload, ref manifest.Ref) installtest.Behaviour {
 	return out
 }
 
-// acts is a behaviour in the driver's words. rebooted says that the machine has been
+// driverBehaviour is a behaviour in the driver's words. rebooted says that the machine has been
 // off since the release came.
-func acts(b scenario.Behaviour, rebooted bool) installtest.Behaviour {
+func driverBehaviour(b scenario.Behaviour, rebooted bool) installtest.Behaviour {
 	switch b.Kind {
 	case scenario.CrashAtStart, scenario.WrongPlatform:
 		return installtest.Behaviour{FailStart: b.Kind}

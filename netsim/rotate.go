@@ -15,7 +15,7 @@ import (
 
 // rotate gives the operator a new key, as starling key rotate operator does.
 func (o *operator) rotate(ctx context.Context, reason string) error {
-	n, err := o.on()
+	n, err := o.activeNode()
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ type Options struct {
 	Expect func() (*scenario.Expect, error)
 }
 
-const lookEvery = invariant.StepInterval
+const pollInterval = invariant.StepInterval
 
 var routings = map[string]fabric.Routing{"none": fabric.None, "mesh": fabric.Mesh, "star": fabric.Star}
 
@@ -122,9 +122,9 @@ func (w *World) run(ctx context.Context, o Options) (*Report, error) {
 	playing, over := context.WithCancel(ctx)
 	err := w.play(playing, o)
 	// These ask the nodes, which end with the play.
-	w.showMachines()
+	w.notifyWatcher()
 	w.sample()
-	behind, without := w.behind(), w.without()
+	behind, without := w.leftBehind(), w.missingRobots()
 	over()
 	w.stop()
 	cancel()
@@ -159,7 +159,7 @@ func (w *World) play(ctx context.Context, o Options) error {
 			failed <- err
 		}
 	}()
-	go w.drive(ctx)
+	go w.moveMachines(ctx)
 	said, stirred := 0, time.Now()
 	for garbage := (collector{last: Start, exact: exact.Pinned()}); ; {
 		w.observe()
@@ -184,13 +184,13 @@ func (w *World) play(ctx context.Context, o Options) error {
 		if over && time.Since(stirred) >= invariant.ElectionLimit(w.scenario.World.Profile)/4 || time.Since(Start) >= w.scenario.Duration {
 			return nil
 		}
-		if time.Since(Start)%sampleEvery < lookEvery {
+		if time.Since(Start)%sampleEvery < pollInterval {
 			w.sample()
 			if o.Beat != nil {
 				o.Beat(w.beat())
 			}
 		}
-		garbage.sleep(w, lookEvery)
+		garbage.sleep(w, pollInterval)
 	}
 }
 
@@ -205,7 +205,7 @@ func (w *World) settled() bool {
 		if r.running() == nil || w.observer.isRevoked(r.name) {
 			continue
 		}
-		for _, p := range r.parts {
+		for _, p := range r.payloads {
 			if w.checks.Unsettled(p.checked, o) != "" || misbehaves(w.behaviour(p, w.truth.stateOf(p).Running)) {
 				return false
 			}

@@ -21,7 +21,7 @@ func (w *World) sample() {
 	}
 	w.noteSent()
 	w.timeline.RecordLeader(now, leader)
-	w.timeline.RecordTraffic(now, traffic, w.sent(traffic))
+	w.timeline.RecordTraffic(now, traffic, w.machineTraffic(traffic))
 	w.timeline.RecordSample(now, func(places bool) Sample { return w.snapshot(now, traffic, places) })
 }
 
@@ -33,7 +33,7 @@ func (w *World) record(was, o *order.Order) {
 		w.timeline.RecordVoters(now, w.voters())
 	}
 	if r := o.Rollout; r != nil {
-		w.timeline.RecordRollout(now, r, w.members(r.Open))
+		w.timeline.RecordRollout(now, r, w.memberNames(r.Open))
 	}
 }
 
@@ -43,7 +43,7 @@ func (w *World) snapshot(now time.Duration, traffic fabric.Traffic, places bool)
 	w.truth.mu.Lock()
 	out := w.truth.out
 	w.truth.mu.Unlock()
-	s := Sample{At: now.Seconds(), Out: out, Islands: len(islands), Largest: w.largestCrowd(islands), Bytes: byClass(traffic), Seen: map[string]int{}}
+	s := Sample{At: now.Seconds(), Out: out, Islands: len(islands), Largest: w.largestIslandSize(islands), Bytes: byClass(traffic), Seen: map[string]int{}}
 	for _, name := range w.voters() {
 		if m := w.machineNamed(name); m != nil && m.view() != nil {
 			s.Seen[name] = m.running().node.MemberCounts().Alive
@@ -55,8 +55,8 @@ func (w *World) snapshot(now time.Duration, traffic fabric.Traffic, places bool)
 	return s
 }
 
-// largestCrowd is how many nodes run on the fullest island.
-func (w *World) largestCrowd(islands [][]int) int {
+// largestIslandSize is how many nodes run on the fullest island.
+func (w *World) largestIslandSize(islands [][]int) int {
 	runs := map[int]bool{}
 	for _, m := range w.machines() {
 		if m.host != nil && m.running() != nil {

@@ -32,11 +32,11 @@ type sentImage struct {
 
 // observe notes what operators' nodes say of the release now.
 func (s *shippedRelease) observe(w *World, now time.Duration) {
-	if at, ok := w.observer.when(scenario.Condition{Event: scenario.SafeToLeave, Release: s.ref}); ok && s.safe == 0 {
+	if at, ok := w.observer.reachedAt(scenario.Condition{Event: scenario.SafeToLeave, Release: s.ref}); ok && s.safe == 0 {
 		s.safe = at // who has waited for it may be gone already
 	}
 	if !s.begun {
-		if at, ok := w.observer.askedFor(s.digest); ok {
+		if at, ok := w.observer.commandTime(s.digest); ok {
 			s.at, s.begun = at, true
 		}
 	}
@@ -73,15 +73,15 @@ func (s *shippedRelease) observe(w *World, now time.Duration) {
 func (w *World) seedings(without map[string][]Left) []Seeding {
 	list := []Seeding{}
 	for _, s := range w.outcomes.ships {
-		x := Seeding{Release: string(s.ref), Shipped: s.at.Seconds(), SafeToLeave: ever(s.safe), Left: ever(s.left), Sent: 1, Stranded: []string{}}
+		x := Seeding{Release: string(s.ref), Shipped: s.at.Seconds(), SafeToLeave: secondsOrNil(s.safe), Left: secondsOrNil(s.left), Sent: 1, Stranded: []string{}}
 		if s.safe == 0 && s.lastOn-s.lastInReach >= time.Minute {
-			x.CutOff = ever(max(s.lastInReach, s.at))
+			x.CutOff = secondsOrNil(max(s.lastInReach, s.at))
 		}
 		rel := w.release(s.digest)
 		for _, l := range without[x.Release] {
 			x.Most = max(x.Most, l.Fetched)
 		}
-		if w.hasWhole(s.ref, "") {
+		if w.anyDownloaded(s.ref, "") {
 			x.Most = 1
 		}
 		var all, out float64
@@ -94,7 +94,7 @@ func (w *World) seedings(without map[string][]Left) []Seeding {
 				}
 			}
 			all, out = all+needed, out+min(sent, needed)
-			if s.left != 0 && s.safe == 0 && !w.hasWhole(s.ref, model) && sent < needed {
+			if s.left != 0 && s.safe == 0 && !w.anyDownloaded(s.ref, model) && sent < needed {
 				x.Stranded = append(x.Stranded, model)
 			}
 		}
@@ -106,28 +106,28 @@ func (w *World) seedings(without map[string][]Left) []Seeding {
 	return list
 }
 
-// hasWhole reports whether a robot of a model, or with "" of any, ever had a release's whole image.
-func (w *World) hasWhole(ref scenario.Ref, model string) bool {
+// anyDownloaded reports whether a robot of a model, or with "" of any, ever had a release's whole image.
+func (w *World) anyDownloaded(ref scenario.Ref, model string) bool {
 	return slices.ContainsFunc(w.allRobots(), func(r *robot) bool {
-		_, had := w.observer.whole[string(ref)][r.name]
+		_, had := w.observer.downloaded[string(ref)][r.name]
 		return had && (model == "" || r.model == model)
 	})
 }
 
-func ever(d time.Duration) *float64 {
+func secondsOrNil(d time.Duration) *float64 {
 	if d == 0 {
 		return nil
 	}
 	return new(d.Seconds())
 }
 
-// askedFor is when the command was given that began the first rollout of a release.
-func (x *observer) askedFor(release manifest.Digest) (time.Duration, bool) {
+// commandTime is when the command was given that began the first rollout of a release.
+func (x *observer) commandTime(release manifest.Digest) (time.Duration, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(x.rollouts)) {
 		if r := x.rollouts[id]; r.Release.Digest == release {
-			at, ok := x.asked[r.Plan]
+			at, ok := x.commandTimes[r.Plan]
 			return at, ok
 		}
 	}

@@ -72,7 +72,7 @@ func untilFirstBytes(t *testing.T, text string) (took time.Duration) {
 		go func() {
 			time.Sleep(time.Until(Start.Add(startAt)))
 			laptop := w.machineNamed("laptop")
-			port := netip.MustParseAddrPort(laptop.at(laptop.cfg.Bulk)).Port()
+			port := netip.MustParseAddrPort(laptop.address(laptop.cfg.Bulk)).Port()
 			sent := func() uint64 { return w.net.Traffic().Hosts[laptop.host.Index()].Ports[port].SentBytes }
 			for time.Since(Start) < w.scenario.Duration {
 				before := sent()

@@ -17,8 +17,8 @@ import (
 const (
 	// tick is how often the story looks whether something has come true.
 	tick = 250 * time.Millisecond
-	// patience is how long an operator tries one command, and pause between tries.
-	patience, retryPause = 30 * time.Second, 2 * time.Second
+	// commandTimeout is how long an operator tries one command, and pause between tries.
+	commandTimeout, retryPause = 30 * time.Second, 2 * time.Second
 )
 
 // story does what the operators do: each one's steps in their order, and see hasTurn.
@@ -33,7 +33,7 @@ func (w *World) story(ctx context.Context) error {
 				if err := w.awaitStep(ctx, i); err != nil {
 					return err
 				}
-				if err := w.insist(ctx, o, i); err != nil {
+				if err := w.retryStep(ctx, o, i); err != nil {
 					return err
 				}
 			}
@@ -56,7 +56,7 @@ func (w *World) awaitStep(ctx context.Context, i int) error {
 		w.noteIfLate(i)
 		return sleepUntil(ctx, Start.Add(*s.At))
 	case s.After != nil:
-		return w.until(ctx, *s.After)
+		return w.await(ctx, *s.After)
 	}
 	return nil
 }
@@ -78,8 +78,8 @@ func (w *World) hasTurn(i int) bool {
 	return true
 }
 
-// insist tries step i again and again, as people do, until it is done or its operator has to leave.
-func (w *World) insist(ctx context.Context, o *operator, i int) error {
+// retryStep tries step i again and again, as people do, until it is done or its operator has to leave.
+func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 	s := &w.scenario.Story[i]
 	key, _ := s.Action()
 	w.noteStep(i, stepProgress{state: stepTried})
@@ -139,20 +139,20 @@ func sleepUntil(ctx context.Context, at time.Time) error {
 	}
 }
 
-// until waits for a condition, and then for its delay.
-func (w *World) until(ctx context.Context, c scenario.Condition) error {
+// await waits for a condition, and then for its delay.
+func (w *World) await(ctx context.Context, c scenario.Condition) error {
 	began := time.Since(Start)
-	for !w.isSo(c) {
+	for !w.isMet(c) {
 		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
 			return err
 		}
 	}
-	return w.delayOf(ctx, c, began)
+	return w.awaitDelay(ctx, c, began)
 }
 
-// delayOf waits for the delay of a condition that is so, and was waited for since began.
-func (w *World) delayOf(ctx context.Context, c scenario.Condition, began time.Duration) error {
-	if at, ok := w.observer.when(c); ok && at >= began && c.Release != "" { // it was seen a moment later
+// awaitDelay waits for the delay of a condition that is so, and was waited for since began.
+func (w *World) awaitDelay(ctx context.Context, c scenario.Condition, began time.Duration) error {
+	if at, ok := w.observer.reachedAt(c); ok && at >= began && c.Release != "" { // it was seen a moment later
 		return sleepUntil(ctx, Start.Add(at+c.Delay))
 	}
 	return sleepUntil(ctx, time.Now().Add(c.Delay))

@@ -23,7 +23,7 @@ type attempt struct {
 // deliver proposes the intents that have no answer yet, or else those that sign makes.
 // The swarm knows an intent that it has applied by its counter.
 func (a *attempt) deliver(ctx context.Context, o *operator, sign func(*node.Node) ([][]byte, error)) error {
-	n, err := o.on()
+	n, err := o.activeNode()
 	if err == nil && len(a.intents) == 0 {
 		a.intents, err = sign(n)
 	}

@@ -56,7 +56,7 @@ func (w *World) giveUp(failed, leave int, failure string) {
 // noteIfLate keeps a hint if step i, which has a time, begins later than one try of the step before explains.
 func (w *World) noteIfLate(i int) {
 	s, now := &w.scenario.Story[i], time.Since(Start)
-	if key, _ := s.Action(); i > 0 && now-*s.At > patience+retryPause {
+	if key, _ := s.Action(); i > 0 && now-*s.At > commandTimeout+retryPause {
 		add(w, &w.lateSteps, fmt.Sprintf("story[%d], %s, came at %s instead of %s: steps keep their order, and the one above was not done before", i, key, format.Seconds(now.Seconds()), format.Seconds(s.At.Seconds())))
 	}
 }
@@ -95,7 +95,7 @@ func (w *World) neverShipped(r *Report) (list []string) {
 		if s.Ship == nil || w.stepProgress(i).state == stepDone {
 			continue
 		}
-		if rel, err := w.named(s.Ship.Version); err == nil && !slices.ContainsFunc(r.Rollouts, func(x RolloutResult) bool { return x.Release == string(rel.spec.Ref()) }) {
+		if rel, err := w.releaseNamed(s.Ship.Version); err == nil && !slices.ContainsFunc(r.Rollouts, func(x RolloutResult) bool { return x.Release == string(rel.spec.Ref()) }) {
 			list = append(list, fmt.Sprintf(`%s was never shipped: see "did not happen" below`, s.Ship.Version))
 		}
 	}

@@ -13,18 +13,18 @@ import (
 
 // doStep is one try of a step.
 func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	o := w.actor(s)
 	switch {
 	case s.Ship != nil:
-		r, err := w.named(s.Ship.Version)
+		r, err := w.releaseNamed(s.Ship.Version)
 		if err != nil {
 			return err
 		}
 		return o.ship(ctx, r, s.Ship, a)
 	case s.Publish != nil:
-		r, err := w.named(*s.Publish)
+		r, err := w.releaseNamed(*s.Publish)
 		if err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 		w.noteSent()
 		return a.each(w.leavers(s), func(name string) error {
 			if m := w.machineNamed(name); m != nil {
-				return m.off(ctx)
+				return m.shutDown(ctx)
 			}
 			return nil
 		})
@@ -59,7 +59,7 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 		}
 		return nil
 	case s.Revoke != nil:
-		n, err := o.on()
+		n, err := o.activeNode()
 		if err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 	case s.Skip != nil:
 		return o.skip(ctx, s.Skip, a)
 	case s.Label != nil:
-		n, err := o.on()
+		n, err := o.activeNode()
 		if err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 	case s.Rotate != nil:
 		return o.rotate(ctx, *s.Rotate)
 	case s.Genesis != nil:
-		return w.beginAnew(ctx, o, s.Genesis)
+		return w.rebootstrap(ctx, o, s.Genesis)
 	}
 	key, _ := s.Action()
 	return fmt.Errorf("the simulator cannot do %q yet", key)
@@ -94,7 +94,7 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 func (w *World) rollback(ctx context.Context, o *operator, s *scenario.Rollback, a *attempt) error {
 	in := rollout.Intent{Verb: rollout.VerbRollback, Reason: s.Reason}
 	if s.To != "" {
-		r, err := w.named(s.To)
+		r, err := w.releaseNamed(s.To)
 		if err != nil {
 			return err
 		}
@@ -103,9 +103,9 @@ func (w *World) rollback(ctx context.Context, o *operator, s *scenario.Rollback,
 	return o.submitIntent(ctx, in, a)
 }
 
-// beginAnew starts the next generation.
-func (w *World) beginAnew(ctx context.Context, o *operator, s *scenario.Genesis) error {
-	n, err := o.on()
+// rebootstrap starts the next generation.
+func (w *World) rebootstrap(ctx context.Context, o *operator, s *scenario.Genesis) error {
+	n, err := o.activeNode()
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ func TestAStepWhoseAnswerIsLostCountsOnceAndEnds(t *testing.T) {
 				cutOff := sync.OnceFunc(func() {
 					heal, err := w.apply(fabric.Partition{Groups: [][]string{{"operator"}}})
 					assert.NoError(t, err)
-					time.AfterFunc(3*patience, heal)
+					time.AfterFunc(3*commandTimeout, heal)
 				})
 				w.log = slog.New(beforeAnswer{c.kind, func() { applied <- struct{}{}; cutOff() }})
 			})
@@ -75,7 +75,7 @@ story:
   - {at: 1m, leave: operator}
   - {at: 2m, return: operator}
 `, nil)
-	require.InDelta(t, time.Minute, s.first("operator", "step", "leave").At, float64(retryPause+stopping))
+	require.InDelta(t, time.Minute, s.first("operator", "step", "leave").At, float64(retryPause+shutdownTimeout))
 	require.Equal(t, []string{
 		"story[0], skip, was given up: operator had to leave, and its last try ended with: no rollout is open",
 		"story[1], halt, was given up: it comes after story[0]",

@@ -20,7 +20,7 @@ func (w *World) neverJoined() (list []string) {
 		var names []string
 		nearest := math.Inf(1)
 		for _, r := range w.allRobots() {
-			if r.group == group && w.observer.seen[&r.machine].view == nil && w.truth.stateOf(r.parts[0]).Committed.IsZero() {
+			if r.group == group && w.observer.seen[&r.machine].view == nil && w.truth.stateOf(r.payloads[0]).Committed.IsZero() {
 				names, nearest = append(names, r.name), min(nearest, w.nearestMember(r))
 			}
 		}

@@ -8,7 +8,7 @@ import (
 
 // watchEvery is how often Options.Watch is called. The collector is awake then anyway: a timer
 // of its own would move the run.
-const watchEvery = 10 * garbageLook
+const watchEvery = 10 * gcCheckInterval
 
 // Watched is a machine at one moment.
 type Watched struct {
@@ -18,8 +18,8 @@ type Watched struct {
 	Place scenario.Point
 }
 
-// showMachines hands all machines to whoever watches.
-func (w *World) showMachines() {
+// notifyWatcher hands all machines to whoever watches.
+func (w *World) notifyWatcher() {
 	if w.watch == nil {
 		return
 	}

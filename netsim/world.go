@@ -118,8 +118,8 @@ func (w *World) release(d manifest.Digest) *release {
 	return nil
 }
 
-// named finds a release by its name in the scenario.
-func (w *World) named(name scenario.Ref) (*release, error) {
+// releaseNamed finds a release by its name in the scenario.
+func (w *World) releaseNamed(name scenario.Ref) (*release, error) {
 	for _, r := range w.built() {
 		if r.spec.Ref() == name {
 			return r, nil

@@ -32,7 +32,7 @@ func (h *watchdog) beat(b Bubble) {
 // watch runs outside the bubble, on real time. It allocates nothing while all is
 // well: its objects would lie between those of the simulation.
 func (h *watchdog) watch(b Bubble) {
-	room() // before the simulation starts to allocate
+	growStack() // before the simulation starts to allocate
 	last, stood, every := h.now.Load(), time.Duration(0), max(b.Stall/8, time.Millisecond)
 	tick := time.NewTicker(every)
 	for range tick.C {
@@ -50,11 +50,11 @@ func (h *watchdog) watch(b Bubble) {
 	}
 }
 
-// room makes the stack of its caller large enough for all it will do: growing
+// growStack makes the stack of its caller large enough for all it will do: growing
 // later, at a real time, would move the simulation's pages.
 //
 //go:noinline
-func room() byte {
+func growStack() byte {
 	var frame [8 << 10]byte
 	return frame[len(os.Args)]
 }

@@ -93,7 +93,7 @@ type adversary struct {
 	bulk    *p2p.Host
 	control *p2p.Host
 	gossip  *gossip.Membership // nil if the behaviour runs its own gossip
-	seat    *capturedSeat      // nil unless the behaviour takes part in Raft
+	voter   *capturedVoter     // nil unless the behaviour takes part in Raft
 
 	mu        sync.Mutex
 	rng       *rand.Rand // guarded by mu, like all below
@@ -130,8 +130,8 @@ var misbehaviours = map[string]misbehaviour{
 	scenario.LieHealth:      {acts: forgeHealth},
 	scenario.LieMembership:  {acts: forgeMembership, silent: true},
 	scenario.LieVoter:       {acts: signTwice},
-	scenario.LieLeader:      {answers: serveSeat, acts: decideAll},
-	scenario.LieTerm:        {answers: serveSeat, acts: claimTerm},
+	scenario.LieLeader:      {answers: serveRaft, acts: decideAll},
+	scenario.LieTerm:        {answers: serveRaft, acts: claimTerm},
 }
 
 // run is there, and lies, until ctx ends.
@@ -187,7 +187,7 @@ func (v *adversary) listen(ctx context.Context, silent bool) (err error) {
 	if v.control, err = v.p2p(ctx, v.Node.Control, func(p Peer) string { return p.Control }); err != nil || silent {
 		return err
 	}
-	v.gossip, err = v.gossiper(ctx, v.View.Self)
+	v.gossip, err = v.joinGossip(ctx, v.View.Self)
 	return err
 }
 
@@ -224,8 +224,8 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// lies decides whether the next answer is a lie, and counts it.
-func (v *adversary) lies() bool {
+// shouldLie decides whether the next answer is a lie, and counts it.
+func (v *adversary) shouldLie() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.rng.Float64() >= v.Lie.Rate.Float() {

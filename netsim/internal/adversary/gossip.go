@@ -12,8 +12,8 @@ import (
 
 var gossipProfiles = map[string]gossip.Profile{"lan": gossip.LAN, "mesh": gossip.Mesh, "narrow": gossip.Narrow, "local": gossip.Local}
 
-// gossiper takes part in the gossip under an index, from the robot's address.
-func (v *adversary) gossiper(ctx context.Context, as member.Index) (*gossip.Membership, error) {
+// joinGossip takes part in the gossip under an index, from the robot's address.
+func (v *adversary) joinGossip(ctx context.Context, as member.Index) (*gossip.Membership, error) {
 	packets, err := v.Host.ListenPacket(ctx, v.Node.Gossip)
 	if err != nil {
 		return nil, err
@@ -25,12 +25,12 @@ func (v *adversary) gossiper(ctx context.Context, as member.Index) (*gossip.Memb
 	return gossip.New(gossip.Config{
 		Self: as, Swarm: v.View.Swarm, Keys: v.keys, Packets: packets, Streams: streams, Dial: v.Host.Dial,
 		Advertise: v.Host.IP() + v.Node.Gossip, Profile: gossipProfiles[v.Node.Profile], Log: v.Node.Log,
-		Seeds: v.others, Meta: gossip.Meta{Bulk: port(v.Node.Bulk), Control: port(v.Node.Control), Level: 1},
+		Seeds: v.peerAddresses, Meta: gossip.Meta{Bulk: port(v.Node.Bulk), Control: port(v.Node.Control), Level: 1},
 	})
 }
 
-// others are the gossip addresses of all other machines.
-func (v *adversary) others() (list []string) {
+// peerAddresses are the gossip addresses of all other machines.
+func (v *adversary) peerAddresses() (list []string) {
 	for _, p := range v.World.Peers() {
 		if p.Name != v.Node.Name {
 			list = append(list, p.Gossip)
@@ -56,7 +56,7 @@ const impersonateFor = 3 * time.Second
 func forgeMembership(ctx context.Context, v *adversary) error {
 	var last error
 	repeat(ctx, lieEvery, func() {
-		if v.lies() {
+		if v.shouldLie() {
 			if err := v.impersonate(ctx, v.pickVictim()); err != nil && ctx.Err() == nil {
 				last = err
 			}
@@ -75,7 +75,7 @@ func (v *adversary) pickVictim() member.Index {
 
 // impersonate takes part under another's name for a while and leaves in it.
 func (v *adversary) impersonate(ctx context.Context, as member.Index) error {
-	g, err := v.gossiper(ctx, as)
+	g, err := v.joinGossip(ctx, as)
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (v *adversary) impersonate(ctx context.Context, as member.Index) error {
 	done := make(chan error, 1)
 	go func() { done <- g.Run(ctx) }()
 	if sleep(ctx, impersonateFor) == nil {
-		bye, enough := context.WithTimeout(ctx, callFor)
+		bye, enough := context.WithTimeout(ctx, callTimeout)
 		err = g.Leave(bye)
 		enough()
 	}

@@ -22,7 +22,7 @@ func (v *adversary) forceDecisions(ctx context.Context, r *consensus.Replica) {
 			v.World.Note(v.Node.Name, "lie", "it leads, in term %d", r.Term())
 		}
 		for _, d := range v.decisions() {
-			if !v.lies() {
+			if !v.shouldLie() {
 				continue
 			}
 			if !r.IsLeader() {

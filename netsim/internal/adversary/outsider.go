@@ -52,7 +52,7 @@ func (s *Outsider) Run(ctx context.Context) {
 // tryProtocol opens a protocol. If that succeeds the swarm has lost already: raft
 // believes whoever speaks to it, so nobody can say any more who leads.
 func (s *Outsider) tryProtocol(ctx context.Context, p Peer, protocol string) {
-	ctx, cancel := context.WithTimeout(ctx, callFor)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	s.attempts++
 	c, err := s.host.OpenAt(ctx, p.Control, p.Key, protocol)

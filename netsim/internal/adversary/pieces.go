@@ -65,8 +65,8 @@ func (v *adversary) serve(s *p2p.Stream, wrong func(*server, wire.Ask) error) er
 		if !ok || int(a.Piece) >= len(m.Pieces()) {
 			continue
 		}
-		answer := right
-		if v.lies() {
+		answer := honest
+		if v.shouldLie() {
 			answer = wrong
 		}
 		if err := answer(&server{v, s, b, m}, a); err != nil {
@@ -93,7 +93,7 @@ func (s *server) chunks(a wire.Ask, bend func([]byte) []byte) error {
 	return wire.Write(s.s, wire.Sent{Piece: a.Piece})
 }
 
-func right(s *server, a wire.Ask) error {
+func honest(s *server, a wire.Ask) error {
 	return s.chunks(a, func(b []byte) []byte { return b })
 }
 

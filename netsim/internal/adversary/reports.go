@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// lieEvery is how often an adversary that speaks unasked does so, and callFor is how
+	// lieEvery is how often an adversary that speaks unasked does so, and callTimeout is how
 	// long it waits for an answer.
-	lieEvery, callFor = 2 * time.Second, 5 * time.Second
+	lieEvery, callTimeout = 2 * time.Second, 5 * time.Second
 	// future is how far ahead of the swarm's orders an announced one is that there is not.
 	future = 1000
 )
@@ -28,11 +28,11 @@ var errLie = errors.New("netsim: there is no better answer")
 
 // answerStale shows everybody who asks what was decided when the machine was taken.
 func answerStale(v *adversary) {
-	v.bulk.Handle(join.MetaProtocol, p2p.Answer(join.MaxMetaRequestBytes, callFor, func(context.Context, envelope.Key, []byte) ([]byte, error) {
+	v.bulk.Handle(join.MetaProtocol, p2p.Answer(join.MaxMetaRequestBytes, callTimeout, func(context.Context, envelope.Key, []byte) ([]byte, error) {
 		v.mu.Lock()
 		old := v.oldOrders
 		v.mu.Unlock()
-		if old == nil || !v.lies() {
+		if old == nil || !v.shouldLie() {
 			return nil, errLie
 		}
 		return old, nil
@@ -43,7 +43,7 @@ func answerStale(v *adversary) {
 // others to ask: it claims to hold orders that there are not.
 func announceFuture(ctx context.Context, v *adversary) error {
 	for v.oldOrders == nil { // nobody else writes it
-		old := v.askForOrders(ctx)
+		old := v.fetchOrders(ctx)
 		v.mu.Lock()
 		v.oldOrders = old
 		v.mu.Unlock()
@@ -72,7 +72,7 @@ func forgeHealth(ctx context.Context, v *adversary) error {
 	boot := binary.LittleEndian.Uint64(seed[:])
 	repeat(ctx, lieEvery, func() {
 		payloads := v.World.Payloads(v.Node.Name)
-		if len(payloads) == 0 || !v.lies() {
+		if len(payloads) == 0 || !v.shouldLie() {
 			return
 		}
 		for _, p := range payloads {
@@ -114,7 +114,7 @@ func (v *adversary) sendRequest(ctx context.Context, to []envelope.Key, protocol
 	done := make(chan struct{})
 	for _, k := range to {
 		go func() {
-			ctx, cancel := context.WithTimeout(ctx, callFor)
+			ctx, cancel := context.WithTimeout(ctx, callTimeout)
 			defer cancel()
 			if _, err := v.control.Call(ctx, k, protocol, request, 2<<10); err != nil {
 				v.Node.Log.Debug("a lie was not taken", "protocol", protocol, "err", err)
@@ -127,14 +127,14 @@ func (v *adversary) sendRequest(ctx context.Context, to []envelope.Key, protocol
 	}
 }
 
-// askForOrders asks other members what there is, as a robot that knows nothing.
-func (v *adversary) askForOrders(ctx context.Context) []byte {
+// fetchOrders asks other members what there is, as a robot that knows nothing.
+func (v *adversary) fetchOrders(ctx context.Context) []byte {
 	ask := canonical.Encode(join.MetaRequest{Format: join.MetaFormat})
 	for _, m := range v.View.Roster.Members {
 		if m.Index == v.View.Self {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, callFor)
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		data, err := v.bulk.Call(ctx, m.Key, join.MetaProtocol, ask, join.MaxMetaReplyBytes)
 		cancel()
 		if err == nil {

@@ -25,7 +25,7 @@ func signTwice(ctx context.Context, v *adversary) error {
 	n := uint64(0)
 	repeat(ctx, lieEvery, func() {
 		o := v.World.Order()
-		if o == nil || !v.lies() {
+		if o == nil || !v.shouldLie() {
 			return
 		}
 		n++
@@ -47,9 +47,9 @@ var heartbeats = map[string]time.Duration{"lan": time.Second, "mesh": 5 * time.S
 // that of honest ones: when nobody leads, it is the first to ask for votes.
 const electionSpeedup = 4
 
-// A capturedSeat is what a voter's seat needs in hostile hands: connections with other
+// A capturedVoter is what a voter's seat needs in hostile hands: connections with other
 // voters, and a replica that signs whatever it applies.
-type capturedSeat struct {
+type capturedVoter struct {
 	v        *adversary
 	replica  atomic.Pointer[consensus.Replica] // nil until it runs
 	accepted chan *p2p.Stream                  // from take to Accept; unbuffered
@@ -57,11 +57,11 @@ type capturedSeat struct {
 	once     sync.Once
 }
 
-// serveSeat answers other voters from the seat.
-func serveSeat(v *adversary) {
-	v.seat = &capturedSeat{v: v, accepted: make(chan *p2p.Stream), done: make(chan struct{})}
-	v.control.Handle(raftProtocol, v.seat.take)
-	v.control.Handle(signProtocol, p2p.Answer(consensus.MaxSignedBytes, callFor, v.seat.sign))
+// serveRaft answers other voters from the seat.
+func serveRaft(v *adversary) {
+	v.voter = &capturedVoter{v: v, accepted: make(chan *p2p.Stream), done: make(chan struct{})}
+	v.control.Handle(raftProtocol, v.voter.handleStream)
+	v.control.Handle(signProtocol, p2p.Answer(consensus.MaxSignedBytes, callTimeout, v.voter.sign))
 }
 
 // decideAll runs the seat and, as soon as it leads, decides what no plan allows.
@@ -71,19 +71,19 @@ func decideAll(ctx context.Context, v *adversary) error {
 	if seat < 0 {
 		return errors.New("it has no seat, and so nothing to decide")
 	}
-	known, err := v.known(ctx)
+	known, err := v.knownOrders(ctx)
 	if err != nil {
 		return err
 	}
 	r, err := consensus.New(consensus.Config{
 		Dir: filepath.Join(v.Node.Dir, "raft", fmt.Sprintf("g%d", v.View.Genesis.Order.Generation)), Key: v.key, Self: v.View.Self,
 		Server: o.Electorate.Voters[seat].Server, Genesis: v.View.Genesis, GenesisDigest: v.View.GenesisRef, TrustRoot: v.View.Root,
-		Known: known, Streams: v.seat, Push: v.seat.push, Heartbeat: heartbeats[v.Node.Profile] / electionSpeedup, Log: v.Node.Log,
+		Known: known, Streams: v.voter, Push: v.voter.push, Heartbeat: heartbeats[v.Node.Profile] / electionSpeedup, Log: v.Node.Log,
 	})
 	if err != nil {
 		return err
 	}
-	v.seat.replica.Store(r)
+	v.voter.replica.Store(r)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return r.Run(ctx) })
 	g.Go(func() error {
@@ -93,9 +93,9 @@ func decideAll(ctx context.Context, v *adversary) error {
 	return errors.Join(g.Wait(), r.Close())
 }
 
-// known are the certified orders that the robot had, for its replica to start from.
-func (v *adversary) known(ctx context.Context) (list []order.Proven, err error) {
-	reply, err := join.DecodeMetaReply(v.askForOrders(ctx))
+// knownOrders are the certified orders that the robot had, for its replica to start from.
+func (v *adversary) knownOrders(ctx context.Context) (list []order.Proven, err error) {
+	reply, err := join.DecodeMetaReply(v.fetchOrders(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -113,12 +113,12 @@ func (v *adversary) known(ctx context.Context) (list []order.Proven, err error) 
 	return list, nil
 }
 
-func (s *capturedSeat) push(ctx context.Context, to order.Voter, word consensus.SignedStatement) error {
+func (s *capturedVoter) push(ctx context.Context, to order.Voter, word consensus.SignedStatement) error {
 	_, err := s.v.control.Call(ctx, to.Key, signProtocol, word.Encode(), 16)
 	return err
 }
 
-func (s *capturedSeat) sign(_ context.Context, peer envelope.Key, b []byte) ([]byte, error) {
+func (s *capturedVoter) sign(_ context.Context, peer envelope.Key, b []byte) ([]byte, error) {
 	word, err := consensus.DecodeSigned(b)
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (s *capturedSeat) sign(_ context.Context, peer envelope.Key, b []byte) ([]b
 	return nil, r.AddSignature(peer, word)
 }
 
-func (s *capturedSeat) take(ctx context.Context, c *p2p.Stream) {
+func (s *capturedVoter) handleStream(ctx context.Context, c *p2p.Stream) {
 	select {
 	case s.accepted <- c:
 	case <-s.done:
@@ -141,12 +141,12 @@ func (s *capturedSeat) take(ctx context.Context, c *p2p.Stream) {
 }
 
 // Dial connects to a voter.
-func (s *capturedSeat) Dial(ctx context.Context, to envelope.Key) (net.Conn, error) {
+func (s *capturedVoter) Dial(ctx context.Context, to envelope.Key) (net.Conn, error) {
 	return s.v.control.Open(ctx, to, raftProtocol)
 }
 
 // Accept waits for a voter's connection.
-func (s *capturedSeat) Accept() (net.Conn, envelope.Key, error) {
+func (s *capturedVoter) Accept() (net.Conn, envelope.Key, error) {
 	select {
 	case c := <-s.accepted:
 		return c, c.Peer(), nil
@@ -156,7 +156,7 @@ func (s *capturedSeat) Accept() (net.Conn, envelope.Key, error) {
 }
 
 // Close ends Accept.
-func (s *capturedSeat) Close() error {
+func (s *capturedVoter) Close() error {
 	s.once.Do(func() { close(s.done) })
 	return nil
 }
@@ -165,8 +165,8 @@ func (s *capturedSeat) Close() error {
 func claimTerm(ctx context.Context, v *adversary) error {
 	o := v.World.Order()
 	h := hostile.Voter{
-		Key: envelope.KeyOf(v.key), Streams: v.seat, Genesis: v.View.GenesisRef, Electorate: &o.Electorate,
-		Call: callFor, Every: lieEvery, Lies: v.lies,
+		Key: envelope.KeyOf(v.key), Streams: v.voter, Genesis: v.View.GenesisRef, Electorate: &o.Electorate,
+		Call: callTimeout, Every: lieEvery, Lies: v.shouldLie,
 	}
 	return h.ClaimLastTerm(ctx)
 }

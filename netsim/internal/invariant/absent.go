@@ -37,8 +37,8 @@ func waitsForAbsent(robots []rolloutRobot) bool {
 	return absent && next
 }
 
-// standsForAbsent judges a rollout that opens nothing new.
-func (c *Checker) standsForAbsent(now time.Duration, o *order.Order) []finding {
+// checkWaitForAbsent judges a rollout that opens nothing new.
+func (c *Checker) checkWaitForAbsent(now time.Duration, o *order.Order) []finding {
 	r := o.Rollout
 	if r == nil {
 		return nil
@@ -50,27 +50,27 @@ func (c *Checker) standsForAbsent(now time.Duration, o *order.Order) []finding {
 	if plan == nil {
 		return nil
 	}
-	stands := c.couldGoOn(o, plan) && waitsForAbsent(c.robotsOf(r, plan))
-	if limit := longest(plan.plan); c.live.late.overdue("absent", !stands, now, max(c.live.since, c.live.advanced), limit) {
+	stands := c.canAdvance(o, plan) && waitsForAbsent(c.robotsOf(r, plan))
+	if limit := stallLimit(plan.plan); c.live.late.overdue("absent", !stands, now, max(c.live.since, c.live.advanced), limit) {
 		return []finding{newFinding("nobody-waits-for-the-absent", "rollout %s, and nothing more for %s: it waits for robots that were off when it was planned, or are revoked%s", c.live.stage, limit, format.Reason(c.cfg.World.NameRobots(r.Reason)))}
 	}
 	return nil
 }
 
-// couldGoOn reports whether a rollout is one that switches robots, whose leader has a quorum, and
+// canAdvance reports whether a rollout is one that switches robots, whose leader has a quorum, and
 // that neither people nor the plan's own word hold.
-func (c *Checker) couldGoOn(o *order.Order, plan *shipped) bool {
+func (c *Checker) canAdvance(o *order.Order, plan *signedPlan) bool {
 	r, p := o.Rollout, plan.plan
 	c.mu.Lock()
 	paused := c.paused[r.ID]
 	c.mu.Unlock()
 	held := r.Status == order.Held && (paused || p.LeaseSeconds > 0 || p.CanaryGate.OnPass == rollout.Hold || p.WaveGate.OnPass == rollout.Hold || len(p.Metrics) > 0)
 	return (r.Status == order.Running || r.Status == order.Held) && !held && r.Stage > order.HIL && !c.cfg.World.Halted() &&
-		len(c.seats(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters))
+		len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters))
 }
 
 // robotsOf are the robots that a plan is for.
-func (c *Checker) robotsOf(r *order.Rollout, plan *shipped) (list []rolloutRobot) {
+func (c *Checker) robotsOf(r *order.Rollout, plan *signedPlan) (list []rolloutRobot) {
 	core := map[*Machine]bool{}
 	for _, m := range c.live.core {
 		core[m] = true
@@ -80,7 +80,7 @@ func (c *Checker) robotsOf(r *order.Rollout, plan *shipped) (list []rolloutRobot
 	c.mu.Unlock()
 	for _, robot := range c.robots() {
 		v := robot.LastView()
-		if v == nil || !plan.fits.Minus(skipped).Has(int(v.Self)) {
+		if v == nil || !plan.eligible.Minus(skipped).Has(int(v.Self)) {
 			continue
 		}
 		x := rolloutRobot{present: core[robot], opened: member.Set(r.Opened).Has(int(v.Self))}
@@ -96,8 +96,8 @@ func (c *Checker) robotsOf(r *order.Rollout, plan *shipped) (list []rolloutRobot
 	return list
 }
 
-// longGone are the robots that have been off for so long that every member must know.
-func (c *Checker) longGone() (names []string) {
+// longOffline are the robots that have been off for so long that every member must know.
+func (c *Checker) longOffline() (names []string) {
 	robots := c.robots()
 	for _, r := range robots {
 		if !r.WasOn(limitsOf(c.cfg.Profile, len(robots)).members) {
@@ -116,7 +116,7 @@ func (c *Checker) absentCanaries(r *order.Rollout) (list []finding) {
 	others := c.cfg.World.Names(plan.present.Minus(r.Opened).Minus(plan.cohorts[0]))
 	for _, name := range c.cfg.World.Names(r.Open) {
 		robot := c.machine(name)
-		if !slices.Contains(plan.gone, name) || robot.Node() != nil {
+		if !slices.Contains(plan.longOffline, name) || robot.Node() != nil {
 			continue
 		}
 		if i := slices.IndexFunc(others, func(o string) bool { return c.machine(o).Model == robot.Model }); i >= 0 {

@@ -16,8 +16,8 @@ func (c *Checker) OnHarm(name string) {
 	c.harmed[name] = true
 }
 
-// blamed checks that a robot reports a release as failed only if the release or a fault caused it.
-func (c *Checker) blamed(m *Machine, e node.Event) []finding {
+// checkBlame checks that a robot reports a release as failed only if the release or a fault caused it.
+func (c *Checker) checkBlame(m *Machine, e node.Event) []finding {
 	if e.Kind != "phase" || !strings.Contains(e.Text, "result="+member.Failed.String()) {
 		return nil
 	}

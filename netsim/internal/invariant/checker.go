@@ -32,22 +32,22 @@ type Checker struct {
 	highWatermarks map[*Machine]highWatermark // across restarts of the node
 	leaderships    leaderships
 	histories      map[*Payload]*payloadHistory
-	plans          map[manifest.Digest]*shipped // by the digest of the plan's envelope
-	resumed        map[uint64]bool              // rollouts that an operator has resumed
-	paused         map[uint64]bool              // rollouts that an operator has paused and not resumed
-	skipped        map[uint64]member.Set        // robots that an operator has skipped, by rollout
-	adversaries    map[string]bool              // machines that were ever compromised
-	harmed         map[string]bool              // see OnHarm
-	groups         []*group                     // robots that switch together, oldest first
-	voterReachable map[*Machine]time.Duration   // when an armed robot last had a reachable voter
+	plans          map[manifest.Digest]*signedPlan // by the digest of the plan's envelope
+	resumed        map[uint64]bool                 // rollouts that an operator has resumed
+	paused         map[uint64]bool                 // rollouts that an operator has paused and not resumed
+	skipped        map[uint64]member.Set           // robots that an operator has skipped, by rollout
+	adversaries    map[string]bool                 // machines that were ever compromised
+	harmed         map[string]bool                 // see OnHarm
+	groups         []*group                        // robots that switch together, oldest first
+	voterReachable map[*Machine]time.Duration      // when an armed robot last had a reachable voter
 }
 
 // New returns a Checker for a world that has no machines or releases yet.
 func New(cfg Config) *Checker {
 	return &Checker{
-		cfg: cfg, live: liveness{late: overdueTimer{}, asked: map[*Machine]uint64{}}, byName: map[string]*Machine{},
+		cfg: cfg, live: liveness{late: overdueTimer{}, queried: map[*Machine]uint64{}}, byName: map[string]*Machine{},
 		orders: newOrders(), highWatermarks: map[*Machine]highWatermark{}, leaderships: leaderships{},
-		histories: map[*Payload]*payloadHistory{}, plans: map[manifest.Digest]*shipped{},
+		histories: map[*Payload]*payloadHistory{}, plans: map[manifest.Digest]*signedPlan{},
 		resumed: map[uint64]bool{}, paused: map[uint64]bool{}, skipped: map[uint64]member.Set{},
 		adversaries: map[string]bool{}, harmed: map[string]bool{}, voterReachable: map[*Machine]time.Duration{},
 	}
@@ -61,7 +61,7 @@ func (c *Checker) OnVerified(m *Machine, v *node.View) { c.report(c.verifiedProb
 
 // OnEvent checks an event from the history of a node.
 func (c *Checker) OnEvent(m *Machine, e node.Event) {
-	c.report(c.blamed(m, e))
+	c.report(c.checkBlame(m, e))
 	if e.Kind == "chunk-rejected" && !c.wasAdversary(e.Member) {
 		c.report([]finding{newFinding("verified-first", "%s: %s, and nobody has taught it to lie", m.Name, e.Text)})
 	}
@@ -117,7 +117,7 @@ func (c *Checker) OnCommit(p *Payload, was PayloadState, what install.Payload) {
 func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payload, now time.Duration) string {
 	h := c.historyOf(p)
 	if was.Committed.Digest != what.Release.Digest {
-		h.leaves(was.Committed.Digest, now)
+		h.endCommit(was.Committed.Digest, now)
 	}
 	t := h.release(what.Release.Digest)
 	t.activated, t.reverted = true, false
@@ -147,10 +147,10 @@ func (c *Checker) leastTrial(release manifest.Digest) time.Duration {
 
 // OnStart judges a start after a restart.
 func (c *Checker) OnStart(p *Payload, was PayloadState, what install.Payload) {
-	list := bytesOf(p, p.Verify(what))
+	list := slotFindings(p, p.Verify(what))
 	c.mu.Lock()
 	c.historyOf(p).begun = c.now()
-	if text := c.historyOf(p).boots(p.Robot.Name, was, what.Release); text != "" {
+	if text := c.historyOf(p).bootProblem(p.Robot.Name, was, what.Release); text != "" {
 		list = append(list, newFinding("good-slot", "%s", text))
 	}
 	c.mu.Unlock()
@@ -173,21 +173,21 @@ func (c *Checker) OnPowerOff(p *Payload, clean bool) {
 func (c *Checker) Step() {
 	now := c.now()
 	c.noteReachable(now)
-	c.report(c.leaders())
+	c.report(c.checkLeaders())
 	c.report(c.checkStuck(now))
-	c.report(c.withWeakLink(c.atLast(now)))
-	c.report(c.finishedClaims(now))
-	c.report(c.leftApart(now))
-	if now%c.rarer(snapshotsEvery) < StepInterval {
-		c.report(c.sizes())
+	c.report(c.withWeakLink(c.checkLiveness(now)))
+	c.report(c.checkCompletionClaims(now))
+	c.report(c.checkGroupsFollow(now))
+	if now%c.samplingInterval(snapshotsEvery) < StepInterval {
+		c.report(c.checkSizes())
 	}
 }
 
 // snapshotsEvery is how often files and messages are measured.
 const snapshotsEvery = 30 * time.Second
 
-// rarer is how often this swarm is looked at pair by pair, if a small one is every so often.
-func (c *Checker) rarer(every time.Duration) time.Duration {
+// samplingInterval is how often this swarm is looked at pair by pair, if a small one is every so often.
+func (c *Checker) samplingInterval(every time.Duration) time.Duration {
 	return every * time.Duration(1+len(c.live.core)/16)
 }
 

@@ -77,11 +77,11 @@ func canaryShares(total int, list []candidate) map[string]int {
 }
 
 // plannedCohorts is what a plan means on a roster, and with these voters.
-func plannedCohorts(p *rollout.Plan, digest manifest.Digest, rel *manifest.Release, r *member.Roster, e *order.Electorate) *shipped {
+func plannedCohorts(p *rollout.Plan, digest manifest.Digest, rel *manifest.Release, r *member.Roster, e *order.Electorate) *signedPlan {
 	list := candidates(p, digest, rel, r, e.Has)
-	s := &shipped{plan: p, floors: make([]member.Set, len(p.Floors)), cohorts: expectedCohorts(p, list), voters: e.Version, variants: map[int]string{}, off: map[*Machine]int{}}
+	s := &signedPlan{plan: p, floors: make([]member.Set, len(p.Floors)), cohorts: expectedCohorts(p, list), voters: e.Version, variants: map[int]string{}, off: map[*Machine]int{}}
 	for _, a := range list {
-		s.fits, s.variants[int(a.member.Index)] = s.fits.With(int(a.member.Index)), a.variant
+		s.eligible, s.variants[int(a.member.Index)] = s.eligible.With(int(a.member.Index)), a.variant
 	}
 	for i, f := range p.Floors {
 		for _, m := range r.Robots() {
@@ -157,8 +157,8 @@ func drawnCanaries(p *rollout.Plan, list []candidate) (canaries member.Set) {
 	return canaries
 }
 
-// standIns are how many canaries of each variant are skipped: another one of it may go first for each.
-func (p *shipped) standIns(skipped member.Set) map[string]int {
+// skippedCanaries are how many canaries of each variant are skipped: another one of it may go first for each.
+func (p *signedPlan) skippedCanaries(skipped member.Set) map[string]int {
 	out := map[string]int{}
 	for _, i := range skipped.All() {
 		if p.cohorts[0].Has(i) {
@@ -168,10 +168,10 @@ func (p *shipped) standIns(skipped member.Set) map[string]int {
 	return out
 }
 
-// hasStandIn reports whether there is another robot for one of the canaries that are skipped.
-func (p *shipped) hasStandIn(skipped member.Set) bool {
-	missing := p.standIns(skipped)
-	for _, i := range p.fits.Minus(skipped).Minus(p.plan.Choice.Together).All() {
+// hasSubstitute reports whether there is another robot for one of the canaries that are skipped.
+func (p *signedPlan) hasSubstitute(skipped member.Set) bool {
+	missing := p.skippedCanaries(skipped)
+	for _, i := range p.eligible.Minus(skipped).Minus(p.plan.Choice.Together).All() {
 		if missing[p.variants[i]] > 0 {
 			return true
 		}
@@ -179,10 +179,10 @@ func (p *shipped) hasStandIn(skipped member.Set) bool {
 	return false
 }
 
-// strays are robots of a rollout's open batches that are of no cohort up to its stage, nor go first
+// outsideCohorts are robots of a rollout's open batches that are of no cohort up to its stage, nor go first
 // in the place of one that is skipped; empty if there are none.
-func (p *shipped) strays(r *order.Rollout, skipped member.Set) string {
-	cohorts, standIns := p.cohorts, p.standIns(skipped)
+func (p *signedPlan) outsideCohorts(r *order.Rollout, skipped member.Set) string {
+	cohorts, standIns := p.cohorts, p.skippedCanaries(skipped)
 	last := -1
 	switch r.Stage {
 	case order.Canary:

@@ -12,25 +12,25 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// finishedSoon is how long after it was started a node may not know yet whom a finished
+// completionReportDelay is how long after it was started a node may not know yet whom a finished
 // rollout has not reached: the robots have a minute to say what they run.
-const finishedSoon = time.Minute
+const completionReportDelay = time.Minute
 
-// A finishedClaim is what a node's status says of a rollout that has passed its stages.
-type finishedClaim struct {
+// A completionClaim is what a node's status says of a rollout that has passed its stages.
+type completionClaim struct {
 	done    bool     // every robot that has a variant runs the release
 	known   bool     // it says who does not
 	missing []string // those
 }
 
-func claimOf(r *node.RolloutView) finishedClaim {
-	return finishedClaim{done: strings.Contains(r.Text, " is done"), known: r.Missing != nil, missing: r.Missing}
+func claimOf(r *node.RolloutView) completionClaim {
+	return completionClaim{done: strings.Contains(r.Text, " is done"), known: r.Missing != nil, missing: r.Missing}
 }
 
 // unfounded is what the claim says of a robot that nobody can have told the node; empty if
 // it is right, or was once: runs says that the robot has committed the release, ran that it
 // ever had.
-func (f finishedClaim) unfounded(robot string, runs, ran bool) string {
+func (f completionClaim) unfounded(robot string, runs, ran bool) string {
 	switch {
 	case runs || ran:
 	case f.done:
@@ -42,7 +42,7 @@ func (f finishedClaim) unfounded(robot string, runs, ran bool) string {
 }
 
 // outdated is what of the claim is not so any more, or not so yet; empty if it is right.
-func (f finishedClaim) outdated(robot string, runs bool) string {
+func (f completionClaim) outdated(robot string, runs bool) string {
 	switch named := slices.Contains(f.missing, robot); {
 	case f.done && !runs:
 		return "says that the rollout is done, and " + robot + " does not run the release"
@@ -56,11 +56,11 @@ func (f finishedClaim) outdated(robot string, runs bool) string {
 	return ""
 }
 
-// finishedClaims judges what nodes say of the last rollout once that has finished. Operators and
+// checkCompletionClaims judges what nodes say of the last rollout once that has finished. Operators and
 // voters hear from all robots. Each is asked as soon as it knows of the end, and then one after
 // the other, for a status looks at every robot.
-func (c *Checker) finishedClaims(now time.Duration) (list []finding) {
-	turn := int(now / judgeEvery)
+func (c *Checker) checkCompletionClaims(now time.Duration) (list []finding) {
+	turn := int(now / livenessEvery)
 	var hear []*Machine
 	for _, m := range c.machines() {
 		if v := m.View(); v != nil && v.Me() != nil && (v.Votes() || v.Me().Role == member.Operator) && !c.wasAdversary(m.Name) {
@@ -73,11 +73,11 @@ func (c *Checker) finishedClaims(now time.Duration) (list []finding) {
 			continue
 		}
 		r := v.Order.Rollout
-		if c.live.asked[m] == r.ID && (turn%len(hear) != i || now%judgeEvery >= StepInterval) {
+		if c.live.queried[m] == r.ID && (turn%len(hear) != i || now%livenessEvery >= StepInterval) {
 			continue
 		}
 		if l := m.Node(); l != nil {
-			c.live.asked[m] = r.ID
+			c.live.queried[m] = r.ID
 			if text := c.wrongClaim(now, m, v, l.Status().Rollout); text != "" {
 				list = append(list, newFinding("done-means-done", "%s %s", m.Name, text))
 			}
@@ -95,10 +95,10 @@ func (c *Checker) wrongClaim(now time.Duration, m *Machine, v *node.View, said *
 		return ""
 	}
 	plan := c.planOf(r)
-	claim, within := claimOf(said), limitsOf(c.cfg.Profile, len(c.live.core)).order+finishedSoon
+	claim, within := claimOf(said), limitsOf(c.cfg.Profile, len(c.live.core)).order+completionReportDelay
 	for _, who := range v.Roster.Robots() {
 		robot := c.machine(string(who.ID))
-		if robot == nil || rel.For(who.Labels) == nil || who.Labels[member.PinLabel(r.Component)] != "" || c.wasAdversary(robot.Name) || plan != nil && !plan.takes(who.Index) {
+		if robot == nil || rel.For(who.Labels) == nil || who.Labels[member.PinLabel(r.Component)] != "" || c.wasAdversary(robot.Name) || plan != nil && !plan.includes(who.Index) {
 			continue
 		}
 		runs, ran := c.hasCommitted(robot, r.Component, r.Release)

@@ -13,7 +13,7 @@ func TestClaimsOfAFinishedRollout(t *testing.T) {
 	names := claimOf(&node.RolloutView{Text: "rollout 1 of app 1.1 is finished; 1 of 2 robots do not run it yet: r1", Missing: []string{"r1"}})
 	silent := claimOf(&node.RolloutView{Text: "rollout 1 of app 1.1 is finished"})
 	for name, c := range map[string]struct {
-		claim               finishedClaim
+		claim               completionClaim
 		robot               string
 		runs, ran           bool
 		unfounded, outdated string

@@ -14,8 +14,8 @@ import (
 // rollouts. What has become of the others is told from the orders before, and from what is active or
 // blocked since.
 
-// rivals reports whether two rollouts may not be under way at once.
-func rivals(o *order.Order, a, b *rolloutHistory) bool {
+// mutuallyExclusive reports whether two rollouts may not be under way at once.
+func mutuallyExclusive(o *order.Order, a, b *rolloutHistory) bool {
 	return a != b && a.generation == b.generation && (o.Level < rollout.ChoiceLevel || a.component == b.component)
 }
 
@@ -28,13 +28,13 @@ func (c *rolloutHistory) startedDuring(was *rolloutHistory) bool {
 	return was.unfinished+1 >= c.start
 }
 
-// before is the last rollout seen before c that c may not go on beside, or nil.
-func (b *orders) before(o *order.Order, c *rolloutHistory) (last *rolloutHistory) {
+// predecessor is the last rollout seen before c that c may not go on beside, or nil.
+func (b *orders) predecessor(o *order.Order, c *rolloutHistory) (last *rolloutHistory) {
 	if o.Level < rollout.ChoiceLevel {
 		return b.rollouts[c.id-1]
 	}
 	for id, x := range b.rollouts {
-		if id < c.id && rivals(o, c, x) && (last == nil || last.id < id) {
+		if id < c.id && mutuallyExclusive(o, c, x) && (last == nil || last.id < id) {
 			last = x
 		}
 	}
@@ -71,10 +71,10 @@ func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 	return list
 }
 
-// keeps reports whether a robot may run a release of a component that is not the active one, once the
+// mayKeep reports whether a robot may run a release of a component that is not the active one, once the
 // swarm is at rest: the last rollout that was for it brought that, and was not for all, or another one
 // took its place and came to nothing; or its plan ran out; or the robot is pinned. The caller holds mu.
-func (c *Checker) keeps(o *order.Order, p *Payload, runs manifest.Ref) bool {
+func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	v := p.Robot.LastView()
 	if v == nil || v.Me() == nil {
 		return false
@@ -88,7 +88,7 @@ func (c *Checker) keeps(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	var last *rolloutHistory
 	for _, x := range c.orders.rollouts {
 		plan, r := c.plans[x.last.Rollout.Plan], x.last.Rollout
-		if x.component == p.Component && x.generation == o.Generation && plan != nil && plan.fits.Has(int(v.Self)) && (last == nil || last.id < x.id) &&
+		if x.component == p.Component && x.generation == o.Generation && plan != nil && plan.eligible.Has(int(v.Self)) && (last == nil || last.id < x.id) &&
 			(r.Status == order.Finished || r.Status == order.Expired || c.orders.wasReplaced(x)) {
 			last = x
 		}
@@ -101,7 +101,7 @@ func (c *Checker) keeps(o *order.Order, p *Payload, runs manifest.Ref) bool {
 func (c *Checker) IsAhead(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.keeps(o, p, runs) || slices.ContainsFunc(c.orders.underWay(o), func(x *rolloutHistory) bool { return x.last.Rollout.Release == runs })
+	return c.mayKeep(o, p, runs) || slices.ContainsFunc(c.orders.underWay(o), func(x *rolloutHistory) bool { return x.last.Rollout.Release == runs })
 }
 
 // Plan is a plan by its digest, as text; nil if it is none that an operator made here.

@@ -36,15 +36,15 @@ func nameOf(r manifest.Ref) string {
 	return r.Version
 }
 
-// settledAtLast: when the swarm has decided, robots do what it says; while it decides, it
+// checkConvergence: when the swarm has decided, robots do what it says; while it decides, it
 // does not wait for those who are gone.
-func (c *Checker) settledAtLast(now time.Duration, o *order.Order, within limits) (list []finding) {
+func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within limits) (list []finding) {
 	since := max(c.live.since, c.live.moved)
 	if r := o.Rollout; r != nil && !r.Status.Final() {
 		plan := c.planOf(r)
-		waits := r.Status == order.Running && r.Stage > order.HIL && plan != nil && len(c.seats(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters)) && c.allReachable(r)
-		if plan != nil && c.live.late.overdue("rollout", !waits, now, since, longest(plan.plan)) {
-			list = append(list, newFinding("waits-for-nobody", "rollout %d shows the same order, %s in %s, for %s", r.ID, o.Pointer(), format.Stage(r), longest(plan.plan)))
+		waits := r.Status == order.Running && r.Stage > order.HIL && plan != nil && len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters)) && c.allReachable(r)
+		if plan != nil && c.live.late.overdue("rollout", !waits, now, since, stallLimit(plan.plan)) {
+			list = append(list, newFinding("waits-for-nobody", "rollout %d shows the same order, %s in %s, for %s", r.ID, o.Pointer(), format.Stage(r), stallLimit(plan.plan)))
 		}
 		return list
 	}
@@ -55,15 +55,15 @@ func (c *Checker) settledAtLast(now time.Duration, o *order.Order, within limits
 		}
 		for _, p := range r.Payloads {
 			text := c.Unsettled(p, o)
-			if c.live.late.overdue("rest "+m.Name+" "+p.Component, text == "", now, since, within.settle+c.transfer(p)) {
-				list = append(list, newFinding("converges-after-heal", "%s %s, %s after %s", m.Name, text, within.settle+c.transfer(p), o.Pointer()))
+			if c.live.late.overdue("rest "+m.Name+" "+p.Component, text == "", now, since, within.settle+c.transferLimit(p)) {
+				list = append(list, newFinding("converges-after-heal", "%s %s, %s after %s", m.Name, text, within.settle+c.transferLimit(p), o.Pointer()))
 			}
 		}
 	}
 	return list
 }
 
-func (c *Checker) planOf(r *order.Rollout) *shipped {
+func (c *Checker) planOf(r *order.Rollout) *signedPlan {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.plans[r.Plan]
@@ -80,7 +80,7 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h := c.historyOf(p)
-	fits := rel != nil && rel.fits(p.Robot.Model) && !h.release(a.Active.Digest).reverted && !c.keeps(o, p, s.Committed) &&
+	fits := rel != nil && rel.fits(p.Robot.Model) && !h.release(a.Active.Digest).reverted && !c.mayKeep(o, p, s.Committed) &&
 		!slices.ContainsFunc(c.orders.underWay(o), func(x *rolloutHistory) bool { return x.component == p.Component })
 	return unsettled(s, s.Committed.Digest == a.Active.Digest, fits, a.Active.Version)
 }
@@ -106,10 +106,10 @@ func (c *Checker) allReachable(r *order.Rollout) bool {
 	return true
 }
 
-// transfer is how long a robot may take to get an image and its place in a batch, three
+// transferLimit is how long a robot may take to get an image and its place in a batch, three
 // times over: every robot of the core gets it over the same radio, and few may catch up
 // at once.
-func (c *Checker) transfer(p *Payload) time.Duration {
+func (c *Checker) transferLimit(p *Payload) time.Duration {
 	var bytes int64
 	for _, r := range c.built() {
 		if r.Component == p.Component {

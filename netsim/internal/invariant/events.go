@@ -17,8 +17,8 @@ import (
 
 // What brings the facts to the invariants of a switch, of a new order and of a look.
 
-// bytesOf judges what lies in a slot that is about to run.
-func bytesOf(p *Payload, wrong error) []finding {
+// slotFindings judges what lies in a slot that is about to run.
+func slotFindings(p *Payload, wrong error) []finding {
 	switch {
 	case wrong == nil:
 		return nil
@@ -76,7 +76,7 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	if plan == nil {
 		return list
 	}
-	if text := plan.strays(r, c.skipped[r.ID]); text != "" && c.orders.rollouts[r.ID].voters == plan.voters {
+	if text := plan.outsideCohorts(r, c.skipped[r.ID]); text != "" && c.orders.rollouts[r.ID].voters == plan.voters {
 		list = append(list, newFinding("same-cohort", "%s: %s", m.Name, text))
 	}
 	for _, stage := range over {
@@ -86,7 +86,7 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 }
 
 // checkPassedStage judges a stage that is over; the caller holds mu.
-func (c *Checker) checkPassedStage(v *node.View, plan *shipped, r *order.Rollout, s stageRecord) []finding {
+func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Rollout, s stageRecord) []finding {
 	gate, has := gateOf(plan.plan, s.stage)
 	if !has || c.resumed[r.ID] {
 		return nil // an operator may excuse robots
@@ -96,7 +96,7 @@ func (c *Checker) checkPassedStage(v *node.View, plan *shipped, r *order.Rollout
 		robots = robots.Minus(c.orders.rollouts[r.ID].openedBefore(s.stage, s.wave))
 	}
 	robots = robots.Minus(c.skipped[r.ID])
-	if s.stage == order.Canary && robots.Count() == 0 && plan.hasStandIn(c.skipped[r.ID]) {
+	if s.stage == order.Canary && robots.Count() == 0 && plan.hasSubstitute(c.skipped[r.ID]) {
 		return []finding{newFinding("gate-first", "rollout %d left canary: those that should go first were skipped, and nobody went in their place", r.ID)}
 	}
 	var results []robotResult
@@ -125,7 +125,7 @@ func (c *Checker) checkPassedStage(v *node.View, plan *shipped, r *order.Rollout
 		n = plan.cohorts[i].Count()
 	}
 	if s.stage == order.Soak {
-		n = plan.fits.Count()
+		n = plan.eligible.Count()
 	}
 	if text := gateNotMet(gate, n, results); text != "" {
 		return []finding{newFinding("gate-first", "rollout %d left %s: %s", r.ID, format.Stage(&order.Rollout{Stage: s.stage, Wave: s.wave}), text)}
@@ -143,7 +143,7 @@ func cohortAt(s stageRecord) int {
 
 // OnActivate judges a switch, at the moment that it happens.
 func (c *Checker) OnActivate(p *Payload, was PayloadState, to install.Payload, back bool) {
-	list := bytesOf(p, p.Verify(to))
+	list := slotFindings(p, p.Verify(to))
 	c.mu.Lock()
 	slot := c.historyOf(p).slot
 	c.mu.Unlock()
@@ -160,7 +160,7 @@ func (c *Checker) OnActivate(p *Payload, was PayloadState, to install.Payload, b
 	if back {
 		list = append(list, c.checkRevert(p, h, was, to.Release)...)
 	} else {
-		if text := h.switches(p.Robot.Name, was, to.Slot, intact); text != "" {
+		if text := h.switchProblem(p.Robot.Name, was, to.Slot, intact); text != "" {
 			list = append(list, newFinding("good-slot", "%s", text))
 		}
 		list = append(list, c.checkSwitch(p, h, v, was, to.Release)...)
@@ -176,11 +176,11 @@ func (c *Checker) checkRevert(p *Payload, h *payloadHistory, was PayloadState, t
 		h.release(h.trying.Digest).reverted = true
 	}
 	if !was.Committed.IsZero() && was.Committed.Digest != to.Digest {
-		h.leaves(was.Committed.Digest, now)
+		h.endCommit(was.Committed.Digest, now)
 		h.release(was.Committed.Digest).reverted = true
 	}
 	h.out, h.trying = 0, manifest.Ref{}
-	if text := h.returns(p.Robot.Name, to); text != "" {
+	if text := h.rollbackProblem(p.Robot.Name, to); text != "" {
 		return []finding{newFinding("good-slot", "%s", text)}
 	}
 	return nil
@@ -200,9 +200,9 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	} else if !resumes {
 		h.out = p.Robot.Starts()
 	}
-	s := &switching{robot: p.Robot.Name, me: v.Self, component: p.Component, from: was.Committed, to: to, order: v.Order, stopped: haltReason(v), alone: c.noVoterReachable(p.Robot, v)}
+	s := &switching{robot: p.Robot.Name, me: v.Self, component: p.Component, from: was.Committed, to: to, order: v.Order, stopped: haltReason(v), noVoter: c.noVoterReachable(p.Robot, v)}
 	if pr := proofOf(v); pr != nil {
-		s.proven = pr.check()
+		s.proofErr = pr.check()
 	}
 	if resumes {
 		return nil // it was let go before a restart
@@ -244,7 +244,7 @@ func (c *Checker) noVoterReachable(m *Machine, v *node.View) string {
 			return ""
 		}
 	}
-	for _, voter := range c.reached(m, v) {
+	for _, voter := range c.reachableVoters(m, v) {
 		u := voter.View()
 		if u == nil || !v.Pointer().Before(u.Pointer()) || c.now()-c.orders.since < ackWindow {
 			return "" // nil: a liar, or one that went down since
@@ -285,13 +285,13 @@ func (c *Checker) checkService(s *switching) (list []finding) {
 	}
 	if r := s.rollout(); r != nil && !r.Status.Final() {
 		if plan := c.plans[r.Plan]; plan != nil {
-			if text := plan.tooMany(inPlan); text != "" {
+			if text := plan.tooManyOut(inPlan); text != "" {
 				list = append(list, newFinding("enough-in-service", "when %s activates %s: %s", s.robot, s.to, text))
 			}
 		}
 	}
 	if s.order != nil && s.order.Electorate.Has(s.me) {
-		if text := fewVoters(&s.order.Electorate, all); text != "" {
+		if text := quorumAtRisk(&s.order.Electorate, all); text != "" {
 			list = append(list, newFinding("quorum-kept", "when %s activates %s: %s", s.robot, s.to, text))
 		}
 	}
@@ -305,11 +305,11 @@ func (c *Checker) OnShip(p *rollout.Plan, digest manifest.Digest, rel *manifest.
 	for _, r := range c.robots() {
 		if r.Node() == nil {
 			s.off[r] = r.Starts()
-		} else if at := r.View(); at != nil && !at.Votes() && s.takes(at.Self) && s.fits.Minus(p.Choice.Together).Minus(p.Choice.Last).Has(int(at.Self)) {
+		} else if at := r.View(); at != nil && !at.Votes() && s.includes(at.Self) && s.eligible.Minus(p.Choice.Together).Minus(p.Choice.Last).Has(int(at.Self)) {
 			s.present = s.present.With(int(at.Self))
 		}
 	}
-	s.gone = c.longGone()
+	s.longOffline = c.longOffline()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plans[digest], c.orders.expires[digest], c.orders.replaces[digest] = s, p.Expires, p.Choice.Replaces

@@ -49,7 +49,7 @@ func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 	switch limit := g.Limit(robots); {
 	case bad > limit && bad > 0 && soaked == 0:
 		return fmt.Sprintf("%d of %d robots did not keep the release, %d may fail", bad, took, limit)
-	case bad-off(results) > limit:
+	case bad-offlineCount(results) > limit:
 		return fmt.Sprintf("%d of %d robots did not keep the release, %d may fail", bad, took, limit)
 	case sum < time.Duration(g.ExposureSeconds)*time.Second:
 		return fmt.Sprintf("%s of %d s exposure", sum, g.ExposureSeconds)
@@ -57,9 +57,9 @@ func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 	return ""
 }
 
-// off are robots that took the release and are off: whether they had left, or count
+// offlineCount are robots that took the release and are off: whether they had left, or count
 // as lost, only the swarm knows.
-func off(results []robotResult) (n int) {
+func offlineCount(results []robotResult) (n int) {
 	for _, t := range results {
 		if t.activated && !t.present && !t.reverted {
 			n++

@@ -12,14 +12,14 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// illWithin is how long a committed program may fail its probes before its robot must have
+// unhealthyReportDelay is how long a committed program may fail its probes before its robot must have
 // said so.
-const illWithin = time.Minute
+const unhealthyReportDelay = time.Minute
 
-// unnoticed judges robots whose committed program fails its probes for good: people or the
+// checkUnhealthyReported judges robots whose committed program fails its probes for good: people or the
 // swarm must know.
-func (c *Checker) unnoticed(now time.Duration, o *order.Order, within limits) (list []finding) {
-	limit := illWithin + within.order
+func (c *Checker) checkUnhealthyReported(now time.Duration, o *order.Order, within limits) (list []finding) {
+	limit := unhealthyReportDelay + within.order
 	for _, m := range c.live.core {
 		r := c.machine(m.Name)
 		if r == nil {
@@ -28,7 +28,7 @@ func (c *Checker) unnoticed(now time.Duration, o *order.Order, within limits) (l
 		for _, p := range r.Payloads {
 			s := p.State()
 			ill := !s.Committed.IsZero() && s.Running == s.Committed && !s.Trial && p.Unhealthy() && !p.StoppedByHand()
-			if c.live.late.overdue("ill "+m.Name+" "+p.Component, !ill, now, c.live.since, limit) && !actedOn(o, s.Committed) && !c.isNamedIll(m.Name) {
+			if c.live.late.overdue("ill "+m.Name+" "+p.Component, !ill, now, c.live.since, limit) && !actedOn(o, s.Committed) && !c.isReportedUnhealthy(m.Name) {
 				list = append(list, newFinding("sick-is-noticed", "%s has committed %s and fails its probes for %s, and no operator's node or leader names it", m.Name, s.Committed, limit))
 			}
 		}
@@ -42,9 +42,9 @@ func actedOn(o *order.Order, release manifest.Ref) bool {
 	return o.Quarantined(release.Digest) || (r != nil && r.Release == release && r.Status != order.Running && r.Status != order.Finished)
 }
 
-// isNamedIll reports whether an operator's node or the leader, of the core, says that something
+// isReportedUnhealthy reports whether an operator's node or the leader, of the core, says that something
 // is wrong with a robot.
-func (c *Checker) isNamedIll(robot string) bool {
+func (c *Checker) isReportedUnhealthy(robot string) bool {
 	asked := false
 	for _, m := range c.live.core {
 		l, v := m.Node(), m.View()

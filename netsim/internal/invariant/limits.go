@@ -109,9 +109,9 @@ func difference(a, b []string) []string {
 	return out
 }
 
-// longest is how long a running rollout may show the same order, if every robot that
+// stallLimit is how long a running rollout may show the same order, if every robot that
 // took the release is there.
-func longest(p *rollout.Plan) time.Duration {
+func stallLimit(p *rollout.Plan) time.Duration {
 	soak := max(p.CanaryGate.SoakSeconds, p.WaveGate.SoakSeconds, p.SoakGate.SoakSeconds)
 	exposure := max(p.CanaryGate.ExposureSeconds, p.WaveGate.ExposureSeconds, p.SoakGate.ExposureSeconds)
 	s := uint64(p.InstallDeadlineSeconds+p.SilenceDeadlineSeconds+p.HealthyDeadlineSeconds+soak) + exposure

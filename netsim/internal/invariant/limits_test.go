@@ -70,5 +70,5 @@ func TestRestless(t *testing.T) {
 func TestLongest(t *testing.T) {
 	p := rollout.Plan{InstallDeadlineSeconds: 1, SilenceDeadlineSeconds: 2, HealthyDeadlineSeconds: 3}
 	p.CanaryGate.ExposureSeconds, p.WaveGate.SoakSeconds = 10, 20
-	require.Equal(t, 36*time.Second+10*time.Minute, longest(&p))
+	require.Equal(t, 36*time.Second+10*time.Minute, stallLimit(&p))
 }

@@ -23,22 +23,22 @@ type liveness struct {
 	moved    time.Duration       // when newest last changed
 	stage    string              // where the last rollout is, as text
 	advanced time.Duration       // when stage last changed
-	asked    map[*Machine]uint64 // the last finished rollout that its node was asked about
+	queried  map[*Machine]uint64 // the last finished rollout that its node was asked about
 }
 
 // Islands are looked for, and what must be so at last is judged, at this pace; the
 // members that each node sees are compared more rarely still, for that is quadratic.
 const (
-	judgeEvery   = 5 * time.Second
-	membersEvery = 30 * time.Second
+	livenessEvery = 5 * time.Second
+	membersEvery  = 30 * time.Second
 )
 
 // Core returns the largest group of honest, running members that can reach each other, as of the
 // last Step.
 func (c *Checker) Core() []*Machine { return c.live.core }
 
-// leaders judges who leads now.
-func (c *Checker) leaders() (list []finding) {
+// checkLeaders judges who leads now.
+func (c *Checker) checkLeaders() (list []finding) {
 	for _, m := range c.machines() {
 		l := m.Node()
 		if l == nil {
@@ -90,19 +90,19 @@ func (c *Checker) trialLimit(p *Payload) time.Duration {
 	return limit + 30*time.Second
 }
 
-// sizes measures what nodes keep and say.
-func (c *Checker) sizes() (list []finding) {
+// checkSizes measures what nodes keep and say.
+func (c *Checker) checkSizes() (list []finding) {
 	for _, m := range c.machines() {
 		l := m.Node()
 		if l == nil || l.View() == nil {
 			continue
 		}
 		report, meta := l.Longest()
-		list = append(list, overLimit(m.Name, heard(report, meta))...)
+		list = append(list, overLimit(m.Name, messageSizes(report, meta))...)
 		if files, half, err := filesOf(m.Dir); err == nil { // a directory may go while it is read
 			list = append(list, overLimit(m.Name, files)...)
-			if half > maxHalfFiles {
-				list = append(list, newFinding("within-caps", "%s: %d files are there that were never finished, %d may be while it writes", m.Name, half, maxHalfFiles))
+			if half > maxTempFiles {
+				list = append(list, newFinding("within-caps", "%s: %d files are there that were never finished, %d may be while it writes", m.Name, half, maxTempFiles))
 			}
 		}
 	}
@@ -132,10 +132,10 @@ func (c *Checker) honestCore() (core []*Machine) {
 	return core
 }
 
-// atLast judges what must be so once faults have ended and nobody comes or goes.
-func (c *Checker) atLast(now time.Duration) (list []finding) {
+// checkLiveness judges what must be so once faults have ended and nobody comes or goes.
+func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 	x := &c.live
-	if now%judgeEvery < StepInterval {
+	if now%livenessEvery < StepInterval {
 		x.core = c.honestCore()
 		var runs strings.Builder
 		for _, m := range x.core {
@@ -153,17 +153,17 @@ func (c *Checker) atLast(now time.Duration) (list []finding) {
 	if o == nil {
 		return nil
 	}
-	list = append(list, c.ledAtLast(now, o, limits)...)
-	if now%judgeEvery >= StepInterval {
+	list = append(list, c.checkHasLeader(now, o, limits)...)
+	if now%livenessEvery >= StepInterval {
 		return list
 	}
-	list = append(list, c.knownAtLast(now, limits)...)
-	list = append(list, c.settledAtLast(now, o, limits)...)
-	list = append(list, c.seatedAtLast(now, o, limits)...)
-	list = append(list, c.unnoticed(now, o, limits)...)
-	list = append(list, c.standsForAbsent(now, o)...)
-	if _, amiss := x.late["members"]; now%c.rarer(membersEvery) < StepInterval || amiss && now%membersEvery < StepInterval {
-		list = append(list, c.seenAtLast(now, limits)...)
+	list = append(list, c.checkOrderSpread(now, limits)...)
+	list = append(list, c.checkConvergence(now, o, limits)...)
+	list = append(list, c.checkVoterCount(now, o, limits)...)
+	list = append(list, c.checkUnhealthyReported(now, o, limits)...)
+	list = append(list, c.checkWaitForAbsent(now, o)...)
+	if _, amiss := x.late["members"]; now%c.samplingInterval(membersEvery) < StepInterval || amiss && now%membersEvery < StepInterval {
+		list = append(list, c.checkMembership(now, limits)...)
 	}
 	return list
 }
@@ -178,8 +178,8 @@ func (c *Checker) orderOf(core []*Machine) (newest *order.Order) {
 	return newest
 }
 
-// seats are the voters in the core that reach all its other voters.
-func (c *Checker) seats(e *order.Electorate) (seats []*Machine) {
+// connectedVoters are the voters in the core that reach all its other voters.
+func (c *Checker) connectedVoters(e *order.Electorate) (connectedVoters []*Machine) {
 	var voters []*Machine
 	for _, m := range c.live.core {
 		if v := m.View(); v != nil && e.Has(v.Self) {
@@ -192,15 +192,15 @@ func (c *Checker) seats(e *order.Electorate) (seats []*Machine) {
 			reaches = reaches && (a == b || c.cfg.Network.Reach(a.Host, b.Host) && c.cfg.Network.Reach(b.Host, a.Host))
 		}
 		if reaches {
-			seats = append(seats, a)
+			connectedVoters = append(connectedVoters, a)
 		}
 	}
-	return seats
+	return connectedVoters
 }
 
-// ledAtLast: a core with a quorum has a leader.
-func (c *Checker) ledAtLast(now time.Duration, o *order.Order, within limits) []finding {
-	seats := c.seats(&o.Electorate)
+// checkHasLeader: a core with a quorum has a leader.
+func (c *Checker) checkHasLeader(now time.Duration, o *order.Order, within limits) []finding {
+	seats := c.connectedVoters(&o.Electorate)
 	led := len(seats) < quorumOf(len(o.Electorate.Voters))
 	for _, m := range seats {
 		if l := m.Node(); l != nil {
@@ -214,8 +214,8 @@ func (c *Checker) ledAtLast(now time.Duration, o *order.Order, within limits) []
 	return nil
 }
 
-// knownAtLast: all of the core know its newest order.
-func (c *Checker) knownAtLast(now time.Duration, within limits) []finding {
+// checkOrderSpread: all of the core know its newest order.
+func (c *Checker) checkOrderSpread(now time.Duration, within limits) []finding {
 	var members []coreMember
 	for _, m := range c.live.core {
 		if v := m.View(); v != nil {
@@ -232,8 +232,8 @@ func (c *Checker) knownAtLast(now time.Duration, within limits) []finding {
 	return nil
 }
 
-// seenAtLast: all of the core see each other, if each can send to each.
-func (c *Checker) seenAtLast(now time.Duration, within limits) []finding {
+// checkMembership: all of the core see each other, if each can send to each.
+func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 	var members []coreMember
 	var want []string
 	for _, m := range c.live.core {
@@ -266,8 +266,8 @@ func (c *Checker) seenAtLast(now time.Duration, within limits) []finding {
 	return nil
 }
 
-// seatedAtLast: the voters are there, and as many as there should be.
-func (c *Checker) seatedAtLast(now time.Duration, o *order.Order, within limits) []finding {
+// checkVoterCount: the voters are there, and as many as there should be.
+func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limits) []finding {
 	can, there := 0, 0
 	for _, m := range c.live.core {
 		v := m.View()
@@ -283,7 +283,7 @@ func (c *Checker) seatedAtLast(now time.Duration, o *order.Order, within limits)
 	}
 	want := min(c.cfg.Voters, defaultVoters, can)
 	so := there >= want || len(c.UnderWay(o)) > 0
-	if c.live.late.overdue("voters", so || len(c.seats(&o.Electorate)) < quorumOf(len(o.Electorate.Voters)), now, c.live.since, within.voters) {
+	if c.live.late.overdue("voters", so || len(c.connectedVoters(&o.Electorate)) < quorumOf(len(o.Electorate.Voters)), now, c.live.since, within.voters) {
 		return []finding{newFinding("voters-at-last", "%d voters are there after %s, %d could be", there, within.voters, want)}
 	}
 	return nil

@@ -195,7 +195,7 @@ func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageR
 	c := b.rollouts[r.ID]
 	if c == nil {
 		c = &rolloutHistory{id: r.ID, component: r.Component, replaces: b.replaces[r.Plan], generation: o.Generation, start: r.Start, voters: o.Electorate.Version}
-		if was := b.before(o, c); was != nil && was.last.Rollout.Opened.Count() > 0 && !b.ended(was, o) && c.replaces != was.id {
+		if was := b.predecessor(o, c); was != nil && was.last.Rollout.Opened.Count() > 0 && !b.ended(was, o) && c.replaces != was.id {
 			findings = append(findings, newFinding("one-active-rollout", "rollout %d shows at %s, and rollout %d, %s at %s, has left no trace of an end", r.ID, o.Pointer(), was.id, was.last.Rollout.Status, was.last.Pointer()))
 		}
 		b.rollouts[r.ID] = c
@@ -204,7 +204,7 @@ func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageR
 		c.unfinished = max(c.unfinished, o.Index)
 	}
 	for id, other := range b.rollouts {
-		if !rivals(o, c, other) {
+		if !mutuallyExclusive(o, c, other) {
 			continue
 		}
 		if id > r.ID && other.startedDuring(c) {

@@ -26,8 +26,8 @@ func (c *Checker) voters(v *node.View) (list []*Machine) {
 	return list
 }
 
-// reached are the voters but m itself that m and they reach each other.
-func (c *Checker) reached(m *Machine, v *node.View) (list []*Machine) {
+// reachableVoters are the voters but m itself that m and they reach each other.
+func (c *Checker) reachableVoters(m *Machine, v *node.View) (list []*Machine) {
 	for _, voter := range c.voters(v) {
 		if c.cfg.Network.Reach(m.Host, voter.Host) && c.cfg.Network.Reach(voter.Host, m.Host) {
 			list = append(list, voter)
@@ -46,7 +46,7 @@ func (c *Checker) noteReachable(now time.Duration) {
 		if v == nil || v.Electorate == nil || v.Roster == nil || !slices.ContainsFunc(r.Payloads, (*Payload).Armed) {
 			continue
 		}
-		for _, voter := range c.reached(r, v) {
+		for _, voter := range c.reachableVoters(r, v) {
 			if u := voter.View(); u == nil || !v.Pointer().Before(u.Pointer()) {
 				c.voterReachable[r] = now
 			}

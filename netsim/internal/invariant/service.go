@@ -8,27 +8,27 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A shipped plan is what an operator asked for, with the roster it was made on.
-type shipped struct {
-	plan     *rollout.Plan
-	fits     member.Set       // robots that have a variant, without the bench
-	floors   []member.Set     // by Plan.Floors: robots with the label
-	cohorts  []member.Set     // canaries, then wave by wave
-	voters   uint32           // the version of the electorate that cohorts was made with
-	variants map[int]string   // of those that it fits, by place in the roster
-	gone     []string         // robots that had been off for long
-	present  member.Set       // robots that were on, and could have been canaries
-	off      map[*Machine]int // how often robots that were off had been started
+// A signedPlan plan is what an operator asked for, with the roster it was made on.
+type signedPlan struct {
+	plan        *rollout.Plan
+	eligible    member.Set       // robots that have a variant, without the bench
+	floors      []member.Set     // by Plan.Floors: robots with the label
+	cohorts     []member.Set     // canaries, then wave by wave
+	voters      uint32           // the version of the electorate that cohorts was made with
+	variants    map[int]string   // of those that it fits, by place in the roster
+	longOffline []string         // robots that had been off for long
+	present     member.Set       // robots that were on, and could have been canaries
+	off         map[*Machine]int // how often robots that were off had been started
 }
 
-// takes reports whether a robot may take part.
-func (p *shipped) takes(i member.Index) bool {
+// includes reports whether a robot may take part.
+func (p *signedPlan) includes(i member.Index) bool {
 	return p.plan.Choice.Only.Count() == 0 || p.plan.Choice.Only.Has(int(i))
 }
 
 // batchLimit is how many of the plan's robots may be switching at once.
-func (p *shipped) batchLimit() int {
-	limit := p.fits.Count()
+func (p *signedPlan) batchLimit() int {
+	limit := p.eligible.Count()
 	if p.plan.BatchPermille > 0 {
 		limit = limit * int(p.plan.BatchPermille) / 1000
 	}
@@ -38,9 +38,9 @@ func (p *shipped) batchLimit() int {
 	return max(limit, 1)
 }
 
-// tooMany is why so many robots may not be out of service for this plan at once;
+// tooManyOut is why so many robots may not be out of service for this plan at once;
 // empty if they may. out are the robots between two releases.
-func (p *shipped) tooMany(out member.Set) string {
+func (p *signedPlan) tooManyOut(out member.Set) string {
 	together := out.Minus(p.plan.Choice.Together).Count() == 0
 	if n, limit := out.Count(), p.batchLimit(); n > limit && !together {
 		return fmt.Sprintf("%d robots are out of service, the plan allows %d", n, limit)
@@ -59,9 +59,9 @@ func (p *shipped) tooMany(out member.Set) string {
 	return ""
 }
 
-// fewVoters is why so many voters may not be out of service by updates at once; empty
+// quorumAtRisk is why so many voters may not be out of service by updates at once; empty
 // if they may. One may always go: a swarm with no voter to spare updates too.
-func fewVoters(e *order.Electorate, out member.Set) string {
+func quorumAtRisk(e *order.Electorate, out member.Set) string {
 	n, away := len(e.Voters), 0
 	for _, v := range e.Voters {
 		if out.Has(int(v.Member)) {

@@ -20,9 +20,9 @@ const (
 	maxReportBytes  = 512
 	// maxFileBytes is enough for what a machine with small images writes in any time.
 	maxFileBytes = 16 << 20
-	// maxHalfFiles is more than a node writes at once; what a power cut left is removed at
+	// maxTempFiles is more than a node writes at once; what a power cut left is removed at
 	// the next start.
-	maxHalfFiles = 12
+	maxTempFiles = 12
 )
 
 // A size is how large something is, and may be.
@@ -56,8 +56,8 @@ func sizesOf(v *node.View) []size {
 	return list
 }
 
-// heard are those of the longest health report and gossip metadata that a node has.
-func heard(report, meta int) []size {
+// messageSizes are those of the longest health report and gossip metadata that a node has.
+func messageSizes(report, meta int) []size {
 	return []size{{"a health report", report, maxReportBytes}, {"the gossip metadata", meta, gossip.MaxMetaBytes}}
 }
 

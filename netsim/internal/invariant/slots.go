@@ -50,16 +50,16 @@ func (p *payloadHistory) release(d manifest.Digest) *releaseHistory {
 	return p.releases[d]
 }
 
-// leaves ends the time of what was committed before.
-func (p *payloadHistory) leaves(d manifest.Digest, now time.Duration) {
+// endCommit ends the time of what was committed before.
+func (p *payloadHistory) endCommit(d manifest.Digest, now time.Duration) {
 	if t := p.releases[d]; t != nil && t.from > 0 {
 		t.held, t.from = max(t.held, now-t.from), 0
 	}
 }
 
-// switches is why a robot that switches has no good slot left; empty if it has. intact
+// switchProblem is why a robot that switches has no good slot left; empty if it has. intact
 // is what is wrong with the bytes of the slot that was committed.
-func (p *payloadHistory) switches(robot string, was PayloadState, into update.Slot, intact error) string {
+func (p *payloadHistory) switchProblem(robot string, was PayloadState, into update.Slot, intact error) string {
 	switch {
 	case was.Committed.IsZero():
 		return ""
@@ -71,17 +71,17 @@ func (p *payloadHistory) switches(robot string, was PayloadState, into update.Sl
 	return ""
 }
 
-// returns is why going back to a release is no way back; empty if it is.
-func (p *payloadHistory) returns(robot string, to manifest.Ref) string {
+// rollbackProblem is why going back to a release is no way back; empty if it is.
+func (p *payloadHistory) rollbackProblem(robot string, to manifest.Ref) string {
 	if slices.Contains(p.good, to.Digest) {
 		return ""
 	}
 	return fmt.Sprintf("%s goes back to %s, which it never committed", robot, to)
 }
 
-// boots is why a start after a restart is none in a good slot; empty if it is: what was
+// bootProblem is why a start after a restart is none in a good slot; empty if it is: what was
 // committed, or what is on trial.
-func (p *payloadHistory) boots(robot string, was PayloadState, what manifest.Ref) string {
+func (p *payloadHistory) bootProblem(robot string, was PayloadState, what manifest.Ref) string {
 	onTrial := was.Trial && len(was.Ran) > 0 && was.Ran[len(was.Ran)-1] == what.Digest
 	if onTrial || slices.Contains(p.good, what.Digest) {
 		return ""

@@ -18,19 +18,19 @@ import (
 func TestGoodSlot(t *testing.T) {
 	p := &payloadHistory{slot: update.A, good: []manifest.Digest{old.Digest}}
 	was := PayloadState{Running: old, Committed: old}
-	require.Empty(t, p.switches("r", was, update.B, nil))
-	require.Empty(t, p.switches("r", PayloadState{}, update.A, nil), "the first release has none before it")
-	require.Contains(t, p.switches("r", was, update.A, nil), "holds what it has committed")
-	require.Contains(t, p.switches("r", was, update.B, errors.New("torn")), "is not whole: torn")
+	require.Empty(t, p.switchProblem("r", was, update.B, nil))
+	require.Empty(t, p.switchProblem("r", PayloadState{}, update.A, nil), "the first release has none before it")
+	require.Contains(t, p.switchProblem("r", was, update.A, nil), "holds what it has committed")
+	require.Contains(t, p.switchProblem("r", was, update.B, errors.New("torn")), "is not whole: torn")
 
-	require.Empty(t, p.returns("r", old))
-	require.Contains(t, p.returns("r", fresh), "never committed")
+	require.Empty(t, p.rollbackProblem("r", old))
+	require.Contains(t, p.rollbackProblem("r", fresh), "never committed")
 
-	require.Empty(t, p.boots("r", was, old))
-	require.Contains(t, p.boots("r", was, fresh), "never committed")
+	require.Empty(t, p.bootProblem("r", was, old))
+	require.Contains(t, p.bootProblem("r", was, fresh), "never committed")
 	trial := PayloadState{Running: fresh, Committed: old, Trial: true, Ran: []manifest.Digest{old.Digest, fresh.Digest}}
-	require.Empty(t, p.boots("r", trial, fresh), "a trial goes on")
-	require.Empty(t, p.boots("r", trial, old))
+	require.Empty(t, p.bootProblem("r", trial, fresh), "a trial goes on")
+	require.Empty(t, p.bootProblem("r", trial, old))
 }
 
 func TestLingers(t *testing.T) {
@@ -60,18 +60,18 @@ func TestTenancy(t *testing.T) {
 	require.Zero(t, x.longest(100*s))
 	x.from = 10 * s
 	require.Equal(t, 5*s, x.longest(15*s))
-	p.leaves(fresh.Digest, 30*s)
+	p.endCommit(fresh.Digest, 30*s)
 	require.Equal(t, 20*s, x.longest(100*s))
 	x.from = 90 * s
 	require.Equal(t, 20*s, x.longest(100*s), "the longest without a break, not the sum")
-	p.leaves(old.Digest, 100*s) // never held: nothing happens
+	p.endCommit(old.Digest, 100*s) // never held: nothing happens
 }
 
 func TestBytesOf(t *testing.T) {
 	p := &Payload{Robot: &Machine{Name: "r"}}
-	require.Empty(t, bytesOf(p, nil))
-	require.Equal(t, []string{"verified-first"}, names(bytesOf(p, errors.New("data differs"))))
-	require.Equal(t, []string{"only-agreed-bytes"}, names(bytesOf(p, fmt.Errorf("%w: never built", ErrNotAgreed))))
+	require.Empty(t, slotFindings(p, nil))
+	require.Equal(t, []string{"verified-first"}, names(slotFindings(p, errors.New("data differs"))))
+	require.Equal(t, []string{"only-agreed-bytes"}, names(slotFindings(p, fmt.Errorf("%w: never built", ErrNotAgreed))))
 }
 
 func TestLeaderships(t *testing.T) {
@@ -86,8 +86,8 @@ func TestLeaderships(t *testing.T) {
 func TestCaps(t *testing.T) {
 	require.Empty(t, overLimit("r", []size{{"x", 8, 8}}))
 	require.Equal(t, []string{"within-caps"}, names(overLimit("r", []size{{"x", 8, 8}, {"y", 9, 8}})))
-	require.Empty(t, overLimit("r", heard(512, 16)))
-	require.Len(t, overLimit("r", heard(513, 17)), 2)
+	require.Empty(t, overLimit("r", messageSizes(512, 16)))
+	require.Len(t, overLimit("r", messageSizes(513, 17)), 2)
 
 	dir := t.TempDir()
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "raft", "snapshots", "1"), 0o755))

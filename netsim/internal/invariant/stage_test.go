@@ -45,15 +45,15 @@ func TestUnearned(t *testing.T) {
 }
 
 func TestTooMany(t *testing.T) {
-	p := &shipped{
-		plan: &rollout.Plan{BatchPermille: 250, Floors: []rollout.Floor{{Label: "role", Value: "relay", MinAvailable: 2}}},
-		fits: setOf(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11), floors: []member.Set{setOf(0, 1, 2)},
+	p := &signedPlan{
+		plan:     &rollout.Plan{BatchPermille: 250, Floors: []rollout.Floor{{Label: "role", Value: "relay", MinAvailable: 2}}},
+		eligible: setOf(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11), floors: []member.Set{setOf(0, 1, 2)},
 	}
 	require.Equal(t, 3, p.batchLimit())
-	require.Empty(t, p.tooMany(setOf(3, 4, 5)))
-	require.Equal(t, "4 robots are out of service, the plan allows 3", p.tooMany(setOf(3, 4, 5, 6)))
-	require.Empty(t, p.tooMany(setOf(0)))
-	require.Equal(t, "1 robots with role=relay are in service, the plan wants 2", p.tooMany(setOf(0, 1)))
+	require.Empty(t, p.tooManyOut(setOf(3, 4, 5)))
+	require.Equal(t, "4 robots are out of service, the plan allows 3", p.tooManyOut(setOf(3, 4, 5, 6)))
+	require.Empty(t, p.tooManyOut(setOf(0)))
+	require.Equal(t, "1 robots with role=relay are in service, the plan wants 2", p.tooManyOut(setOf(0, 1)))
 	p.plan.BatchMax = 1
 	require.Equal(t, 1, p.batchLimit())
 	p.plan.BatchMax, p.plan.BatchPermille = 0, 1
@@ -62,9 +62,9 @@ func TestTooMany(t *testing.T) {
 
 func TestFewVoters(t *testing.T) {
 	four, one := electorateOf(1, 0, 1, 2, 3), electorateOf(1, 0)
-	require.Empty(t, fewVoters(&four, setOf(0, 8, 9)))
-	require.Equal(t, "2 of 4 voters switch at once, 3 must stay", fewVoters(&four, setOf(0, 1)))
-	require.Empty(t, fewVoters(&one, setOf(0)), "a swarm with one voter updates it too")
+	require.Empty(t, quorumAtRisk(&four, setOf(0, 8, 9)))
+	require.Equal(t, "2 of 4 voters switch at once, 3 must stay", quorumAtRisk(&four, setOf(0, 1)))
+	require.Empty(t, quorumAtRisk(&one, setOf(0)), "a swarm with one voter updates it too")
 }
 
 // The model and the product agree on many rosters, whatever people choose, and a robot from elsewhere is seen.
@@ -113,25 +113,25 @@ func TestCohorts(t *testing.T) {
 				}
 			}
 			canary := &order.Rollout{ID: 1, Stage: order.Canary, Opened: got.cohorts[0]}
-			require.Empty(t, got.strays(canary, nil))
+			require.Empty(t, got.outsideCohorts(canary, nil))
 			canary.Opened = canary.Opened.Clone().With(n + 1)
-			require.Contains(t, got.strays(canary, nil), "not of its cohorts")
+			require.Contains(t, got.outsideCohorts(canary, nil), "not of its cohorts")
 		}
 	}
 }
 
 // For a canary that is skipped another one of its variant goes first, and no more than one.
 func TestStandIns(t *testing.T) {
-	p := &shipped{plan: &rollout.Plan{}, fits: setOf(0, 1, 2, 3), cohorts: []member.Set{setOf(0), setOf(1, 2, 3)}, variants: map[int]string{0: "a", 1: "a", 2: "a", 3: "b"}}
+	p := &signedPlan{plan: &rollout.Plan{}, eligible: setOf(0, 1, 2, 3), cohorts: []member.Set{setOf(0), setOf(1, 2, 3)}, variants: map[int]string{0: "a", 1: "a", 2: "a", 3: "b"}}
 	opened := func(who ...int) *order.Rollout {
 		return &order.Rollout{ID: 1, Stage: order.Canary, Opened: setOf(who...)}
 	}
-	require.Contains(t, p.strays(opened(1), nil), "[1]", "nobody was skipped")
-	require.Contains(t, p.strays(opened(1), setOf(2)), "[1]", "no canary was")
-	require.Empty(t, p.strays(opened(1), setOf(0)))
-	require.Contains(t, p.strays(opened(3), setOf(0)), "[3]", "of another variant")
-	require.Contains(t, p.strays(opened(1, 2), setOf(0)), "[2]", "two for one")
-	require.True(t, p.hasStandIn(setOf(0, 1)))
-	require.False(t, p.hasStandIn(setOf(0, 1, 2)), "the last of its variant")
-	require.False(t, p.hasStandIn(setOf(1)), "no canary")
+	require.Contains(t, p.outsideCohorts(opened(1), nil), "[1]", "nobody was skipped")
+	require.Contains(t, p.outsideCohorts(opened(1), setOf(2)), "[1]", "no canary was")
+	require.Empty(t, p.outsideCohorts(opened(1), setOf(0)))
+	require.Contains(t, p.outsideCohorts(opened(3), setOf(0)), "[3]", "of another variant")
+	require.Contains(t, p.outsideCohorts(opened(1, 2), setOf(0)), "[2]", "two for one")
+	require.True(t, p.hasSubstitute(setOf(0, 1)))
+	require.False(t, p.hasSubstitute(setOf(0, 1, 2)), "the last of its variant")
+	require.False(t, p.hasSubstitute(setOf(1)), "no canary")
 }

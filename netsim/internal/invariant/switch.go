@@ -23,11 +23,11 @@ type switching struct {
 	order *order.Order
 	// stopped is why the robot suspends updates: a halt or an alarm; empty is not.
 	stopped string
-	// alone says that no other voter was there that could have let it go; it knows of
+	// noVoter says that no other voter was there that could have let it go; it knows of
 	// none of them to be where it is.
-	alone string
-	// proven is what is wrong with the certificate of order, if anything is.
-	proven error
+	noVoter string
+	// proofErr is what is wrong with the certificate of order, if anything is.
+	proofErr error
 }
 
 // rollout is the rollout of the order that is about the switch, or nil.
@@ -43,14 +43,14 @@ func (s *switching) forbidden() string {
 	if s.order == nil {
 		return "it knows no order"
 	}
-	if s.proven != nil {
-		return "its order is not certified: " + s.proven.Error()
+	if s.proofErr != nil {
+		return "its order is not certified: " + s.proofErr.Error()
 	}
-	if s.stopped != "" && !s.back() {
+	if s.stopped != "" && !s.isRollback() {
 		return s.stopped
 	}
-	if s.alone != "" {
-		return s.alone
+	if s.noVoter != "" {
+		return s.noVoter
 	}
 	if s.order.Quarantined(s.to.Digest) {
 		return "the release is quarantined at " + s.order.Pointer().String()
@@ -67,9 +67,9 @@ func (s *switching) forbidden() string {
 	return ""
 }
 
-// back reports whether the robot leaves what the swarm has taken back, which it does under
+// isRollback reports whether the robot leaves what the swarm has taken back, which it does under
 // a halt as well.
-func (s *switching) back() bool {
+func (s *switching) isRollback() bool {
 	return s.stopped == underHalt && s.order != nil && rollout.TargetOf(s.order, s.me, s.component, s.from.Digest).Cause == rollout.GoingBack
 }
 
@@ -82,7 +82,7 @@ func not(is bool) string {
 
 // ignoredHalt is the stop that the robot had received and ignored; empty if none.
 func (s *switching) ignoredHalt() string {
-	if s.stopped != "" && !s.back() {
+	if s.stopped != "" && !s.isRollback() {
 		return s.stopped
 	}
 	if r := s.rollout(); r != nil && r.Status != order.Running && r.Status != order.Finished {

@@ -45,7 +45,7 @@ func TestSwitches(t *testing.T) {
 		"halted":               {func(s *switching, r *order.Rollout) { s.stopped = "it is halted" }, "halted", "halted", ""},
 		"quarantined":          {func(s *switching, r *order.Rollout) { s.order.Quarantine = []manifest.Digest{fresh.Digest} }, "quarantined", "", ""},
 		"knows nothing":        {func(s *switching, r *order.Rollout) { s.order = nil }, "no order", "", ""},
-		"not certified":        {func(s *switching, r *order.Rollout) { s.proven = errors.New("1 of 4") }, "not certified", "", ""},
+		"not certified":        {func(s *switching, r *order.Rollout) { s.proofErr = errors.New("1 of 4") }, "not certified", "", ""},
 		"another release":      {func(s *switching, r *order.Rollout) { s.to = lower }, "neither active nor rolling out", "", ""},
 		"an older one, ordered": {func(s *switching, r *order.Rollout) {
 			s.from, s.to = fresh, lower

@@ -66,8 +66,8 @@ func (c *Checker) outOfStep(p *Payload, s *switching) string {
 	return fmt.Sprintf("%s activates %s, and %s, which should switch together with it, could not", s.robot, s.to, strings.Join(late, ", "))
 }
 
-// leftApart judges who should have followed the first of its group long ago.
-func (c *Checker) leftApart(now time.Duration) (list []finding) {
+// checkGroupsFollow judges who should have followed the first of its group long ago.
+func (c *Checker) checkGroupsFollow(now time.Duration) (list []finding) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	within := 2 * limitsOf(c.cfg.Profile, len(c.live.core)).leader

@@ -49,8 +49,8 @@ func (t *Tried) Confirm(other Tried) {
 	t.Better, t.Worse = keep(t.Better, other.Better), keep(t.Worse, other.Worse)
 }
 
-// say notes a finding, if it is one. Its subject is its format, up to what it is compared with.
-func (t *Tried) say(better, worse bool, format string, args ...any) {
+// addFinding notes a finding, if it is one. Its subject is its format, up to what it is compared with.
+func (t *Tried) addFinding(better, worse bool, format string, args ...any) {
 	finding := fmt.Sprintf(format, args...)
 	if better {
 		t.Better = append(t.Better, finding)
@@ -78,10 +78,10 @@ func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 	}
 	was, seeding := s.Story[step].Ship, r.seedingOf(x.Release)
 	early := seeding != nil && seeding.Left != nil && seeding.SafeToLeave == nil
-	try(early, "the laptop stays until it is safe to leave", func(c *scenario.Scenario, p *scenario.Ship) { stay(c, step, p.Version) })
+	try(early, "the laptop stays until it is safe to leave", func(c *scenario.Scenario, p *scenario.Ship) { keepOperator(c, step, p.Version) })
 	try(betterProfile(s) != "", "profile: "+betterProfile(s), func(c *scenario.Scenario, _ *scenario.Ship) { c.World.Profile = betterProfile(s) })
 	for _, prefetch := range []string{"all", "stage"} {
-		try(was.Prefetch != prefetch && !x.cameBack(), "prefetch: "+prefetch, func(_ *scenario.Scenario, p *scenario.Ship) { p.Prefetch = prefetch })
+		try(was.Prefetch != prefetch && !x.rolledBack(), "prefetch: "+prefetch, func(_ *scenario.Scenario, p *scenario.Ship) { p.Prefetch = prefetch })
 	}
 	base := "one more base node"
 	if s.Base.Count == 0 {
@@ -92,9 +92,9 @@ func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 		started := scenario.Condition{Event: scenario.Started, Release: p.Version}
 		c.Story = slices.Insert(c.Story, step+1, scenario.Step{After: &started, By: c.Story[step].By, Skip: new(scenario.Named(off...))})
 	})
-	try(!x.cameBack(), base, func(c *scenario.Scenario, _ *scenario.Ship) { addBase(c) })
+	try(!x.rolledBack(), base, func(c *scenario.Scenario, _ *scenario.Ship) { addBase(c) })
 	try(r.OutOfService > 1, fmt.Sprint("batch: ", r.OutOfService/2), func(_ *scenario.Scenario, p *scenario.Ship) { p.Batch = scenario.Amount{Count: r.OutOfService / 2} })
-	try(r.OutOfService > 0 && !x.cameBack(), fmt.Sprint("batch: ", 2*r.OutOfService), func(_ *scenario.Scenario, p *scenario.Ship) { p.Batch = scenario.Amount{Count: 2 * r.OutOfService} })
+	try(r.OutOfService > 0 && !x.rolledBack(), fmt.Sprint("batch: ", 2*r.OutOfService), func(_ *scenario.Scenario, p *scenario.Ship) { p.Batch = scenario.Amount{Count: 2 * r.OutOfService} })
 	deadline := r.shorterDeadline(x, off, was.InstallDeadline)
 	if deadline == 0 && len(x.Without) > 0 && x.Status == statusRunning && was.InstallDeadline > 10*time.Minute {
 		deadline = 10 * time.Minute
@@ -107,8 +107,8 @@ func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 	return list
 }
 
-// stay has operators, who went after a step of the story, wait until a release is out.
-func stay(c *scenario.Scenario, shipped int, release scenario.Ref) {
+// keepOperator has operators, who went after a step of the story, wait until a release is out.
+func keepOperator(c *scenario.Scenario, shipped int, release scenario.Ref) {
 	safe := scenario.Condition{Event: scenario.SafeToLeave, Release: release}
 	for i := shipped; i < len(c.Story); i++ {
 		if st := &c.Story[i]; st.Leave != nil {
@@ -145,7 +145,7 @@ func (a Alternative) keepsBelow(robots int) bool {
 // Compare says what the run of an alternative has done better and worse than r, for which it was made.
 func (a Alternative) Compare(r, tried *Report) Tried {
 	t := Tried{Change: a.Change, Better: []string{}, Worse: []string{}, subjects: map[string]string{}}
-	say := t.say
+	say := t.addFinding
 	sooner := func(what string, now, was float64) {
 		say(now < was*(1-noticeable)-2, now > was*(1+noticeable)+2, what+" after %s, not %s", format.Seconds(now), format.Seconds(was))
 	}
@@ -159,7 +159,7 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 		return t
 	}
 	was, now := r.completionOf(x.Release), tried.completionOf(x.Release)
-	if x.cameBack() || y.cameBack() && failedIn(x) != "" {
+	if x.rolledBack() || y.rolledBack() && failedIn(x) != "" {
 		say(len(y.Touched) < len(x.Touched), len(y.Touched) > len(x.Touched), "%d robots run it before it is stopped, not %d", len(y.Touched), len(x.Touched))
 		return t
 	}
@@ -179,12 +179,12 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 		say(s.Most > old.Most+noticeable, false, "a robot gets %d %% of it, not %d %%", int(100*s.Most), int(100*old.Most))
 		say(false, old.SafeToLeave != nil || old.Left != nil && s.Left == nil, "when the run ends %s", s.sentence())
 	case old.SafeToLeave == nil:
-		say(true, false, "safe to leave after %s", clockOf(s.SafeToLeave, &s.Shipped))
+		say(true, false, "safe to leave after %s", formatSince(s.SafeToLeave, &s.Shipped))
 	default:
 		sooner("safe to leave", *s.SafeToLeave-s.Shipped, *old.SafeToLeave-old.Shipped)
 	}
 	if p, q := x.plan, y.plan; len(t.Better) > 0 && p != nil && q != nil && q.InstallDeadlineSeconds < min(p.InstallDeadlineSeconds, q.SilenceDeadlineSeconds) {
-		t.Worse = append(t.Worse, passesTheDead(q))
+		t.Worse = append(t.Worse, shortDeadlineRisk(q))
 	}
 	return t
 }

@@ -29,8 +29,8 @@ func newAirtime() airtime {
 	return airtime{last: map[cell]time.Duration{}, peak: map[cell]float64{}, full: map[cell]time.Duration{}}
 }
 
-// look takes how busy each cell has been until now.
-func (a *airtime) look(now time.Duration, cells []fabric.CellTraffic) {
+// update takes how busy each cell has been until now.
+func (a *airtime) update(now time.Duration, cells []fabric.CellTraffic) {
 	window := now - a.at
 	for _, c := range cells {
 		k := cell{c.Radio, c.X, c.Y}

@@ -30,8 +30,8 @@ func (r *Report) hints(f Facts) (list []string) {
 		whole := maps.Clone(f.Downloaded[x.Release])
 		maps.DeleteFunc(whole, func(robot string, _ float64) bool { return slices.Contains(x.Restarted, robot) })
 		for _, h := range []string{
-			cmp.Or(hintFrozen(x, f.Frozen), hintCutShort(r, x, p, f.Scenario.Duration)), hintWideFailure(r, x, p), hintBriefCanary(r, x, p),
-			hintWaitedInVain(r, x, p), hintFellSilent(r, x, p), hintSecondTurn(x), hintDeadlineTooShort(r, x, p, whole),
+			cmp.Or(hintFrozen(x, f.Frozen), hintRunTooShort(r, x, p, f.Scenario.Duration)), hintWideFailure(r, x, p), hintShortCanarySoak(r, x, p),
+			hintWaitedForOffline(r, x, p), hintFellSilent(r, x, p), hintRetryPause(x), hintDeadlineTooShort(r, x, p, whole),
 		} {
 			if h != "" {
 				list = append(list, h)
@@ -70,8 +70,8 @@ func hintFrozen(x *RolloutResult, frozen bool) string {
 	return x.Release + " cannot go on while updates are frozen: clear in the story ends a halt"
 }
 
-// hintCutShort is about a run that ended while its rollout still had to wait.
-func hintCutShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Duration) string {
+// hintRunTooShort is about a run that ended while its rollout still had to wait.
+func hintRunTooShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Duration) string {
 	if x.Status != statusRunning || r.Virtual < lasts.Seconds()-1 || len(x.Steps) == 0 {
 		return ""
 	}
@@ -127,8 +127,8 @@ func failedIn(x *RolloutResult) string {
 	return ""
 }
 
-// hintBriefCanary is about canaries that passed what others failed later.
-func hintBriefCanary(r *Report, x *RolloutResult, p *rollout.Plan) string {
+// hintShortCanarySoak is about canaries that passed what others failed later.
+func hintShortCanarySoak(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	at := failedIn(x)
 	if at == "" || at == stageCanary || len(x.Canaries) == 0 {
 		return ""

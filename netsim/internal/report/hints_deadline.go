@@ -17,8 +17,8 @@ import (
 // stepResolution is the accuracy of Step.At in seconds. The simulator polls the nodes once a second.
 const stepResolution = 1
 
-// turnOf is from when until when a robot's batch was open first; both are 0 if it never was.
-func (x *RolloutResult) turnOf(robot string) (from, until float64) {
+// batchWindow is from when until when a robot's batch was open first; both are 0 if it never was.
+func (x *RolloutResult) batchWindow(robot string) (from, until float64) {
 	open := false
 	for _, s := range x.Steps {
 		is := slices.Contains(s.Open, robot)
@@ -50,7 +50,7 @@ func (r *Report) switchedAt(x *RolloutResult) map[string]float64 {
 func (r *Report) enoughTime(x *RolloutResult, but ...string) time.Duration {
 	longest := 1.0
 	for robot, at := range r.switchedAt(x) {
-		if from, _ := x.turnOf(robot); from > 0 && !slices.Contains(but, robot) {
+		if from, _ := x.batchWindow(robot); from > 0 && !slices.Contains(but, robot) {
 			longest = max(longest, at-from)
 		}
 	}
@@ -62,7 +62,7 @@ func (r *Report) enoughTime(x *RolloutResult, but ...string) time.Duration {
 func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole map[string]float64) string {
 	var late []string
 	for _, robot := range slices.Sorted(maps.Keys(whole)) {
-		if from, until := x.turnOf(robot); until-from >= float64(p.InstallDeadlineSeconds)-stepResolution && from > 0 && whole[robot] > until {
+		if from, until := x.batchWindow(robot); until-from >= float64(p.InstallDeadlineSeconds)-stepResolution && from > 0 && whole[robot] > until {
 			late = append(late, robot)
 		}
 	}
@@ -78,7 +78,7 @@ func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole ma
 func (r *Report) shorterDeadline(x *RolloutResult, off []string, deadline time.Duration) time.Duration {
 	enough := r.enoughTime(x, off...)
 	for _, robot := range off {
-		if from, until := x.turnOf(robot); enough < deadline && until-from > 2*enough.Seconds() {
+		if from, until := x.batchWindow(robot); enough < deadline && until-from > 2*enough.Seconds() {
 			return enough
 		}
 	}
@@ -91,7 +91,7 @@ func (x *RolloutResult) armed(reached map[scenario.Condition]time.Duration) (rob
 		if c.Event != member.Armed.String() || string(c.Release) != x.Release {
 			continue
 		}
-		if _, until := x.turnOf(c.Robot); at.Seconds() < until {
+		if _, until := x.batchWindow(c.Robot); at.Seconds() < until {
 			robots = append(robots, c.Robot)
 		}
 	}
@@ -99,10 +99,10 @@ func (x *RolloutResult) armed(reached map[scenario.Condition]time.Duration) (rob
 	return robots
 }
 
-// waitedFor parts the robots of waitedInVain: those that are absent can be skipped, those that fell silent
+// waitedFor parts the robots of waitedForOffline: those that are absent can be skipped, those that fell silent
 // while they were switching cannot.
 func (r *Report) waitedFor(x *RolloutResult) (absent, silent []string) {
-	_, names := r.waitedInVain(x)
+	_, names := r.waitedForOffline(x)
 	for _, robot := range names {
 		if slices.Contains(x.Armed, robot) {
 			silent = append(silent, robot)
@@ -113,8 +113,8 @@ func (r *Report) waitedFor(x *RolloutResult) (absent, silent []string) {
 	return absent, silent
 }
 
-// hintWaitedInVain is what shortens the wait for absent robots.
-func hintWaitedInVain(r *Report, x *RolloutResult, p *rollout.Plan) string {
+// hintWaitedForOffline is what shortens the wait for absent robots.
+func hintWaitedForOffline(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	absent, _ := r.waitedFor(x)
 	if len(absent) == 0 {
 		return ""
@@ -123,14 +123,14 @@ func hintWaitedInVain(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	if enough := r.shorterDeadline(x, absent, time.Duration(p.InstallDeadlineSeconds)*time.Second); enough > 0 {
 		text += "; --install-deadline " + strict.FormatDuration(enough) + " is twice what the slowest of the others needed"
 		if enough < time.Duration(p.SilenceDeadlineSeconds)*time.Second {
-			text += ", but " + passesTheDead(p)
+			text += ", but " + shortDeadlineRisk(p)
 		}
 	}
 	return text
 }
 
-// passesTheDead is the price of an install deadline that is shorter than the silence deadline of p.
-func passesTheDead(p *rollout.Plan) string {
+// shortDeadlineRisk is the price of an install deadline that is shorter than the silence deadline of p.
+func shortDeadlineRisk(p *rollout.Plan) string {
 	return fmt.Sprintf("a rollout then goes on past a robot that dies in its switch, until --silence-deadline %s is over", strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
@@ -142,21 +142,21 @@ func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	}
 	if p.InstallDeadlineSeconds < p.SilenceDeadlineSeconds {
 		return fmt.Sprintf("%s fell silent while switching to %s, and --install-deadline is only %s: %s",
-			format.Names(silent), x.Release, strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), passesTheDead(p))
+			format.Names(silent), x.Release, strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), shortDeadlineRisk(p))
 	}
 	return fmt.Sprintf("%s fell silent while switching to %s: the swarm cannot tell why, waits for --silence-deadline %s, and then counts it as a failure",
 		format.Names(silent), x.Release, strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
-// hintSecondTurn explains the first pause of a stage before it asks again robots that let their turn pass.
-func hintSecondTurn(x *RolloutResult) string {
+// hintRetryPause explains the first pause of a stage before it asks again robots that let their turn pass.
+func hintRetryPause(x *RolloutResult) string {
 	for i := 1; i < len(x.Steps); i++ {
 		idle, next := x.Steps[i-1], x.Steps[i]
 		if len(idle.Open) > 0 || idle.Status != next.Status || idle.Stage != next.Stage || next.At-idle.At < 60 {
 			continue
 		}
 		again := slices.DeleteFunc(slices.Clone(next.Open), func(robot string) bool {
-			from, _ := x.turnOf(robot)
+			from, _ := x.batchWindow(robot)
 			return from == next.At
 		})
 		if len(again) > 0 {

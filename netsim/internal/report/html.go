@@ -17,10 +17,10 @@ import (
 var pageSource string
 
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
-	"clock": format.Seconds, "since": clockOf, "series": series, "nothing": orNothing,
+	"clock": format.Seconds, "since": formatSince, "series": colorClass, "nothing": orNothing,
 	"percent": func(share float64) string { return fmt.Sprintf("%.1f %%", 100*share) },
 	"mib":     func(b uint64) string { return fmt.Sprintf("%.1f MiB", float64(b)/(1<<20)) },
-	"curve":   curvePlot, "gantt": rolloutPlot, "rule": rulePlot, "faults": faultPlot, "split": splitPlot, "traffic": trafficPlot,
+	"curve":   curvePlot, "gantt": rolloutPlot, "rule": leadershipPlot, "faults": faultPlot, "split": splitPlot, "traffic": trafficPlot,
 	"frames": frames, "strip": stripPlot, "voters": voterNames,
 }).Parse(pageSource))
 
@@ -81,10 +81,10 @@ func stripPlot(s *Series) template.HTML {
 	for _, f := range spread {
 		worst = max(worst, f.Worst)
 	}
-	low := rowHigh * float64(len(spread)) * 2
+	low := rowHeight * float64(len(spread)) * 2
 	d := newDrawing(low+44, worst*1.05)
 	for i, f := range spread {
-		y := 2 * rowHigh * float64(i)
+		y := 2 * rowHeight * float64(i)
 		d.row(y, f.Release)
 		for n, r := range s.Runs {
 			for _, c := range r.Completion {
@@ -100,7 +100,7 @@ func stripPlot(s *Series) template.HTML {
 			}
 		}
 	}
-	d.times(low)
+	d.timeAxis(low)
 	d.text(plotLeft, low+34, "start", "tick", "a dot for each run: when the last robot had the release, after it was shipped; red: the run went wrong")
-	return d.done("How long each run took")
+	return d.svg("How long each run took")
 }

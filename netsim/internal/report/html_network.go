@@ -18,18 +18,18 @@ const (
 // faultPlot is what went wrong when, as it was.
 func faultPlot(r *Report) template.HTML {
 	list := r.Faults[:min(len(r.Faults), faultRows)]
-	low := rowHigh * float64(len(list))
+	low := rowHeight * float64(len(list))
 	d := newDrawing(low+44, r.Virtual)
 	for i, f := range list {
-		y := rowHigh * float64(i)
+		y := rowHeight * float64(i)
 		d.row(y, f.Text)
-		d.rect(d.x(f.From), y+3, d.x(f.To)-d.x(f.From), rowHigh-7, "back", fmt.Sprintf("%s, %s to %s", f.Text, format.Seconds(f.From), format.Seconds(f.To)))
+		d.rect(d.x(f.From), y+3, d.x(f.To)-d.x(f.From), rowHeight-7, "back", fmt.Sprintf("%s, %s to %s", f.Text, format.Seconds(f.From), format.Seconds(f.To)))
 	}
-	d.times(low)
+	d.timeAxis(low)
 	if n := len(r.Faults) - len(list); n > 0 {
 		d.text(plotLeft, low+34, "start", "tick", fmt.Sprintf("and %d more faults", n))
 	}
-	return d.done("Faults over time")
+	return d.svg("Faults over time")
 }
 
 // splitPlot compares the largest group of machines that reached each other with how many
@@ -39,22 +39,22 @@ func splitPlot(r *Report) template.HTML {
 	d := newDrawing(230, r.Virtual)
 	const low, high = 190.0, 12.0
 	y := func(v float64) float64 { return low - (low-high)*v/float64(top) }
-	d.counts(top, low, y)
-	d.times(low)
-	var together []spot
-	seen := map[string][]spot{}
+	d.countAxis(top, low, y)
+	d.timeAxis(low)
+	var together []dataPoint
+	seen := map[string][]dataPoint{}
 	for _, s := range r.Samples {
-		together = append(together, spot{s.At, float64(s.Largest)})
+		together = append(together, dataPoint{s.At, float64(s.Largest)})
 		for name, n := range s.Seen {
-			seen[name] = append(seen[name], spot{s.At, float64(n)})
+			seen[name] = append(seen[name], dataPoint{s.At, float64(n)})
 		}
 	}
 	for i, name := range slices.Sorted(maps.Keys(seen)) {
-		d.curve(seen[name], true, y, series(i), name+" sees alive")
+		d.curve(seen[name], true, y, colorClass(i), name+" sees alive")
 	}
 	d.curve(together, true, y, "truth", "nodes on the largest island, as it was")
 	d.text(plotLeft, low+34, "start", "tick", "dashed: nodes that reached each other, at most, as it was; lines: members alive, as each deciding robot saw them")
-	return d.done("Nodes that reached each other, and members as deciding robots saw them")
+	return d.svg("Nodes that reached each other, and members as deciding robots saw them")
 }
 
 // voterNames are the voters that splitPlot draws, in the order of their colours.
@@ -73,7 +73,7 @@ var trafficClasses = []string{"bulk", "control", "gossip"}
 
 // trafficPlot is what all machines sent, by class.
 func trafficPlot(r *Report) template.HTML {
-	rates, top := map[string][]spot{}, 0.0
+	rates, top := map[string][]dataPoint{}, 0.0
 	for i := 1; i < len(r.Samples); i++ {
 		a, b := r.Samples[i-1], r.Samples[i]
 		if b.At <= a.At {
@@ -81,7 +81,7 @@ func trafficPlot(r *Report) template.HTML {
 		}
 		for _, c := range trafficClasses {
 			rate := 8 * float64(b.Bytes[c]-a.Bytes[c]) / (b.At - a.At)
-			rates[c] = append(rates[c], spot{b.At, rate})
+			rates[c] = append(rates[c], dataPoint{b.At, rate})
 			top = max(top, rate)
 		}
 	}
@@ -90,19 +90,19 @@ func trafficPlot(r *Report) template.HTML {
 	const low, high = 190.0, 12.0
 	y := func(v float64) float64 { return low - (low-high)*math.Sqrt(v/top) } // small classes matter too
 	for _, share := range []float64{0, 0.01, 0.1, 0.25, 0.5, 1} {
-		d.line(plotLeft, y(share*top), plotWide-plotRight, y(share*top), "grid")
-		d.text(plotLeft-8, y(share*top)+4, "end", "tick", bits(share*top))
+		d.line(plotLeft, y(share*top), plotWidth-plotRight, y(share*top), "grid")
+		d.text(plotLeft-8, y(share*top)+4, "end", "tick", formatBitRate(share*top))
 	}
-	d.times(low)
+	d.timeAxis(low)
 	for i, c := range trafficClasses {
-		d.curve(rates[c], false, y, series(i), c)
+		d.curve(rates[c], false, y, colorClass(i), c)
 	}
 	d.text(plotLeft, low+34, "start", "tick", "bits per second of all machines together; the scale is that of square roots")
-	return d.done("Traffic by class over time")
+	return d.svg("Traffic by class over time")
 }
 
-// bits prints a rate.
-func bits(v float64) string {
+// formatBitRate prints a rate.
+func formatBitRate(v float64) string {
 	switch {
 	case v >= 1e6:
 		return fmt.Sprintf("%.3g Mbit/s", v/1e6)
@@ -147,7 +147,7 @@ func frame(r *Report, s Sample, low [2]float64, size float64) template.HTML {
 		x, y := edge+180*(p[0]-low[0])/size, 190-180*(p[1]-low[1])/size
 		class, name := "off", ""
 		if i < len(s.Island) && s.Island[i] > 0 {
-			class = series(s.Island[i] - 1)
+			class = colorClass(s.Island[i] - 1)
 		}
 		if i < len(r.Machines) {
 			name = r.Machines[i].Name
@@ -159,5 +159,5 @@ func frame(r *Report, s Sample, low [2]float64, size float64) template.HTML {
 		d.circle(x, y, 3.5, "dot "+class, name)
 	}
 	return template.HTML(fmt.Sprintf(`<figure><svg viewBox="0 0 200 200" role="img" aria-label="map at %s">%s</svg><figcaption>%s, islands: %d</figcaption></figure>`,
-		word(format.Seconds(s.At)), d.b.String(), word(format.Seconds(s.At)), s.Islands)) // every word in it went through word
+		escape(format.Seconds(s.At)), d.b.String(), escape(format.Seconds(s.At)), s.Islands)) // every word in it went through word
 }

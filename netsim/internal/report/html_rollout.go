@@ -18,23 +18,23 @@ func curvePlot(r *Report) template.HTML {
 	d := newDrawing(230, r.Virtual)
 	const low, high = 190.0, 12.0
 	y := func(v float64) float64 { return low - (low-high)*v/float64(top) }
-	d.counts(top, low, y)
-	d.times(low)
+	d.countAxis(top, low, y)
+	d.timeAxis(low)
 	for i, c := range r.Completion {
-		spots := []spot{{0, 0}}
+		spots := []dataPoint{{0, 0}}
 		for _, p := range r.Curve {
 			if p.Release == c.Release {
-				spots = append(spots, spot{p.At, float64(p.Robots)})
+				spots = append(spots, dataPoint{p.At, float64(p.Robots)})
 			}
 		}
-		d.curve(spots, true, y, series(i), c.Release)
+		d.curve(spots, true, y, colorClass(i), c.Release)
 	}
 	d.text(plotLeft, low+34, "start", "tick", "robots that have committed each release")
-	return d.done("How many robots have committed each release, over time")
+	return d.svg("How many robots have committed each release, over time")
 }
 
-// series is the colour of the i-th thing.
-func series(i int) string { return fmt.Sprintf("c%d", i%6) }
+// colorClass is the colour of the i-th thing.
+func colorClass(i int) string { return fmt.Sprintf("c%d", i%6) }
 
 // rolloutPlot is who of a rollout's robots did what when: canaries first.
 func rolloutPlot(r *Report, x *RolloutResult) template.HTML {
@@ -47,10 +47,10 @@ func rolloutPlot(r *Report, x *RolloutResult) template.HTML {
 	left := max(len(rows)-ganttRows, 0)
 	rows = rows[:len(rows)-left]
 	from, to := x.began(), min(r.Virtual, x.ended()+0.05*r.Virtual)
-	d := newDrawing(rowHigh*float64(len(rows)+1)+44, to-from)
+	d := newDrawing(rowHeight*float64(len(rows)+1)+44, to-from)
 	stages(d, x, from)
 	for i, name := range rows {
-		y := rowHigh * float64(i+1)
+		y := rowHeight * float64(i+1)
 		label := name
 		if slices.Contains(x.Canaries, name) {
 			label = "◆ " + name
@@ -58,18 +58,18 @@ func rolloutPlot(r *Report, x *RolloutResult) template.HTML {
 		d.row(y, label)
 		for _, s := range spans(r, x, name) {
 			if s.to > from {
-				d.rect(d.x(s.from-from), y+3, d.x(s.to-from)-d.x(s.from-from), rowHigh-7, s.did, fmt.Sprintf("%s %s at %s: %s", name, s.did, format.Seconds(s.from), s.text))
+				d.rect(d.x(s.from-from), y+3, d.x(s.to-from)-d.x(s.from-from), rowHeight-7, s.did, fmt.Sprintf("%s %s at %s: %s", name, s.did, format.Seconds(s.from), s.text))
 			}
 		}
 	}
-	low := rowHigh * float64(len(rows)+1)
-	d.times(low)
+	low := rowHeight * float64(len(rows)+1)
+	d.timeAxis(low)
 	note := fmt.Sprintf("since it started at %s; ◆ canary", format.Seconds(from))
 	if left > 0 {
 		note += fmt.Sprintf("; %d more robots not shown", left)
 	}
 	d.text(plotLeft, low+34, "start", "tick", note)
-	return d.done("What each robot did in the rollout of " + x.Release)
+	return d.svg("What each robot did in the rollout of " + x.Release)
 }
 
 // stages draws the stages of a rollout as its first row.
@@ -94,9 +94,9 @@ func stages(d *drawing, x *RolloutResult, from float64) {
 			title = s.Status
 		}
 		x0, x1 := d.x(s.At-from), d.x(end)
-		d.rect(x0, 2, x1-x0-1, rowHigh-5, class, fmt.Sprintf("%s, %s from %s%s", s.Stage, s.Status, format.Seconds(s.At), format.Reason(s.Reason)))
+		d.rect(x0, 2, x1-x0-1, rowHeight-5, class, fmt.Sprintf("%s, %s from %s%s", s.Stage, s.Status, format.Seconds(s.At), format.Reason(s.Reason)))
 		if x1-x0 > 7*float64(len(title)) {
-			d.text(x0+4, rowHigh-6, "start", "on", title)
+			d.text(x0+4, rowHeight-6, "start", "on", title)
 		}
 	}
 }
@@ -135,8 +135,8 @@ func spans(r *Report, x *RolloutResult, robot string) (list []span) {
 	return list
 }
 
-// rulePlot is who led and who voted when.
-func rulePlot(r *Report) template.HTML {
+// leadershipPlot is who led and who voted when.
+func leadershipPlot(r *Report) template.HTML {
 	var names []string
 	for _, e := range r.Voters {
 		for _, v := range e.Voters {
@@ -150,10 +150,10 @@ func rulePlot(r *Report) template.HTML {
 			names = append(names, l.Leader)
 		}
 	}
-	low := rowHigh * float64(len(names))
+	low := rowHeight * float64(len(names))
 	d := newDrawing(low+44, r.Virtual)
 	for i, name := range names {
-		y := rowHigh * float64(i)
+		y := rowHeight * float64(i)
 		d.row(y, name)
 		for j, e := range r.Voters {
 			if slices.Contains(e.Voters, name) {
@@ -170,11 +170,11 @@ func rulePlot(r *Report) template.HTML {
 				if j+1 < len(r.Leaders) {
 					end = r.Leaders[j+1].From
 				}
-				d.rect(d.x(l.From), y+2, d.x(end)-d.x(l.From), rowHigh-6, "leader", name+" leads from "+format.Seconds(l.From))
+				d.rect(d.x(l.From), y+2, d.x(end)-d.x(l.From), rowHeight-6, "leader", name+" leads from "+format.Seconds(l.From))
 			}
 		}
 	}
-	d.times(low)
+	d.timeAxis(low)
 	d.text(plotLeft, low+34, "start", "tick", "thin: decides; thick: leads")
-	return d.done("Who decided and who led: " + strings.Join(names, ", "))
+	return d.svg("Who decided and who led: " + strings.Join(names, ", "))
 }

@@ -36,16 +36,16 @@ func (r *Report) downAt(machine string, at float64) bool {
 	return slices.ContainsFunc(r.Outages, func(o Outage) bool { return o.Machine == machine && o.From <= at && at < o.To })
 }
 
-// worthAWord is the shortest delay of a rollout that its report explains.
-func (x *RolloutResult) worthAWord() float64 {
+// notableDelay is the shortest delay of a rollout that its report explains.
+func (x *RolloutResult) notableDelay() float64 {
 	return max(time.Minute.Seconds(), (x.ended()-x.began())/20)
 }
 
-// waitedInVain is how long batches stayed open for robots that were off to their end, when all others in them had
+// waitedForOffline is how long batches stayed open for robots that were off to their end, when all others in them had
 // committed, and for whom; nothing unless that is worth a word.
-func (r *Report) waitedInVain(x *RolloutResult) (waited float64, robots []string) {
+func (r *Report) waitedForOffline(x *RolloutResult) (waited float64, robots []string) {
 	committed, off := map[string]float64{}, map[string]bool{}
-	for _, s := range r.arrivals(x) {
+	for _, s := range r.firstCommits(x) {
 		committed[s.Robot] = s.At
 	}
 	for i := 1; i < len(x.Steps); i++ {
@@ -69,7 +69,7 @@ func (r *Report) waitedInVain(x *RolloutResult) (waited float64, robots []string
 			off[robot] = true
 		}
 	}
-	if waited < x.worthAWord() {
+	if waited < x.notableDelay() {
 		return 0, nil
 	}
 	return waited, slices.Sorted(maps.Keys(off))
@@ -116,10 +116,10 @@ func (r *Report) whyLeaderless(at float64) string {
 
 // delays say where a rollout has lost time to machines that were not there.
 func (r *Report) delays(x *RolloutResult) (list []string) {
-	if seconds, middle := r.leaderless(x); seconds >= x.worthAWord() {
+	if seconds, middle := r.leaderless(x); seconds >= x.notableDelay() {
 		list = append(list, fmt.Sprintf("%s: for %s the swarm had no leader and decided nothing: %s", x.Release, format.Seconds(seconds), r.whyLeaderless(middle)))
 	}
-	if seconds, off := r.waitedInVain(x); seconds > 0 {
+	if seconds, off := r.waitedForOffline(x); seconds > 0 {
 		list = append(list, fmt.Sprintf("%s: for %s it waited for robots that were off: %s", x.Release, format.Seconds(seconds), format.Names(off)))
 	}
 	return list

@@ -141,21 +141,21 @@ func TestHints(t *testing.T) {
 	p := &rollout.Plan{Waves: []uint16{1000}, CanaryMin: 1, CanaryGate: rollout.Gate{SoakSeconds: 5}, WaveGate: rollout.Gate{SoakSeconds: 7200}}
 	r := told()
 	x := &r.Rollouts[0]
-	require.Contains(t, hintCutShort(r, x, p, 10*time.Minute), "soak longer than duration")
+	require.Contains(t, hintRunTooShort(r, x, p, 10*time.Minute), "soak longer than duration")
 	p.WaveGate.SoakSeconds = 60
-	require.Contains(t, hintCutShort(r, x, p, 10*time.Minute), "still in wave 1 when the run ended")
-	require.Empty(t, hintCutShort(r, x, p, time.Hour), "the run was over before its time")
+	require.Contains(t, hintRunTooShort(r, x, p, 10*time.Minute), "still in wave 1 when the run ended")
+	require.Empty(t, hintRunTooShort(r, x, p, time.Hour), "the run was over before its time")
 	p.Limit(rollout.Transfer{OnlyWhen: rollout.WhenCharging})
-	require.Contains(t, hintCutShort(r, x, p, 10*time.Minute), "leave charging out of only_when", "no duration is long enough")
+	require.Contains(t, hintRunTooShort(r, x, p, 10*time.Minute), "leave charging out of only_when", "no duration is long enough")
 	require.Empty(t, hintWideFailure(r, x, p), "it was held in the canary stage")
-	require.Empty(t, hintBriefCanary(r, x, p))
+	require.Empty(t, hintShortCanarySoak(r, x, p))
 
 	x.Steps = append(x.Steps, Step{At: 100, Status: "reverting", Stage: "wave 1", Reason: "wave failed"})
 	x.Steps[1].Reason = ""
 	require.Contains(t, hintWideFailure(r, x, p), "failed in wave 1, when 3 of 4 robots had run it")
-	require.Contains(t, hintBriefCanary(r, x, p), "failed 6.0 s after they had switched")
+	require.Contains(t, hintShortCanarySoak(r, x, p), "failed 6.0 s after they had switched")
 	p.CanaryGate.SoakSeconds = 6
-	require.Empty(t, hintBriefCanary(r, x, p))
+	require.Empty(t, hintShortCanarySoak(r, x, p))
 
 	require.Contains(t, hintFullChannel(r)[0], "cell wifi-mesh 0,1")
 	require.Contains(t, hintSentOften(r)[0], "sent 1.1 2.5 times")
@@ -176,7 +176,7 @@ func TestStuckStory(t *testing.T) {
 func TestAirCountsSaturatedTime(t *testing.T) {
 	a := newAirtime()
 	at := func(now, busy time.Duration) {
-		a.look(now*time.Second, []fabric.CellTraffic{{Radio: "r", Busy: busy * time.Second}})
+		a.update(now*time.Second, []fabric.CellTraffic{{Radio: "r", Busy: busy * time.Second}})
 	}
 	at(10, 5)
 	at(20, 15) // all of it
@@ -199,15 +199,15 @@ func TestHintOfWaitingInVain(t *testing.T) {
 		{At: 100, Status: "running", Open: []string{"a", "b"}}, {At: 400, Status: "running"}, {At: 410, Status: "done"},
 	}}
 	p := &rollout.Plan{InstallDeadlineSeconds: 300}
-	require.Equal(t, "1.1 need not wait for b: starling rollout skip goes on at once; --install-deadline 2m is twice what the slowest of the others needed", hintWaitedInVain(r, x, p))
+	require.Equal(t, "1.1 need not wait for b: starling rollout skip goes on at once; --install-deadline 2m is twice what the slowest of the others needed", hintWaitedForOffline(r, x, p))
 	p.SilenceDeadlineSeconds = 180
-	require.Contains(t, hintWaitedInVain(r, x, p), "but a rollout then goes on past a robot that dies in its switch, until --silence-deadline 3m")
+	require.Contains(t, hintWaitedForOffline(r, x, p), "but a rollout then goes on past a robot that dies in its switch, until --silence-deadline 3m")
 	r.Switches[0].At = 200
-	require.NotContains(t, hintWaitedInVain(r, x, p), "--install-deadline", "one that is safe for the others would save little")
+	require.NotContains(t, hintWaitedForOffline(r, x, p), "--install-deadline", "one that is safe for the others would save little")
 	r.Switches[1].At = 390
-	require.Empty(t, hintWaitedInVain(r, x, p), "the robot that is on took nearly as long")
+	require.Empty(t, hintWaitedForOffline(r, x, p), "the robot that is on took nearly as long")
 	r.Switches = nil
-	require.Empty(t, hintWaitedInVain(r, x, p), "or never came to an end")
+	require.Empty(t, hintWaitedForOffline(r, x, p), "or never came to an end")
 }
 
 func TestHintOfADeadlineThatIsTooShort(t *testing.T) {
@@ -233,21 +233,21 @@ func TestBriefWatchesAreSaidWithTheAnswer(t *testing.T) {
 		{At: 4200, Status: "done"},
 	}}
 	r := &Report{Switches: []Switch{{600, "e", "1.1", Committed}}}
-	require.Empty(t, r.longerInTheField(x))
+	require.Empty(t, r.withDefaultSoak(x))
 	p.CanaryGate, p.WaveGate, p.SoakGate = rollout.Gate{}, rollout.Gate{}, rollout.Gate{SoakSeconds: 3600}
 	const says = "1.1: this plan watches for 1h00m in all; with the command line's watch times the last robot would have it after about %s, and the rollout be over after about 34h40m"
-	require.Equal(t, []string{fmt.Sprintf(says, "10h40m")}, r.longerInTheField(x))
+	require.Equal(t, []string{fmt.Sprintf(says, "10h40m")}, r.withDefaultSoak(x))
 	r.Switches = append(r.Switches, Switch{4 * 3600, "away", "1.1", Committed})
-	require.Equal(t, []string{fmt.Sprintf(says, "10h40m")}, r.longerInTheField(x), "it is back while others are watched")
+	require.Equal(t, []string{fmt.Sprintf(says, "10h40m")}, r.withDefaultSoak(x), "it is back while others are watched")
 	r.Switches[1].At = 20 * 3600
-	require.Equal(t, []string{fmt.Sprintf(says, "20h00m")}, r.longerInTheField(x))
+	require.Equal(t, []string{fmt.Sprintf(says, "20h00m")}, r.withDefaultSoak(x))
 }
 
 // A robot that is revoked, or of a model that the release is not for, is not missing; nor does it have the release.
 func TestOnlyWhoCommittedIsSaidToHaveComeBackToARelease(t *testing.T) {
 	r := &Report{Switches: []Switch{{20, "a", "1.1", Committed}, {20, "went-back", "1.1", Committed}}}
 	x := &RolloutResult{Release: "1.1", Restarted: []string{"a", "other-model", "went-back"}, Without: []Left{{Robot: "went-back"}}}
-	require.Equal(t, []string{"1.1 is also on those that were down and came back: a"}, r.comebacks(x))
+	require.Equal(t, []string{"1.1 is also on those that were down and came back: a"}, r.restartedNote(x))
 }
 
 func TestRobotsThatFailAnExpectationAlikeShareALine(t *testing.T) {
@@ -266,7 +266,7 @@ NOT MET seed_sends 1: the operator has sent 1.1 2.00 times
 func TestWhoComesBackToAReleaseWasNotLateForIt(t *testing.T) {
 	x := &RolloutResult{Release: "1.1", Status: "done", Steps: []Step{{At: 10, Status: "running"}, {At: 70, Status: "done"}}}
 	r := &Report{Switches: []Switch{{20, "canary", "1.1", Committed}, {90, "away", "1.1", Committed}, {200, "canary", "1.2", Committed}, {300, "canary", "1.1", Committed}}}
-	require.Contains(t, r.fate(x), "without away, which caught up later")
+	require.Contains(t, r.outcome(x), "without away, which caught up later")
 	require.Equal(t, 90.0, r.lastCommit(x))
 }
 
@@ -274,7 +274,7 @@ func TestAnEstimateOfMinutesIsNotRoundedAway(t *testing.T) {
 	x := &RolloutResult{Release: "1.1", Status: "done", plan: &rollout.Plan{}, Steps: []Step{{Stage: "wave 1", Open: []string{"a"}}, {At: 4000, Status: "done"}}}
 	for at, want := range map[float64]string{12: "12.0 s", 236: "3m56s", 840: "14m00s", 3700: "1h00m"} {
 		r := &Report{Switches: []Switch{{at, "a", "1.1", Committed}}}
-		require.Contains(t, r.longerInTheField(x)[0], "would have it after about "+want+",")
+		require.Contains(t, r.withDefaultSoak(x)[0], "would have it after about "+want+",")
 	}
 }
 

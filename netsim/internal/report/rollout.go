@@ -73,7 +73,7 @@ type Switch struct {
 // restarted are the robots whose node was started again between the command of x and their commit.
 func (r *Report) restarted(x *RolloutResult, f Facts) (names []string) {
 	committed, operators := map[string]float64{}, f.Scenario.Who(scenario.Term{Key: scenario.Operators})
-	for _, s := range r.arrivals(x) {
+	for _, s := range r.firstCommits(x) {
 		committed[s.Robot] = s.At
 	}
 	for _, n := range f.Notes {

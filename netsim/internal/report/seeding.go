@@ -35,7 +35,7 @@ func (r *Report) seedingOf(release string) *Seeding {
 // sentence says how long the laptop is needed.
 func (s *Seeding) sentence() string {
 	if s.CutOff != nil {
-		return s.need() + "; it reached no robot after " + clockOf(s.CutOff, &s.Shipped)
+		return s.need() + "; it reached no robot after " + formatSince(s.CutOff, &s.Shipped)
 	}
 	return s.need()
 }
@@ -43,15 +43,15 @@ func (s *Seeding) sentence() string {
 func (s *Seeding) need() string {
 	switch {
 	case s.SafeToLeave != nil && s.Left != nil:
-		return fmt.Sprintf("safe to leave after %s; the laptop left after %s", clockOf(s.SafeToLeave, &s.Shipped), clockOf(s.Left, &s.Shipped))
+		return fmt.Sprintf("safe to leave after %s; the laptop left after %s", formatSince(s.SafeToLeave, &s.Shipped), formatSince(s.Left, &s.Shipped))
 	case s.SafeToLeave != nil:
-		return "safe to leave after " + clockOf(s.SafeToLeave, &s.Shipped)
+		return "safe to leave after " + formatSince(s.SafeToLeave, &s.Shipped)
 	case s.Left == nil && s.Most < 1:
 		return fmt.Sprintf("the laptop is still needed: no robot has more than %d %%", int(100*s.Most))
 	case s.Left == nil:
 		return fmt.Sprintf("the laptop is still needed: it has sent %d %%", int(100*s.Sent))
 	}
-	text := fmt.Sprintf("the laptop left after %s with %d %% sent", clockOf(s.Left, &s.Shipped), int(100*s.Sent))
+	text := fmt.Sprintf("the laptop left after %s with %d %% sent", formatSince(s.Left, &s.Shipped), int(100*s.Sent))
 	switch {
 	case len(s.Stranded) == 0:
 		return text + ", before its node said that it was safe"

@@ -18,11 +18,11 @@ func (r *Report) answers() []string {
 	list := []string{}
 	for i := range r.Rollouts {
 		x := &r.Rollouts[i]
-		list = append(list, x.Release+" "+r.fate(x))
-		if x.cameBack() {
-			list = append(list, r.wayBack(x)...)
+		list = append(list, x.Release+" "+r.outcome(x))
+		if x.rolledBack() {
+			list = append(list, r.rollbackSummary(x)...)
 		}
-		if x.cameBack() || r.rolloutOf(x.Release) != x {
+		if x.rolledBack() || r.rolloutOf(x.Release) != x {
 			continue
 		}
 		s := r.seedingOf(x.Release)
@@ -32,14 +32,14 @@ func (r *Report) answers() []string {
 		if s == nil || !slices.Contains(s.Stranded, "") {
 			list = append(list, x.missing()...)
 		}
-		list = slices.Concat(list, r.comebacks(x), r.delays(x), r.longerInTheField(x))
+		list = slices.Concat(list, r.restartedNote(x), r.delays(x), r.withDefaultSoak(x))
 	}
 	return list
 }
 
-// comebacks names the robots that were down and have the release all the same.
-func (r *Report) comebacks(x *RolloutResult) []string {
-	arrived := r.arrivals(x)
+// restartedNote names the robots that were down and have the release all the same.
+func (r *Report) restartedNote(x *RolloutResult) []string {
+	arrived := r.firstCommits(x)
 	well := slices.DeleteFunc(slices.Clone(x.Restarted), func(robot string) bool {
 		return !slices.ContainsFunc(arrived, func(s Switch) bool { return s.Robot == robot }) ||
 			slices.ContainsFunc(x.Without, func(l Left) bool { return l.Robot == robot })
@@ -50,19 +50,19 @@ func (r *Report) comebacks(x *RolloutResult) []string {
 	return []string{fmt.Sprintf("%s is also on those that were down and came back: %s", x.Release, format.Names(well))}
 }
 
-// longerInTheField says when a rollout that is done would be so with the command line's watch times.
-func (r *Report) longerInTheField(x *RolloutResult) []string {
+// withDefaultSoak says when a rollout that is done would be so with the command line's watch times.
+func (r *Report) withDefaultSoak(x *RolloutResult) []string {
 	if x.plan == nil || x.Status != statusDone {
 		return nil
 	}
 	usual := rollout.DefaultPlan()
-	usualBefore, usualAll := x.watched(&usual)
-	before, all := x.watched(x.plan)
+	usualBefore, usualAll := x.soakSeconds(&usual)
+	before, all := x.soakSeconds(x.plan)
 	if usualAll-all < time.Hour.Seconds() {
 		return nil
 	}
 	last := 0.0
-	for _, s := range r.arrivals(x) {
+	for _, s := range r.firstCommits(x) {
 		if s.At <= x.ended() { // who catches up does so when it is back, however long others are watched
 			s.At += max(usualBefore-before, 0)
 		}
@@ -81,8 +81,8 @@ func roughly(seconds float64) string {
 	return format.Seconds(seconds)
 }
 
-// watched are the seconds for which p watches these canaries and waves: before the last of them opens, and in all.
-func (x *RolloutResult) watched(p *rollout.Plan) (before, all float64) {
+// soakSeconds are the seconds for which p watches these canaries and waves: before the last of them opens, and in all.
+func (x *RolloutResult) soakSeconds(p *rollout.Plan) (before, all float64) {
 	if n := len(x.Canaries); n > 0 {
 		all = max(float64(p.CanaryGate.SoakSeconds), float64(p.CanaryGate.ExposureSeconds)/float64(n))
 	}
@@ -96,13 +96,13 @@ func (x *RolloutResult) watched(p *rollout.Plan) (before, all float64) {
 	return before, max(all, before+float64(p.SoakGate.SoakSeconds)) // the final watch counts from each robot's commit
 }
 
-// cameBack reports whether the swarm has turned against the release.
-func (x *RolloutResult) cameBack() bool {
+// rolledBack reports whether the swarm has turned against the release.
+func (x *RolloutResult) rolledBack() bool {
 	return slices.Contains([]string{statusReverting, statusReverted, statusAborted}, x.Status)
 }
 
-// wayBack says when the swarm stopped a release that it took back, and when the last robot had left it.
-func (r *Report) wayBack(x *RolloutResult) []string {
+// rollbackSummary says when the swarm stopped a release that it took back, and when the last robot had left it.
+func (r *Report) rollbackSummary(x *RolloutResult) []string {
 	stop := slices.IndexFunc(x.Steps, func(s Step) bool { return s.Status != statusRunning })
 	on, back := map[string]bool{}, 0.0
 	for _, s := range r.Switches {
@@ -135,9 +135,9 @@ func (r *Report) completionOf(release string) Completion {
 	return Completion{}
 }
 
-// arrivals are the switches by which robots committed the release of a rollout, one for each: not
+// firstCommits are the switches by which robots committed the release of a rollout, one for each: not
 // again, when they came back to it from a later one.
-func (r *Report) arrivals(x *RolloutResult) (out []Switch) {
+func (r *Report) firstCommits(x *RolloutResult) (out []Switch) {
 	has := map[string]bool{}
 	for _, s := range r.Switches {
 		if s.Did == Committed && s.Release == x.Release && s.At >= x.began() && !has[s.Robot] {
@@ -149,17 +149,17 @@ func (r *Report) arrivals(x *RolloutResult) (out []Switch) {
 
 // lastCommit is the time of the last of the arrivals; 0 is never.
 func (r *Report) lastCommit(x *RolloutResult) (at float64) {
-	for _, s := range r.arrivals(x) {
+	for _, s := range r.firstCommits(x) {
 		at = s.At
 	}
 	return at
 }
 
-// fate is what became of a rollout.
-func (r *Report) fate(x *RolloutResult) string {
+// outcome is what became of a rollout.
+func (r *Report) outcome(x *RolloutResult) string {
 	c := r.completionOf(x.Release)
 	after := func(at float64) string { return format.Seconds(max(at-x.began(), 0)) }
-	if x.cameBack() {
+	if x.rolledBack() {
 		return fmt.Sprintf("is %s after %s, in %s; %d of %d robots had run it%s", x.Status, after(x.ended()), x.Stage, len(x.Touched), c.For, format.Reason(x.Reason))
 	}
 	var text string
@@ -179,7 +179,7 @@ func (r *Report) fate(x *RolloutResult) string {
 	}
 	text += "; its rollout is over after " + after(x.ended())
 	var late []string
-	for _, s := range r.arrivals(x) {
+	for _, s := range r.firstCommits(x) {
 		if s.At > x.ended() {
 			late = append(late, s.Robot)
 		}

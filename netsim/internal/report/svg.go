@@ -10,25 +10,25 @@ import (
 
 // The size of a plot, in units of its own; a browser scales it.
 const (
-	plotWide  = 760.0
+	plotWidth = 760.0
 	plotLeft  = 118.0 // room for names of rows
 	plotRight = 14.0
-	rowHigh   = 18.0
+	rowHeight = 18.0
 )
 
 // A drawing is an SVG picture. Colours are classes of the page's style, so that they
 // follow a light or dark screen; every word in it is escaped.
 type drawing struct {
-	b    strings.Builder
-	high float64
-	to   float64 // seconds at the right edge; the left edge is 0
+	b      strings.Builder
+	height float64
+	to     float64 // seconds at the right edge; the left edge is 0
 }
 
-func newDrawing(high, to float64) *drawing { return &drawing{high: high, to: max(to, 1)} }
+func newDrawing(high, to float64) *drawing { return &drawing{height: high, to: max(to, 1)} }
 
 // x is where a time is.
 func (d *drawing) x(at float64) float64 {
-	return plotLeft + (plotWide-plotLeft-plotRight)*min(max(at, 0), d.to)/d.to
+	return plotLeft + (plotWidth-plotLeft-plotRight)*min(max(at, 0), d.to)/d.to
 }
 
 // rect is a box with a title, which a browser shows when one points at it.
@@ -46,24 +46,24 @@ func (d *drawing) circle(x, y, r float64, class, title string) {
 
 func (d *drawing) title(text string) {
 	if text != "" {
-		d.b.WriteString("<title>" + word(text) + "</title>")
+		d.b.WriteString("<title>" + escape(text) + "</title>")
 	}
 }
 
 // text is a word; anchor is start, middle or end.
 func (d *drawing) text(x, y float64, anchor, class, text string) {
-	fmt.Fprintf(&d.b, `<text x="%.1f" y="%.1f" text-anchor="%s" class="%s">%s</text>`, x, y, anchor, class, word(text))
+	fmt.Fprintf(&d.b, `<text x="%.1f" y="%.1f" text-anchor="%s" class="%s">%s</text>`, x, y, anchor, class, escape(text))
 }
 
 func (d *drawing) line(x1, y1, x2, y2 float64, class string) {
 	fmt.Fprintf(&d.b, `<line x1="%.1f" y1="%.1f" x2="%.1f" y2="%.1f" class="%s"/>`, x1, y1, x2, y2, class)
 }
 
-// A spot is a value at a time, in seconds.
-type spot struct{ at, value float64 }
+// A dataPoint is a value at a time, in seconds.
+type dataPoint struct{ at, value float64 }
 
 // curve joins spots: by steps, or by straight lines. y says where a value is.
-func (d *drawing) curve(spots []spot, steps bool, y func(float64) float64, class, title string) {
+func (d *drawing) curve(spots []dataPoint, steps bool, y func(float64) float64, class, title string) {
 	if len(spots) == 0 {
 		return
 	}
@@ -88,36 +88,36 @@ func (d *drawing) curve(spots []spot, steps bool, y func(float64) float64, class
 
 // row names a row of a time line.
 func (d *drawing) row(y float64, name string) {
-	d.text(plotLeft-8, y+rowHigh-6, "end", "name", cut(name, 17))
-	d.line(plotLeft, y+rowHigh-1, plotWide-plotRight, y+rowHigh-1, "grid")
+	d.text(plotLeft-8, y+rowHeight-6, "end", "name", truncate(name, 17))
+	d.line(plotLeft, y+rowHeight-1, plotWidth-plotRight, y+rowHeight-1, "grid")
 }
 
-// times draws the axis of time below y.
-func (d *drawing) times(y float64) {
+// timeAxis draws the axis of time below y.
+func (d *drawing) timeAxis(y float64) {
 	step := niceStep(d.to)
 	for at := 0.0; at <= d.to*1.001; at += step {
 		d.line(d.x(at), 0, d.x(at), y, "grid")
-		d.text(d.x(at), y+14, "middle", "tick", tickWord(at, step))
+		d.text(d.x(at), y+14, "middle", "tick", tickLabel(at, step))
 	}
 }
 
-// counts draws the axis of a number of things from 0 to top, from low up.
-func (d *drawing) counts(top int, low float64, y func(float64) float64) {
+// countAxis draws the axis of a number of things from 0 to top, from low up.
+func (d *drawing) countAxis(top int, low float64, y func(float64) float64) {
 	for n := 0; n <= top; n += max((top+3)/4, 1) {
-		d.line(plotLeft, y(float64(n)), plotWide-plotRight, y(float64(n)), "grid")
+		d.line(plotLeft, y(float64(n)), plotWidth-plotRight, y(float64(n)), "grid")
 		d.text(plotLeft-8, y(float64(n))+4, "end", "tick", fmt.Sprint(n))
 	}
-	d.line(plotLeft, low, plotWide-plotRight, low, "axis")
+	d.line(plotLeft, low, plotWidth-plotRight, low, "axis")
 }
 
-// done is the whole picture; about is what it shows, for those who cannot see it.
-func (d *drawing) done(about string) template.HTML {
+// svg is the whole picture; about is what it shows, for those who cannot see it.
+func (d *drawing) svg(about string) template.HTML {
 	return template.HTML(fmt.Sprintf(`<div class="plot"><svg viewBox="0 0 %.0f %.0f" role="img" aria-label="%s">%s</svg></div>`,
-		plotWide, d.high, word(about), d.b.String())) // every word in it went through word
+		plotWidth, d.height, escape(about), d.b.String())) // every word in it went through word
 }
 
-// word escapes text, and drops what no page may hold.
-func word(s string) string {
+// escape escapes text, and drops what no page may hold.
+func escape(s string) string {
 	return html.EscapeString(strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {
 			return ' '
@@ -126,8 +126,8 @@ func word(s string) string {
 	}, strings.ToValidUTF8(s, "?")))
 }
 
-// cut shortens a name to n letters.
-func cut(s string, n int) string {
+// truncate shortens a name to n letters.
+func truncate(s string, n int) string {
 	if r := []rune(s); len(r) > n {
 		return string(r[:n-1]) + "…"
 	}
@@ -144,8 +144,8 @@ func niceStep(to float64) float64 {
 	return 86400 * math.Ceil(to/86400/8)
 }
 
-// tickWord prints a time on an axis in the unit of its steps.
-func tickWord(at, step float64) string {
+// tickLabel prints a time on an axis in the unit of its steps.
+func tickLabel(at, step float64) string {
 	switch {
 	case at == 0:
 		return "0"

@@ -156,7 +156,7 @@ func (r *Report) textRollouts(b *strings.Builder) {
 	b.WriteString("\n  release      in the end   shipped   fetched       p50       p90      last   operator sent\n")
 	for _, c := range r.Completion {
 		fmt.Fprintf(b, "  %-14s %8s %9s %9s %9s %9s %9s %9.2f x\n", c.Release, fmt.Sprintf("%d/%d", c.Robots, c.For),
-			clockOf(c.Shipped, nil), clockOf(c.Fetched, c.Shipped), clockOf(c.P50, c.Shipped), clockOf(c.P90, c.Shipped), clockOf(c.Last, c.Shipped), r.SeedSent[c.Release])
+			formatSince(c.Shipped, nil), formatSince(c.Fetched, c.Shipped), formatSince(c.P50, c.Shipped), formatSince(c.P90, c.Shipped), formatSince(c.Last, c.Shipped), r.SeedSent[c.Release])
 	}
 	b.WriteString("  (fetched: when the last robot had the image; p50, p90, last: when it ran on so many; after shipped, or after the start;\n" +
 		"  -: never so many. Robots that are off count, with what they have; operator sent: of the variant that it sent most)\n\n")
@@ -227,8 +227,8 @@ func orNothing(s string) string {
 	return s
 }
 
-// clockOf prints a time that may not have come, counted from another.
-func clockOf(at, from *float64) string {
+// formatSince prints a time that may not have come, counted from another.
+func formatSince(at, from *float64) string {
 	switch {
 	case at == nil:
 		return "-"

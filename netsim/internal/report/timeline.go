@@ -74,7 +74,7 @@ func (t *Timeline) Rollout(id uint64) (steps []Step, canaries []string) {
 // RecordTraffic records the airtime used so far. Near the end of a long run it also saves the
 // counters of all machines once, as the baseline for Report.Rest.
 func (t *Timeline) RecordTraffic(now time.Duration, traffic fabric.Traffic, machines []Machine) {
-	t.air.look(now, traffic.Cells)
+	t.air.update(now, traffic.Cells)
 	if t.last.at == 0 && t.duration > 2*lastStretch && now >= t.duration-lastStretch {
 		t.last = stretch{at: now, sent: machines, streams: map[string]int{}}
 		for _, h := range traffic.Hosts {

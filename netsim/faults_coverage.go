@@ -14,9 +14,9 @@ import (
 
 // A faultCount is what came of one fault of the scenario, with all its repetitions.
 type faultCount struct {
-	came  int    // how often it came
-	hit   int    // how often it found somebody
-	early string // see hitEarly
+	occurrences int    // how often it came
+	hits        int    // how often it found somebody
+	early       string // see hitEarly
 }
 
 // countFault counts an occurrence of a fault.
@@ -24,9 +24,9 @@ func (w *World) countFault(source int, hit bool, early string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	t := w.faultCounts[source]
-	t.came, t.early = t.came+1, early
+	t.occurrences, t.early = t.occurrences+1, early
 	if hit {
-		t.hit++
+		t.hits++
 	}
 	w.faultCounts[source] = t
 }
@@ -35,11 +35,11 @@ func (w *World) countFault(source int, hit bool, early string) {
 // reached it: who writes so most often means that robot's own.
 func (w *World) hitEarly(f *scenario.Fault, names []string) string {
 	if f.When == nil || !f.When.IsPhase() || f.When.Robot != "" || len(names) != 1 || w.robotNamed(names[0]) == nil ||
-		f.Pick.String() != names[0] || fallsAt(f) != "" {
+		f.Pick.String() != names[0] || crashStep(f) != "" {
 		return ""
 	}
 	own := *f.When
-	if own.Robot = names[0]; w.isSo(own) {
+	if own.Robot = names[0]; w.isMet(own) {
 		return ""
 	}
 	return names[0]
@@ -51,8 +51,8 @@ func (w *World) lateFaults() (list []string) {
 		if f.When == nil || f.When.Event != scenario.Soak && f.When.Event != scenario.Wave {
 			continue
 		}
-		began, _ := w.observer.when(scenario.Condition{Event: f.When.Event, Release: f.When.Release})
-		if done, is := w.observer.when(scenario.Condition{Event: scenario.Done, Release: f.When.Release}); is && done == began {
+		began, _ := w.observer.reachedAt(scenario.Condition{Event: f.When.Event, Release: f.When.Release})
+		if done, is := w.observer.reachedAt(scenario.Condition{Event: scenario.Done, Release: f.When.Release}); is && done == began {
 			list = append(list, fmt.Sprintf("faults[%d] came only when the rollout was done, which spent no time in the stage %s; see EVENT in netsim help scenario", i, f.When.Event))
 		}
 	}
@@ -83,8 +83,8 @@ func (w *World) idleFaults() []string {
 		f, t := &w.scenario.Faults[i], counts[i]
 		key, _ := f.Action()
 		switch {
-		case t.hit > 0:
-		case t.came > 0:
+		case t.hits > 0:
+		case t.occurrences > 0:
 			list = append(list, fmt.Sprintf("faults[%d], %s, changed nothing: nobody whom it is about was there when it came", i, key))
 		case f.When != nil:
 			list = append(list, fmt.Sprintf("faults[%d], %s, never came: it waited for %q", i, key, f.When))
@@ -113,7 +113,7 @@ func (w *World) hasTargets(f *scenario.Fault, names []string) bool {
 	}
 	found := !needsPayload(f) || slices.ContainsFunc(names, func(n string) bool {
 		r := w.robotNamed(n)
-		return r != nil && len(r.parts) > 0
+		return r != nil && len(r.payloads) > 0
 	})
 	strict.Each(f, func(_ string, p *scenario.Pick) {
 		if p != f.Pick && !p.IsZero() {
@@ -125,11 +125,11 @@ func (w *World) hasTargets(f *scenario.Fault, names []string) bool {
 
 // needsPayload reports whether a fault is about an update, which only robots have.
 func needsPayload(f *scenario.Fault) bool {
-	return f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil || fallsAt(f) != ""
+	return f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil || crashStep(f) != ""
 }
 
-// fallsAt is the step of an update that a fault waits for, if it does.
-func fallsAt(f *scenario.Fault) string {
+// crashStep is the step of an update that a fault waits for, if it does.
+func crashStep(f *scenario.Fault) string {
 	switch {
 	case f.Crash != nil:
 		return f.Crash.Step

@@ -16,8 +16,8 @@ const (
 	collectAfter, collectAfterEach   = 100 << 20, 3 << 18
 	firstRobots, afterEachOfTheFirst = 100, 10 << 20
 	collectEvery                     = 10 * time.Minute
-	// garbageLook is short, for a crowd that joins makes gigabytes in a second.
-	garbageLook = 50 * time.Millisecond
+	// gcCheckInterval is short, for a crowd that joins makes gigabytes in a second.
+	gcCheckInterval = 50 * time.Millisecond
 )
 
 // A collector knows when garbage was collected last, and how much had been made by then.
@@ -34,15 +34,15 @@ func (c *collector) sleep(w *World, d time.Duration) {
 	if c.exact { // without its shortcuts there is several times as much
 		enough += afterEachOfTheFirst * min(robots, firstRobots)
 	}
-	for i := range d / garbageLook {
-		if i*garbageLook%watchEvery == 0 {
-			w.showMachines()
+	for i := range d / gcCheckInterval {
+		if i*gcCheckInterval%watchEvery == 0 {
+			w.notifyWatcher()
 		}
 		made := perEvent*w.net.Happened() + perGossipByte*w.net.Carried(7946) + perByte*(w.net.Carried(7947)+w.net.Carried(7948))
 		if made-c.made >= enough || time.Since(c.last) >= collectEvery {
 			c.last, c.made = time.Now(), made
 			exact.Quiet()
 		}
-		w.standBy(garbageLook)
+		w.observerSleep(gcCheckInterval)
 	}
 }

@@ -9,26 +9,26 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// asSoonAs is until for faults. The observer looks once a second, and a robot may be armed, switched and
+// awaitImmediately is until for faults. The observer looks once a second, and a robot may be armed, switched and
 // on trial between two looks; so every node has a lookout, who calls the observer the moment it shows c.
-func (w *World) asSoonAs(ctx context.Context, c scenario.Condition) error {
+func (w *World) awaitImmediately(ctx context.Context, c scenario.Condition) error {
 	if c.Release == "" || c.Event == scenario.Published || c.Event == scenario.SafeToLeave { // no order or phase tells these
-		return w.until(ctx, c)
+		return w.await(ctx, c)
 	}
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	began, shown := time.Since(Start), make(chan struct{}, 1)
 	watched := map[*nodeRun]bool{}
-	for !w.isSo(c) {
+	for !w.isMet(c) {
 		for _, m := range w.machines() {
 			if l := m.running(); l != nil && !watched[l] {
 				watched[l] = true
-				go w.lookOut(watching, l, c, shown)
+				go w.watchNode(watching, l, c, shown)
 			}
 		}
 		select {
 		case <-shown:
-			if err := w.haveRead(ctx); err != nil {
+			if err := w.pollNow(ctx); err != nil {
 				return err
 			}
 		case <-time.After(tick): // a node may have started
@@ -37,11 +37,11 @@ func (w *World) asSoonAs(ctx context.Context, c scenario.Condition) error {
 		}
 	}
 	stop()
-	return w.delayOf(ctx, c, began)
+	return w.awaitDelay(ctx, c, began)
 }
 
-// lookOut says so whenever a node shows a stage or a phase, until its run or ctx ends.
-func (w *World) lookOut(ctx context.Context, l *nodeRun, c scenario.Condition, shown chan<- struct{}) {
+// watchNode says so whenever a node shows a stage or a phase, until its run or ctx ends.
+func (w *World) watchNode(ctx context.Context, l *nodeRun, c scenario.Condition, shown chan<- struct{}) {
 	for read := uint64(0); ; {
 		changed := l.node.Changed()
 		so := w.showsStage(l.node.View(), c)
@@ -73,11 +73,11 @@ func (w *World) showsStage(v *node.View, c scenario.Condition) bool {
 	return w.refOf(r.Component, r.Release.Version) == c.Release && slices.Contains(eventsOf(v.Order), c.Event)
 }
 
-// haveRead returns when the observer has read every node, out of its turn.
-func (w *World) haveRead(ctx context.Context) error {
+// pollNow returns when the observer has read every node, out of its turn.
+func (w *World) pollNow(ctx context.Context) error {
 	done := make(chan struct{})
 	select {
-	case w.observer.called <- done:
+	case w.observer.pollRequests <- done:
 		<-done
 		return nil
 	case <-ctx.Done():
@@ -85,11 +85,11 @@ func (w *World) haveRead(ctx context.Context) error {
 	}
 }
 
-// standBy is how the observer sleeps.
-func (w *World) standBy(d time.Duration) {
+// observerSleep is how the observer sleeps.
+func (w *World) observerSleep(d time.Duration) {
 	for over := time.After(d); ; {
 		select {
-		case done := <-w.observer.called:
+		case done := <-w.observer.pollRequests:
 			w.readNodes()
 			close(done)
 		case <-over:
