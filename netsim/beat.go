@@ -6,17 +6,17 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// A Beat is how far a run is.
+// A Beat is a progress report of a running simulation.
 type Beat struct {
 	At        float64 `json:"at"` // seconds of virtual time
 	Release   string  `json:"release,omitempty"`
 	Status    string  `json:"status,omitempty"`
 	Stage     string  `json:"stage,omitempty"`
-	Committed int     `json:"committed"` // robots of For that have it
+	Committed int     `json:"committed"` // Committed of the For targeted robots have committed the release
 	For       int     `json:"for"`
 }
 
-// Standing is how far the rollout is, in words: "running in wave 1", or "done".
+// Standing describes the state of the rollout, such as "running in wave 1" or "done".
 func (b Beat) Standing() string { return format.Progress(b.Status, b.Stage) }
 
 func (w *World) beat() Beat {

@@ -15,18 +15,18 @@ import (
 	"github.com/starling-swarm/starling/node/install/installtest"
 )
 
-// A Violation is a promise that was broken, from ground truth.
+// A Violation records that an invariant did not hold.
 type Violation struct {
 	Invariant string        `json:"invariant"`
-	At        time.Duration `json:"at"` // since the start
+	At        time.Duration `json:"at"` // since the start of the run
 	Detail    string        `json:"detail"`
-	// Trace is what happened before it, oldest first.
+	// Trace lists the preceding notes, oldest first.
 	Trace []Note `json:"trace,omitempty"`
 }
 
 const (
-	maxViolations = 20 // of one invariant that are kept
-	traceBefore   = 12 // notes shown before a violation
+	maxViolations = 20 // violations kept for each invariant
+	traceBefore   = 12 // notes in the trace of a violation
 )
 
 // violate records a violation of an invariant, with the notes that precede it.
@@ -123,10 +123,11 @@ func (c checkedProgram) Unhealthy() bool {
 	return err != nil
 }
 
-// harmful are the faults that a release may be blamed for: it could have caused them, or is spoilt by them.
+// harmful lists the faults after which a robot may report a good release as failed, because the
+// release could have caused the fault or is damaged by it.
 var harmful = []string{"behave", "out_of_memory", "crash", "power_cut", "bad_write", "lie"}
 
-// noteHarm remembers the robots that such a fault hits.
+// noteHarm reports the robots that are hit by a harmful fault to the invariant checker.
 func (w *World) noteHarm(f *scenario.Fault, names []string) {
 	if key, _ := f.Action(); !slices.Contains(harmful, key) && (f.SwitchOff == nil || !f.SwitchOff.Silent) {
 		return

@@ -16,8 +16,9 @@ import (
 	planning "github.com/starling-swarm/starling/node/operator"
 )
 
-// queryRobots asks all for their facts and whether they have room, as starling does before it plans, and returns
-// those that have none. A start waits for the slowest answer: where packets are lost, that is most of what links add to it.
+// queryRobots requests facts and free disk space from all robots, as starling does before planning.
+// It returns the robots that lack space. A rollout start waits for the slowest response, which is
+// most of the network delay on lossy links.
 func (o *operator) queryRobots(ctx context.Context, r *release) (full []member.ID, err error) {
 	n, err := o.activeNode()
 	if err != nil {
@@ -84,7 +85,7 @@ func (o *operator) planOf(r *node.RolloutView) (*rollout.Plan, error) {
 	return nil, fmt.Errorf("no operator of the scenario signed the plan of rollout %d", r.ID)
 }
 
-// skip has all rollouts that are open go on without some robots.
+// skip removes robots from all open rollouts.
 func (o *operator) skip(ctx context.Context, who *scenario.Pick, a *attempt) error {
 	return a.deliver(ctx, o, func(n *node.Node) (intents [][]byte, err error) {
 		set := o.w.membersOf(n.View(), who)
@@ -103,7 +104,7 @@ func (o *operator) skip(ctx context.Context, who *scenario.Pick, a *attempt) err
 	})
 }
 
-// membersOf are the places in the roster of the robots that p means now.
+// membersOf returns the roster indexes of the robots that p currently selects.
 func (w *World) membersOf(v *node.View, p *scenario.Pick) (set member.Set) {
 	for _, name := range w.pick(p, w.random("members").number()) {
 		if m := v.Roster.ByID(member.ID(name)); m != nil && m.Role == member.Robot && !m.Revoked {

@@ -67,10 +67,10 @@ func (w *World) result(last *order.Rollout) RolloutResult {
 	return x
 }
 
-// classes are what the ports of a node carry.
+// classes maps the ports of a node to traffic classes.
 var classes = map[uint16]string{7946: "gossip", 7947: "bulk", 7948: "control"}
 
-// byClass is what all machines have sent, by class.
+// byClass returns the bytes sent by all machines, by traffic class.
 func byClass(t fabric.Traffic) map[string]uint64 {
 	sum := map[string]uint64{"gossip": 0, "bulk": 0, "control": 0}
 	for _, h := range t.Hosts {
@@ -81,7 +81,7 @@ func byClass(t fabric.Traffic) map[string]uint64 {
 	return sum
 }
 
-// machineTraffic are all machines with what each has sent.
+// machineTraffic returns all machines with the bytes that each has sent.
 func (w *World) machineTraffic(t fabric.Traffic) []Machine {
 	of := map[string]map[string]uint64{}
 	for _, h := range t.Hosts {
@@ -101,7 +101,7 @@ func (w *World) machineTraffic(t fabric.Traffic) []Machine {
 	return list
 }
 
-// touched are the robots that ever ran a release.
+// touched returns the robots that ever ran a release.
 func (w *World) touched(ref scenario.Ref) []string {
 	names := []string{}
 	rel, err := w.releaseNamed(ref)
@@ -118,7 +118,7 @@ func (w *World) touched(ref scenario.Ref) []string {
 	return names
 }
 
-// releaseTargets are the robots that each release is for.
+// releaseTargets returns the set of robots that should run each release.
 func (w *World) releaseTargets() map[string]map[string]bool {
 	goals := map[string]map[string]bool{}
 	for _, rel := range w.built() {
@@ -133,7 +133,7 @@ func (w *World) releaseTargets() map[string]map[string]bool {
 	return goals
 }
 
-// nameRobots puts names of robots for their numbers in a reason.
+// nameRobots replaces the roster indexes in a rollout's reason with robot names.
 func (w *World) nameRobots(reason string) string {
 	for _, m := range w.machines() {
 		if v := m.lastView(); v != nil && v.Roster != nil {

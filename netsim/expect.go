@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// unmet lists what was expected of the end and is not so now. It changes nothing, and
-// reads no file and asks no node: what it needs of nodes, ends has noted.
+// unmet lists the scenario's expectations that are not met. It has no side effects and uses only
+// recorded state, so it can run after the nodes have stopped.
 func (w *World) unmet() []string {
 	e := w.expect
 	var list []string
@@ -35,8 +35,8 @@ func (w *World) unmet() []string {
 	return append(list, w.outcomes.unmet(e, w.scenario.Duration, w.observer.seedSent())...)
 }
 
-// notConverged are robots of the swarm for which one of their payloads is not as it should
-// be.
+// notConverged lists the robots for which is returns a problem with a payload. It ignores revoked
+// robots.
 func (w *World) notConverged(is func(p *payload, s invariant.PayloadState) string) (list []string) {
 	for _, r := range w.allRobots() {
 		if w.observer.isRevoked(r.name) {
@@ -52,7 +52,8 @@ func (w *World) notConverged(is func(p *payload, s invariant.PayloadState) strin
 	return list
 }
 
-// tolerated is empty if no more robots are elsewhere than may be left behind.
+// tolerated returns nil if the list is within the expectation left_behind. Otherwise it returns the
+// list with each entry prefixed by what.
 func (w *World) tolerated(what string, list []string) []string {
 	if most := w.expect.LeftBehind.Of(len(w.allRobots())); len(list) <= most {
 		return nil
@@ -63,8 +64,7 @@ func (w *World) tolerated(what string, list []string) []string {
 	return list
 }
 
-// notActive lists the robots that have not committed a release that is for them, or do
-// not run it.
+// notActive lists the robots that should run a release but have not committed it or do not run it.
 func (w *World) notActive(ref scenario.Ref) []string {
 	want, err := w.releaseNamed(ref)
 	if err != nil {
@@ -83,7 +83,7 @@ func (w *World) notActive(ref scenario.Ref) []string {
 	}))
 }
 
-// notReverted lists what speaks against a release having gone out and come back.
+// notReverted checks that a release ran on some robots and was then rolled back on all of them.
 func (w *World) notReverted(ref scenario.Ref) []string {
 	bad, err := w.releaseNamed(ref)
 	if err != nil {
@@ -111,7 +111,8 @@ func (w *World) notReverted(ref scenario.Ref) []string {
 	return list
 }
 
-// unmetUntouched lists robots that should not have been, and were.
+// unmetUntouched lists the robots that ran an update although the expectation untouched selects
+// them.
 func (w *World) unmetUntouched() (list []string) {
 	names := w.pick(w.expect.Untouched, w.random("untouched").number())
 	if len(names) == 0 {
@@ -137,7 +138,7 @@ func (w *World) unmetUntouched() (list []string) {
 	return list
 }
 
-// unmetOutcome is what the last rollout should have come to, and has not.
+// unmetOutcome checks the expectations holds and says against the last rollout.
 func (w *World) unmetOutcome() (list []string) {
 	e, o := w.expect, w.observer.order()
 	if e.Holds != "" && !w.holds() {
@@ -149,13 +150,13 @@ func (w *World) unmetOutcome() (list []string) {
 	return list
 }
 
-// holds reports whether the last rollout holds for the reason that is expected.
+// holds reports whether the last rollout is held for the expected reason.
 func (w *World) holds() bool {
 	text, o := w.expect.Holds, w.observer.order()
 	return text != "" && o != nil && o.Rollout != nil && o.Rollout.Status == order.Held && strings.Contains(o.Rollout.Reason, text)
 }
 
-// describeRollout says how the last rollout stands.
+// describeRollout describes the status of the last rollout.
 func describeRollout(o *order.Order) string {
 	if o == nil || o.Rollout == nil {
 		return "there was no rollout"
@@ -163,16 +164,16 @@ func describeRollout(o *order.Order) string {
 	return fmt.Sprintf("rollout %d is %s%s", o.Rollout.ID, o.Rollout.Status, format.Reason(o.Rollout.Reason))
 }
 
-// outcomes is what was noted on the way for what is expected of the end. The observer's
-// goroutine owns it.
+// outcomes records the facts that expectations need and that are visible only during the run. The
+// observer's goroutine owns it.
 type outcomes struct {
-	unsettledAt   time.Duration // when somebody was not settled last; 0 is never
+	unsettledAt   time.Duration // when the swarm was last seen unsettled; 0 means never
 	why           string
 	ships         []shippedRelease // oldest first
-	maxConcurrent int              // the most rollouts that were under way
+	maxConcurrent int              // highest number of concurrent rollouts
 }
 
-// observe notes what is so now.
+// observe records the current state.
 func (x *outcomes) observe(w *World, now time.Duration) {
 	if why := w.unsettledRobot(); why != "" {
 		x.unsettledAt, x.why = now, why
@@ -186,8 +187,8 @@ func (x *outcomes) observe(w *World, now time.Duration) {
 	}
 }
 
-// unmet is what of it is not as expected. Whoever was not settled when the run ended
-// never did, as far as anybody knows, though there was time until then.
+// unmet checks the expectations about convergence, concurrent rollouts and seeding. A swarm that
+// was unsettled at the end of the run counts as never having converged.
 func (x *outcomes) unmet(e *scenario.Expect, lasts time.Duration, seedSent map[string]float64) (list []string) {
 	if e.ConvergeWithin > 0 && (x.unsettledAt > e.ConvergeWithin || x.unsettledAt >= lasts) {
 		list = append(list, fmt.Sprintf("converge_within %s: at %s %s", e.ConvergeWithin, x.unsettledAt.Round(time.Second), x.why))
@@ -210,8 +211,8 @@ func (x *outcomes) unmet(e *scenario.Expect, lasts time.Duration, seedSent map[s
 	return list
 }
 
-// unsettledRobot is who is not settled among the robots that can be reached: those on, in
-// the largest group of machines. A rollout that waits for a person is settled.
+// unsettledRobot returns why the swarm is not settled, or "" if it is. It considers only the
+// running robots in the largest connected group. A held rollout counts as settled.
 func (w *World) unsettledRobot() string {
 	o := w.observer.order()
 	if o == nil {
@@ -232,7 +233,7 @@ func (w *World) unsettledRobot() string {
 	return ""
 }
 
-// faultsPending reports whether a fault is still to come or to be lifted.
+// faultsPending reports whether a fault has yet to start or end.
 func (w *World) faultsPending() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -12,12 +12,12 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// An injector brings one fault upon machines, and returns what lifts it; nil if nothing
-// does. It does not block for longer than the fault needs to come.
+// An injector applies one fault to the named machines. It returns a function that ends the fault,
+// or nil if there is nothing to undo. It blocks only while the fault takes effect.
 type injector func(w *World, ctx context.Context, f *scenario.Fault, names []string) (lift func(), err error)
 
-// injectors are the faults that this simulator can bring, by their key. Swizzle never comes
-// here: it is counted out into clogs.
+// injectors maps the YAML key of each supported fault to its injector. A swizzle needs none,
+// because faultParts expands it into clogs.
 var injectors = map[string]injector{
 	"partition": (*World).partition, "clog": (*World).clog, "loss": (*World).lossy, "bandwidth": (*World).throttle,
 	"delay": (*World).delay, "duplicate": (*World).duplicate, "reorder": (*World).reorder, "garble": (*World).garble, "mtu": (*World).mtu,
@@ -27,11 +27,11 @@ var injectors = map[string]injector{
 	"new_address": (*World).newAddress, "move_voters": (*World).moveVoters, "move": (*World).move, "race": (*World).race,
 }
 
-// maxConcurrent are the faults of the network itself: they may come before everybody is there.
+// networkFaults lists the faults that may start before all machines have been created.
 var networkFaults = []string{"partition", "clog", "loss", "bandwidth", "delay", "duplicate", "reorder", "garble", "mtu"}
 
-// Unsupported lists what s asks for and this simulator cannot do in any build, so that
-// it is said before anything starts.
+// Unsupported lists the features of s that no build of this simulator supports, so that they can be
+// reported before a run starts.
 func Unsupported(s *scenario.Scenario) (list []string) {
 	for i := range s.Faults {
 		f := &s.Faults[i]
@@ -43,8 +43,8 @@ func Unsupported(s *scenario.Scenario) (list []string) {
 	return list
 }
 
-// Missing lists what s asks for and this very program cannot do, for it is not built to
-// replay exactly: clocks and disks that go wrong are parts of the same build.
+// Missing lists the features of s that need the exact build, if this program is not one. These are
+// the clock and disk faults.
 func Missing(s *scenario.Scenario) (list []string) {
 	for i := range s.Faults {
 		key, _ := s.Faults[i].Action()
@@ -55,7 +55,7 @@ func Missing(s *scenario.Scenario) (list []string) {
 	return list
 }
 
-// injectFaults brings the faults of the scenario, each at its time.
+// injectFaults injects each fault of the scenario at its time.
 func (w *World) injectFaults(ctx context.Context) error {
 	list := w.scenario.Timeline(w.seed)
 	w.addPending(len(list))
@@ -72,15 +72,14 @@ func (w *World) injectFaults(ctx context.Context) error {
 	return nil
 }
 
-// addPending counts what faults have still to do: to come, to be lifted, to boot again what
-// they switched off.
+// addPending adjusts the count of outstanding fault actions: starts, ends and delayed reboots.
 func (w *World) addPending(n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.pending += n
 }
 
-// inject waits for one occurrence and brings it.
+// inject waits for the time or condition of one occurrence and then injects it.
 func (w *World) inject(ctx context.Context, o scenario.Occurrence) error {
 	f := &o.Fault
 	if f.When != nil {
@@ -108,8 +107,8 @@ func (w *World) inject(ctx context.Context, o scenario.Occurrence) error {
 	return nil
 }
 
-// targets is whom a fault hits: those picked that are there. At the start it waits
-// for them to come, and for whom else it names.
+// targets returns the existing machines that a fault selects. It first waits until the swarm is
+// populated. A network fault waits only until all machines that it names exist.
 func (w *World) targets(ctx context.Context, f *scenario.Fault) ([]string, error) {
 	key, _ := f.Action()
 	there := func() bool {
@@ -132,13 +131,13 @@ func (w *World) targets(ctx context.Context, f *scenario.Fault) ([]string, error
 	return slices.DeleteFunc(names, func(n string) bool { return slices.Contains(gone, n) }), nil
 }
 
-// absent are machines that are not there yet.
+// absent returns the names for which no machine exists yet.
 func (w *World) absent(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return w.machineNamed(n) != nil })
 }
 
-// injectPart brings a part of a fault, and lifts it when its time is over. One that lasts
-// to the end of the run needs no lifting, and nobody waits for it.
+// injectPart injects one part of a fault and ends it after its duration. It returns at once for a
+// fault that lasts until the end of the run.
 func (w *World) injectPart(ctx context.Context, p faultPart, source int) error {
 	if err := sleepUntil(ctx, time.Now().Add(p.after)); err != nil {
 		return err
@@ -161,7 +160,7 @@ func (w *World) injectPart(ctx context.Context, p faultPart, source int) error {
 	return nil
 }
 
-// afterDelay does f after d, unless the run ends before. The run waits for it.
+// afterDelay calls f after d, unless ctx ends first. The call counts as a pending fault action.
 func (w *World) afterDelay(ctx context.Context, d time.Duration, f func()) {
 	w.addPending(1)
 	go func() {
@@ -172,7 +171,7 @@ func (w *World) afterDelay(ctx context.Context, d time.Duration, f func()) {
 	}()
 }
 
-// boot starts a machine's node, unless something else has done so, or keeps it off.
+// boot starts the node of a machine, unless it is running or a fault keeps it switched off.
 func (w *World) boot(ctx context.Context, m *machine) {
 	if m.running() != nil || m.switchedOff.Load() > 0 {
 		return

@@ -9,15 +9,15 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// Clocks go wrong between these years: outside, a Go program's times lose their
-// monotonic part.
+// Simulated clocks must stay within these years. Outside them, a time.Time loses its monotonic
+// reading.
 const (
 	firstYear = 1971
 	lastYear  = 2150
 )
 
-// assignClocks gives each machine a clock of its own, if the scenario needs that, and says
-// whether it does. It comes before anybody reads the time.
+// assignClocks enables per-machine clocks if the scenario has a clock fault, and reports whether it
+// has. It must be called before anything reads the time.
 func assignClocks(s *scenario.Scenario) (bool, error) {
 	for i := range s.Faults {
 		if s.Faults[i].Clock != nil {
@@ -27,14 +27,14 @@ func assignClocks(s *scenario.Scenario) (bool, error) {
 	return false, nil
 }
 
-// clock is what the machine takes the time to be.
+// clock returns the time on the machine's own clock.
 func (m *machine) clock() (t time.Time) {
 	exact.As(m.number, func() { t = time.Now() })
 	return t
 }
 
-// skewClock lets the clocks of machines jump, and run faster or slower until it is
-// lifted. Only their wall clocks: timers and what is measured go on at the right pace.
+// skewClock steps the wall clocks of machines and makes them drift until the fault ends. Timers and
+// monotonic time are unaffected.
 func (w *World) skewClock(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
 	c := f.Clock
 	var err error

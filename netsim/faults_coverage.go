@@ -9,17 +9,17 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// What a scenario asks for and did not get: a run in which a fault hit nobody
-// can go well and prove nothing.
+// This file detects faults that had no effect. A run in which a fault hit no machine can pass
+// without proving anything.
 
-// A faultCount is what came of one fault of the scenario, with all its repetitions.
+// A faultCount records the effect of one fault of the scenario over all its repetitions.
 type faultCount struct {
-	occurrences int    // how often it came
-	hits        int    // how often it found somebody
+	occurrences int    // how often the fault fired
+	hits        int    // how often it had a target
 	early       string // see hitEarly
 }
 
-// countFault counts an occurrence of a fault.
+// countFault records one occurrence of a fault.
 func (w *World) countFault(source int, hit bool, early string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -31,8 +31,9 @@ func (w *World) countFault(source int, hit bool, early string) {
 	w.faultCounts[source] = t
 }
 
-// hitEarly is the one robot that a fault picks, if that waits for anybody's phase and this robot has not
-// reached it: who writes so most often means that robot's own.
+// hitEarly detects a likely mistake in a scenario: a fault selects one robot by name, but was
+// triggered by the phase of another robot. It returns the selected robot if that robot has not
+// reached the phase yet, and otherwise "".
 func (w *World) hitEarly(f *scenario.Fault, names []string) string {
 	if f.When == nil || !f.When.IsPhase() || f.When.Robot != "" || len(names) != 1 || w.robotNamed(names[0]) == nil ||
 		f.Pick.String() != names[0] || crashStep(f) != "" {
@@ -45,7 +46,8 @@ func (w *World) hitEarly(f *scenario.Fault, names []string) string {
 	return names[0]
 }
 
-// lateFaults is a hint for each fault that waited for a stage which its rollout did not have.
+// lateFaults returns a hint for each fault that waited for a stage in which its rollout spent no
+// time.
 func (w *World) lateFaults() (list []string) {
 	for i, f := range w.scenario.Faults {
 		if f.When == nil || f.When.Event != scenario.Soak && f.When.Event != scenario.Wave {
@@ -59,7 +61,7 @@ func (w *World) lateFaults() (list []string) {
 	return list
 }
 
-// earlyFaults is a hint for each fault that has hit a robot at another one's phase.
+// earlyFaults returns a hint for each fault that hitEarly has flagged.
 func (w *World) earlyFaults() (list []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,7 +75,7 @@ func (w *World) earlyFaults() (list []string) {
 	return list
 }
 
-// idleFaults is each fault that did nothing, and why.
+// idleFaults describes each fault that had no effect, with the reason.
 func (w *World) idleFaults() []string {
 	w.mu.Lock()
 	counts := maps.Clone(w.faultCounts)
@@ -102,8 +104,8 @@ func (w *World) idleFaults() []string {
 	return list
 }
 
-// hasTargets reports whether a fault that comes now finds somebody to hit; names are
-// those of its own pick.
+// hasTargets reports whether a fault that fires now affects any machine. names are the machines
+// that its pick selects.
 func (w *World) hasTargets(f *scenario.Fault, names []string) bool {
 	switch {
 	case f.Partition != nil:
@@ -123,12 +125,12 @@ func (w *World) hasTargets(f *scenario.Fault, names []string) bool {
 	return found
 }
 
-// needsPayload reports whether a fault is about an update, which only robots have.
+// needsPayload reports whether a fault applies only to machines that have payloads.
 func needsPayload(f *scenario.Fault) bool {
 	return f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil || crashStep(f) != ""
 }
 
-// crashStep is the step of an update that a fault waits for, if it does.
+// crashStep returns the update step at which a crash or power cut should happen, or "".
 func crashStep(f *scenario.Fault) string {
 	switch {
 	case f.Crash != nil:

@@ -8,12 +8,12 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// diskFaults are those that need disks of the simulator's own.
+// diskFaults lists the faults that need simulated disks.
 var diskFaults = []string{"disk_full", "bad_write"}
 
-// insertDisks gives the machines disks that obey the scenario's faults: where the power
-// can fail they forget, too. In a program that cannot have them, a power cut forgets
-// nothing, and scenarios that need more are refused before.
+// insertDisks sets up simulated disks if the scenario has disk faults or power cuts. With power
+// cuts, the disks also lose unsynced data. Without the exact build a power cut loses nothing, and
+// Missing rejects the other disk faults.
 func (w *World) insertDisks() error {
 	power := false
 	other := false
@@ -34,7 +34,7 @@ func (w *World) insertDisks() error {
 	return set.Hook()
 }
 
-// powerOn starts the machine's disk. What was there before its first start is on it.
+// powerOn starts the machine's disk. Files written before the first start count as synced.
 func (m *machine) powerOn(first bool) {
 	switch {
 	case m.disk == nil:
@@ -46,7 +46,7 @@ func (m *machine) powerOn(first bool) {
 	}
 }
 
-// cutDisk lets a machine's disk forget what was not synced, or stop in order.
+// cutDisk powers off a machine's disk. Unless the shutdown is clean, unsynced data is lost.
 func (w *World) cutDisk(m *machine, how powerLoss) {
 	switch {
 	case m.disk == nil && how == cleanShutdown:
@@ -60,16 +60,16 @@ func (w *World) cutDisk(m *machine, how powerLoss) {
 	}
 }
 
-// How a machine's power ends.
+// A powerLoss is the way in which a machine loses power.
 type powerLoss int
 
 const (
-	cleanShutdown powerLoss = iota // the disk is synced before
+	cleanShutdown powerLoss = iota // the disk is synced first
 	suddenLoss
-	tornWrite // and the disk was writing
+	tornWrite // sudden loss during a disk write
 )
 
-// diskFull leaves machines so much space.
+// diskFull fills the disks of machines, leaving only the free space that the fault specifies.
 func (w *World) diskFull(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
 	w.eachMachine(names, func(m *machine) { m.disk.Fill(int64(f.DiskFull.Free)) })
 	return func() {
@@ -77,7 +77,7 @@ func (w *World) diskFull(_ context.Context, f *scenario.Fault, names []string) (
 	}, nil
 }
 
-// badWrite lets the disks of machines spoil writes.
+// badWrite makes the disks of machines corrupt a share of their writes.
 func (w *World) badWrite(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
 	rate := float64(f.BadWrite.Rate) / float64(scenario.Whole)
 	w.eachMachine(names, func(m *machine) { m.disk.Lie(f.BadWrite.Kind, rate, w.random("lie", m.name, f.Draw).number()) })

@@ -19,8 +19,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// lie lets attackers take machines over, each as soon as it has its first releases: a
-// robot that never joined has no keys to steal.
+// lie replaces the nodes of machines with adversaries. Each replacement waits until the machine has
+// committed its first releases, because a robot that has not joined has no keys to steal.
 func (w *World) lie(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
 	lying, free := context.WithCancel(ctx)
 	var out sync.WaitGroup
@@ -47,8 +47,8 @@ func (w *World) lie(ctx context.Context, f *scenario.Fault, names []string) (fun
 	return lift, nil
 }
 
-// capture is one machine under an attacker's control for as long as the fault lasts.
-// Then its own node starts again, unless ctx, the run, ends too.
+// capture runs an adversary on a machine until the context lying ends. It then restarts the
+// machine's own node, unless ctx, the context of the run, has also ended.
 func (w *World) capture(ctx, lying context.Context, m *machine, l *scenario.Lie, draw uint64) error {
 	if err := w.awaitCommitted(lying, m); err != nil {
 		return err
@@ -57,7 +57,7 @@ func (w *World) capture(ctx, lying context.Context, m *machine, l *scenario.Lie,
 	if life == nil || view == nil || !m.crash() {
 		return errors.New("it is off")
 	}
-	<-life.done // it writes nothing any more: the directory is the adversary's
+	<-life.done // the adversary may use the directory once the node has stopped writing
 	m.host.Start()
 	w.checks.OnCompromise(m.name)
 	w.truth.note(m.name, "lie", "%s: it is in the wrong hands", l.How)
@@ -74,7 +74,7 @@ func (w *World) capture(ctx, lying context.Context, m *machine, l *scenario.Lie,
 	return err
 }
 
-// awaitCommitted waits until a machine has joined, and committed what it joined with.
+// awaitCommitted waits until a machine has joined and has committed its first releases.
 func (w *World) awaitCommitted(ctx context.Context, m *machine) error {
 	for {
 		ready := m.view() != nil && m.view().Me() != nil && m.view().Order != nil

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// apply lays faults over the network and returns what lifts them all.
+// apply applies network faults and returns a function that removes them all.
 func (w *World) apply(faults ...fabric.Fault) (func(), error) {
 	var lifts []func()
 	lift := func() {
@@ -28,10 +28,10 @@ func (w *World) apply(faults ...fabric.Fault) (func(), error) {
 	return lift, nil
 }
 
-// overLinks lays what kind gives for the links of the picked machines over the network;
-// if nobody is there, nothing.
+// overLinks applies the fault that kind builds for the links of the named machines. It does nothing
+// if either end selects no machine.
 func (w *World) overLinks(f *scenario.Fault, e scenario.Ends, names []string, kind func(fabric.Links) fabric.Fault) (func(), error) {
-	var to []string // empty is every host, also one that comes later
+	var to []string // empty means every host, including hosts added later
 	if e.To != nil {
 		if to = w.present(e.To, f.Draw); len(to) == 0 {
 			return w.apply()
@@ -49,7 +49,7 @@ func (w *World) overLinks(f *scenario.Fault, e scenario.Ends, names []string, ki
 	return w.apply(kind(fabric.Links{From: names, To: to, Both: e.Direction == "both"}))
 }
 
-// present are those of a pick that are there.
+// present returns the existing machines that p selects.
 func (w *World) present(p *scenario.Pick, draw uint64) []string {
 	return slices.DeleteFunc(w.pick(p, draw), func(n string) bool { return w.machineNamed(n) == nil })
 }
@@ -67,8 +67,8 @@ func (w *World) lossy(_ context.Context, f *scenario.Fault, names []string) (fun
 	})
 }
 
-// burst loses rate of the packets, length in a row on average. If so much loss cannot
-// be had in bursts so short, they are longer.
+// burst returns a loss model with the given overall loss rate and mean burst length. If the rate
+// cannot be reached with bursts that short, the bursts are longer.
 func burst(rate float64, length int) fabric.Burst {
 	b := fabric.Burst{End: 1 / float64(length), Share: 1}
 	if b.Begin = b.End * rate / (1 - rate); b.Begin > 1 {
@@ -85,7 +85,7 @@ func (w *World) throttle(_ context.Context, f *scenario.Fault, names []string) (
 
 func (w *World) delay(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
 	return w.overLinks(f, f.Delay.Ends, names, func(l fabric.Links) fabric.Fault {
-		// The scenario names the most that jitter adds, the network draws around a mean.
+		// The scenario gives the maximum jitter, but the fabric takes the deviation from the mean.
 		return fabric.Delay{On: l, Add: f.Delay.Add, Jitter: f.Delay.Jitter / 2}
 	})
 }
@@ -112,7 +112,7 @@ func (w *World) mtu(_ context.Context, f *scenario.Fault, names []string) (func(
 	return w.overLinks(f, f.MTU.Ends, names, func(l fabric.Links) fabric.Fault { return fabric.MTU{On: l, Bytes: int(f.MTU.Bytes)} })
 }
 
-// partition cuts the network into groups.
+// partition splits the network into groups.
 func (w *World) partition(_ context.Context, f *scenario.Fault, _ []string) (func(), error) {
 	groups := w.groups(f)
 	if len(groups) == 0 {
@@ -122,8 +122,8 @@ func (w *World) partition(_ context.Context, f *scenario.Fault, _ []string) (fun
 	if !f.Partition.OneWay {
 		return w.apply(fabric.Partition{Groups: groups})
 	}
-	// Nothing passes from a group to a later one. The network cuts one group off from
-	// all others; to cut a group from the later ones only, the earlier ones join it.
+	// No packet may pass from a group to a later group. The fabric can only block traffic from one
+	// group to all others, so each cut combines a group with all earlier groups.
 	var cuts []fabric.Fault
 	var first []string
 	for _, g := range groups {
@@ -133,8 +133,9 @@ func (w *World) partition(_ context.Context, f *scenario.Fault, _ []string) (fun
 	return w.apply(cuts...)
 }
 
-// groups are the parts of a partition, as machines stand now. None is empty, and
-// nobody is in two: the first counts. Who is in none is in one more.
+// groups returns the groups of a partition, using the current positions. No group is empty, and a
+// machine belongs only to the first group that selects it. The remaining machines form an implicit
+// last group.
 func (w *World) groups(f *scenario.Fault) [][]string {
 	p := f.Partition
 	var list [][]string
@@ -163,7 +164,8 @@ func (w *World) groups(f *scenario.Fault) [][]string {
 	return out
 }
 
-// strips cuts all machines along lines, which rise. Who stands on a line is below it.
+// strips divides all machines by one coordinate at the ascending values in cuts. A machine exactly
+// on a cut belongs to the lower strip.
 func (w *World) strips(cuts []float64, along func(fabric.Point) float64) [][]string {
 	list := make([][]string, len(cuts)+1)
 	for _, m := range w.machines() {
@@ -173,7 +175,7 @@ func (w *World) strips(cuts []float64, along func(fabric.Point) float64) [][]str
 	return list
 }
 
-// inside are the machines in a circle on the map, whatever their height.
+// inside returns the machines within a circle on the map, ignoring altitude.
 func (w *World) inside(c *scenario.Circle) (names []string) {
 	for _, m := range w.machines() {
 		at := scenario.Point(m.host.Position())
@@ -184,7 +186,7 @@ func (w *World) inside(c *scenario.Circle) (names []string) {
 	return names
 }
 
-// newAddress gives machines another address; nobody is told.
+// newAddress changes the IP addresses of machines without notifying their peers.
 func (w *World) newAddress(_ context.Context, _ *scenario.Fault, names []string) (func(), error) {
 	for _, name := range names {
 		if m := w.machineNamed(name); m != nil {

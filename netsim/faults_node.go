@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// eachMachine calls f with the machines of these names.
+// eachMachine calls f for each named machine that exists.
 func (w *World) eachMachine(names []string, f func(*machine)) {
 	for _, n := range names {
 		if m := w.machineNamed(n); m != nil {
@@ -17,7 +17,7 @@ func (w *World) eachMachine(names []string, f func(*machine)) {
 	}
 }
 
-// bootTime is from power to a running node.
+// bootTime returns the time from power-on until the node runs.
 func (w *World) bootTime(m *machine) time.Duration {
 	if r := w.robotNamed(m.name); r != nil && r.group != nil {
 		return r.group.Device.Boot
@@ -25,7 +25,7 @@ func (w *World) bootTime(m *machine) time.Duration {
 	return 0
 }
 
-// atStep does f now, or when the machine's update reaches a step.
+// atStep calls f when the machine's update reaches step, or at once if step is empty.
 func (w *World) atStep(m *machine, step string, f func()) {
 	if step == "" {
 		f()
@@ -39,7 +39,7 @@ func (w *World) atStep(m *machine, step string, f func()) {
 	}
 }
 
-// crash ends nodes' processes; their payloads go on. Later they are started again.
+// crash kills the node processes and optionally restarts them later. The payloads keep running.
 func (w *World) crash(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
 	w.eachMachine(names, func(m *machine) {
 		w.atStep(m, f.Crash.Step, func() {
@@ -55,7 +55,7 @@ func (w *World) crash(ctx context.Context, f *scenario.Fault, names []string) (f
 	return nil, nil
 }
 
-// powerCut ends whole machines at once.
+// powerCut cuts the power of machines and optionally restores it later.
 func (w *World) powerCut(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
 	w.eachMachine(names, func(m *machine) {
 		w.atStep(m, f.PowerCut.Step, func() {
@@ -72,8 +72,8 @@ func (w *World) powerCut(ctx context.Context, f *scenario.Fault, names []string)
 	return nil, nil
 }
 
-// losePower is a loss of power: node, payloads and radio end, and nobody is told. The
-// disk forgets what was not synced, unless its files are the host's own.
+// losePower stops the node, payloads and radio of a machine without notifying peers. A simulated
+// disk loses unsynced data unless the shutdown is clean.
 func (w *World) losePower(m *machine, how powerLoss) {
 	w.cutDisk(m, how)
 	m.crash()
@@ -88,7 +88,8 @@ func (w *World) endPayloads(m *machine, how powerLoss) {
 	}
 }
 
-// shutDown switches a machine off in order: its node says goodbye, then all ends.
+// shutDown shuts a machine down cleanly. Its node announces that it is leaving, and then the power
+// goes off.
 func (w *World) shutDown(ctx context.Context, m *machine) {
 	if err := m.shutDown(ctx); err != nil && ctx.Err() == nil {
 		w.truth.note(m.name, "goodbye", "not everybody heard it: %v", err)
@@ -96,7 +97,7 @@ func (w *World) shutDown(ctx context.Context, m *machine) {
 	w.losePower(m, cleanShutdown)
 }
 
-// restart shuts machines down in order and boots them again.
+// restart reboots machines cleanly.
 func (w *World) restart(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
 	w.eachMachine(names, func(m *machine) {
 		w.afterDelay(ctx, 0, func() {
@@ -113,7 +114,7 @@ func (w *World) restart(ctx context.Context, f *scenario.Fault, names []string) 
 	return nil, nil
 }
 
-// switchOff shuts machines down, without a goodbye if it is silent, until it is lifted.
+// switchOff keeps machines off until the fault ends. A silent switch-off is a sudden power loss.
 func (w *World) switchOff(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
 	w.noteSent()
 	var off sync.WaitGroup
@@ -133,14 +134,14 @@ func (w *World) switchOff(ctx context.Context, f *scenario.Fault, names []string
 	}, nil
 }
 
-// pause holds back all that goes in and out of machines; then all of it goes.
+// pause buffers all traffic to and from machines, and delivers it when the fault ends.
 func (w *World) pause(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
 	w.eachMachine(names, func(m *machine) { m.host.Pause(f.For) })
-	return func() {}, nil // it ends by itself, at that moment
+	return func() {}, nil // the pause ends by itself
 }
 
-// slowCPU lets machines compute for a part of each second only, and takes as many
-// times longer to check an image.
+// slowCPU pauses the network of machines for most of each second, and slows their image
+// verification by the same factor.
 func (w *World) slowCPU(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
 	ctx, cancel := context.WithCancel(ctx)
 	w.setSlow(names, f.SlowCPU.Factor)

@@ -7,15 +7,15 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// A faultPart is one hit of a fault: on all who were picked, or on one after the other.
+// A faultPart is one application of a fault, either to all selected machines or to one of them.
 type faultPart struct {
-	after time.Duration // the fault's start
+	after time.Duration // delay from the start of the fault
 	fault scenario.Fault
 	names []string
 }
 
-// faultParts counts out a fault whose machines only the run could name; a timeline has
-// done so with all others. Who is hit when is drawn as there.
+// faultParts expands a fault whose targets are known only at run time, in the same way as
+// Scenario.Timeline expands all other faults.
 func faultParts(f *scenario.Fault, names []string) []faultPart {
 	r := rand.New(rand.NewPCG(f.Draw, uint64(len(names))))
 	switch {
@@ -27,7 +27,7 @@ func faultParts(f *scenario.Fault, names []string) []faultPart {
 	return []faultPart{{0, *f, names}}
 }
 
-// spread hits names one by one, the last one Spread after the first.
+// spread applies f to the machines one at a time in random order, evenly over f.Spread.
 func spread(f *scenario.Fault, names []string, r *rand.Rand) (list []faultPart) {
 	for i, k := range r.Perm(len(names)) {
 		list = append(list, faultPart{f.Spread * time.Duration(i) / time.Duration(max(1, len(names)-1)), *f, names[k : k+1]})
@@ -35,7 +35,7 @@ func spread(f *scenario.Fault, names []string, r *rand.Rand) (list []faultPart) 
 	return list
 }
 
-// swizzle clogs names one by one, and releases them in another order.
+// swizzle clogs the machines one at a time, and unclogs them in a different order.
 func swizzle(f *scenario.Fault, names []string, r *rand.Rand) (list []faultPart) {
 	gap, release := f.Swizzle.Gap, r.Perm(len(names))
 	for i, k := range r.Perm(len(names)) {

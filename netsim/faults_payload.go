@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// eachPayload calls f with the payloads of the robots of these names, by their clocks.
+// eachPayload calls f for each payload of the named robots. f runs with the robot's clock.
 func (w *World) eachPayload(names []string, f func(*payload)) {
 	for _, name := range names {
 		if r := w.robotNamed(name); r != nil {
@@ -18,7 +18,7 @@ func (w *World) eachPayload(names []string, f func(*payload)) {
 	}
 }
 
-// behave makes payloads behave otherwise.
+// behave overrides the behaviour of payloads.
 func (w *World) behave(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
 	set := func(as *scenario.Behaviour) {
 		for _, n := range names {
@@ -34,18 +34,19 @@ func (w *World) behave(_ context.Context, f *scenario.Fault, names []string) (fu
 	return func() { set(nil) }, nil
 }
 
-// outOfMemory kills payloads as the kernel does at their limit.
+// outOfMemory kills payloads as the kernel does when they exceed their memory limit.
 func (w *World) outOfMemory(_ context.Context, _ *scenario.Fault, names []string) (func(), error) {
 	w.eachPayload(names, func(p *payload) { p.Kill("signal: killed, out of memory") })
 	return nil, nil
 }
 
-// stopProgram is a person at the robots that are on. A boot starts what was stopped, too.
+// stopProgram simulates a person who stops the programs on running robots, and starts them again
+// when the fault ends. A reboot also starts them.
 func (w *World) stopProgram(ctx context.Context, _ *scenario.Fault, names []string) (func(), error) {
 	turn := func(on bool) {
 		w.eachPayload(names, func(p *payload) {
 			if _, runs := p.Running(); on && p.stoppedByHand() || !on && runs {
-				heard, cancel := context.WithTimeout(ctx, tick) // a node that is not there finds it at its start
+				heard, cancel := context.WithTimeout(ctx, tick) // a node that is down finds out when it starts
 				defer cancel()
 				p.ByHand(heard, on)
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// race lets operators speak at the same instant. Each gives its command once: the second
-// is told what became of it, and does not try again.
+// race makes several operators give their commands at the same instant. Each tries only once, so
+// the loser gets an error and does not retry.
 func (w *World) race(ctx context.Context, f *scenario.Fault, _ []string) (func(), error) {
 	all := clone(w, &w.operators)
 	for i := range f.Race {
@@ -37,7 +37,7 @@ func (w *World) race(ctx context.Context, f *scenario.Fault, _ []string) (func()
 	return nil, ctx.Err()
 }
 
-// stepOf is what an operator does to give a command.
+// stepOf converts a command of a race into a story step.
 func stepOf(word scenario.Word, by string) *scenario.Step {
 	s, why := &scenario.Step{By: by}, "a race"
 	switch word.Verb {
@@ -58,10 +58,9 @@ func stepOf(word scenario.Word, by string) *scenario.Step {
 	return s
 }
 
-// moveVoters makes the swarm swap voters for others. There is no command for that:
-// a seat goes to another when nobody has heard its holder for long enough. So one voter
-// after the other, none of them leading, is dead until it has lost its seat, and then
-// comes back without one. Its payload goes on meanwhile.
+// moveVoters makes the swarm replace voters. No command does that directly, but the leader replaces
+// a voter that has been unreachable for long enough. So moveVoters crashes one follower at a time
+// and restarts it once it has been replaced. The follower's payloads keep running.
 func (w *World) moveVoters(ctx context.Context, f *scenario.Fault, _ []string) (func(), error) {
 	r := rand.New(rand.NewPCG(w.random("move-voters", f.Draw).number(), 0))
 	var moved []string
@@ -78,7 +77,7 @@ func (w *World) moveVoters(ctx context.Context, f *scenario.Fault, _ []string) (
 		m := w.machineNamed(seats[r.IntN(len(seats))])
 		moved = append(moved, m.name)
 		w.truth.note(m.name, "voters", "is to lose its seat")
-		m.crash() // without a goodbye, which would let the others wait for longer
+		m.crash() // after a clean shutdown the others would wait longer
 		for slices.Contains(w.voters(), m.name) {
 			if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
 				return nil, err

@@ -6,32 +6,35 @@ import (
 	"github.com/starling-swarm/starling/netsim/exact"
 )
 
-// Garbage is estimated from what the network has carried. What the runtime knows of its heap would be a better
-// measure, but it differs a little from run to run, and when a collection happens must not.
+// The amount of garbage is estimated from network traffic. The runtime's heap statistics would be
+// more accurate, but they vary between runs, and the timing of collections must be deterministic.
 const (
-	// Bytes of garbage for an event, for a byte of gossip, which is packed and tells of many members, and for any other.
+	// Estimated bytes of garbage per network event, per byte of gossip (which is compressed and
+	// describes many members), and per byte of other traffic.
 	perEvent, perGossipByte, perByte = 2 << 10, 100, 6
-	// A collection looks at all that is alive, so a large swarm waits for more: much more for each of
-	// its first robots, little for those of a swarm that fills the machine.
+	// A collection scans all live memory, so a larger swarm collects after more garbage. The
+	// threshold grows quickly for the first robots, and slowly for a swarm that already fills the
+	// host's memory.
 	collectAfter, collectAfterEach   = 100 << 20, 3 << 18
 	firstRobots, afterEachOfTheFirst = 100, 10 << 20
 	collectEvery                     = 10 * time.Minute
-	// gcCheckInterval is short, for a crowd that joins makes gigabytes in a second.
+	// gcCheckInterval is short because many joining nodes allocate gigabytes in one virtual second.
 	gcCheckInterval = 50 * time.Millisecond
 )
 
-// A collector knows when garbage was collected last, and how much had been made by then.
+// A collector schedules garbage collections. It records the time of the last collection and the
+// estimated total garbage at that time.
 type collector struct {
 	last  time.Time
 	made  uint64
-	exact bool // the build
+	exact bool // whether this is the exact build
 }
 
-// sleep collects garbage meanwhile, and lets the machines be watched.
+// sleep waits for d. Meanwhile it collects garbage when due and calls Options.Watch.
 func (c *collector) sleep(w *World, d time.Duration) {
 	robots := uint64(len(w.allRobots()))
 	enough := collectAfter + collectAfterEach*robots
-	if c.exact { // without its shortcuts there is several times as much
+	if c.exact { // the plain build allocates several times as much, because it does not reuse LZW tables
 		enough += afterEachOfTheFirst * min(robots, firstRobots)
 	}
 	for i := range d / gcCheckInterval {

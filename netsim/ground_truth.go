@@ -17,16 +17,16 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// groundTruth is what really happened to the payloads, whatever the nodes say. The
-// robots' own goroutines write it, the story's reads it.
+// groundTruth records what really happened to the payloads, regardless of what the nodes report. It
+// also holds the event log of the run. It is safe for concurrent use.
 type groundTruth struct {
 	w *World
 
 	mu       sync.Mutex
 	states   map[*payload]*invariant.PayloadState // guarded by mu
 	notes    []Note                               // guarded by mu: oldest first
-	out      int                                  // guarded by mu: robots out of service now
-	maxOut   int                                  // guarded by mu: the most there ever were
+	out      int                                  // guarded by mu: payloads that are out of service
+	maxOut   int                                  // guarded by mu: the highest value of out
 	switches []Switch                             // guarded by mu: oldest first
 }
 
@@ -34,7 +34,7 @@ func newGroundTruth(w *World) *groundTruth {
 	return &groundTruth{w: w, states: map[*payload]*invariant.PayloadState{}}
 }
 
-// stateLocked is the invariant.PayloadState of p; the caller holds mu.
+// stateLocked returns the mutable state of p. The caller holds mu.
 func (t *groundTruth) stateLocked(p *payload) *invariant.PayloadState {
 	s := t.states[p]
 	if s == nil {
@@ -44,16 +44,16 @@ func (t *groundTruth) stateLocked(p *payload) *invariant.PayloadState {
 	return s
 }
 
-// stateOf is how p stands now.
+// stateOf returns a snapshot of the state of p.
 func (t *groundTruth) stateOf(p *payload) invariant.PayloadState {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := *t.stateLocked(p)
-	s.Ran = slices.Clip(s.Ran) // it only grows
+	s.Ran = slices.Clip(s.Ran) // append-only, so it can be shared
 	return s
 }
 
-// note writes down what happened.
+// note adds an entry to the event log.
 func (t *groundTruth) note(machine, kind, format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,21 +72,21 @@ func (t *groundTruth) add(n Note) {
 	}
 }
 
-// onEvent writes down what a node has said of itself, and when it did.
+// onEvent adds a node's event to the event log, with the time at which it happened.
 func (t *groundTruth) onEvent(at time.Duration, machine string, e node.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.add(Note{At: at, Machine: machine, Kind: e.Kind, Text: e.Text})
 }
 
-// since returns the notes from number n on.
+// since returns the notes from index n on.
 func (t *groundTruth) since(n int) []Note {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.notes[n:len(t.notes):len(t.notes)]
 }
 
-// setOut counts robots out of service.
+// setOut marks a payload as in or out of service and updates the counters.
 func (t *groundTruth) setOut(s *invariant.PayloadState, out bool) {
 	if s.OutOfService == out {
 		return
@@ -123,7 +123,7 @@ func (t *groundTruth) onStart(p *payload, what install.Payload) {
 	was := *s
 	s.Running = what.Release
 	s.Ran = append(s.Ran, what.Release.Digest)
-	if s.Trial && what.Release == s.Committed { // the trial is given up
+	if s.Trial && what.Release == s.Committed { // the trial was abandoned
 		s.Trial = false
 		t.setOut(s, false)
 	}
@@ -150,7 +150,7 @@ func (t *groundTruth) onStop(p *payload) {
 	t.stateLocked(p).Running = manifest.Ref{}
 }
 
-// fileEquals compares a file with want, a piece at a time.
+// fileEquals reports whether a file contains exactly want. It reads the file in small pieces.
 func fileEquals(path string, want []byte) (bool, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -169,7 +169,7 @@ func fileEquals(path string, want []byte) (bool, error) {
 	}
 }
 
-// verifySlot compares a slot with what was built, byte for byte.
+// verifySlot compares the files in a slot with the release that was built, byte for byte.
 func (t *groundTruth) verifySlot(p *payload, what install.Payload) error {
 	rel := t.w.release(what.Release.Digest)
 	if rel == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/report"
 )
 
-// leftBehind lists the robots that run neither what is active nor what is rolling out, and why.
+// leftBehind lists the robots that run neither the active release nor one that is rolling out.
 func (w *World) leftBehind() []Left {
 	list := []Left{}
 	o := w.observer.order()
@@ -34,7 +34,7 @@ func (w *World) leftBehind() []Left {
 	return list
 }
 
-// missingRobots lists, by each release that was shipped, the robots that it is for and that have not committed it.
+// missingRobots lists, for each shipped release, the targeted robots that have not committed it.
 func (w *World) missingRobots() map[string][]Left {
 	all, core := map[string][]Left{}, w.largestIsland()
 	for _, s := range w.outcomes.ships {
@@ -50,7 +50,7 @@ func (w *World) missingRobots() map[string][]Left {
 	return all
 }
 
-// describeLeft says why a payload does not run a release.
+// describeLeft explains why a payload does not run a release.
 func (w *World) describeLeft(p *payload, want manifest.Ref, core []int) Left {
 	r, s := p.r, w.truth.stateOf(p)
 	l := Left{Robot: r.name, Release: string(w.refOf(p.component, want.Version)), Why: w.whyLeft(r, w.release(want.Digest), s, core)}
@@ -70,7 +70,7 @@ func (w *World) describeLeft(p *payload, want manifest.Ref, core []int) Left {
 	return l
 }
 
-// whyLeft is what really keeps a robot from running a release, the strongest reason first.
+// whyLeft returns the most important real reason why a robot does not run a release.
 func (w *World) whyLeft(r *robot, want *release, s invariant.PayloadState, core []int) string {
 	switch {
 	case w.observer.isRevoked(r.name):
@@ -95,7 +95,7 @@ func (w *World) whyLeft(r *robot, want *release, s invariant.PayloadState, core 
 	return report.WhyNotSwitched
 }
 
-// largestIsland are the hosts of the largest group that reach each other.
+// largestIsland returns the host indexes of the largest connected group.
 func (w *World) largestIsland() (core []int) {
 	for _, i := range w.net.Islands() {
 		if len(i) > len(core) {

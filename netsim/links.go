@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// An attachment is what a scenario says of how a machine is on the network.
+// An attachment is the scenario's description of a machine's network interface.
 type attachment struct {
 	preset     string
 	radioRange float64
@@ -30,7 +30,7 @@ func (a attachment) radio() (fabric.Radio, error) {
 	return r, nil
 }
 
-// A link is one of the scenario's, with the names of its ends.
+// A link is an entry of world.links with the names of the machines at its ends.
 type link struct {
 	*scenario.Link
 	from, to map[string]bool
@@ -54,7 +54,7 @@ func newLinks(s *scenario.Scenario) (all links) {
 	return all
 }
 
-// tune is fabric.Config.Tune.
+// tune implements fabric.Config.Tune.
 func (all links) tune(from, to string, sender, receiver *fabric.Radio) {
 	for _, l := range all {
 		if !(l.from[from] && l.to[to] || !l.OneWay && l.from[to] && l.to[from]) {
@@ -69,13 +69,13 @@ func (all links) tune(from, to string, sender, receiver *fabric.Radio) {
 	}
 }
 
-// change sets what both ends of a hop have a part in.
+// change applies the settings that concern both ends of a hop.
 func (l *link) change(r *fabric.Radio) {
 	if l.Latency != nil {
 		r.Latency = *l.Latency
 	}
 	if l.Jitter != nil {
-		r.Jitter = *l.Jitter / 2 // as for the fault delay
+		r.Jitter = *l.Jitter / 2 // as in the delay fault
 	}
 	if l.Loss != nil {
 		r.Loss = l.Loss.Float()
@@ -88,7 +88,7 @@ func (l *link) change(r *fabric.Radio) {
 	}
 }
 
-// slowest is the lowest of the links' rates and this one, in bits per second.
+// slowest returns the minimum of rate and the rates of all links, in bits per second.
 func (all links) slowest(rate float64) float64 {
 	for _, l := range all {
 		if l.Rate != nil {
@@ -98,7 +98,7 @@ func (all links) slowest(rate float64) float64 {
 	return rate
 }
 
-// idle is each link that no way led over.
+// idle describes each link that was never part of a route.
 func (all links) idle() (list []string) {
 	for i, l := range all {
 		if !l.used.Load() {

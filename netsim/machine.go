@@ -15,42 +15,42 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// shutdownTimeout is how long an orderly end may take.
+// shutdownTimeout limits a clean shutdown.
 const shutdownTimeout = 20 * time.Second
 
-// A machine is one computer: what outlives its node, and the node that runs on it
-// now. The story's goroutine starts and ends it; a fail point may end it too.
+// A machine is a simulated computer. It holds the state that survives node restarts, and the
+// current node. The story and the faults start and stop it.
 type machine struct {
 	name        string
 	host        *fabric.Host
 	cfg         node.Config
 	checked     *invariant.Machine // the same machine in the invariant checker
-	number      exact.Machine      // whose clock the node reads
-	disk        *disk.Disk         // nil if its files are the host's own
-	switchedOff atomic.Int32       // by so many faults that last: power that comes back does not boot it
+	number      exact.Machine      // selects the clock that the node reads
+	disk        *disk.Disk         // nil if the machine uses the host's file system directly
+	switchedOff atomic.Int32       // number of active switch_off faults; while positive, nothing boots the machine
 
 	mu       sync.Mutex
 	current  *nodeRun  // guarded by mu: nil while the machine is off
-	previous *nodeRun  // guarded by mu: the run before, until it has ended
-	starts   int       // guarded by mu: runs so far
-	lost     time.Time // guarded by mu: when it last lost its power, or was switched off
+	previous *nodeRun  // guarded by mu: the current or most recent run
+	starts   int       // guarded by mu: number of runs so far
+	lost     time.Time // guarded by mu: when the node last stopped
 }
 
-// A nodeRun is one run of a node.
+// A nodeRun is one lifetime of a node process.
 type nodeRun struct {
 	node    *node.Node
 	stop    context.CancelFunc
 	since   time.Time
-	done    chan struct{} // closed when the node has ended and is closed
-	err     error         // why Run ended; read after gone
-	leaving atomic.Bool   // it is being switched off, and says so
+	done    chan struct{} // closed after the node has stopped and been closed
+	err     error         // the result of Run and Close; valid once done is closed
+	leaving atomic.Bool   // a clean shutdown is in progress
 }
 
-// address is where others reach a port of the machine now; listen is ":port".
+// address returns the machine's current address for a listen address of the form ":port".
 func (m *machine) address(listen string) string { return m.host.IP() + listen }
 
-// start boots the machine. It waits for the end of the run before: a dead
-// process writes nothing any more.
+// start boots the machine. It first waits for the previous run to end, because a dead process must
+// not write to the directory.
 func (m *machine) start(ctx context.Context) error {
 	m.mu.Lock()
 	last, running := m.previous, m.current != nil
@@ -89,8 +89,8 @@ func (m *machine) start(ctx context.Context) error {
 	return nil
 }
 
-// crash ends the machine as a loss of power does: nothing is sent any more, nobody
-// is told. What the dead node's goroutines still do reaches nobody.
+// crash kills the node without notifying peers, and reports whether it was running. Anything that
+// the node's remaining goroutines send is dropped.
 func (m *machine) crash() bool {
 	m.mu.Lock()
 	l := m.current
@@ -107,7 +107,7 @@ func (m *machine) crash() bool {
 	return true
 }
 
-// shutDown switches the machine off in order: it says goodbye first.
+// shutDown stops the node cleanly, after it has announced that it is leaving.
 func (m *machine) shutDown(ctx context.Context) error {
 	l := m.running()
 	if l == nil {
@@ -126,34 +126,34 @@ func (m *machine) shutDown(ctx context.Context) error {
 	return err
 }
 
-// running is the node's run now, or nil.
+// running returns the current run, or nil if the machine is off.
 func (m *machine) running() *nodeRun {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.current
 }
 
-// wasOn reports whether the machine is on, or was a moment ago.
+// wasOn reports whether the machine is on or went off at most moment ago.
 func (m *machine) wasOn(moment time.Duration) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.current != nil || (!m.lost.IsZero() && time.Since(m.lost) <= moment)
 }
 
-// isUp reports whether the machine is on and has not said goodbye.
+// isUp reports whether the machine is on and not shutting down.
 func (m *machine) isUp() bool {
 	l := m.running()
 	return l != nil && !l.leaving.Load()
 }
 
-// lastRun is the node's run now, or the last one; nil before the first.
+// lastRun returns the current or most recent run. It is nil before the first start.
 func (m *machine) lastRun() *nodeRun {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.previous
 }
 
-// lastView is what its node has verified, or had when it ended.
+// lastView returns the view of the current or most recent node.
 func (m *machine) lastView() *node.View {
 	if l := m.lastRun(); l != nil {
 		return l.node.View()
@@ -161,14 +161,15 @@ func (m *machine) lastView() *node.View {
 	return nil
 }
 
-// startCount is how often the machine was started.
+// startCount returns how often the machine has been started.
 func (m *machine) startCount() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.starts
 }
 
-// view is what the node has verified; nil if it is off or has not joined.
+// view returns the state that the node has verified. It is nil if the node is off or has not
+// joined.
 func (m *machine) view() *node.View {
 	l := m.running()
 	if l == nil {
@@ -177,7 +178,7 @@ func (m *machine) view() *node.View {
 	return l.node.View()
 }
 
-// exitError is the error that a node ended with by itself, if it did.
+// exitError returns an error if the node has exited by itself.
 func (m *machine) exitError() error {
 	l := m.running()
 	if l == nil {

@@ -11,12 +11,12 @@ import (
 // A gauge is one metric of one robot.
 type gauge struct {
 	*scenario.Metric
-	own   float64 // the robot's usual value
+	own   float64 // the robot's baseline value
 	noise *rand.Rand
 	due   time.Time
 }
 
-// gaugesOf draws how a robot differs from the others.
+// gaugesOf creates the gauges of a robot, each with a random baseline.
 func (w *World) gaugesOf(robot string) (all []*gauge) {
 	for i := range w.scenario.Metrics {
 		m := &w.scenario.Metrics[i]
@@ -30,8 +30,8 @@ func scatter(r *rand.Rand, deviation scenario.Share) float64 {
 	return max(0, 1+r.NormFloat64()*float64(deviation)/float64(scenario.Whole))
 }
 
-// Probe asks the payload how it is. One that runs tells its node what is due of its metrics, as a
-// program does by the socket.
+// Probe checks the health of the payload. A running payload also submits the metrics that are due,
+// as a real program does through the node's socket.
 func (p *payload) Probe(ctx context.Context) error {
 	if len(p.gauges) > 0 {
 		if err := p.measure(); err != nil {
@@ -49,7 +49,7 @@ func (p *payload) measure() error {
 	}
 	now, values := time.Now(), map[string]float64{}
 	for _, g := range p.gauges {
-		if now.Before(g.due) && g.due.Sub(now) <= g.Every { // else its clock was set back
+		if now.Before(g.due) && g.due.Sub(now) <= g.Every { // a longer wait means that the clock was set back
 			continue
 		}
 		g.due, values[g.Name] = now.Add(g.Every), g.own*scatter(g.noise, g.Noise)

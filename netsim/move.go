@@ -10,25 +10,25 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// moveEvery is how often machines that move are put elsewhere: at walking speed half
-// a metre, at the speed of a drone five, which no radio notices.
+// moveEvery is the interval between position updates. That is half a metre at walking speed and
+// five metres for a drone, too little to matter to a radio.
 const moveEvery = 500 * time.Millisecond
 
-// moves says where machines are. Each has a track from its scenario; a fault may send
-// it on a trip away from there and back.
+// moves tracks the positions of machines. Each machine follows its track from the scenario, unless
+// a fault has sent it on a trip.
 type moves struct {
-	tracks map[string]scenario.Track // never changes
+	tracks map[string]scenario.Track // immutable
 
 	mu    sync.Mutex
-	trips map[string]*trip // guarded by mu: of machines that are not on their track
+	trips map[string]*trip // guarded by mu: machines that have left their track
 }
 
-// A trip is a machine's way to somewhere else at a speed, and home again.
+// A trip is a movement away from a machine's track and back.
 type trip struct {
 	at    scenario.Point
 	to    scenario.Point
 	speed float64 // metres per second
-	home  bool    // it follows its track again as soon as it has caught up with it
+	home  bool    // returning; the trip ends when the machine catches up with its track
 }
 
 func newMoves(s *scenario.Scenario, files fs.FS) (*moves, error) {
@@ -36,14 +36,14 @@ func newMoves(s *scenario.Scenario, files fs.FS) (*moves, error) {
 	return &moves{tracks: all, trips: map[string]*trip{}}, err
 }
 
-// place is where a machine is now.
+// place returns the current position of a machine.
 func (v *moves) place(name string) fabric.Point {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return point(v.placeLocked(name))
 }
 
-// placeLocked is place; the caller holds mu.
+// placeLocked is like place, but the caller holds mu.
 func (v *moves) placeLocked(name string) scenario.Point {
 	if t := v.trips[name]; t != nil {
 		return t.at
@@ -51,7 +51,7 @@ func (v *moves) placeLocked(name string) scenario.Point {
 	return v.tracks[name].At(time.Since(Start))
 }
 
-// send lets a machine go away from where it is now: to a point, or by a distance.
+// send starts a trip from the current position, either to a point or by an offset.
 func (v *moves) send(name string, m *scenario.Move) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -64,7 +64,7 @@ func (v *moves) send(name string, m *scenario.Move) {
 	v.trips[name] = t
 }
 
-// recall lets a machine come back to its track, as fast as it went.
+// recall makes a machine return to its track at the same speed.
 func (v *moves) recall(name string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -73,7 +73,8 @@ func (v *moves) recall(name string) {
 	}
 }
 
-// step goes on by d, and says where the machine is if that can be elsewhere than before.
+// step advances a machine by d. It returns the new position, and false if the machine is
+// stationary.
 func (v *moves) step(name string, d time.Duration) (fabric.Point, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -99,7 +100,7 @@ func (v *moves) step(name string, d time.Duration) (fabric.Point, bool) {
 	return point(t.at), true
 }
 
-// moveMachines moves all machines until ctx ends.
+// moveMachines updates the positions of all machines until ctx ends.
 func (w *World) moveMachines(ctx context.Context) {
 	for next := time.Now(); ; {
 		if next = next.Add(moveEvery); sleepUntil(ctx, next) != nil {
@@ -113,7 +114,7 @@ func (w *World) moveMachines(ctx context.Context) {
 	}
 }
 
-// move sends machines away, and calls them back.
+// move sends machines on a trip, and recalls them when the fault ends.
 func (w *World) move(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
 	for _, name := range names {
 		w.moves.send(name, f.Move)

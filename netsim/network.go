@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// network is a machine's way to the others, as a node wants it. It is the fabric's, where
-// control is urgent: as the operating system's network marks it.
+// network adapts a fabric host to the network interfaces of a node. Control traffic gets priority,
+// as it does on a real network.
 type network struct {
 	host *fabric.Host
 	w    *World
@@ -62,16 +62,16 @@ func (n network) WatchAddresses(ctx context.Context, changed func()) {
 	n.host.WatchAddress(ctx, changed)
 }
 
-// findTime is how long members near a machine take to answer when it looks for them.
+// findTime is the duration of a search for nearby members.
 const findTime = time.Second
 
-// discoverable are the members that answer who looks for them, by their host's index.
+// discoverable holds the members that answer local discovery, by host index.
 type discoverable struct {
 	mu sync.Mutex
 	by map[int]node.Neighbour
 }
 
-// Show lets those who reach this host find it.
+// Show makes this host discoverable until ctx ends.
 func (n network) Show(ctx context.Context, _ string, m node.Neighbour, _ *slog.Logger) {
 	s := &n.w.discoverable
 	s.mu.Lock()
@@ -80,13 +80,13 @@ func (n network) Show(ctx context.Context, _ string, m node.Neighbour, _ *slog.L
 	<-ctx.Done()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.by[n.host.Index()] == m { // else it has started again
+	if s.by[n.host.Index()] == m { // otherwise the node has restarted
 		delete(s.by, n.host.Index())
 	}
 }
 
-// Find returns those of the swarm that reach this host and are reached by it. The question
-// and its answers are a packet each, and take no airtime here.
+// Find returns the discoverable members of the swarm that have two-way connectivity with this host.
+// The query and its responses use no simulated airtime.
 func (n network) Find(ctx context.Context, swarm string) ([]node.Neighbour, error) {
 	if err := sleepUntil(ctx, time.Now().Add(findTime)); err != nil {
 		return nil, err

@@ -14,28 +14,27 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// An observer is what was seen of the swarm by looking at every node, once a second, in
-// the order of machines.
+// An observer holds what is known from polling every node once a second.
 type observer struct {
-	seen         map[*machine]lastSeen // the observer's alone
-	pollRequests chan chan struct{}    // to read the nodes now, and then to close what was sent
+	seen         map[*machine]lastSeen // owned by the observer's goroutine
+	pollRequests chan chan struct{}    // requests an immediate poll; the observer then closes the received channel
 
 	mu           sync.Mutex
-	phase        map[*payload]string                  // guarded by mu, like all below: as the node says
-	newest       *order.Order                         // that anybody has verified; nil before the first
+	phase        map[*payload]string                  // guarded by mu, like all below; as reported by the node
+	newest       *order.Order                         // verified by any node; nil before the first order
 	canaryOf     uint64                               // the rollout that canaries belongs to
-	canaries     []string                             // names
-	reached      map[scenario.Condition]time.Duration // when an event was first so
+	canaries     []string                             // by name
+	reached      map[scenario.Condition]time.Duration // when each condition first became true
 	rollouts     map[uint64]*order.Rollout            // as last seen
-	revoked      map[string]bool                      // names
+	revoked      map[string]bool                      // by name
 	halted       bool
-	downloaded   map[string]map[string]float64     // release, robot: when it first had the whole image, seconds
+	downloaded   map[string]map[string]float64     // by release and robot: when the image was complete, in seconds
 	sent         map[*nodeRun]map[string]float64   // by operator node run and release: image copies uploaded
 	plans        map[manifest.Digest]*rollout.Plan // by the digest of the plan's envelope
 	commandTimes map[manifest.Digest]time.Duration // by the same digest: when the command was given
 }
 
-// lastSeen is one machine at the last look.
+// lastSeen is the state of a machine at the last poll.
 type lastSeen struct {
 	run    *nodeRun
 	events uint64 // number of the last event read
@@ -52,7 +51,7 @@ func newObserver() *observer {
 	}
 }
 
-// order is the newest that anybody has verified; nil before the first.
+// order returns the newest order that any node has verified, or nil.
 func (x *observer) order() *order.Order {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -71,7 +70,8 @@ func (x *observer) setPhase(p *payload, phase string) {
 	x.phase[p] = phase
 }
 
-// setDownloaded notes that a robot's phase is beyond fetching this release.
+// setDownloaded records the first time that a robot's phase shows the image of a release as
+// complete.
 func (x *observer) setDownloaded(release, robot, phase string, at time.Duration) {
 	if phase == member.Idle.String() || phase == member.Fetching.String() {
 		return
@@ -110,7 +110,7 @@ func (x *observer) isHalted() bool {
 	return x.halted
 }
 
-// markReached notes that something has come true for the first time.
+// markReached records the first time that a condition is true.
 func (x *observer) markReached(c scenario.Condition) { x.markReachedAt(c, time.Since(Start)) }
 
 func (x *observer) markReachedAt(c scenario.Condition, at time.Duration) {
@@ -121,7 +121,7 @@ func (x *observer) markReachedAt(c scenario.Condition, at time.Duration) {
 	}
 }
 
-// reachedAt is when c first came true.
+// reachedAt returns when c first became true, ignoring its delay.
 func (x *observer) reachedAt(c scenario.Condition) (time.Duration, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -130,7 +130,7 @@ func (x *observer) reachedAt(c scenario.Condition) (time.Duration, bool) {
 	return at, ok
 }
 
-// observe reads every node once, and lets the invariants look too.
+// observe polls every node and runs the periodic checks.
 func (w *World) observe() {
 	w.readNodes()
 	w.checks.Step()
@@ -165,8 +165,9 @@ func (w *World) readNodes() {
 	}
 }
 
-// readEnded notes if a node has armed between the last look and its end: the swarm then waits for it
-// as for one that switches. What else it says may be from after its death.
+// readEnded records whether a node armed between the last poll and its end, because the swarm then
+// waits for it as for a switching robot. Other events are ignored, since the node may have emitted
+// them after its simulated death.
 func (w *World) readEnded(m *machine, s lastSeen) {
 	for _, e := range s.run.node.Events(s.events) {
 		if e.Number > s.events && e.Kind == "phase" && e.Phase == member.Armed.String() {
@@ -177,11 +178,11 @@ func (w *World) readEnded(m *machine, s lastSeen) {
 	w.observer.seen[m] = s
 }
 
-// onEvent takes what a node says of itself. Events of an earlier run, which it read
-// from its history, have been heard before.
+// onEvent processes an event of a node. It skips events that the node has loaded from its history,
+// which were processed in an earlier run.
 func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 	lived := e.Time.Sub(l.since)
-	if lived < 0 || w.clocks && e.Time == e.Time.Round(0) { // with a clock of its own, only what it read is without a monotonic part
+	if lived < 0 || w.clocks && e.Time == e.Time.Round(0) { // with per-machine clocks, only loaded events lack a monotonic reading
 		return
 	}
 	switch e.Kind {
@@ -200,7 +201,7 @@ func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 	case "leader":
 		w.observer.markReached(scenario.Condition{Event: scenario.HasLeader})
 	case "order":
-		return // sees tells it once, not once for each node
+		return // onOrder logs each order once for the whole swarm
 	}
 	w.truth.onEvent(l.since.Add(lived).Sub(Start), m.name, e)
 	w.checks.OnEvent(m.checked, e)
@@ -211,7 +212,7 @@ func (w *World) refOf(component, version string) scenario.Ref {
 	return r.Ref()
 }
 
-// onOrder takes an order that somebody has verified.
+// onOrder processes an order that a node has verified.
 func (w *World) onOrder(o *order.Order) {
 	was := w.observer.order()
 	if o == nil || (was != nil && !was.Pointer().Before(o.Pointer())) {
@@ -239,7 +240,7 @@ func (w *World) onOrder(o *order.Order) {
 	}
 }
 
-// setOrder makes o the newest order; opened are the names of its rollout's robots.
+// setOrder makes o the newest order. opened names the robots whose batches its rollout has opened.
 func (x *observer) setOrder(o *order.Order, opened []string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -254,7 +255,7 @@ func (x *observer) setOrder(o *order.Order, opened []string) {
 	}
 }
 
-// eventsOf are what has come true of an order's rollout.
+// eventsOf returns the scenario events that the rollout of an order has reached.
 func eventsOf(o *order.Order) []string {
 	r := o.Rollout
 	list := []string{scenario.Started}
@@ -273,7 +274,7 @@ func eventsOf(o *order.Order) []string {
 	return list
 }
 
-// isMet reports whether a condition has come true, without its delay.
+// isMet reports whether a condition has become true, ignoring its delay.
 func (w *World) isMet(c scenario.Condition) bool {
 	switch c.Event {
 	case scenario.Joined:
@@ -291,8 +292,7 @@ func (w *World) isMet(c scenario.Condition) bool {
 	return ok
 }
 
-// joined reports whether every robot that was invited runs a committed release of
-// each component.
+// joined reports whether every invited robot has committed a release of each component.
 func (w *World) joined() bool {
 	robots := w.allRobots()
 	for _, r := range robots {
@@ -317,7 +317,8 @@ func (w *World) published(name scenario.Ref) bool {
 	return false
 }
 
-// safeToLeave reports whether the operator's node has said so of every variant.
+// safeToLeave reports whether an operator's node reports every variant of a release as safe to
+// leave.
 func (w *World) safeToLeave(name scenario.Ref) bool {
 	r, err := w.releaseNamed(name)
 	if err != nil {
@@ -342,7 +343,7 @@ func (w *World) safeToLeave(name scenario.Ref) bool {
 	return false
 }
 
-// anyView is what some node knows, for names.
+// anyView returns the view of any running node that has a roster, or nil.
 func (w *World) anyView() *node.View {
 	for _, m := range w.machines() {
 		if v := m.view(); v != nil && v.Roster != nil {
@@ -352,14 +353,14 @@ func (w *World) anyView() *node.View {
 	return nil
 }
 
-// shipped keeps the plan that an operator signed.
+// shipped records a plan that an operator has signed, and the time of the command.
 func (x *observer) shipped(p *rollout.Plan, digest manifest.Digest, asked time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.plans[digest], x.commandTimes[digest] = p, asked
 }
 
-// planOf is the plan of a rollout, if this run's operators made it.
+// planOf returns the plan of a rollout, or nil if no operator of this run signed it.
 func (x *observer) planOf(id uint64) *rollout.Plan {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -24,29 +24,29 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// An operator is a laptop with the keys.
+// An operator is a laptop that holds signing keys.
 type operator struct {
 	machine
 	w        *World
 	key      ed25519.PrivateKey
-	starting time.Duration // from the command to the signed plan
-	intents  uint64        // guarded by World.mu: the counter of this key's intents
+	starting time.Duration // time from the command until the plan is signed
+	intents  uint64        // guarded by World.mu: the last intent counter used with this key
 }
 
-// A release is what was built.
+// A release is a release that the simulator has built.
 type release struct {
 	*manifest.Release
 	spec *scenario.Release
-	star string // file
-	// files are the contents of each variant by model, then path: the truth about its
-	// bytes. Model "" is any.
+	star string // path of the bundle
+	// files holds the expected contents of each variant, by model and path. The model "" matches
+	// any robot.
 	files map[string]map[string][]byte
 
 	named  sync.Once
 	digest manifest.Digest
 }
 
-// Digest is computed once: each probe of each robot asks for it.
+// Digest returns the digest of the release. It is cached because every health probe needs it.
 func (r *release) Digest() manifest.Digest {
 	r.named.Do(func() { r.digest = r.Release.Digest() })
 	return r.digest
@@ -54,10 +54,10 @@ func (r *release) Digest() manifest.Digest {
 
 var errOff = errors.New("the operator's laptop is off")
 
-// operatorKey is the key of the scenario's operator i, from 0.
+// operatorKey returns the key of the operator with index i in the scenario.
 func (w *World) operatorKey(i int) ed25519.PrivateKey { return w.random("operator", i).key() }
 
-// operatorKeys are those of all operators.
+// operatorKeys returns the keys of all operators.
 func (w *World) operatorKeys() (keys []ed25519.PrivateKey) {
 	for i := range w.scenario.Operators {
 		keys = append(keys, w.operatorKey(i))
@@ -65,12 +65,12 @@ func (w *World) operatorKeys() (keys []ed25519.PrivateKey) {
 	return keys
 }
 
-// signers are the keys that one operator holds.
+// signers returns the keys that the operator holds.
 func (o *operator) signers() trust.Signers {
 	return trust.Signers{Owner: []ed25519.PrivateKey{o.w.owner}, Operator: []ed25519.PrivateKey{o.key}}
 }
 
-// build makes a release of bytes that are drawn from the seed and its name.
+// build builds a release with pseudorandom contents that depend on the seed and the release's name.
 func (w *World) build(ctx context.Context, s *scenario.Release) (*release, error) {
 	w.mu.Lock()
 	w.counters[s.Component]++
@@ -112,7 +112,8 @@ func (w *World) build(ctx context.Context, s *scenario.Release) (*release, error
 	return out, nil
 }
 
-// fallbacks are the component's last releases: going back to them is allowed.
+// fallbacks returns the most recent releases of a component, which are the allowed rollback
+// targets.
 func (w *World) fallbacks(component string) []manifest.Ref {
 	var refs []manifest.Ref
 	for _, r := range w.built() {
@@ -123,7 +124,8 @@ func (w *World) fallbacks(component string) []manifest.Ref {
 	return refs[max(0, len(refs)-4):]
 }
 
-// imageBytes draws an image: its first part is that of the component's release before.
+// imageBytes generates an image. Its first part, of the share s.Shared, is copied from the
+// component's previous release.
 func (w *World) imageBytes(s *scenario.Release, model string) []byte {
 	data := make([]byte, s.Bytes(model))
 	w.random("image", s.Ref(), model).fill(data)
@@ -140,8 +142,7 @@ func (w *World) imageBytes(s *scenario.Release, model string) []byte {
 	return data
 }
 
-// createSwarm makes the swarm, with its first releases published, and boots the first
-// operator's node.
+// createSwarm creates the swarm, publishes its first releases, and boots the first operator's node.
 func (w *World) createSwarm(ctx context.Context, o *operator, first []*release) error {
 	var keys []envelope.Key
 	for _, k := range w.operatorKeys() {
@@ -173,7 +174,7 @@ func (w *World) createSwarm(ctx context.Context, o *operator, first []*release) 
 	return nil
 }
 
-// ready waits until the node takes part.
+// ready waits until the node is ready.
 func (m *machine) ready(ctx context.Context) error {
 	l := m.running()
 	if l == nil {
@@ -189,7 +190,7 @@ func (m *machine) ready(ctx context.Context) error {
 	}
 }
 
-// activeNode is the operator's node, or errOff.
+// activeNode returns the operator's node, or errOff if it is off or has not joined.
 func (o *operator) activeNode() (*node.Node, error) {
 	l := o.running()
 	if l == nil || l.node.View() == nil {
@@ -198,7 +199,7 @@ func (o *operator) activeNode() (*node.Node, error) {
 	return l.node, nil
 }
 
-// invite lets one machine in.
+// invite creates an invite for one machine.
 func (o *operator) invite(ctx context.Context, r node.InviteRequest) (*join.Invite, error) {
 	n, err := o.activeNode()
 	if err != nil {
@@ -208,14 +209,14 @@ func (o *operator) invite(ctx context.Context, r node.InviteRequest) (*join.Invi
 	return n.Invite(ctx, r)
 }
 
-// publish lists a release under the owner's key and seeds it; a second time, it only
-// waits for the voters.
+// publish seeds a release and adds it to the trust metadata. If the release is already listed,
+// publish only waits for the voters to accept the metadata.
 func (o *operator) publish(ctx context.Context, r *release) error {
 	n, err := o.activeNode()
 	if err != nil {
 		return err
 	}
-	if n.View().Order == nil { // or it would start with this release
+	if n.View().Order == nil { // otherwise the swarm would bootstrap with this release
 		return errors.New("the swarm has not started yet")
 	}
 	if _, err := n.Import(ctx, r.star); err != nil {
@@ -237,7 +238,7 @@ func (o *operator) publish(ctx context.Context, r *release) error {
 	return awaitTrust(ctx, n, r)
 }
 
-// awaitTrust waits until the swarm goes by the trust metadata of n, which lists r.
+// awaitTrust waits until the voters have accepted the trust metadata of n, which lists r.
 func awaitTrust(ctx context.Context, n *node.Node, r *release) error {
 	for v := n.View(); v.Order == nil || v.Order.Trust != v.Trust.Ref(); v = n.View() {
 		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
@@ -247,7 +248,7 @@ func awaitTrust(ctx context.Context, n *node.Node, r *release) error {
 	return nil
 }
 
-// ship has the swarm begin a rollout of a release.
+// ship starts a rollout of a release.
 func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship, a *attempt) error {
 	if !a.started {
 		if v := o.view(); v == nil || !a.began(v.Order) {
@@ -264,7 +265,7 @@ func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship, a *at
 	return nil
 }
 
-// proposeStart publishes a release and brings a plan for it to the swarm.
+// proposeStart publishes a release and proposes a plan for it.
 func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Ship, a *attempt) error {
 	if err := o.publish(ctx, r); err != nil {
 		return err
@@ -274,7 +275,7 @@ func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Shi
 	if err != nil {
 		return err
 	}
-	if err := sleepUntil(ctx, asked.Add(o.starting)); err != nil { // the command opens its key meanwhile
+	if err := sleepUntil(ctx, asked.Add(o.starting)); err != nil { // the real command unlocks its key in this time
 		return err
 	}
 	n, err := o.activeNode()
@@ -327,13 +328,13 @@ func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Shi
 	return n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: start})
 }
 
-// signIntent signs an intent.
+// signIntent completes an intent with its format, swarm and next counter, and signs it.
 func (o *operator) signIntent(in rollout.Intent) []byte {
 	in.Format, in.Swarm, in.Counter = max(in.Format, rollout.IntentFormat), o.w.swarm, o.w.count(&o.intents)
 	return in.Seal().Sign(o.key).Encode()
 }
 
-// submitIntent brings an operator's signed intent for the last rollout to the swarm.
+// submitIntent signs and proposes an intent for the last rollout.
 func (o *operator) submitIntent(ctx context.Context, in rollout.Intent, a *attempt) error {
 	return a.deliver(ctx, o, func(n *node.Node) ([][]byte, error) {
 		if v := n.View(); v.Order != nil && v.Order.Rollout != nil {
@@ -349,7 +350,7 @@ func (o *operator) submitIntent(ctx context.Context, in rollout.Intent, a *attem
 	})
 }
 
-// halt freezes the swarm, or ends that.
+// halt freezes or unfreezes updates.
 func (o *operator) halt(ctx context.Context, halted bool, reason string) error {
 	n, err := o.activeNode()
 	if err != nil {
@@ -357,7 +358,7 @@ func (o *operator) halt(ctx context.Context, halted bool, reason string) error {
 	}
 	t := halt.Token{Format: halt.Format, Swarm: o.w.swarm, Counter: o.w.count(&o.w.halts), Halted: halted, Reason: reason}
 	e := t.Seal()
-	for _, k := range o.w.operatorKeys() { // of two operators both must sign the end of a halt
+	for _, k := range o.w.operatorKeys() { // with two operators, clearing a halt needs both signatures
 		e = e.Sign(k)
 	}
 	out, err := n.Halt(ctx, e.Encode())

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// pick is who p means now, by name.
+// pick returns the names of the machines that p currently selects.
 func (w *World) pick(p *scenario.Pick, draw uint64) []string {
 	if p == nil {
 		return nil
@@ -16,7 +16,8 @@ func (w *World) pick(p *scenario.Pick, draw uint64) []string {
 	return p.Choose(draw, w.resolveTerm)
 }
 
-// resolveTerm lists the machines that a term names, from the truth where it needs that.
+// resolveTerm returns the machines that a term selects, using the current state if the term depends
+// on it.
 func (w *World) resolveTerm(t scenario.Term) []string {
 	if !t.Truth() {
 		return w.scenario.Who(t)
@@ -58,7 +59,7 @@ func (w *World) isRelease(component, version string, name scenario.Ref) bool {
 	return c == component && v == version
 }
 
-// memberNames are the names of a set of roster indexes.
+// memberNames converts a set of roster indexes to names.
 func (w *World) memberNames(s member.Set) []string {
 	var v = w.anyView()
 	if v == nil || v.Roster == nil {
@@ -71,7 +72,7 @@ func (w *World) memberNames(s member.Set) []string {
 	return names
 }
 
-// voters are the names of the electorate of the newest order.
+// voters returns the names of the voters in the newest order.
 func (w *World) voters() []string {
 	o := w.observer.order()
 	if o == nil {
@@ -84,8 +85,8 @@ func (w *World) voters() []string {
 	return w.memberNames(set)
 }
 
-// leaders are the machines that believe they lead; two are possible for a moment,
-// in different terms.
+// leaders returns the machines that consider themselves the leader. There can briefly be two, in
+// different terms.
 func (w *World) leaders() []string {
 	var names []string
 	for _, name := range w.voters() {
@@ -98,7 +99,7 @@ func (w *World) leaders() []string {
 	return names
 }
 
-// canaries are the robots that the rollout has opened in its canary stage.
+// canaries returns the robots that the rollout has opened in its canary stage.
 func (w *World) canaries(r *order.Rollout) []string {
 	w.observer.mu.Lock()
 	defer w.observer.mu.Unlock()

@@ -11,13 +11,13 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// endActions are a scenario's values for what happens at the end of something.
+// endActions maps the scenario's names for gate and lease actions to their values in a plan.
 var endActions = map[string]rollout.Then{"advance": rollout.Advance, "hold": rollout.Hold, "revert": rollout.Revert, "finish": rollout.FinishHold}
 
-// prefetches are the values of Ship.Prefetch, in the order of rollout's constants.
+// prefetches lists the values of Ship.Prefetch, in the order of the rollout.Prefetch constants.
 var prefetches = []string{"stage", "next", "all"}
 
-// plan is the signed bounds that a step of the story asks for.
+// plan builds the unsigned plan for a ship step.
 func (w *World) plan(r *release, s *scenario.Ship) (*rollout.Plan, error) {
 	if w.isRehearsed(r) {
 		return w.rehearsedPlan(r), nil
@@ -86,7 +86,8 @@ func seconds(d time.Duration) uint32 { return uint32(d / time.Second) }
 
 func permille(s scenario.Share) uint16 { return uint16(int64(s) * 1000 / int64(scenario.Whole)) }
 
-// planFlags are the flags that give starling rollout start the times and the patience of p, which may be nil.
+// planFlags returns the flags of "starling rollout start" that reproduce the timing and failure
+// limit of p where they differ from the defaults. p may be nil.
 func planFlags(p *rollout.Plan) string {
 	if p == nil {
 		return ""

@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// populate makes the swarm: operators first, then base machines, then robots that
-// are not late, one after the other as people carry them out.
+// populate builds the releases and creates the swarm. It adds the operators, the base machines and
+// all robots that are not marked late, one at a time.
 func (w *World) populate(ctx context.Context) error {
 	s := w.scenario
 	var first []*release
@@ -39,7 +39,7 @@ func (w *World) populate(ctx context.Context) error {
 		w.addToChecker(&o.machine, nil)
 		add(w, &w.operators, o)
 		if i > 0 {
-			continue // brought in by addOperators
+			continue // addOperators starts it
 		}
 		if err := w.createSwarm(ctx, o, first); err != nil {
 			return fmt.Errorf("the operator's node: %w", err)
@@ -51,10 +51,10 @@ func (w *World) populate(ctx context.Context) error {
 	return w.addOperators(ctx)
 }
 
-// foundingVoters are as many as start a swarm by themselves.
+// foundingVoters is the number of voters with which a swarm bootstraps automatically.
 const foundingVoters = 4
 
-// addMembers switches on base machines and robots. Those that join first found the swarm.
+// addMembers starts the base machines and robots. The first to join become the voters.
 func (w *World) addMembers(ctx context.Context) error {
 	s := w.scenario
 	preferred := w.pick(s.World.Voters.Prefer, 0)
@@ -87,7 +87,8 @@ func (w *World) addMembers(ctx context.Context) error {
 	return <-begun
 }
 
-// headStart is how long others wait for a preferred voter to join: it may need them to relay.
+// headStart limits how long other machines wait for a preferred voter to join. The wait is bounded
+// because the voter may need them as relays.
 const headStart = 5 * time.Second
 
 func (w *World) addMember(ctx context.Context, m scenario.Machine) error {
@@ -104,7 +105,7 @@ func (w *World) addMember(ctx context.Context, m scenario.Machine) error {
 	return w.admit(ctx, r, node.InviteRequest{Role: "base"})
 }
 
-// otherVoters says how the first voters were not as the scenario wanted them.
+// otherVoters describes how the first voters differ from those that the scenario requests.
 func (w *World) otherVoters(all []Electorate) (list []string) {
 	if len(all) == 0 {
 		return nil
@@ -121,8 +122,8 @@ func (w *World) otherVoters(all []Electorate) (list []string) {
 	return list
 }
 
-// bootstrap starts a swarm with another number of voters by hand, as starling begin does.
-// It is tried again until they have been heard of.
+// bootstrap bootstraps a swarm with a non-default number of voters, as "starling begin" does. It
+// retries until enough candidates are reachable.
 func (w *World) bootstrap(ctx context.Context, n int) error {
 	if n == foundingVoters {
 		return nil
@@ -143,8 +144,8 @@ func (w *World) bootstrap(ctx context.Context, n int) error {
 	}
 }
 
-// addOperators lets further operators' laptops in: as base machines without a vote, which
-// hold the operators' key.
+// addOperators adds the laptops of all operators but the first. They join as non-voting base
+// machines that hold an operator key.
 func (w *World) addOperators(ctx context.Context) error {
 	all := clone(w, &w.operators)
 	for _, o := range all[1:] {
@@ -160,10 +161,10 @@ func (w *World) addOperators(ctx context.Context) error {
 	return nil
 }
 
-// joinGap is how long it takes to switch on the next robot.
+// joinGap is the delay between starting two robots.
 const joinGap = 50 * time.Millisecond
 
-// addRobot makes robot i of a group and boots it with an invite.
+// addRobot creates robot i of a group and boots it with an invite.
 func (w *World) addRobot(ctx context.Context, g *scenario.Group, i int) error {
 	r := &robot{group: g, model: g.Model}
 	if err := w.machine(&r.machine, g.Robot(i), attachmentOf(g)); err != nil {
@@ -182,7 +183,7 @@ func (w *World) addRobot(ctx context.Context, g *scenario.Group, i int) error {
 
 // admit gives a machine an invite and boots it.
 func (w *World) admit(ctx context.Context, r *robot, q node.InviteRequest) error {
-	// A swarm gives itself four voters if as many may vote.
+	// A swarm uses four voters if it has that many candidates, so a lower count needs NoVote.
 	count := w.scenario.World.Voters.Count
 	q.NoVote = count < foundingVoters && len(clone(w, &w.bases))+len(w.allRobots()) > count
 	i, err := clone(w, &w.operators)[0].invite(ctx, q)
@@ -201,7 +202,7 @@ func (w *World) admit(ctx context.Context, r *robot, q node.InviteRequest) error
 	return nil
 }
 
-// preinstall gives a machine a release as from a stick, in the instant in which it has joined.
+// preinstall imports a release on a machine as soon as it has joined, as if from a USB drive.
 func (w *World) preinstall(ctx context.Context, r *robot, rel *release) {
 	l, err := r.running(), r.ready(ctx)
 	if err == nil {

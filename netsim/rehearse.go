@@ -18,25 +18,26 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// RehearsalJudges is what a rehearsal says of itself, wherever its result is shown.
+// RehearsalJudges is the disclaimer that is shown with every result of a rehearsal.
 const RehearsalJudges = "it judges the plan and the network, not the release's own code"
 
-// ErrRehearsal is wrapped when a plan, a release and a swarm do not go together.
+// ErrRehearsal is wrapped by errors about a plan, release and scenario that do not match.
 var ErrRehearsal = errors.New("netsim: rehearsal")
 
-// placeholderVersion names the release that robots run before the plan's, if the plan was made for
-// a swarm that runs none.
+// placeholderVersion names the release that robots start with if the plan has no From release.
 const placeholderVersion = "before"
 
-// Rehearsal is a scenario in which the swarm of s gets release r, for Options.Plan to
-// ship: with the image sizes that r has for the swarm's models, and the world, the
-// robots and the faults of s. What s tells of its own releases of that component is
-// told of r: its first one is what the plan starts from, any other is r. Its other
-// rollouts of that component are left out. r behaves well, since nothing of it runs.
+// Rehearsal derives from s a scenario that rolls out release r under plan p. Run it with
+// Options.Plan set to p.
 //
-// How much of an image robots have already is what s says of the release that r
-// stands for, and nothing if it has none: the worst case. It returns
-// an error wrapping ErrRehearsal if no robot of s could run r.
+// The scenario keeps the world, robots and faults of s, and uses the image sizes of r. References
+// to the first release of the component in s become references to the plan's From release.
+// References to its other releases become references to r, and other rollouts of the component are
+// removed. The simulated r is always healthy, because its code does not run.
+//
+// The share of the image that robots already have is taken from the component's last release in s.
+// If there is none, the share is zero, which is the worst case. Rehearsal returns an error wrapping
+// ErrRehearsal if no robot of s could run r.
 func Rehearsal(s *scenario.Scenario, p *rollout.Plan, r *manifest.Release) (*scenario.Scenario, error) {
 	c := s.Clone()
 	from := scenario.Release{Component: p.Component, Version: p.From.Version}
@@ -67,7 +68,7 @@ func Rehearsal(s *scenario.Scenario, p *rollout.Plan, r *manifest.Release) (*sce
 	return c, nil
 }
 
-// variantsFor are the variants of r for the models of s, and the largest image.
+// variantsFor returns the variants of r for the models in s, and the size of the largest image.
 func variantsFor(s *scenario.Scenario, r *manifest.Release) (list []scenario.Variant, largest scenario.Bytes, err error) {
 	for i := range s.Fleet {
 		g := &s.Fleet[i]
@@ -75,7 +76,7 @@ func variantsFor(s *scenario.Scenario, r *manifest.Release) (list []scenario.Var
 		if v == nil {
 			continue
 		}
-		size := max(scenario.Bytes(v.Bytes), 1<<10) // the least that a scenario knows
+		size := max(scenario.Bytes(v.Bytes), 1<<10) // the minimum size in a scenario
 		largest = max(largest, size)
 		if at := slices.IndexFunc(list, func(x scenario.Variant) bool { return x.Model == g.Model }); at >= 0 {
 			list[at].Size = new(max(*list[at].Size, size))
@@ -89,8 +90,8 @@ func variantsFor(s *scenario.Scenario, r *manifest.Release) (list []scenario.Var
 	return list, largest, nil
 }
 
-// variantFor is the variant that robots of g would get; the largest, where only the
-// platform tells, and the group does not say it.
+// variantFor returns the variant that the robots of g would get, or nil. If variants differ only by
+// platform and g has no platform label, it returns the largest.
 func variantFor(g *scenario.Group, r *manifest.Release) (best *manifest.Variant) {
 	for i := range r.Variants {
 		v, fits := &r.Variants[i], true
@@ -108,7 +109,7 @@ func variantFor(g *scenario.Group, r *manifest.Release) (best *manifest.Variant)
 	return best
 }
 
-// describeVariants are the labels of each variant: "model=a site=north, or model=b".
+// describeVariants lists the labels of each variant, as in "model=a site=north, or model=b".
 func describeVariants(r *manifest.Release) string {
 	var each []string
 	for i := range r.Variants {
@@ -122,8 +123,8 @@ func describeVariants(r *manifest.Release) string {
 	return strings.Join(each, ", or ")
 }
 
-// otherReleases are the releases of other components, and how much the last release of
-// component shares with the one before it.
+// otherReleases returns the releases of other components, and the share that the last release of
+// component has in common with its predecessor.
 func otherReleases(all []scenario.Release, component string) (rest []scenario.Release, shared scenario.Share) {
 	for _, r := range all {
 		if r.Component == component {
@@ -135,7 +136,8 @@ func otherReleases(all []scenario.Release, component string) (rest []scenario.Re
 	return rest, shared
 }
 
-// rename says from and to where s names releases of the component.
+// rename replaces references to the component's releases in c, a copy of s. The first release
+// becomes from, and all others become to.
 func rename(c, s *scenario.Scenario, component string, from, to scenario.Ref) {
 	names := map[scenario.Ref]scenario.Ref{}
 	for i := range s.Releases {
@@ -168,8 +170,8 @@ func rename(c, s *scenario.Scenario, component string, from, to scenario.Ref) {
 	})
 }
 
-// keepOneShip leaves one step that ships the release, and none that publishes one of its
-// component or takes it back.
+// keepOneShip leaves exactly one step that ships the component. It removes the steps that publish
+// the component, and all rollbacks.
 func keepOneShip(c *scenario.Scenario, component string, to scenario.Ref) {
 	shipped := false
 	c.Story = slices.DeleteFunc(c.Story, func(st scenario.Step) bool {
@@ -199,9 +201,9 @@ func isOfComponent(name scenario.Ref, component string) bool {
 	return c == component
 }
 
-// expectEverywhere asks for the release on every robot, and for every promise, for a
-// report that opens a stage rests on both; what else s expects of the end of its own
-// releases is not asked. What s excepts from all promises stays so.
+// expectEverywhere makes c expect the release on every robot and check all invariants, because a
+// report that opens a stage depends on both. It drops expectations about the outcome of the
+// original releases. Invariants listed under except stay unchecked.
 func expectEverywhere(c *scenario.Scenario, component string, to scenario.Ref) {
 	e := &c.Expect
 	e.Safety = []string{"all"}
@@ -209,8 +211,8 @@ func expectEverywhere(c *scenario.Scenario, component string, to scenario.Ref) {
 	e.Reverted, e.Holds, e.Says, e.Untouched, e.AtOnce = nil, "", "", nil, 0
 }
 
-// rehearsalDuration is a run in which a plan that goes well is over: its soaks and exposure,
-// and for each wave some time to install, twice.
+// rehearsalDuration returns a duration in which a successful rollout of p completes. It is twice
+// the sum of the soak times, the exposure and an install allowance per stage.
 func rehearsalDuration(p *rollout.Plan, robots int) time.Duration {
 	canaries := max(uint64(p.CanaryMin), uint64(robots)*uint64(p.CanaryPermille)/1000, 1)
 	exposure := time.Duration(p.CanaryGate.ExposureSeconds/canaries) * time.Second
@@ -218,9 +220,8 @@ func rehearsalDuration(p *rollout.Plan, robots int) time.Duration {
 	return 2 * (report.SoakTime(p) + exposure + installs).Round(time.Minute)
 }
 
-// rehearsedPlan is the plan of a rehearsal for this world: the plan as it is, for the
-// simulated swarm and its release. Nobody says of a simulated robot that it charges or
-// stands still, so all do: what is rehearsed is what follows then.
+// rehearsedPlan adapts the rehearsed plan to the simulated swarm and release. It removes the
+// transfer conditions, because simulated robots never report that they are charging or stationary.
 func (w *World) rehearsedPlan(r *release) *rollout.Plan {
 	p := *w.rehearsed
 	p.Swarm, p.Release = w.swarm, r.Ref()
@@ -233,8 +234,9 @@ func (w *World) rehearsedPlan(r *release) *rollout.Plan {
 	return &p
 }
 
-// rehearsedChoice is a plan's choice for a simulated swarm, whose robots are others: as many go first, and
-// as many together. All of them take part, and nothing is there to be replaced.
+// rehearsedChoice maps a plan's robot selection to a simulated swarm, which has different robots.
+// It keeps the number of named canaries and of robots that switch together. All robots take part,
+// and no rollout is replaced.
 func rehearsedChoice(c rollout.Choice, r *member.Roster, generation uint32) (out rollout.Choice) {
 	robots := r.Robots()
 	for i, m := range robots {
@@ -251,13 +253,12 @@ func rehearsedChoice(c rollout.Choice, r *member.Roster, generation uint32) (out
 	return out
 }
 
-// isRehearsed reports whether r stands for the release of a plan that is rehearsed.
+// isRehearsed reports whether r represents the release of the rehearsed plan.
 func (w *World) isRehearsed(r *release) bool {
 	return w.rehearsed != nil && w.rehearsed.Component == r.Component && w.rehearsed.Release.Version == r.Version
 }
 
-// openGates opens the sim and hil stages of a plan that is rehearsed, as their reports
-// will.
+// openGates submits passing reports for the sim and hil stages of the rehearsed plan.
 func (o *operator) openGates(ctx context.Context, r *release) error {
 	n, err := o.activeNode()
 	if err != nil {

@@ -16,10 +16,10 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// reporter is who a signed report says has run the simulation.
+// reporter is the value of the By field in a signed report.
 const reporter = "netsim rehearse"
 
-// A Subject is what is rehearsed: a plan and its release, both verified.
+// A Subject is the input of a rehearsal: a verified plan and its verified release.
 type Subject struct {
 	Sealed  []byte // the plan's envelope
 	Plan    *rollout.Plan
@@ -27,14 +27,13 @@ type Subject struct {
 	trust   *trust.Set
 }
 
-// maxSignedBytes bounds a file that holds a signed plan.
+// maxSignedBytes limits the size of a signed plan file.
 const maxSignedBytes = 1 << 20
 
-// OpenSubject reads a signed plan and a signed release, a .star file, that belong
-// together. Both are verified under the trust root that the release carries: whether
-// that is the swarm's own shows when the report comes there. It returns an error
-// wrapping ErrRehearsal if they do not belong together, or nobody has signed the
-// release yet.
+// OpenSubject reads a signed plan and its signed release (a .star file). It verifies both against
+// the trust root in the release. Whether that root is the swarm's own is checked only when the
+// report is submitted. It returns an error wrapping ErrRehearsal if the plan is for another release
+// or the release is unsigned.
 func OpenSubject(planPath, releasePath string) (*Subject, error) {
 	s := &Subject{}
 	var err error
@@ -44,7 +43,7 @@ func OpenSubject(planPath, releasePath string) (*Subject, error) {
 	if s.Sealed, err = bounded.ReadFile(planPath, "a signed plan", maxSignedBytes); err != nil {
 		return nil, fmt.Errorf("read the plan: %w", err)
 	}
-	unproven, err := DecodePlan(s.Sealed) // which swarm its signature is for
+	unproven, err := DecodePlan(s.Sealed) // verifying the signature needs the name of the swarm
 	if err == nil {
 		s.Plan, _, err = rollout.OpenPlan(s.Sealed, unproven.Swarm, s.trust.Roles().Plan)
 	}
@@ -63,7 +62,7 @@ func openRelease(path string) (*manifest.Release, *trust.Set, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	defer b.Close() // it was only read
+	defer b.Close() // read-only
 	if len(b.Metadata()) == 0 {
 		return nil, nil, fmt.Errorf("%w: %s is not signed by the owner yet: starling release sign", ErrRehearsal, path)
 	}
@@ -85,7 +84,7 @@ func openRelease(path string) (*manifest.Release, *trust.Set, error) {
 	return rel, set, nil
 }
 
-// DecodePlan reads a plan's envelope without its signatures.
+// DecodePlan decodes a plan's envelope without verifying its signatures.
 func DecodePlan(sealed []byte) (*rollout.Plan, error) {
 	e, err := envelope.Decode(sealed, envelope.Plan)
 	if err != nil {
@@ -98,14 +97,14 @@ func DecodePlan(sealed []byte) (*rollout.Plan, error) {
 	return &p, p.Check()
 }
 
-// MaySign reports whether a report signed with key counts under the release's trust root.
+// MaySign reports whether the release's trust root accepts reports signed with key.
 func (s *Subject) MaySign(key ed25519.PrivateKey) bool {
 	return slices.Contains(s.trust.Roles().Report.Keys, envelope.KeyOf(key))
 }
 
-// Sign makes the report that opens the sim stage of any rollout of the release, and the
-// details that it names by their digest: all runs, as JSON. A series with a run that
-// went wrong is not signed.
+// Sign returns a signed report that opens the sim stage of any rollout of the release. It also
+// returns the details, which are all runs as JSON and whose digest is in the report. It returns an
+// error if any run failed.
 func (s *Subject) Sign(runs *Series, key ed25519.PrivateKey) (report, details []byte, err error) {
 	if runs.Failed > 0 {
 		return nil, nil, fmt.Errorf("%w: %d of %d runs went wrong", ErrRehearsal, runs.Failed, len(runs.Runs))
@@ -122,5 +121,5 @@ func (s *Subject) Sign(runs *Series, key ed25519.PrivateKey) (report, details []
 	return r.Seal(envelope.TrustScope(s.trust.Root())).Sign(key).Encode(), details, nil
 }
 
-// Name is the plan's in short, as its rollout will have it.
+// Name returns the short digest of the plan, as it will appear in the rollout.
 func (s *Subject) Name() string { return s.Plan.Seal().Digest().Short() }

@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// What a trial that no plan rules needs, and how often a payload is asked how it is.
+// The nodes' settings for a trial that has no plan, and the interval of health probes.
 const (
 	minHealthy      = 2 * time.Second
 	healthyDeadline = time.Minute
@@ -34,25 +34,25 @@ type robot struct {
 	payloads []*payload
 
 	mu             sync.Mutex
-	plannedCrashes []plannedCrash                      // guarded by mu: those that faults have planned for the machine
-	forced         map[scenario.Ref]scenario.Behaviour // guarded by mu: by faults; "" is any release
-	slow           int                                 // guarded by mu: how many times slower a fault makes the computer; 0 is not
+	plannedCrashes []plannedCrash                      // guarded by mu: scheduled by faults
+	forced         map[scenario.Ref]scenario.Behaviour // guarded by mu: behaviours set by faults; "" matches any release
+	slow           int                                 // guarded by mu: slowdown factor set by a fault; 0 means none
 }
 
-// A payload is one component's slots on disk with what runs in them: installtest's
-// driver, and a record of what really happened.
+// A payload is one component on one robot. It wraps the fake driver of package installtest and
+// records the ground truth.
 type payload struct {
 	*installtest.Driver
 	r         *robot
 	w         *World
 	component string
 	checked   *invariant.Payload // the same payload in the invariant checker
-	gauges    []*gauge           // of the first component; its probe's
+	gauges    []*gauge           // only the first component has gauges; used by Probe
 }
 
 var _ install.Driver = (*payload)(nil)
 
-// Install takes as long as the robot's computer needs to read the image again.
+// Install prepares a slot. It takes as long as the robot needs to read the image back.
 func (p *payload) Install(ctx context.Context, what install.Payload) error {
 	p.r.exitIfDead()
 	err := p.Driver.Install(ctx, what)
@@ -62,15 +62,15 @@ func (p *payload) Install(ctx context.Context, what install.Payload) error {
 	return err
 }
 
-// Activate is the moment of truth: what is in the slot will run. The truth has the right
-// time, whatever the robot's clock shows.
+// Activate switches to a slot. The ground truth is recorded with the correct time, regardless of
+// the robot's clock.
 func (p *payload) Activate(ctx context.Context, to install.Payload, back bool) error {
 	p.r.exitIfDead()
 	exact.As(0, func() { p.w.truth.onActivate(p, to, back) })
 	return p.Driver.Activate(ctx, to, back)
 }
 
-// Start is the same after a restart.
+// Start starts the payload after a restart of the node.
 func (p *payload) Start(ctx context.Context, what install.Payload) error {
 	p.r.exitIfDead()
 	exact.As(0, func() { p.w.truth.onStart(p, what) })
@@ -84,14 +84,14 @@ func (p *payload) Commit(ctx context.Context, what install.Payload) error {
 	return p.Driver.Commit(ctx, what)
 }
 
-// Stop ends the payload.
+// Stop stops the payload.
 func (p *payload) Stop(ctx context.Context) error {
 	p.r.exitIfDead()
 	exact.As(0, func() { p.w.truth.onStop(p) })
 	return p.Driver.Stop(ctx)
 }
 
-// addPayloads gives the robot a payload for each component that the scenario has.
+// addPayloads gives the robot one payload for each component in the scenario.
 func (w *World) addPayloads(r *robot, dir string) error {
 	for _, c := range w.components() {
 		p := &payload{r: r, w: w, component: c}
@@ -115,7 +115,7 @@ func (w *World) addPayloads(r *robot, dir string) error {
 	return nil
 }
 
-// failPoint ends the machine at the step that a fault has named.
+// failPoint crashes the machine if a fault has scheduled a crash at this step.
 func (r *robot) failPoint(step string) {
 	var die func()
 	r.mu.Lock()
@@ -126,31 +126,32 @@ func (r *robot) failPoint(step string) {
 	r.mu.Unlock()
 	if die != nil {
 		exact.As(0, die)
-		runtime.Goexit() // a dead process does nothing more here
+		runtime.Goexit() // a dead process does not continue
 	}
 }
 
-// exitIfDead ends a goroutine that has outlived its node by an instant, before it touches a payload.
+// exitIfDead ends the calling goroutine if its node has died, so that it cannot touch a payload.
 func (r *robot) exitIfDead() {
 	if r.running() == nil {
 		runtime.Goexit()
 	}
 }
 
-// A plannedCrash is a step at which a fault ends a machine, and how.
+// A plannedCrash is a crash that a fault has scheduled for an update step.
 type plannedCrash struct {
 	step  string
 	crash func()
 }
 
-// crashAt makes the machine end at its next such step, besides those it is to end at already.
+// crashAt schedules a call of die for the next time that the machine reaches step. Crashes that are
+// already scheduled remain.
 func (r *robot) crashAt(step string, die func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.plannedCrashes = append(r.plannedCrashes, plannedCrash{step, die})
 }
 
-// losePower is a loss of power: node and payloads end.
+// losePower stops the node and the payloads.
 func (r *robot) losePower(how powerLoss) {
 	r.crash()
 	for _, p := range r.payloads {
@@ -160,8 +161,8 @@ func (r *robot) losePower(how powerLoss) {
 	}
 }
 
-// force makes a release behave otherwise on this robot; nil ends that. An empty ref is
-// any release.
+// force overrides the behaviour of a release on this robot. A nil b removes the override, and an
+// empty ref matches any release.
 func (r *robot) force(ref scenario.Ref, b *scenario.Behaviour) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -175,7 +176,7 @@ func (r *robot) force(ref scenario.Ref, b *scenario.Behaviour) {
 	r.forced[ref] = *b
 }
 
-// behaviour is what a release does on a robot.
+// behaviour returns how a release behaves on the robot of p.
 func (w *World) behaviour(p *payload, ref manifest.Ref) installtest.Behaviour {
 	rel := w.release(ref.Digest)
 	if rel == nil {
@@ -191,15 +192,15 @@ func (w *World) behaviour(p *payload, ref manifest.Ref) installtest.Behaviour {
 	slow := max(p.r.slow, 1)
 	p.r.mu.Unlock()
 	out := driverBehaviour(b, p.r.startCount() > 1)
-	if g := p.r.group; g != nil { // the image is read back whole before it is run
+	if g := p.r.group; g != nil { // the whole image is read back before it runs
 		out.StartTakes = g.Device.Switch
 		out.InstallTakes = time.Duration(float64(rel.spec.Bytes(p.r.model)) / float64(g.Device.Hash) * float64(g.Device.Slow*slow) * float64(time.Second))
 	}
 	return out
 }
 
-// driverBehaviour is a behaviour in the driver's words. rebooted says that the machine has been
-// off since the release came.
+// driverBehaviour converts a scenario's behaviour for the fake driver. rebooted is true if the
+// machine has been restarted.
 func driverBehaviour(b scenario.Behaviour, rebooted bool) installtest.Behaviour {
 	switch b.Kind {
 	case scenario.CrashAtStart, scenario.WrongPlatform:
@@ -208,7 +209,7 @@ func driverBehaviour(b scenario.Behaviour, rebooted bool) installtest.Behaviour 
 		return installtest.Behaviour{ExitAfter: b.After}
 	case scenario.UnhealthyAfter:
 		return installtest.Behaviour{UnwellAfter: b.After}
-	case scenario.SlowLeak: // unwell for its last third, then dead
+	case scenario.SlowLeak: // unhealthy for the last third, then exits
 		return installtest.Behaviour{UnwellAfter: b.After * 2 / 3, ExitAfter: b.After}
 	case scenario.FailsAfterReboot:
 		if rebooted {

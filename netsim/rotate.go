@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// rotate gives the operator a new key, as starling key rotate operator does.
+// rotate replaces the operator's key, as "starling key rotate operator" does.
 func (o *operator) rotate(ctx context.Context, reason string) error {
 	n, err := o.activeNode()
 	if err != nil {

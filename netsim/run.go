@@ -19,32 +19,31 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
+// Options configures a run.
 type Options struct {
-	// Seed is used instead of the scenario's, unless 0.
+	// Seed overrides the scenario's seed if it is not 0.
 	Seed uint64
-	// Dir is an empty directory for the state of all machines, best on a RAM disk.
+	// Dir is an empty directory for the state of all machines, preferably on a RAM disk.
 	Dir string
-	// Log takes what the nodes log; nil discards.
+	// Log receives the logs of all nodes. If it is nil, they are discarded.
 	Log *slog.Logger
-	// Trace records everything that happens, every packet too, so that the first
-	// difference of two runs can be found; nil is nobody. Report.Digest is the same
-	// with it and without.
+	// Trace, if not nil, records every event and packet, so that the first difference between two
+	// runs can be found. It does not affect Report.Digest.
 	Trace *exact.Writer
-	// Said hears each note as it is made; nil is nobody.
+	// Said, if not nil, is called for each entry of the event log.
 	Said func(Note)
-	// Beat hears how far the run is, every few virtual seconds; nil is nobody.
+	// Beat, if not nil, is called with the progress every few virtual seconds.
 	Beat func(Beat)
-	// Watch is shown the machines that are there, operators first, every half second of virtual
-	// time and at the end; nil is nobody. It runs in exact.Aside, and must keep to its rules.
+	// Watch, if not nil, is called with all machines, operators first, every half second of virtual
+	// time and at the end. It runs inside exact.Aside and must follow its rules.
 	Watch func([]Watched)
-	// Plan is shipped instead of the scenario's own plan flags, where the story ships its
-	// release; nil is none. See Rehearsal.
+	// Plan, if not nil, replaces the scenario's plan settings where the story ships the plan's
+	// release. See Rehearsal.
 	Plan *rollout.Plan
-	// Files holds what a scenario names besides itself: traces of movement. Nil is
-	// enough for one that names nothing.
+	// Files holds the mobility traces that the scenario names. It may be nil if there are none.
 	Files fs.FS
-	// Expect, if set, is asked for the scenario's expectations when the run is over: so not even the
-	// memory that they take can move an exact run.
+	// Expect, if not nil, is called after the run to obtain the expectations. Loading them late
+	// keeps their allocations from affecting an exact run.
 	Expect func() (*scenario.Expect, error)
 }
 
@@ -52,6 +51,8 @@ const pollInterval = invariant.StepInterval
 
 var routings = map[string]fabric.Routing{"none": fabric.None, "mesh": fabric.Mesh, "star": fabric.Star}
 
+// Run simulates s and returns its report. It must be called inside a synctest bubble. Violations
+// and unmet expectations are part of the report, not errors.
 func Run(ctx context.Context, s *scenario.Scenario, o Options) (*Report, error) {
 	if o.Seed == 0 {
 		o.Seed = s.Seed
@@ -64,7 +65,7 @@ func Run(ctx context.Context, s *scenario.Scenario, o Options) (*Report, error) 
 	return w.run(ctx, o)
 }
 
-// withDefaults fills in who listens: nobody.
+// withDefaults replaces a nil Log with a logger that discards.
 func (o Options) withDefaults() Options {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -72,14 +73,14 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// newWorld is a world before anything happens in it.
+// newWorld creates a world that has no machines yet.
 func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 	if list := append(Unsupported(s), Missing(s)...); len(list) > 0 {
 		return nil, fmt.Errorf("%s: %s", s.Name, strings.Join(list, "; "))
 	}
 	if s.Seed != o.Seed {
 		s = s.Clone()
-		s.Seed = o.Seed // it decides places and ways too
+		s.Seed = o.Seed // the seed also determines positions and tracks
 	}
 	clocks, err := assignClocks(s)
 	if err != nil {
@@ -113,7 +114,7 @@ func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 	return w, w.insertDisks()
 }
 
-// run plays the scenario to its end.
+// run runs the scenario to its end and returns the report.
 func (w *World) run(ctx context.Context, o Options) (*Report, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -121,7 +122,7 @@ func (w *World) run(ctx context.Context, o Options) (*Report, error) {
 	go func() { netDone <- w.net.Run(ctx) }()
 	playing, over := context.WithCancel(ctx)
 	err := w.play(playing, o)
-	// These ask the nodes, which end with the play.
+	// These calls query the nodes, so they must precede over.
 	w.notifyWatcher()
 	w.sample()
 	behind, without := w.leftBehind(), w.missingRobots()
@@ -139,7 +140,8 @@ func (w *World) run(ctx context.Context, o Options) (*Report, error) {
 	return w.report(behind, without), nil
 }
 
-// play returns when the scenario is over. The nodes and the story go on until ctx ends.
+// play starts the story and the faults, and runs the observer until the scenario is over. The nodes
+// and the story continue until ctx ends.
 func (w *World) play(ctx context.Context, o Options) error {
 	failed := make(chan error, 2)
 	told := make(chan struct{}) // closed when the story is over
@@ -180,7 +182,7 @@ func (w *World) play(ctx context.Context, o Options) error {
 		if !over {
 			stirred = time.Now()
 		}
-		// The last step of the story is decided, and may take as long as an election to show.
+		// The effect of the last step can take as long as an election to become visible.
 		if over && time.Since(stirred) >= invariant.ElectionLimit(w.scenario.World.Profile)/4 || time.Since(Start) >= w.scenario.Duration {
 			return nil
 		}
@@ -194,8 +196,8 @@ func (w *World) play(ctx context.Context, o Options) error {
 	}
 }
 
-// settled reports whether nothing more is to come: no fault, no rollout, no robot that has yet to catch up or
-// to fall ill. What is expected has no part in it.
+// settled reports whether the run can end early. That needs no pending fault, no open rollout, and
+// no robot that has yet to catch up or to fail. It does not depend on the expectations.
 func (w *World) settled() bool {
 	o := w.observer.order()
 	if o == nil || w.faultsPending() || len(w.checks.UnderWay(o)) > 0 || o.Rollouts < w.started.Load() {

@@ -37,7 +37,7 @@ func (w *World) record(was, o *order.Order) {
 	}
 }
 
-// snapshot is the swarm as it is now, with places if they are asked for.
+// snapshot returns the current state of the swarm, including positions if places is true.
 func (w *World) snapshot(now time.Duration, traffic fabric.Traffic, places bool) Sample {
 	islands := w.net.Islands()
 	w.truth.mu.Lock()
@@ -55,7 +55,7 @@ func (w *World) snapshot(now time.Duration, traffic fabric.Traffic, places bool)
 	return s
 }
 
-// largestIslandSize is how many nodes run on the fullest island.
+// largestIslandSize returns the highest number of running nodes in one connected group.
 func (w *World) largestIslandSize(islands [][]int) int {
 	runs := map[int]bool{}
 	for _, m := range w.machines() {
@@ -76,7 +76,7 @@ func (w *World) largestIslandSize(islands [][]int) int {
 	return most
 }
 
-// places are where all machines are, and on which island.
+// places returns the position and the island number of each machine.
 func (w *World) places(islands [][]int) (at [][2]float64, on []int) {
 	island := map[int]int{}
 	for i, list := range islands {

@@ -9,31 +9,32 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// A shippedRelease is a release that an operator took to the swarm.
+// A shippedRelease tracks the seeding of a release that an operator has shipped.
 type shippedRelease struct {
 	ref    scenario.Ref
 	digest manifest.Digest
-	at     time.Duration // of the try that began its first rollout; until then of the first try
+	at     time.Duration // of the attempt that started its first rollout; until then, of the first attempt
 	begun  bool
-	safe   time.Duration // when the operator was not needed any more; 0 is not yet
-	left   time.Duration // since when no laptop is on; 0 while one is
+	safe   time.Duration // when it became safe to leave; 0 means not yet
+	left   time.Duration // when the last laptop went off; 0 while one is on
 	sent   []sentImage
 
-	// While it is needed: when a laptop was last on, and when one last reached a robot.
+	// The last times, before safe, at which a laptop was on and at which a laptop could reach a
+	// robot.
 	lastOn, lastInReach time.Duration
 }
 
-// A sentImage is how much of a variant one run of an operator's node has sent.
+// A sentImage is the number of bytes of a variant that one run of an operator's node has uploaded.
 type sentImage struct {
 	by      *nodeRun
 	variant string
 	bytes   int64
 }
 
-// observe notes what operators' nodes say of the release now.
+// observe records the seeding status of the release on the operators' nodes.
 func (s *shippedRelease) observe(w *World, now time.Duration) {
 	if at, ok := w.observer.reachedAt(scenario.Condition{Event: scenario.SafeToLeave, Release: s.ref}); ok && s.safe == 0 {
-		s.safe = at // who has waited for it may be gone already
+		s.safe = at // the operator who waited for this may have left already
 	}
 	if !s.begun {
 		if at, ok := w.observer.commandTime(s.digest); ok {
@@ -106,7 +107,8 @@ func (w *World) seedings(without map[string][]Left) []Seeding {
 	return list
 }
 
-// anyDownloaded reports whether a robot of a model, or with "" of any, ever had a release's whole image.
+// anyDownloaded reports whether a robot of the given model has ever had the whole image of a
+// release. The model "" matches any robot.
 func (w *World) anyDownloaded(ref scenario.Ref, model string) bool {
 	return slices.ContainsFunc(w.allRobots(), func(r *robot) bool {
 		_, had := w.observer.downloaded[string(ref)][r.name]
@@ -121,7 +123,7 @@ func secondsOrNil(d time.Duration) *float64 {
 	return new(d.Seconds())
 }
 
-// commandTime is when the command was given that began the first rollout of a release.
+// commandTime returns the time of the command that started the first rollout of a release.
 func (x *observer) commandTime(release manifest.Digest) (time.Duration, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -134,7 +136,8 @@ func (x *observer) commandTime(release manifest.Digest) (time.Duration, bool) {
 	return 0, false
 }
 
-// sentNow is how often each operator's node has sent each release in its run: the most of any variant.
+// sentNow returns how many copies of each release the running operator nodes have uploaded. For
+// each release it takes the highest value of any variant.
 func (w *World) sentNow() map[*nodeRun]map[string]float64 {
 	out := map[*nodeRun]map[string]float64{}
 	for _, o := range clone(w, &w.operators) {
@@ -153,7 +156,7 @@ func (w *World) sentNow() map[*nodeRun]map[string]float64 {
 	return out
 }
 
-// seedSent adds up all runs of all operators' nodes.
+// seedSent returns the uploaded copies of each release, summed over all runs of all operator nodes.
 func (x *observer) seedSent() map[string]float64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -166,7 +169,7 @@ func (x *observer) seedSent() map[string]float64 {
 	return sum
 }
 
-// noteSent keeps what sentNow says: a node that has ended says nothing.
+// noteSent saves the result of sentNow, because a stopped node cannot be queried.
 func (w *World) noteSent() {
 	sent := w.sentNow()
 	w.observer.mu.Lock()

@@ -15,13 +15,14 @@ import (
 )
 
 const (
-	// tick is how often the story looks whether something has come true.
+	// tick is the interval at which the story and the faults poll for a condition.
 	tick = 250 * time.Millisecond
-	// commandTimeout is how long an operator tries one command, and pause between tries.
+	// commandTimeout limits one attempt of a command, and retryPause is the delay between attempts.
 	commandTimeout, retryPause = 30 * time.Second, 2 * time.Second
 )
 
-// story does what the operators do: each one's steps in their order, and see hasTurn.
+// story runs the steps of the story. Each operator runs its own steps in order, and hasTurn orders
+// the steps of different operators.
 func (w *World) story(ctx context.Context) error {
 	var all errgroup.Group
 	for _, o := range clone(w, &w.operators) {
@@ -43,7 +44,7 @@ func (w *World) story(ctx context.Context) error {
 	return all.Wait()
 }
 
-// awaitStep waits for the turn of step i, and then for its time or event.
+// awaitStep waits until the earlier steps allow step i, and then for its time or event.
 func (w *World) awaitStep(ctx context.Context, i int) error {
 	for !w.hasTurn(i) {
 		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
@@ -61,8 +62,8 @@ func (w *World) awaitStep(ctx context.Context, i int) error {
 	return nil
 }
 
-// hasTurn reports whether the steps above step i let it begin. One that has a time or an event of
-// its own does not wait for a colleague whose command fails.
+// hasTurn reports whether the earlier steps allow step i to begin. A step with its own time or
+// event does not wait for another operator whose command is failing.
 func (w *World) hasTurn(i int) bool {
 	if s := &w.scenario.Story[i]; s.At == nil && s.After == nil {
 		return i == 0 || w.stepProgress(i-1).over()
@@ -78,7 +79,7 @@ func (w *World) hasTurn(i int) bool {
 	return true
 }
 
-// retryStep tries step i again and again, as people do, until it is done or its operator has to leave.
+// retryStep retries step i until it succeeds or its operator has to leave.
 func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 	s := &w.scenario.Story[i]
 	key, _ := s.Action()
@@ -106,7 +107,8 @@ func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 	}
 }
 
-// departure is the first step after step i at which an operator leaves by the clock, if its time has come.
+// departure returns the first step after i at which operator o leaves at a fixed time that has
+// already come.
 func (w *World) departure(o *operator, i int) (step int, due bool) {
 	for step = i + 1; step < len(w.scenario.Story); step++ {
 		s := &w.scenario.Story[step]
@@ -117,12 +119,12 @@ func (w *World) departure(o *operator, i int) (step int, due bool) {
 	return 0, false
 }
 
-// leavers are those whom a step would switch off now.
+// leavers returns the machines that a step would switch off now.
 func (w *World) leavers(s *scenario.Step) []string {
 	return w.pick(s.Leave, w.random("leave").number())
 }
 
-// failure says in one line why a try has failed.
+// failure describes a failed attempt in one line.
 func (o *operator) failure(err error) string {
 	if unanswered := errors.Is(err, node.ErrNoQuorum) || errors.Is(err, context.DeadlineExceeded); unanswered && o.isCutOff() {
 		return "no robot is within reach"
@@ -139,7 +141,7 @@ func sleepUntil(ctx context.Context, at time.Time) error {
 	}
 }
 
-// await waits for a condition, and then for its delay.
+// await waits for a condition and then for its delay.
 func (w *World) await(ctx context.Context, c scenario.Condition) error {
 	began := time.Since(Start)
 	for !w.isMet(c) {
@@ -150,15 +152,16 @@ func (w *World) await(ctx context.Context, c scenario.Condition) error {
 	return w.awaitDelay(ctx, c, began)
 }
 
-// awaitDelay waits for the delay of a condition that is so, and was waited for since began.
+// awaitDelay waits for the delay of a condition that has become true. began is when the wait for
+// the condition started.
 func (w *World) awaitDelay(ctx context.Context, c scenario.Condition, began time.Duration) error {
-	if at, ok := w.observer.reachedAt(c); ok && at >= began && c.Release != "" { // it was seen a moment later
+	if at, ok := w.observer.reachedAt(c); ok && at >= began && c.Release != "" { // count from the event, not from when it was noticed
 		return sleepUntil(ctx, Start.Add(at+c.Delay))
 	}
 	return sleepUntil(ctx, time.Now().Add(c.Delay))
 }
 
-// actor is the operator who acts. Each closes and opens its own laptop.
+// actor returns the operator who runs a step. Operators switch their own laptops off and on.
 func (w *World) actor(s *scenario.Step) *operator {
 	by := s.By
 	if who := cmp.Or(s.Leave, s.Return); by == "" && who != nil {

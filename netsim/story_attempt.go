@@ -11,17 +11,18 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// An attempt is what the tries of one step hand on to each other. A try that fails may have had its
-// effect, whole or in part, with only the answer lost: the step must take effect once, and end.
+// An attempt holds the state that is shared by the retries of one step. A failed try may have taken
+// effect, fully or in part, with only the response lost. The step must still take effect exactly
+// once and then end.
 type attempt struct {
-	intents [][]byte          // signed, and without an answer
-	plans   []manifest.Digest // of the starts that were proposed
-	started bool              // one of plans is decided
-	picked  []string          // who is still to be dealt with
+	intents [][]byte          // signed, but not yet acknowledged
+	plans   []manifest.Digest // digests of the plans that were proposed
+	started bool              // one of plans has been committed
+	picked  []string          // machines that remain to be processed
 }
 
-// deliver proposes the intents that have no answer yet, or else those that sign makes.
-// The swarm knows an intent that it has applied by its counter.
+// deliver proposes the unacknowledged intents. If there are none, it first calls sign to create
+// them. Resending is safe, because the swarm recognizes an applied intent by its counter.
 func (a *attempt) deliver(ctx context.Context, o *operator, sign func(*node.Node) ([][]byte, error)) error {
 	n, err := o.activeNode()
 	if err == nil && len(a.intents) == 0 {
@@ -43,20 +44,23 @@ func (a *attempt) deliver(ctx context.Context, o *operator, sign func(*node.Node
 	return nil
 }
 
-// proposes notes a plan, unless the order from before it shows that an earlier step has brought the same.
-// Unlike an intent, a plan is made anew for each try: its canaries must be there now.
+// proposes records a plan, unless the order before shows that an earlier step has already started
+// the same plan. Unlike an intent, a plan is rebuilt for each try, because its canaries must be
+// online.
 func (a *attempt) proposes(plan manifest.Digest, before *order.Order) {
 	if before.Rollout == nil || before.Rollout.Plan != plan {
 		a.plans = append(a.plans, plan)
 	}
 }
 
-// began reports whether o, which may be nil, shows the rollout of one of the tries.
+// began reports whether o, which may be nil, contains a rollout started by one of the tries.
 func (a *attempt) began(o *order.Order) bool {
 	return o != nil && o.Rollout != nil && slices.Contains(a.plans, o.Rollout.Plan)
 }
 
-// each deals with those whom a try before has left, or else with picked: "leader" is somebody else by then.
+// each calls do for the machines that the previous try left unprocessed, or for picked on the first
+// try. A retry must not pick again, because a term such as "leader" may select another machine by
+// then.
 func (a *attempt) each(picked []string, do func(name string) error) error {
 	if len(a.picked) == 0 {
 		a.picked = picked

@@ -11,18 +11,18 @@ import (
 type stepState uint8
 
 const (
-	stepQueued stepState = iota // behind the steps above it
-	stepWaits                   // for its time or event
-	stepTried                   // for the first time
+	stepQueued stepState = iota // waiting for earlier steps
+	stepWaits                   // waiting for its time or event
+	stepTried                   // first attempt in progress
 	stepFails
 	stepGivenUp
 	stepDone
 )
 
-// A stepProgress is how far a step of the story has come.
+// A stepProgress is the state of one step of the story.
 type stepProgress struct {
 	state stepState
-	why   string // it was given up
+	why   string // why the step was given up
 }
 
 func (p stepProgress) over() bool { return p.state >= stepGivenUp }
@@ -39,7 +39,7 @@ func (w *World) stepProgress(i int) stepProgress {
 	return w.steps[i]
 }
 
-// giveUp has the operator of a step that has failed drop it, and its others before the one at which it leaves.
+// giveUp abandons a failed step, and the same operator's later steps up to the step leave.
 func (w *World) giveUp(failed, leave int, failure string) {
 	o := w.actor(&w.scenario.Story[failed])
 	why := fmt.Sprintf("%s had to leave, and its last try ended with: %s", o.name, failure)
@@ -53,7 +53,8 @@ func (w *World) giveUp(failed, leave int, failure string) {
 	}
 }
 
-// noteIfLate keeps a hint if step i, which has a time, begins later than one try of the step before explains.
+// noteIfLate records a hint if step i begins later than its fixed time by more than one attempt of
+// the previous step.
 func (w *World) noteIfLate(i int) {
 	s, now := &w.scenario.Story[i], time.Since(Start)
 	if key, _ := s.Action(); i > 0 && now-*s.At > commandTimeout+retryPause {
@@ -61,7 +62,8 @@ func (w *World) noteIfLate(i int) {
 	}
 }
 
-// unfinishedSteps is each step of the story that was not done, and why: such a run can go well and prove nothing.
+// unfinishedSteps describes each step of the story that was not completed. A run with such steps
+// can pass without proving anything.
 func (w *World) unfinishedSteps() []string {
 	list := []string{}
 	for i := range w.scenario.Story {
@@ -89,7 +91,8 @@ func (w *World) unfinishedSteps() []string {
 	return list
 }
 
-// neverShipped names the releases that the story would have shipped, and of which r has no rollout.
+// neverShipped describes the releases that the story should have shipped but that have no rollout
+// in r.
 func (w *World) neverShipped(r *Report) (list []string) {
 	for i, s := range w.scenario.Story {
 		if s.Ship == nil || w.stepProgress(i).state == stepDone {

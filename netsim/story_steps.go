@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// doStep is one try of a step.
+// doStep makes one attempt at a step.
 func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
@@ -103,7 +103,7 @@ func (w *World) rollback(ctx context.Context, o *operator, s *scenario.Rollback,
 	return o.submitIntent(ctx, in, a)
 }
 
-// rebootstrap starts the next generation.
+// rebootstrap starts the next generation of the swarm.
 func (w *World) rebootstrap(ctx context.Context, o *operator, s *scenario.Genesis) error {
 	n, err := o.activeNode()
 	if err != nil {
@@ -120,7 +120,7 @@ func (w *World) rebootstrap(ctx context.Context, o *operator, s *scenario.Genesi
 	return n.BeginAnew(ctx, v.Order.Generation, voters)
 }
 
-// inviteLate switches late groups on.
+// inviteLate adds the robots of groups that are marked late.
 func (w *World) inviteLate(ctx context.Context, s *scenario.Invite) error {
 	for _, name := range s.Groups {
 		for g := range w.scenario.Fleet {
@@ -130,7 +130,7 @@ func (w *World) inviteLate(ctx context.Context, s *scenario.Invite) error {
 			}
 			for i := range group.Count {
 				if w.machineNamed(group.Robot(i)) != nil {
-					continue // a try before has brought it
+					continue // an earlier attempt added it
 				}
 				if err := w.addRobot(ctx, group, i); err != nil {
 					return err

@@ -9,8 +9,8 @@ import (
 
 func point(p scenario.Point) fabric.Point { return fabric.Point(p) }
 
-// tracks are the ways of all machines through the run, by name. files holds the
-// traces that the scenario names; it may be nil if there are none.
+// tracks returns the track of every machine, by name. files holds the mobility traces that the
+// scenario names, and may be nil if there are none.
 func tracks(s *scenario.Scenario, files fs.FS) (map[string]scenario.Track, error) {
 	traces, err := s.Traces(files)
 	if err != nil {

@@ -9,10 +9,11 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// awaitImmediately is until for faults. The observer looks once a second, and a robot may be armed, switched and
-// on trial between two looks; so every node has a lookout, who calls the observer the moment it shows c.
+// awaitImmediately is like await, but returns at the instant at which c becomes true. A robot can
+// arm, switch and start its trial between two polls of the observer. So one goroutine per node
+// watches for c and requests an immediate poll.
 func (w *World) awaitImmediately(ctx context.Context, c scenario.Condition) error {
-	if c.Release == "" || c.Event == scenario.Published || c.Event == scenario.SafeToLeave { // no order or phase tells these
+	if c.Release == "" || c.Event == scenario.Published || c.Event == scenario.SafeToLeave { // no order or phase shows these conditions
 		return w.await(ctx, c)
 	}
 	watching, stop := context.WithCancel(ctx)
@@ -31,7 +32,7 @@ func (w *World) awaitImmediately(ctx context.Context, c scenario.Condition) erro
 			if err := w.pollNow(ctx); err != nil {
 				return err
 			}
-		case <-time.After(tick): // a node may have started
+		case <-time.After(tick): // a node may have started meanwhile
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -40,7 +41,8 @@ func (w *World) awaitImmediately(ctx context.Context, c scenario.Condition) erro
 	return w.awaitDelay(ctx, c, began)
 }
 
-// watchNode says so whenever a node shows a stage or a phase, until its run or ctx ends.
+// watchNode signals on shown whenever the node reaches the stage or phase of c. It returns when the
+// node stops or ctx ends.
 func (w *World) watchNode(ctx context.Context, l *nodeRun, c scenario.Condition, shown chan<- struct{}) {
 	for read := uint64(0); ; {
 		changed := l.node.Changed()
@@ -73,7 +75,7 @@ func (w *World) showsStage(v *node.View, c scenario.Condition) bool {
 	return w.refOf(r.Component, r.Release.Version) == c.Release && slices.Contains(eventsOf(v.Order), c.Event)
 }
 
-// pollNow returns when the observer has read every node, out of its turn.
+// pollNow makes the observer poll every node at once, and waits until it has.
 func (w *World) pollNow(ctx context.Context) error {
 	done := make(chan struct{})
 	select {
@@ -85,7 +87,7 @@ func (w *World) pollNow(ctx context.Context) error {
 	}
 }
 
-// observerSleep is how the observer sleeps.
+// observerSleep waits for d while serving the requests of pollNow.
 func (w *World) observerSleep(d time.Duration) {
 	for over := time.After(d); ; {
 		select {

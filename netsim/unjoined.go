@@ -9,11 +9,12 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// neverJoined says which robots the swarm has never had, and what their radios and places have to do with it.
+// neverJoined describes the robots that never joined, and names their radio or distance if that is
+// the likely cause.
 func (w *World) neverJoined() (list []string) {
 	laptop, err := attachment{preset: w.scenario.Operators[0].Radio}.radio()
 	if err != nil {
-		return nil // then no machine was made
+		return nil // no machine can have been created
 	}
 	for g := range w.scenario.Fleet {
 		group := &w.scenario.Fleet[g]
@@ -40,7 +41,7 @@ func (w *World) neverJoined() (list []string) {
 	return list
 }
 
-// nearestMember is how many metres a robot is from a machine that has joined.
+// nearestMember returns the distance in metres from a robot to the nearest machine that has joined.
 func (w *World) nearestMember(r *robot) float64 {
 	nearest := math.Inf(1)
 	for _, m := range w.machines() {
@@ -51,7 +52,7 @@ func (w *World) nearestMember(r *robot) float64 {
 	return nearest
 }
 
-// isCutOff reports whether the laptop reaches no robot, not even over others.
+// isCutOff reports whether the laptop has no route to any robot.
 func (o *operator) isCutOff() bool {
 	for _, island := range o.w.net.Islands() {
 		if slices.Contains(island, o.host.Index()) {

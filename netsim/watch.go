@@ -6,19 +6,19 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// watchEvery is how often Options.Watch is called. The collector is awake then anyway: a timer
-// of its own would move the run.
+// watchEvery is how often Options.Watch is called. It is a multiple of the collector's interval,
+// because a separate timer would change an exact run.
 const watchEvery = 10 * gcCheckInterval
 
-// Watched is a machine at one moment.
+// Watched is a snapshot of a machine for Options.Watch.
 type Watched struct {
 	Name string
-	// Node is nil while the machine is off, and another one after each start.
+	// Node is nil while the machine is off. Each start creates a new Node.
 	Node  *node.Node
 	Place scenario.Point
 }
 
-// notifyWatcher hands all machines to whoever watches.
+// notifyWatcher calls Options.Watch, if it is set.
 func (w *World) notifyWatcher() {
 	if w.watch == nil {
 		return

@@ -21,22 +21,21 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// Start is when the simulated world begins: a bubble's clock starts in 2000, before
-// this software was written.
+// Start is the virtual time at which every run begins. A synctest bubble starts in 2000, which is
+// before this software was written.
 var Start = time.Date(2026, 6, 1, 6, 0, 0, 0, time.UTC)
 
-// A World is one swarm in virtual time: the machines, the network between them, and
-// the truth about both. The story, the faults and the observer are goroutines of their
-// own; what they share is guarded.
+// A World is one simulated swarm: its machines, their network, and the ground truth. The story, the
+// faults and the observer run in separate goroutines and share it.
 type World struct {
 	scenario     *scenario.Scenario
 	seed         uint64
 	swarm        string
-	dir          string // of all state directories; on a RAM disk if there is one
+	dir          string // parent of all state directories
 	log          *slog.Logger
-	trace        *exact.Writer   // digests the notes
-	events       *exact.Writer   // takes notes and packets; nil if nobody asked
-	watch        func([]Watched) // nil if nobody does
+	trace        *exact.Writer   // computes the digest of the notes
+	events       *exact.Writer   // Options.Trace; may be nil
+	watch        func([]Watched) // Options.Watch; may be nil
 	net          *fabric.Net
 	owner        ed25519.PrivateKey
 	truth        *groundTruth
@@ -46,26 +45,26 @@ type World struct {
 	observer     *observer
 	moves        *moves
 	links        links
-	expect       *scenario.Expect // looked at only when the run is over
+	expect       *scenario.Expect // read only after the run
 	discoverable discoverable
-	disks        *disk.Set     // nil if files are the host's own
-	reserves     bool          // nodes hold space back: disks will fill
-	clocks       bool          // each machine has its own
-	rehearsed    *rollout.Plan // of a rehearsal; else nil
+	disks        *disk.Set     // nil if machines use the host's file system directly
+	reserves     bool          // nodes reserve disk space, because a fault will fill the disks
+	clocks       bool          // each machine has its own clock
+	rehearsed    *rollout.Plan // Options.Plan; may be nil
 
-	started   atomic.Uint64 // rollouts that the swarm has taken
-	populated chan struct{} // closed when all who are not late are there
+	started   atomic.Uint64 // number of rollouts that the swarm has accepted
+	populated chan struct{} // closed when all machines exist, except for late groups
 
 	mu              sync.Mutex
-	operators       []*operator         // guarded by mu, like all below; first the one that founds the swarm
-	bases           []*robot            // without payloads
-	robots          []*robot            // as they were switched on
-	releases        []*release          // as built, oldest first
-	byName          map[string]*machine // all of them
-	counters        map[string]uint64   // of releases, by component
-	halts           uint64              // the counter of halt tokens
-	pending         int                 // faults that are still to come or to be lifted
-	steps           []stepProgress      // of the story
+	operators       []*operator         // guarded by mu, like all below; the first creates the swarm
+	bases           []*robot            // have no payloads
+	robots          []*robot            // in order of creation
+	releases        []*release          // oldest first
+	byName          map[string]*machine // all machines
+	counters        map[string]uint64   // last release counter, by component
+	halts           uint64              // last counter of a halt token
+	pending         int                 // see addPending
+	steps           []stepProgress      // by index in the story
 	lateSteps       []string            // see noteIfLate
 	faultCounts     map[int]faultCount  // by index in the scenario's faults
 	shipped         []shippedRelease    // oldest first
@@ -73,7 +72,7 @@ type World struct {
 	violationCounts map[string]int      // by invariant
 }
 
-// clone copies a slice that others append to.
+// clone returns a copy of a slice that w.mu guards.
 func clone[T any](w *World, s *[]T) []T {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -82,7 +81,7 @@ func clone[T any](w *World, s *[]T) []T {
 
 func (w *World) allRobots() []*robot { return clone(w, &w.robots) }
 
-// machineNamed is a machine, or nil if it is not there (yet).
+// machineNamed returns the named machine, or nil if it does not exist yet.
 func (w *World) machineNamed(name string) *machine {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -95,7 +94,7 @@ func add[T any](w *World, s *[]T, x T) {
 	*s = append(*s, x)
 }
 
-// count adds one to a counter and returns it.
+// count increments a counter that w.mu guards and returns the new value.
 func (w *World) count(c *uint64) uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -103,12 +102,12 @@ func (w *World) count(c *uint64) uint64 {
 	return *c
 }
 
-// built are the releases so far, oldest first.
+// built returns the releases built so far, oldest first.
 func (w *World) built() []*release {
 	return clone(w, &w.releases)
 }
 
-// release finds a release by digest, or is nil.
+// release returns the release with the given digest, or nil.
 func (w *World) release(d manifest.Digest) *release {
 	for _, r := range w.built() {
 		if r.Digest() == d {
@@ -118,7 +117,7 @@ func (w *World) release(d manifest.Digest) *release {
 	return nil
 }
 
-// releaseNamed finds a release by its name in the scenario.
+// releaseNamed returns the release with the given name in the scenario.
 func (w *World) releaseNamed(name scenario.Ref) (*release, error) {
 	for _, r := range w.built() {
 		if r.spec.Ref() == name {
@@ -128,7 +127,7 @@ func (w *World) releaseNamed(name scenario.Ref) (*release, error) {
 	return nil, fmt.Errorf("no release %s has been built", name)
 }
 
-// components are those that the scenario has releases of, in order.
+// components returns the components of the scenario's releases, in order of appearance.
 func (w *World) components() []string {
 	var names []string
 	for _, r := range w.scenario.Releases {
@@ -139,7 +138,7 @@ func (w *World) components() []string {
 	return names
 }
 
-// machine plugs a computer into the network.
+// machine initializes m and attaches it to the network.
 func (w *World) machine(m *machine, name string, a attachment) error {
 	kind, err := a.radio()
 	if err != nil {
@@ -156,7 +155,7 @@ func (w *World) machine(m *machine, name string, a attachment) error {
 	m.cfg = node.Config{
 		Dir: filepath.Join(w.dir, name), Name: name, Network: network{host, w}, Profile: w.scenario.World.Profile, ControlBytesPerSec: int64(w.scenario.World.Control),
 		Gossip: ":7946", Bulk: ":7947", Control: ":7948",
-		Log: w.log.With("me", name), NoReserve: !w.reserves, // disks fill by fault only
+		Log: w.log.With("me", name), NoReserve: !w.reserves, // only a fault fills disks
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -165,7 +164,7 @@ func (w *World) machine(m *machine, name string, a attachment) error {
 	return nil
 }
 
-// machines are all machines, in the scenario's order.
+// machines returns all machines: operators, then base machines, then robots.
 func (w *World) machines() []*machine {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -182,7 +181,7 @@ func (w *World) machines() []*machine {
 	return list
 }
 
-// robotNamed is a robot, or nil.
+// robotNamed returns the named robot or base machine, or nil.
 func (w *World) robotNamed(name string) *robot {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -194,7 +193,7 @@ func (w *World) robotNamed(name string) *robot {
 	return nil
 }
 
-// stop ends all machines.
+// stop kills all nodes.
 func (w *World) stop() {
 	for _, m := range w.machines() {
 		m.crash()

@@ -2,19 +2,21 @@ package exact
 
 import "github.com/starling-swarm/starling/artifacts/onlooker"
 
-// drawingPins are the pins that hand out the bubble's chance: math/rand and maps, select, timers.
+// drawingPins are the bits of rtPins for the patches that draw from the bubble's generator:
+// math/rand and maps, select, and timers.
 const drawingPins = 0x7
 
-// Aside runs f without the bubble's generator: what f draws, for a map as for math/rand, is left to
-// chance, and the simulation draws afterwards what it would have drawn without f. It is for
-// looking at a run, as an onlooker. f must not block, start a goroutine or a timer, or change what
-// others read.
+// Aside runs f without the bubble's random generator, so that observing a run does not change it.
+// Random values in f, including map order, are nondeterministic, and the simulation's sequence
+// continues unchanged afterwards. f must not block, start a goroutine or timer, or modify shared
+// state.
 //
-// What f allocates still moves later objects, and with them the order of large maps whose keys are
-// pointers. Those of package context are pinned; a library may have others.
+// Allocations in f still shift the addresses of later objects, and thereby the order of large maps
+// with pointer keys. The maps in package context are patched against that, but a library may have
+// others.
 func Aside(f func()) {
 	was := rtPins
-	if was == 0 { // other goroutines may run meanwhile, and nothing replays
+	if was == 0 { // a plain build is not deterministic, and other goroutines may run concurrently
 		f()
 		return
 	}

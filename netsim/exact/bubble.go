@@ -11,56 +11,50 @@ import (
 	"time"
 )
 
-// Exit codes of a program that InBubble ends by itself. A scenario's own codes
-// should be others.
+// Exit codes with which InBubble ends the program. The body should use other codes.
 const (
-	// ExitStalled: virtual time stood still while real time passed.
+	// ExitStalled means that virtual time stood still for longer than Bubble.Stall.
 	ExitStalled = 86
-	// ExitOverran: virtual time passed Bubble.Limit.
+	// ExitOverran means that virtual time passed Bubble.Limit.
 	ExitOverran = 87
 )
 
-// Bubble says how to enter one. The zero value is usable.
+// Bubble configures InBubble. The zero value is usable.
 type Bubble struct {
-	// Seed starts every generator that the program can draw from: math/rand,
-	// crypto/rand, map iteration, select and the order of simultaneous timers.
+	// Seed seeds every source of randomness: math/rand, crypto/rand, map iteration, select, and the
+	// order of simultaneous timers.
 	Seed uint64
 
-	// Stall is how long, in real time, virtual time may stand still before the
-	// program dumps all goroutines and exits with ExitStalled. Zero is
-	// DefaultStall. Work is done while virtual time stands still, so it must be
-	// longer than the longest computation at one instant. A pause of the process, as by
-	// Ctrl-Z, does not count.
+	// Stall is how much real time may pass without virtual time advancing. After that the program
+	// dumps all goroutines and exits with ExitStalled. Computation takes no virtual time, so Stall
+	// must exceed the longest computation at one instant. Time in which the process is suspended,
+	// as by Ctrl-Z, does not count. Zero means DefaultStall.
 	Stall time.Duration
 
-	// Start is the virtual date at which body begins; zero is Epoch. Certificates and
-	// plans want a date after their own software was written.
+	// Start is the virtual time at which body begins. Zero means Epoch. Certificates and plans need
+	// a date later than the software that handles them.
 	Start time.Time
 
-	// Limit ends the run with ExitOverran after so much virtual time. Zero is
-	// DefaultLimit. It is for a body that waits for ever: in a bubble that takes
-	// no real time at all.
+	// Limit is the virtual duration after which the program exits with ExitOverran. It catches a
+	// body that waits forever. Zero means DefaultLimit.
 	Limit time.Duration
 }
 
 const (
-	// DefaultStall is far above what one instant takes with a thousand whole nodes, also
-	// on a machine that has much else to do: it is real time that counts, not work.
+	// DefaultStall is far above the real time that one instant takes with a thousand nodes, even on
+	// a busy host.
 	DefaultStall = 2 * time.Minute
-	// DefaultLimit is the longest plan anybody rehearses, and a few seconds of
-	// heartbeats.
+	// DefaultLimit covers the longest rehearsal. An idle bubble reaches it in a few real seconds.
 	DefaultLimit = 30 * 24 * time.Hour
 )
 
-// InBubble runs body in a synctest bubble, where time is virtual, and ends the
-// process with the code that body returns. It never returns: leaving through
-// os.Exit spares the wait for every last goroutine, and one run a process is
-// what makes runs alike. Call it once, from main's goroutine, with the output
-// flushed by body.
+// InBubble runs body in a synctest bubble, where time is virtual, and exits the process with the
+// code that body returns. Exiting avoids waiting for the remaining goroutines, and one run per
+// process keeps runs reproducible. Call InBubble once, from the main goroutine. body must flush its
+// own output.
 //
-// A bubble needs a test. testing.Main gives a program one; it must find no
-// arguments that it could take for its own, so they are hidden from it and given
-// back to body.
+// A bubble requires a test, which InBubble creates with testing.Main. It hides the command-line
+// arguments from package testing and restores them for body.
 func InBubble(b Bubble, body func(ctx context.Context) int) {
 	if b.Stall == 0 {
 		b.Stall = DefaultStall
@@ -79,11 +73,11 @@ func InBubble(b Bubble, body func(ctx context.Context) int) {
 		if testing.Testing() {
 			cryptotest.SetGlobalRandom(t, b.Seed)
 		}
-		// The collector starts its workers, and their threads, at its first run.
+		// The garbage collector starts its workers and their threads in its first cycle.
 		runtime.GC()
 		var heart watchdog
 		go heart.watch(b)
-		runtime.Gosched() // it settles before the simulation starts
+		runtime.Gosched() // let the watchdog start before the simulation
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(time.Until(b.Start))
 			go heart.beat(b)
@@ -92,8 +86,7 @@ func InBubble(b Bubble, body func(ctx context.Context) int) {
 	}}}, nil, nil)
 }
 
-// mix spreads a seed over all bits, so that neighbouring seeds start far apart
-// (splitmix64).
+// mix scrambles a seed with splitmix64, so that consecutive seeds give unrelated sequences.
 func mix(x uint64) uint64 {
 	x += 0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
@@ -101,13 +94,11 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// Quiet waits until every other goroutine of the bubble is blocked, and collects
-// garbage. Collections are off otherwise, because they move the schedule, so the
-// scenario's driver calls Quiet every few virtual seconds. Only one goroutine
-// may be in it at a time.
+// Quiet waits until every other goroutine in the bubble is blocked, and then collects garbage.
+// Automatic collection is disabled because it disturbs scheduling, so the simulation must call
+// Quiet every few virtual seconds. Only one goroutine may call it at a time.
 //
-// A collection wakes goroutines that are not in the bubble, to run finalizers
-// and cleanups. The simulation goes on when they are done.
+// Quiet returns after the finalizers and cleanups, which run outside the bubble, have finished.
 func Quiet() {
 	synctest.Wait()
 	runtime.GC()

@@ -12,37 +12,36 @@ import (
 	"time"
 )
 
-// Source says what to build.
+// Source describes the program to build.
 type Source struct {
-	// Package is a main package, as the go command takes it.
+	// Package is a main package, in any form that the go command accepts.
 	Package string
-	// Dir is where the go command runs: inside the package's module. Empty is
-	// the current directory.
+	// Dir is the working directory of the go command, inside the package's module. Empty means the
+	// current directory.
 	Dir string
-	// Flags are further flags of go build, such as -tags. -overlay,
-	// -o and -ldflags are Build's own.
+	// Flags are additional flags for go build, such as -tags. Build sets -overlay, -o and -ldflags
+	// itself.
 	Flags []string
 }
 
-// Built is a program ready to run.
+// Built describes a compiled program.
 type Built struct {
 	Path string
-	// Exact tells whether the program has the pins. If not, Why is an UnfitError that says
-	// what came between, and the program runs in virtual time only.
+	// Exact is true if the program was built with the patches. Otherwise Why is an UnfitError with
+	// the reason, and the program runs in virtual time but is not deterministic.
 	Exact bool
 	Why   error
-	// Patches are the edits, applied or not.
+	// Patches lists all patches, whether or not they applied.
 	Patches []Patch
 	Took    time.Duration
 }
 
-// Build compiles src with the pins into the file out, or into the cache if out
-// is empty. It is for callers who build often: the go command's cache makes the
-// second build of the same sources a matter of linking at most. The first with
-// a new Go version compiles the standard library again.
+// Build compiles src with the patches and writes the program to out, or to the user's cache
+// directory if out is empty. The first build with a new Go version recompiles the standard library.
+// Later builds of the same sources need at most a link step.
 //
-// An error means that there is no program: no go command, or sources that do
-// not compile. A toolchain that the pins do not fit is no error, see Built.
+// An error means that no program was built, because there is no go command or the sources do not
+// compile. It is not an error if the patches do not apply to the toolchain. See Built.
 func Build(ctx context.Context, src Source, out string) (Built, error) {
 	start := time.Now()
 	file, applied, err := Overlay(src.Dir)
@@ -63,8 +62,8 @@ func Build(ctx context.Context, src Source, out string) (Built, error) {
 			return Built{}, err
 		}
 	}
-	// Patterns can match and the result not compile: the plain build has told that it is
-	// not the program's fault.
+	// The patches applied but did not compile. The plain build succeeded, so the program's own
+	// sources are not the cause.
 	if broken != nil {
 		t, err := findToolchain(ctx, src.Dir)
 		if err != nil {
@@ -76,7 +75,7 @@ func Build(ctx context.Context, src Source, out string) (Built, error) {
 	return b, nil
 }
 
-// outPath is where the program goes.
+// outPath returns the path of the program to build.
 func outPath(src Source, out string) (string, error) {
 	if out != "" {
 		return filepath.Abs(out)
@@ -94,7 +93,7 @@ func outPath(src Source, out string) (string, error) {
 	return filepath.Join(cache, "bin", name), nil
 }
 
-// cacheDir holds programs and edited sources.
+// cacheDir returns the directory for built programs and patched sources.
 func cacheDir() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -103,13 +102,13 @@ func cacheDir() (string, error) {
 	return filepath.Join(cache, "starling", "netsim"), nil
 }
 
-// compile runs go build. cgo is off: its threads are none of the runtime's, and
-// its resolver would leave the simulation.
+// compile runs go build. It disables cgo, because the runtime does not control C threads and the C
+// resolver would bypass the simulation.
 func compile(ctx context.Context, src Source, out string, flags ...string) error {
 	if err := os.MkdirAll(filepath.Dir(out), 0o755); err != nil {
 		return err
 	}
-	// Releases say which build made them: it must not depend on what is committed.
+	// Releases record the build that made them, so the build must not depend on the VCS state.
 	args := append([]string{"build", "-buildvcs=false", "-o", out, "-ldflags", "-X testing.testBinary=1"}, flags...)
 	args = append(append(args, src.Flags...), src.Package)
 	cmd := exec.CommandContext(ctx, "go", args...)
@@ -123,7 +122,7 @@ func compile(ctx context.Context, src Source, out string, flags ...string) error
 	return nil
 }
 
-// hash64 is a short name for a list of strings.
+// hash64 returns a short hash of a list of strings.
 func hash64(parts ...string) []byte {
 	h := sha256.New()
 	for _, p := range parts {

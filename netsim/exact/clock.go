@@ -6,7 +6,7 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// These live in the patched runtime, as those in pinned.go do.
+// These variables are defined by the patched runtime, like those in pinned.go.
 var (
 	//go:linkname rtClocksOn runtime.exactClocksOn
 	rtClocksOn uint32
@@ -16,26 +16,26 @@ var (
 	rtSetClock func(machine uint32, jump, ppm int64)
 )
 
-// A Machine is one of the computers that a program simulates. Its goroutines are those
-// started by As, and all that they and their timers start; they read its clock. Zero
-// is the simulation itself, whose clock is right.
+// A Machine identifies a simulated computer. Code run by As belongs to that machine and reads its
+// clock, as do the goroutines and timers that the code starts. Machine 0 is the simulator itself,
+// whose clock is always correct.
 type Machine uint32
 
 // MaxMachines is one more than the highest Machine.
 const MaxMachines = 4096
 
-// ErrPlain is returned by what only a program made by Build can do.
+// ErrPlain is returned by functions that need a program built with the patches.
 var ErrPlain = errors.New("exact: the program is not built with the pins")
 
-// HasClocks reports whether machines can have clocks of their own here.
+// HasClocks reports whether this program supports per-machine clocks.
 func HasClocks() bool { return rtTag != nil }
 
-// UseClocks gives machines clocks of their own, until the program ends. Call it at a
-// bubble's start: times read before have no monotonic part. From then on time.Now has
-// one, as on a real computer, and a clock that goes wrong moves only the wall part: time.Since,
-// deadlines and timers go on as if nothing were. What a machine reads where its
-// goroutines are not its own (a package that shares workers among machines) is the
-// clock of whoever started them.
+// UseClocks enables per-machine clocks until the program ends. Call it at the start of a bubble,
+// because times read earlier have no monotonic reading.
+//
+// Afterwards time.Now includes a monotonic reading, as on a real computer. SetClock changes only
+// the wall clock, so time.Since, deadlines and timers are unaffected. A worker goroutine that
+// several machines share reads the clock of the machine that started it.
 func UseClocks() error {
 	if !HasClocks() {
 		return ErrPlain
@@ -44,9 +44,8 @@ func UseClocks() error {
 	return nil
 }
 
-// SetClock moves a machine's clock by jump, and lets it run ppm millionths faster from
-// now on (slower, if negative). Timers keep the bubble's pace. The caller is in a
-// bubble, and UseClocks was called.
+// SetClock steps a machine's clock by jump and sets its drift to ppm parts per million, which may
+// be negative. Timers are unaffected. It must be called in a bubble, after UseClocks.
 func SetClock(m Machine, jump time.Duration, ppm int) {
 	if m == 0 || m >= MaxMachines {
 		panic("exact: no such machine")
@@ -54,7 +53,7 @@ func SetClock(m Machine, jump time.Duration, ppm int) {
 	rtSetClock(uint32(m), int64(jump), int64(ppm))
 }
 
-// As runs f as a part of a machine.
+// As runs f as machine m.
 func As(m Machine, f func()) {
 	if rtTag == nil {
 		f()
@@ -65,7 +64,7 @@ func As(m Machine, f func()) {
 	f()
 }
 
-// Now is the right time, whoever asks.
+// Now returns the correct time, regardless of the calling machine's clock.
 func Now() (t time.Time) {
 	As(0, func() { t = time.Now() })
 	return t

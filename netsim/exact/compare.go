@@ -8,19 +8,18 @@ import (
 	"strings"
 )
 
-// Difference is the place where two records of a run part.
+// A Difference is the point at which two traces diverge.
 type Difference struct {
-	// Event counts the events before it, equal in both: it is the index of the
-	// first that differs.
+	// Event is the index of the first event that differs.
 	Event int
-	// Before are the last events that both have, oldest first.
+	// Before holds the last common events, oldest first.
 	Before []string
-	// A and B are what each record has from there on, the differing event first.
-	// An empty one has ended.
+	// A and B hold the events of each trace from the first difference on. An empty slice means that
+	// the trace has ended.
 	A, B []string
 }
 
-// String shows the difference in the way of diff.
+// String formats the difference like diff.
 func (d Difference) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "first difference at event %d\n", d.Event)
@@ -38,9 +37,9 @@ func (d Difference) String() string {
 	return b.String()
 }
 
-// Compare reads two records as Writer makes them and finds the first event in
-// which they differ, with up to context events before and after. It returns nil
-// if they are equal. Only the context is kept in memory.
+// Compare reads two traces written by Writer and returns their first difference, with up to context
+// events before and after it. It returns nil if they are equal. It keeps only the context in
+// memory.
 func Compare(a, b io.Reader, context int) (*Difference, error) {
 	ra, rb := bufio.NewReader(a), bufio.NewReader(b)
 	var before []string
@@ -70,8 +69,8 @@ func Compare(a, b io.Reader, context int) (*Difference, error) {
 	}
 }
 
-// event reads one line. more is false at the end; a last line without a line
-// break counts, because a run that was killed leaves one.
+// event reads one line. more is false at the end of the input. A final line without a newline
+// counts, because a killed run leaves one.
 func event(r *bufio.Reader) (line string, more bool, err error) {
 	line, err = r.ReadString('\n')
 	if err == io.EOF {

@@ -1,38 +1,35 @@
-// Package exact makes a Go program replay: the same binary with the same seed
-// gives the same run, event for event.
+// Package exact makes a Go program deterministic: the same binary with the same seed produces the
+// same run, event for event.
 //
-// A simulation inside a testing/synctest bubble already has its own clock. What
-// is left to chance is the runtime: in which order select looks at its cases,
-// where a map's iteration starts, when a goroutine is preempted, whether a
-// background goroutine slips between two of ours. Overlay edits copies of the
-// installed runtime's files, one small edit a [Patch], and Build compiles a
-// program with them through `go build -overlay`; the toolchain itself is not
-// touched. Env is the environment such a program needs.
-//
-// Inside the child, InBubble enters the bubble and never returns, Pinned tells
-// whether the pins are really there, Quiet collects garbage at a moment that
-// cannot disturb the replay. Writer records what happened and hashes it,
-// Compare finds the first event in which two records differ.
+// A testing/synctest bubble already provides virtual time. The remaining nondeterminism is in the
+// runtime: the order of select cases, map iteration, preemption, and the interleaving with
+// background goroutines. Overlay applies small edits, each a [Patch], to copies of the installed Go
+// sources. Build compiles a program with them through "go build -overlay", without modifying the
+// toolchain. Env returns the environment that the program needs.
 //
 //	built, err := exact.Build(ctx, exact.Source{Package: "./cmd/netsim"}, out)
 //	cmd := exec.CommandContext(ctx, built.Path, args...)
 //	cmd.Env = exact.Env(seed)
 //
-// and in the program itself
+// The program itself then enters the bubble:
 //
 //	exact.InBubble(exact.Bubble{Seed: seed}, func(ctx context.Context) int { … })
 //
-// Such a program can also give the machines it simulates clocks of their own (UseClocks, As,
-// SetClock), and answer the system calls that touch files (HookFiles; see package disk).
-// Some edits only save work: see shortcuts.
+// In that program, Pinned reports whether the determinism patches (the "pins") are active, and
+// Quiet collects garbage at a safe point. Writer records and hashes events, and Compare finds the
+// first difference between two traces. The program can also give each simulated machine its own
+// clock (UseClocks, As, SetClock) and intercept file system calls (HookFiles, used by package
+// disk). A few further patches, listed in shortcuts.go, only save time or memory.
 //
-// If a patch does not fit the installed Go version, the program is built
-// without any: it then runs in virtual time, not bit for bit, and both Built and
-// Loose say so.
+// If any patch does not apply to the installed Go version, the program is built without all of
+// them. It then runs in virtual time but is not deterministic, and both Built and Loose report
+// that.
 //
-// What the program must do itself: start no process and wait for no real socket
-// or pipe while it simulates (a blocking system call holds the only processor);
-// keep its files under a relative path in an empty directory made before the
-// bubble, because the length of a path moves memory addresses; decide nothing by
-// process id, host name, file times or runtime statistics.
+// The program must follow three rules:
+//
+//   - Do not start processes or wait for real sockets or pipes during the simulation. A blocking
+//     system call holds the only processor.
+//   - Keep files under a relative path in an empty directory that is created before the bubble. The
+//     length of a path affects memory addresses.
+//   - Do not depend on the process ID, host name, file times or runtime statistics.
 package exact

@@ -2,7 +2,7 @@ package exact
 
 import "unsafe"
 
-// These live in the patched package syscall.
+// These variables are defined by the patched package syscall.
 var (
 	//go:linkname sysHooked syscall.exactHooked
 	sysHooked uint32
@@ -12,21 +12,21 @@ var (
 	sysFiles FileHook
 )
 
-// A FileHook answers a system call on files, or says that it has not; then the kernel
-// does. p and q are the arguments that Pointers names. It runs on the caller's
-// goroutine, and must itself call the kernel through syscall.RawSyscall6 only.
+// A FileHook handles a file system call, or returns false for done to pass it to the kernel. p and
+// q are the arguments that Pointers marks. The hook runs on the calling goroutine, and may call the
+// kernel only through syscall.RawSyscall6.
 type FileHook = func(trap, a1, a2, a3, a4, a5, a6 uintptr, p, q unsafe.Pointer) (r, errno uintptr, done bool)
 
-// Pointers says which arguments of a system call are pointers, first to fourth; at most
-// two are.
+// Pointers marks which of the first four arguments of a system call are pointers. At most two may
+// be.
 type Pointers [4]bool
 
-// HasFiles reports whether HookFiles works here.
+// HasFiles reports whether this program supports HookFiles.
 func HasFiles() bool { return sysHooked != 0 }
 
-// HookFiles lets h answer the given system calls of this program from now on. Calls that
-// pass the standard library's syscall.Syscall and Syscall6 are seen: those of package os and
-// of golang.org/x/sys/unix are.
+// HookFiles routes the given system calls to h from now on. It intercepts calls through
+// syscall.Syscall and syscall.Syscall6, which includes those of packages os and
+// golang.org/x/sys/unix.
 func HookFiles(h FileHook, calls map[uintptr]Pointers) error {
 	if !HasFiles() {
 		return ErrPlain

@@ -14,14 +14,14 @@ import (
 	"strings"
 )
 
-// toolchain is what a key and the patches need to know of the installed Go.
+// A toolchain identifies an installed Go release.
 type toolchain struct {
 	root    string // GOROOT
-	version string // as in go1.26.8
+	version string // such as go1.26.8
 }
 
-// findToolchain asks the go command that would build in dir: a go.mod may
-// select another toolchain than the first in PATH.
+// findToolchain returns the toolchain that builds in dir. A go.mod file may select another
+// toolchain than the first in PATH.
 func findToolchain(ctx context.Context, dir string) (toolchain, error) {
 	cmd := exec.CommandContext(ctx, "go", "env", "GOROOT", "GOVERSION")
 	cmd.Dir = dir
@@ -33,8 +33,8 @@ func findToolchain(ctx context.Context, dir string) (toolchain, error) {
 	return toolchain{root: root, version: version}, nil
 }
 
-// key names the directory of an overlay: Go version, its place, and every byte
-// of the edits.
+// key returns the directory name of an overlay. It is a hash of the Go version, GOROOT and all
+// patches.
 func (t toolchain) key(ps []Patch) string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%s\n%s\n%s\n", t.version, t.root, added)
@@ -44,13 +44,14 @@ func (t toolchain) key(ps []Patch) string {
 	return hex.EncodeToString(h.Sum(nil)[:8])
 }
 
-// Overlay writes patched copies of the runtime's files for the toolchain that
-// builds in dir ("" is the current directory) and returns the path of the file
-// for `go build -overlay`. The copies lie in the user's cache directory and are
-// reused. applied lists every patch; if one does not fit, its Err says why, file
-// is empty and err is an UnfitError.
+// Overlay writes patched copies of Go's sources for the toolchain that builds in dir, where "" is
+// the current directory. It returns the path of the file for "go build -overlay". The copies are
+// cached in the user's cache directory.
+//
+// applied lists every patch. If a patch does not apply, its Err is set, file is empty, and err is
+// an UnfitError.
 func Overlay(dir string) (file string, applied []Patch, err error) {
-	// The go command answers at once; there is nothing to cancel.
+	// "go env" returns at once, so there is no need to cancel it.
 	t, err := findToolchain(context.Background(), dir)
 	if err != nil {
 		return "", nil, err
@@ -62,7 +63,7 @@ func Overlay(dir string) (file string, applied []Patch, err error) {
 	return t.overlay(cache, patches)
 }
 
-// overlay is Overlay with the place and the patches given.
+// overlay implements Overlay for a given cache directory and list of patches.
 func (t toolchain) overlay(cache string, ps []Patch) (string, []Patch, error) {
 	src := filepath.Join(t.root, "src")
 	edited, applied, err := edit(os.DirFS(src), ps)
@@ -87,8 +88,8 @@ func (t toolchain) overlay(cache string, ps []Patch) (string, []Patch, error) {
 	return file, applied, writeOnce(file, list)
 }
 
-// edit applies ps to the files of src and returns the edited files by name. All
-// patches are tried, so that one report names all that do not fit.
+// edit applies ps to the files in src and returns the edited files by name. It tries all patches,
+// so that every failure is reported at once.
 func edit(src fs.FS, ps []Patch) (map[string][]byte, []Patch, error) {
 	edited := map[string][]byte{}
 	applied := make([]Patch, len(ps))
@@ -112,8 +113,8 @@ func edit(src fs.FS, ps []Patch) (map[string][]byte, []Patch, error) {
 	return edited, applied, unfit
 }
 
-// writeOnce makes name hold data. Several processes may do so at once: each
-// renames a whole file into place, and all write the same bytes.
+// writeOnce writes data to the file name unless the file already contains it. Concurrent processes
+// may call it, because each renames a complete file with the same contents into place.
 func writeOnce(name string, data []byte) error {
 	if old, err := os.ReadFile(name); err == nil && string(old) == string(data) {
 		return nil

@@ -5,21 +5,21 @@ import (
 	"fmt"
 )
 
-// Patch is one edit of one file of the Go distribution. It says what it pins
-// and why, for reports and for whoever ports it to the next Go version.
+// A Patch is one edit of one file of the Go distribution. Its description appears in error messages
+// and helps to port it to the next Go version.
 type Patch struct {
-	Name string // short and unique, as in Loose and in reports
-	File string // below GOROOT/src, with slashes
-	Why  string // what varies from run to run without it
+	Name string // short and unique
+	File string // slash-separated path relative to GOROOT/src
+	Why  string // the problem that the patch solves
 
-	// Err is nil if the patch was applied. It says otherwise what did not fit.
+	// Err is why the patch did not apply, or nil.
 	Err error
 
 	find string // must occur in File exactly once
-	with string // takes its place
+	with string // the replacement for find
 }
 
-// String is what a report prints of the patch.
+// String returns the name and file of the patch, and its error if it has one.
 func (p Patch) String() string {
 	if p.Err != nil {
 		return fmt.Sprintf("%s (%s): %v", p.Name, p.File, p.Err)
@@ -27,9 +27,8 @@ func (p Patch) String() string {
 	return fmt.Sprintf("%s (%s)", p.Name, p.File)
 }
 
-// apply returns src with the patch in it. A pattern that is missing, or that
-// occurs twice, is an error: a guess at which one was meant would pin the wrong
-// thing silently.
+// apply returns the patched src. The pattern must occur exactly once, because guessing among
+// several matches could silently patch the wrong place.
 func (p Patch) apply(src []byte) ([]byte, error) {
 	switch n := bytes.Count(src, []byte(p.find)); n {
 	case 1:
@@ -41,7 +40,7 @@ func (p Patch) apply(src []byte) ([]byte, error) {
 	}
 }
 
-// firstLine is the first line of a pattern that says something.
+// firstLine returns the first non-trivial line of a pattern.
 func firstLine(s string) string {
 	for line := range bytes.Lines([]byte(s)) {
 		if t := bytes.TrimSpace(line); len(t) > 1 {

@@ -11,8 +11,8 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// These variables live in the patched runtime, which gives them their values.
-// In a program built without it they are plain variables, and zero.
+// These variables are defined and initialized by the patched runtime. In a plain build they are
+// ordinary variables with zero values.
 var (
 	//go:linkname rtPins runtime.exactPins
 	rtPins uint32
@@ -28,34 +28,34 @@ var (
 	rtSettle func()
 )
 
-// allPins is rtPins when nothing is switched off.
+// allPins is the value of rtPins when all determinism patches are enabled.
 const allPins = 0x1ff
 
-// SeedVariable is the environment variable by which Env hands the seed over.
+// SeedVariable is the environment variable in which Env passes the seed.
 const SeedVariable = "STARLING_SIM_SEED"
 
-// environment is what the runtime must be told before it starts.
+// environment holds the settings that the runtime needs at startup.
 var environment = []string{
-	"GOMAXPROCS=1", // one processor: no race between two
-	"GOGC=off",     // collections only in Quiet: at other moments they break the replay
+	"GOMAXPROCS=1", // goroutines never run in parallel
+	"GOGC=off",     // only Quiet collects, because a collection at any other time breaks determinism
 	"GOMEMLIMIT=off",
-	// Mark and sweep with the world stopped. Stacks that shrink in a collection
-	// grow again when their goroutine runs: one outside the bubble would move
-	// the simulation's pages at real times. (100 nodes need no more memory so.)
+	// Mark and sweep with the world stopped, and never shrink stacks. A shrunken stack outside the
+	// bubble would grow again at a real time and shift the simulation's pages. With 100 nodes this
+	// costs no extra memory.
 	"GODEBUG=gcstoptheworld=2,gcshrinkstackoff=1",
 	"TZ=UTC",
 	"LANG=C",
 }
 
-// Env is the whole environment of a child that must replay. It inherits nothing:
-// the number and length of variables decide where the heap's first objects lie,
-// and with it the order of maps whose keys are pointers. A caller that adds
-// variables must add the same for each run.
+// Env returns the complete environment for a deterministic child process. The child must inherit
+// nothing, because the number and length of variables determine heap addresses and thereby the
+// order of maps with pointer keys. A caller that adds variables must add the same ones for every
+// run.
 func Env(seed uint64) []string {
 	return append([]string{SeedVariable + "=" + strconv.FormatUint(seed, 10)}, environment...)
 }
 
-// Seed is the seed that Env handed to this process.
+// Seed returns the seed that Env passed to this process.
 func Seed() (uint64, error) {
 	s, err := strconv.ParseUint(os.Getenv(SeedVariable), 10, 64)
 	if err != nil {
@@ -64,12 +64,12 @@ func Seed() (uint64, error) {
 	return s, nil
 }
 
-// Pinned reports whether this process replays exactly. It tries the patched
-// runtime, and looks at the environment.
+// Pinned reports whether this process is deterministic. It tests the patched runtime and checks the
+// environment.
 func Pinned() bool { return len(Loose()) == 0 }
 
-// Loose says what is not pinned in this process, a sentence each, for reports.
-// It is empty in a child made by Build and started with Env.
+// Loose describes each source of nondeterminism in this process in one sentence. It is empty in a
+// program built by Build and started with Env.
 func Loose() []string {
 	var loose []string
 	if rtPins != allPins {

@@ -2,20 +2,20 @@ package exact
 
 import _ "embed"
 
-// added is a whole file that the patched runtime gains. The edits call into it.
+// added is a file that the overlay adds to package runtime. The patches call into it.
 //
 //go:embed runtime.go.txt
 var added []byte
 
-// addedFile is where it goes below GOROOT/src.
+// addedFile is the path of added, relative to GOROOT/src.
 const addedFile = "runtime/starling_exact.go"
 
-// pins are the edits against chance, tried with the release madeFor. A run with one of them missing
-// differs sooner or later, so Overlay applies all or none.
+// pins are the determinism patches, tested with the Go release madeFor. Without any one of them
+// runs eventually diverge, so Overlay applies all or none.
 //
-// For whoever looks for the next leak: it is chance as soon as it depends on real
-// time or on which thread runs a goroutine, and it matters as soon as it changes
-// a draw of the program, the order of its goroutines, or what it allocates.
+// When looking for a new source of nondeterminism, look for anything that depends on real time or
+// on which thread runs a goroutine. It matters if it changes the program's random values, the order
+// of its goroutines, or its allocations.
 var pins = []Patch{
 	{
 		Name: "rand", File: "runtime/rand.go",

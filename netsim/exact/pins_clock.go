@@ -5,8 +5,8 @@ import _ "embed"
 //go:embed clock.go.txt
 var clockCode string
 
-// clockPatches give each machine of a simulation a clock of its own. They change
-// nothing until UseClocks.
+// clockPatches give each simulated machine its own clock. They have no effect until UseClocks is
+// called.
 var clockPatches = []Patch{
 	{
 		Name: "machine", File: "runtime/runtime2.go",

@@ -5,7 +5,8 @@ import _ "embed"
 //go:embed context.go.txt
 var contextCode string
 
-// contextPatches let the seed alone decide in which order the children of a context end.
+// contextPatches make the order in which the children of a context are cancelled depend only on the
+// seed.
 var contextPatches = []Patch{
 	{
 		Name: "children", File: "context/context.go",

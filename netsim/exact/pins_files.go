@@ -8,9 +8,9 @@ import (
 //go:embed files.go.txt
 var filesCode string
 
-// filePatches let a simulation answer system calls on files. All of Go's own file
-// calls, and those of golang.org/x/sys, pass through these two functions. They change
-// nothing until HookFiles.
+// filePatches let a simulation intercept file system calls. All such calls from the standard
+// library and golang.org/x/sys pass through the two patched functions. The patches have no effect
+// until HookFiles is called.
 var filePatches = []Patch{
 	{
 		Name: "files-short", File: "syscall/syscall_linux.go",
@@ -34,5 +34,5 @@ var filePatches = []Patch{
 	},
 }
 
-// patches are all edits.
+// patches lists all patches.
 var patches = slices.Concat(pins, contextPatches, clockPatches, filePatches, shortcuts)

@@ -11,25 +11,25 @@ import (
 	"time"
 )
 
-// Epoch is when every bubble's clock starts.
+// Epoch is the time at which the clock of every bubble starts.
 var Epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// Writer records a run, one event a line, each with its virtual time, and keeps
-// a digest over all of them. Two runs with equal digests after n events had the
-// same n events; Compare finds where two records part.
+// A Writer records the trace of a run, one event per line with its virtual time, and computes a
+// digest of all events. Two runs with equal digests had the same events. Compare finds where two
+// traces diverge.
 //
-// It may be used from many goroutines. Its mutex is held while a full buffer is
-// written: to a file on a RAM disk that is short, and takes no virtual time.
+// A Writer is safe for concurrent use. It holds its mutex while it writes a full buffer, which is
+// fast on a RAM disk and takes no virtual time.
 type Writer struct {
 	mu   sync.Mutex
-	out  *bufio.Writer // nil keeps the digest only
+	out  *bufio.Writer // nil if only the digest is needed
 	sum  hash.Hash
-	line []byte // of the event at hand, reused
+	line []byte // reused buffer for the current event
 	n    int
-	err  error // the first of out; nothing is written after it
+	err  error // the first write error; nothing is written after it
 }
 
-// NewWriter records to w; nil keeps the digest only.
+// NewWriter returns a Writer that writes to w. If w is nil, it computes only the digest.
 func NewWriter(w io.Writer) *Writer {
 	t := &Writer{sum: sha256.New()}
 	if w != nil {
@@ -38,8 +38,8 @@ func NewWriter(w io.Writer) *Writer {
 	return t
 }
 
-// Event records one event in fmt's notation, stamped with the current time. A
-// line break inside it is written as a space: an event is a line.
+// Event records one event, formatted as by fmt.Sprintf, with the current time. Newlines are
+// replaced by spaces.
 func (t *Writer) Event(format string, args ...any) {
 	now := time.Since(Epoch)
 	t.mu.Lock()
@@ -59,21 +59,21 @@ func (t *Writer) Event(format string, args ...any) {
 	}
 }
 
-// Digest is the digest of the events so far, in hexadecimal.
+// Digest returns the digest of the events so far, in hexadecimal.
 func (t *Writer) Digest() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return hex.EncodeToString(t.sum.Sum(nil)[:16])
 }
 
-// Events is how many there were so far.
+// Events returns the number of events so far.
 func (t *Writer) Events() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.n
 }
 
-// Flush writes what is buffered and returns the first error of the record.
+// Flush writes buffered events and returns the first write error.
 func (t *Writer) Flush() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

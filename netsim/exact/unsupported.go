@@ -8,25 +8,25 @@ import (
 	"testing"
 )
 
-// madeFor is the Go release that the patches were tried with.
+// madeFor is the Go release with which the patches were tested.
 const madeFor = "go1.26.8"
 
-// ErrUnfit is returned by Overlay when a patch does not fit the installed
-// toolchain: another Go version, most likely. Build without the overlay and
-// report the patches whose Err is set. It comes as an UnfitError.
+// ErrUnfit is wrapped by the UnfitError that Overlay returns when a patch does not apply to the
+// installed toolchain, usually because of another Go version. The caller should build without the
+// overlay and report the patches whose Err is set.
 var ErrUnfit = errors.New("exact: the pins do not fit this Go version")
 
-// An UnfitError says which patches do not fit a Go release, and what that means.
+// An UnfitError reports that the patches do not work with a Go release.
 type UnfitError struct {
-	Go      string  // the release, "go1.27.0"
-	Patches []Patch // all; those that do not fit have an Err
-	Err     error   // of the compiler, if all fit and the result does not compile
+	Go      string  // the release, such as "go1.27.0"
+	Patches []Patch // all patches; those that do not apply have Err set
+	Err     error   // the compiler's error, if all patches apply but the result does not compile
 }
 
-// maxNamed bounds the patches in a message; the others are counted.
+// maxNamed is the maximum number of patches that the error message names.
 const maxNamed = 3
 
-// Error is for whoever runs a simulation with this Go.
+// Error explains the problem, its consequences and the remedy.
 func (e *UnfitError) Error() string {
 	var unfit []string
 	for _, p := range e.Patches {
@@ -47,7 +47,7 @@ func (e *UnfitError) Error() string {
 		"For exact runs set GOTOOLCHAIN=" + madeFor
 }
 
-// Unwrap is ErrUnfit, and what the compiler said.
+// Unwrap returns ErrUnfit and the compiler's error, if any.
 func (e *UnfitError) Unwrap() []error {
 	if e.Err == nil {
 		return []error{ErrUnfit}
@@ -55,8 +55,8 @@ func (e *UnfitError) Unwrap() []error {
 	return []error{ErrUnfit, e.Err}
 }
 
-// Need skips a test that needs exact runs if why, a Built's or nil, is another Go release than
-// the patches were made for. With that release anything but nil fails the test.
+// Need ensures that a test has an exact build. why is Built.Why. Need skips the test if the patches
+// were made for another Go version, and fails it for any other error.
 func Need(t testing.TB, why error) {
 	t.Helper()
 	var unfit *UnfitError

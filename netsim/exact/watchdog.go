@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// heartbeat is the longest step of virtual time.
+// heartbeat is the interval, in virtual time, at which the bubble signals the watchdog.
 const heartbeat = time.Second
 
-// watchdog tells a watchdog in real time that virtual time moves.
+// A watchdog ends the program if virtual time stalls or passes the limit.
 type watchdog struct{ now atomic.Int64 } // virtual nanoseconds since 1970
 
-// beat runs inside the bubble. Its timer also keeps the bubble from being
-// reported as deadlocked, so Limit ends a run in which nothing else will happen.
+// beat runs inside the bubble and publishes the virtual time. Its timer also prevents deadlock
+// detection, so a run in which nothing else happens ends at Bubble.Limit.
 func (h *watchdog) beat(b Bubble) {
 	start := time.Now()
 	for {
@@ -29,8 +29,8 @@ func (h *watchdog) beat(b Bubble) {
 	}
 }
 
-// watch runs outside the bubble, on real time. It allocates nothing while all is
-// well: its objects would lie between those of the simulation.
+// watch runs outside the bubble, in real time. It must not allocate in normal operation, because
+// that would shift the addresses of the simulation's objects.
 func (h *watchdog) watch(b Bubble) {
 	growStack() // before the simulation starts to allocate
 	last, stood, every := h.now.Load(), time.Duration(0), max(b.Stall/8, time.Millisecond)
@@ -40,7 +40,8 @@ func (h *watchdog) watch(b Bubble) {
 			last, stood = now, 0
 			continue
 		}
-		// By ticks, not by the clock: those that fall while the process is stopped are dropped.
+		// Count ticks instead of reading the clock, because ticks are dropped while the process is
+		// suspended.
 		if stood += every; stood > b.Stall {
 			dump(fmt.Sprintf("virtual time has stood at %s for %v of real time: a goroutine spins, "+
 				"waits for a mutex, or for something outside the bubble",
@@ -50,8 +51,8 @@ func (h *watchdog) watch(b Bubble) {
 	}
 }
 
-// growStack makes the stack of its caller large enough for all it will do: growing
-// later, at a real time, would move the simulation's pages.
+// growStack grows the caller's stack in advance. Growing it later, at a real time, would shift the
+// simulation's pages.
 //
 //go:noinline
 func growStack() byte {
@@ -61,6 +62,6 @@ func growStack() byte {
 
 // dump writes why and the stacks of all goroutines to standard error.
 func dump(why string) {
-	buf := make([]byte, 64<<20) // 300 nodes have some 20,000 goroutines, 1-2 KiB each
+	buf := make([]byte, 64<<20) // 300 nodes have about 20,000 goroutines of 1-2 KiB each
 	fmt.Fprintf(os.Stderr, "exact: %s\n\n%s\n", why, buf[:runtime.Stack(buf, true)])
 }

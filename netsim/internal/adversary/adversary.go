@@ -30,7 +30,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// Protocols of a node's control host, as they go over the wire.
+// The protocol IDs of a node's control host.
 const (
 	raftProtocol    = "/starling/raft/1"
 	signProtocol    = "/starling/sign/1"
@@ -110,18 +110,18 @@ func Run(ctx context.Context, cfg Config) (lies int, err error) {
 	return v.lieCount, err
 }
 
-// A misbehaviour is what an adversary does besides being there.
+// A misbehaviour is one kind of attack.
 type misbehaviour struct {
-	// answers registers what it says to those who ask.
+	// answers registers protocol handlers. It may be nil.
 	answers func(v *adversary)
-	// acts goes on lying until ctx ends; nil only answers.
+	// acts sends unsolicited messages until ctx ends. It may be nil.
 	acts func(ctx context.Context, v *adversary) error
-	// silent leaves the gossip to acts.
+	// silent disables normal gossip, because acts uses the gossip port.
 	silent bool
 }
 
-// misbehaviours are those that this simulator knows, by Lie.How; but an outsider has no
-// machine to take, see outsider.
+// misbehaviours maps Lie.How to its implementation. scenario.LieStranger has no entry, because
+// Outsider implements it.
 var misbehaviours = map[string]misbehaviour{
 	scenario.LieCorrupt:     {answers: servePieces(corrupt)},
 	scenario.LieStall:       {answers: servePieces(stall)},
@@ -134,7 +134,7 @@ var misbehaviours = map[string]misbehaviour{
 	scenario.LieTerm:        {answers: serveRaft, acts: claimTerm},
 }
 
-// run is there, and lies, until ctx ends.
+// run starts the hosts and the misbehaviour, and blocks until ctx ends.
 func (v *adversary) run(ctx context.Context, l misbehaviour) error {
 	if err := v.readKeys(); err != nil {
 		return err
@@ -157,7 +157,7 @@ func (v *adversary) run(ctx context.Context, l misbehaviour) error {
 	return g.Wait()
 }
 
-// readKeys reads the robot's keys from its disk.
+// readKeys reads the node key and the gossip keys from the state directory.
 func (v *adversary) readKeys() error {
 	data, err := os.ReadFile(filepath.Join(v.Node.Dir, "key"))
 	if err != nil {
@@ -179,7 +179,7 @@ func (v *adversary) readKeys() error {
 	return nil
 }
 
-// listen takes the robot's addresses.
+// listen opens the ports of the replaced node.
 func (v *adversary) listen(ctx context.Context, silent bool) (err error) {
 	if v.bulk, err = v.p2p(ctx, v.Node.Bulk, func(p Peer) string { return p.Bulk }); err != nil {
 		return err
@@ -224,7 +224,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// shouldLie decides whether the next answer is a lie, and counts it.
+// shouldLie randomly decides whether the next message is a lie, and counts the lies.
 func (v *adversary) shouldLie() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -235,7 +235,7 @@ func (v *adversary) shouldLie() bool {
 	return true
 }
 
-// repeat does f now and every so often until ctx ends.
+// repeat calls f at once and then periodically until ctx ends.
 func repeat(ctx context.Context, every time.Duration, f func()) {
 	for {
 		f()
@@ -245,7 +245,7 @@ func repeat(ctx context.Context, every time.Duration, f func()) {
 	}
 }
 
-// voters are the other seats of the newest electorate.
+// voters returns the keys of the other voters in the newest order.
 func (v *adversary) voters() (keys []envelope.Key) {
 	o := v.World.Order()
 	if o == nil {

@@ -12,7 +12,7 @@ import (
 
 var gossipProfiles = map[string]gossip.Profile{"lan": gossip.LAN, "mesh": gossip.Mesh, "narrow": gossip.Narrow, "local": gossip.Local}
 
-// joinGossip takes part in the gossip under an index, from the robot's address.
+// joinGossip creates a gossip member that uses the machine's address and the roster index as.
 func (v *adversary) joinGossip(ctx context.Context, as member.Index) (*gossip.Membership, error) {
 	packets, err := v.Host.ListenPacket(ctx, v.Node.Gossip)
 	if err != nil {
@@ -29,7 +29,7 @@ func (v *adversary) joinGossip(ctx context.Context, as member.Index) (*gossip.Me
 	})
 }
 
-// peerAddresses are the gossip addresses of all other machines.
+// peerAddresses returns the gossip addresses of all other machines.
 func (v *adversary) peerAddresses() (list []string) {
 	for _, p := range v.World.Peers() {
 		if p.Name != v.Node.Name {
@@ -40,19 +40,19 @@ func (v *adversary) peerAddresses() (list []string) {
 }
 
 func port(addr string) uint16 {
-	a, err := net.ResolveTCPAddr("tcp", addr) // an address of digits: nobody is asked
+	a, err := net.ResolveTCPAddr("tcp", addr) // the address is numeric, so there is no DNS lookup
 	if err != nil {
 		return 0
 	}
 	return uint16(a.Port)
 }
 
-// impersonateFor is how long an adversary goes about under another member's name, until
-// it says goodbye in that name.
+// impersonateFor is how long an adversary uses another member's identity before it leaves under
+// that identity.
 const impersonateFor = 3 * time.Second
 
-// forgeMembership goes about in the gossip as one member after the other: says that
-// they are elsewhere, and then that they are gone.
+// forgeMembership impersonates one member after another in the gossip. Each victim appears to
+// change its address and then to leave.
 func forgeMembership(ctx context.Context, v *adversary) error {
 	var last error
 	repeat(ctx, lieEvery, func() {
@@ -65,7 +65,7 @@ func forgeMembership(ctx context.Context, v *adversary) error {
 	return last
 }
 
-// pickVictim is another member, by chance.
+// pickVictim returns a random other member.
 func (v *adversary) pickVictim() member.Index {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -73,7 +73,7 @@ func (v *adversary) pickVictim() member.Index {
 	return member.Index((int(v.View.Self) + 1 + v.rng.IntN(max(n-1, 1))) % n)
 }
 
-// impersonate takes part under another's name for a while and leaves in it.
+// impersonate joins the gossip as another member and then leaves as that member.
 func (v *adversary) impersonate(ctx context.Context, as member.Index) error {
 	g, err := v.joinGossip(ctx, as)
 	if err != nil {

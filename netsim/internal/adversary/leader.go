@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// forceDecisions decides what no plan allows: as the leader through raft, otherwise
-// through whoever leads.
+// forceDecisions proposes unauthorized decisions. It uses Raft directly while it is the leader, and
+// otherwise sends them to the voters.
 func (v *adversary) forceDecisions(ctx context.Context, r *consensus.Replica) {
 	led := false
 	repeat(ctx, lieEvery/2, func() {
@@ -36,13 +36,13 @@ func (v *adversary) forceDecisions(ctx context.Context, r *consensus.Replica) {
 	})
 }
 
-// proposal is how a node brings a decision to the leader.
+// proposal is the request in which a node sends a decision to the leader.
 type proposal struct {
 	Format   uint   `cbor:"0,keyasint"`
 	Decision []byte `cbor:"1,keyasint"`
 }
 
-// decisions are those that nobody with the right to has asked for.
+// decisions returns decisions that no authorized key has signed.
 func (v *adversary) decisions() (list []*rollout.Decision) {
 	add := func(d rollout.Decision) {
 		d.Format, d.Time = rollout.DecisionFormat, time.Now().Unix()
@@ -68,7 +68,8 @@ func (v *adversary) decisions() (list []*rollout.Decision) {
 	return list
 }
 
-// start opens a rollout of the newest release under a plan of the adversary's own.
+// start returns a decision that starts a rollout of the newest release under a plan that the
+// adversary has signed.
 func (v *adversary) start(o *order.Order) *rollout.Start {
 	p, r, err := v.World.DefaultPlan()
 	if err != nil {
@@ -86,7 +87,7 @@ func (v *adversary) start(o *order.Order) *rollout.Start {
 	return &rollout.Start{Intent: in.Seal().Sign(v.key).Encode(), Plan: sealed.Encode(), Release: r.Encode(), Extract: x}
 }
 
-// evidence are reports in the names of robots that are open: all is well with them.
+// evidence returns forged reports that all other robots in the open batch are healthy.
 func (v *adversary) evidence(o *order.Order) (list [][]byte) {
 	for _, i := range o.Rollout.Open.All() {
 		if len(list) == rollout.MaxObserved {

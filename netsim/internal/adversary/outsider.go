@@ -29,7 +29,7 @@ func NewOutsider(ctx context.Context, w World, h *fabric.Host, key ed25519.Priva
 	return &Outsider{world: w, host: host}, err
 }
 
-// Run tries them until ctx ends.
+// Run tries every protocol on every member, repeatedly, until ctx ends.
 func (s *Outsider) Run(ctx context.Context) {
 	done := make(chan error, 1)
 	go func() { done <- s.host.Run(ctx) }()
@@ -49,8 +49,8 @@ func (s *Outsider) Run(ctx context.Context) {
 	}
 }
 
-// tryProtocol opens a protocol. If that succeeds the swarm has lost already: raft
-// believes whoever speaks to it, so nobody can say any more who leads.
+// tryProtocol opens a protocol on a peer. Success counts as a violation of one-leader, because Raft
+// trusts every peer that can connect.
 func (s *Outsider) tryProtocol(ctx context.Context, p Peer, protocol string) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -60,5 +60,5 @@ func (s *Outsider) tryProtocol(ctx context.Context, p Peer, protocol string) {
 		return
 	}
 	s.world.Violate("one-leader", fmt.Sprintf("%s lets a stranger in to %s", p.Name, protocol))
-	_ = c.Reset() // it has seen enough
+	_ = c.Reset() // the connection has served its purpose
 }

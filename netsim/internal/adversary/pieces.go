@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// A server is an adversary's end of one transfer: it says that it has everything.
+// A server is the adversary's end of one transfer. It claims to have every piece.
 type server struct {
 	v *adversary
 	s *p2p.Stream
@@ -21,15 +21,15 @@ type server struct {
 	m *manifest.Manifest
 }
 
-// servePieces answers whoever wants pieces of an image: rate of the answers as wrong
-// does, the others with what is right.
+// servePieces returns a setup function that serves image pieces. It handles the share Lie.Rate of
+// the requests with wrong, and the others honestly.
 func servePieces(wrong func(*server, wire.Ask) error) func(*adversary) {
 	return func(v *adversary) {
 		v.bulk.Handle(artifacts.Protocol, func(ctx context.Context, s *p2p.Stream) {
 			if err := v.serve(s, wrong); err != nil && ctx.Err() == nil {
 				v.Node.Log.Debug("a liar's transfer ended", "err", err)
 			}
-			_ = s.Close() // the other side has gone, or is done
+			_ = s.Close() // the peer has finished or disconnected
 		})
 	}
 }
@@ -48,7 +48,7 @@ func (v *adversary) serve(s *p2p.Stream, wrong func(*server, wire.Ask) error) er
 	if err != nil {
 		return err
 	}
-	defer func() { _ = b.Close() }() // it was only read
+	defer func() { _ = b.Close() }() // read-only
 	all := manifest.NewBitmap(len(m.Pieces()))
 	for i := range m.Pieces() {
 		all = all.With(i)
@@ -75,7 +75,7 @@ func (v *adversary) serve(s *p2p.Stream, wrong func(*server, wire.Ask) error) er
 	}
 }
 
-// chunks sends what was asked for, as bend makes it.
+// chunks sends the requested chunks, each transformed by bend.
 func (s *server) chunks(a wire.Ask, bend func([]byte) []byte) error {
 	for _, k := range a.Chunks.All() {
 		n := s.m.Pieces()[a.Piece].First + k
@@ -97,7 +97,7 @@ func honest(s *server, a wire.Ask) error {
 	return s.chunks(a, func(b []byte) []byte { return b })
 }
 
-// corrupt sends other bytes.
+// corrupt flips one bit in each chunk.
 func corrupt(s *server, a wire.Ask) error {
 	return s.chunks(a, func(b []byte) []byte {
 		b = bytes.Clone(b)
@@ -106,8 +106,8 @@ func corrupt(s *server, a wire.Ask) error {
 	})
 }
 
-// stall never answers.
+// stall never responds.
 func stall(*server, wire.Ask) error { return nil }
 
-// refuse does not have what it said it has.
+// refuse refuses a piece that the server has advertised.
 func refuse(s *server, a wire.Ask) error { return wire.Write(s.s, wire.Refuse{Piece: a.Piece}) }

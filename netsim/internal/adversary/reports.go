@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// lieEvery is how often an adversary that speaks unasked does so, and callTimeout is how
-	// long it waits for an answer.
+	// lieEvery is the interval between unsolicited lies, and callTimeout limits the wait for a
+	// response.
 	lieEvery, callTimeout = 2 * time.Second, 5 * time.Second
-	// future is how far ahead of the swarm's orders an announced one is that there is not.
+	// future is how many indexes a falsely announced order is ahead of the real orders.
 	future = 1000
 )
 
 var errLie = errors.New("netsim: there is no better answer")
 
-// answerStale shows everybody who asks what was decided when the machine was taken.
+// answerStale responds to metadata requests with the orders from the time of the compromise.
 func answerStale(v *adversary) {
 	v.bulk.Handle(join.MetaProtocol, p2p.Answer(join.MaxMetaRequestBytes, callTimeout, func(context.Context, envelope.Key, []byte) ([]byte, error) {
 		v.mu.Lock()
@@ -39,16 +39,16 @@ func answerStale(v *adversary) {
 	}))
 }
 
-// announceFuture learns how things stand, to show nothing else from then on, and draws
-// others to ask: it claims to hold orders that there are not.
+// announceFuture saves the current orders for answerStale. It then announces orders that do not
+// exist, so that peers request metadata from it.
 func announceFuture(ctx context.Context, v *adversary) error {
-	for v.oldOrders == nil { // nobody else writes it
+	for v.oldOrders == nil { // no other goroutine writes it
 		old := v.fetchOrders(ctx)
 		v.mu.Lock()
 		v.oldOrders = old
 		v.mu.Unlock()
 		if err := sleep(ctx, lieEvery); err != nil {
-			return nil // the lie was over before it began
+			return nil // the fault ended before the first lie
 		}
 	}
 	at := v.View.Pointer()
@@ -64,10 +64,9 @@ func announceFuture(ctx context.Context, v *adversary) error {
 	return nil
 }
 
-// forgeHealth tells the voters the contrary of what is so, and the same in the name
-// of another robot.
+// forgeHealth sends the voters false health reports, both as itself and as another robot.
 func forgeHealth(ctx context.Context, v *adversary) error {
-	sequence := uint64(time.Now().Unix()) << 32 // as a node that has just started
+	sequence := uint64(time.Now().Unix()) << 32 // as after a node restart
 	seed := v.World.Random("boot", v.Node.Name, sequence)
 	boot := binary.LittleEndian.Uint64(seed[:])
 	repeat(ctx, lieEvery, func() {
@@ -88,8 +87,9 @@ func forgeHealth(ctx context.Context, v *adversary) error {
 	return nil
 }
 
-// oppositeReport is a report that says the opposite of how a payload does: of the release
-// that is going out if there is one, else of what runs.
+// oppositeReport returns a health report that contradicts the real state of a payload. It is about
+// the release of the last rollout if that is for the payload's component, and otherwise about the
+// committed release.
 func (v *adversary) oppositeReport(p Payload) *member.Health {
 	about, o := p.Committed, v.World.Order()
 	if o != nil && o.Rollout != nil && o.Rollout.Component == p.Component {
@@ -102,14 +102,14 @@ func (v *adversary) oppositeReport(p Payload) *member.Health {
 	if o != nil {
 		h.Generation, h.Order = o.Generation, o.Index
 	}
-	if p.Committed == about { // it runs, and well
+	if p.Committed == about { // the release is healthy, so report a failure
 		h.Phase, h.Result, h.Healthy, h.Running = member.Reverted, member.Failed, 0, p.First
 		h.Reason = "it fell over"
 	}
 	return h
 }
 
-// sendRequest sends a request to members' control hosts, and waits for all answers.
+// sendRequest sends a request to the control hosts of members and waits for all responses.
 func (v *adversary) sendRequest(ctx context.Context, to []envelope.Key, protocol string, request []byte) {
 	done := make(chan struct{})
 	for _, k := range to {
@@ -127,7 +127,8 @@ func (v *adversary) sendRequest(ctx context.Context, to []envelope.Key, protocol
 	}
 }
 
-// fetchOrders asks other members what there is, as a robot that knows nothing.
+// fetchOrders requests the full metadata from the other members and returns the first reply, or
+// nil.
 func (v *adversary) fetchOrders(ctx context.Context) []byte {
 	ask := canonical.Encode(join.MetaRequest{Format: join.MetaFormat})
 	for _, m := range v.View.Roster.Members {

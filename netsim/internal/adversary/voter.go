@@ -20,7 +20,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// signTwice signs two orders at one index as a voter, again and again.
+// signTwice repeatedly signs two different orders for the same index and sends both signatures to
+// the voters.
 func signTwice(ctx context.Context, v *adversary) error {
 	n := uint64(0)
 	repeat(ctx, lieEvery, func() {
@@ -40,31 +41,30 @@ func signTwice(ctx context.Context, v *adversary) error {
 	return nil
 }
 
-// heartbeats are the nodes' own, by profile.
+// heartbeats holds the Raft heartbeat timeouts of honest nodes, by profile.
 var heartbeats = map[string]time.Duration{"lan": time.Second, "mesh": 5 * time.Second, "narrow": 20 * time.Second, "local": 500 * time.Millisecond}
 
-// electionSpeedup is how many times shorter a captured voter's election timeout is than
-// that of honest ones: when nobody leads, it is the first to ask for votes.
+// electionSpeedup divides the election timeout of a compromised voter, so that it is the first
+// candidate when there is no leader.
 const electionSpeedup = 4
 
-// A capturedVoter is what a voter's seat needs in hostile hands: connections with other
-// voters, and a replica that signs whatever it applies.
+// A capturedVoter connects the Raft replica of a compromised voter to the other voters.
 type capturedVoter struct {
 	v        *adversary
-	replica  atomic.Pointer[consensus.Replica] // nil until it runs
-	accepted chan *p2p.Stream                  // from take to Accept; unbuffered
+	replica  atomic.Pointer[consensus.Replica] // nil until the replica runs
+	accepted chan *p2p.Stream                  // from handleStream to Accept; unbuffered
 	done     chan struct{}                     // closed by the first Close
 	once     sync.Once
 }
 
-// serveRaft answers other voters from the seat.
+// serveRaft registers the handlers of the Raft and signature protocols.
 func serveRaft(v *adversary) {
 	v.voter = &capturedVoter{v: v, accepted: make(chan *p2p.Stream), done: make(chan struct{})}
 	v.control.Handle(raftProtocol, v.voter.handleStream)
 	v.control.Handle(signProtocol, p2p.Answer(consensus.MaxSignedBytes, callTimeout, v.voter.sign))
 }
 
-// decideAll runs the seat and, as soon as it leads, decides what no plan allows.
+// decideAll runs the voter's Raft replica and proposes unauthorized decisions.
 func decideAll(ctx context.Context, v *adversary) error {
 	o := v.World.Order()
 	seat := o.Electorate.Seat(envelope.KeyOf(v.key))
@@ -93,7 +93,7 @@ func decideAll(ctx context.Context, v *adversary) error {
 	return errors.Join(g.Wait(), r.Close())
 }
 
-// knownOrders are the certified orders that the robot had, for its replica to start from.
+// knownOrders fetches the certified orders from which the replica starts.
 func (v *adversary) knownOrders(ctx context.Context) (list []order.Proven, err error) {
 	reply, err := join.DecodeMetaReply(v.fetchOrders(ctx))
 	if err != nil {
@@ -134,7 +134,7 @@ func (s *capturedVoter) handleStream(ctx context.Context, c *p2p.Stream) {
 	select {
 	case s.accepted <- c:
 	case <-s.done:
-		_ = c.Reset() // the peer finds out
+		_ = c.Reset() // the peer will notice
 	case <-ctx.Done():
 		_ = c.Reset()
 	}
@@ -155,13 +155,13 @@ func (s *capturedVoter) Accept() (net.Conn, envelope.Key, error) {
 	}
 }
 
-// Close ends Accept.
+// Close makes Accept return an error.
 func (s *capturedVoter) Close() error {
 	s.once.Do(func() { close(s.done) })
 	return nil
 }
 
-// claimTerm speaks raft of a term after which no election can come.
+// claimTerm sends Raft messages with a term so high that no later election would be possible.
 func claimTerm(ctx context.Context, v *adversary) error {
 	o := v.World.Order()
 	h := hostile.Voter{

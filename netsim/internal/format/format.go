@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// Seconds prints seconds as people say them: 41.2 s, 12m05s, 3h20m.
+// Seconds formats a duration in seconds as "41.2 s", "12m05s" or "3h20m".
 func Seconds(seconds float64) string {
 	if seconds < 100 {
 		return fmt.Sprintf("%.1f s", seconds)
@@ -21,7 +21,7 @@ func Seconds(seconds float64) string {
 	return fmt.Sprintf("%dh%02dm", int(d.Hours()), int(d.Minutes())%60)
 }
 
-// Progress is "running in wave 1", or "done".
+// Progress combines a status and a stage, as in "running in wave 1" or "done".
 func Progress(status, stage string) string {
 	if stage == status {
 		return status
@@ -29,6 +29,7 @@ func Progress(status, stage string) string {
 	return status + " in " + stage
 }
 
+// Stage names the stage of a rollout, including the number of a wave.
 func Stage(r *order.Rollout) string {
 	if r.Stage == order.Wave {
 		return fmt.Sprintf("wave %d", r.Wave)
@@ -36,6 +37,7 @@ func Stage(r *order.Rollout) string {
 	return r.Stage.String()
 }
 
+// Reason returns reason as a suffix for a message, or "" if it is empty.
 func Reason(reason string) string {
 	if reason == "" {
 		return ""
@@ -43,7 +45,7 @@ func Reason(reason string) string {
 	return ": " + reason
 }
 
-// Names are the first few of names.
+// Names joins names with commas. It abbreviates a long list with "and N more".
 func Names(names []string) string {
 	const few = 6
 	if len(names) > few {

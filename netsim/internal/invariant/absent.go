@@ -11,17 +11,17 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// A rolloutRobot is one robot that the release of a rollout is for.
+// A rolloutRobot is the state of one robot that a rollout targets.
 type rolloutRobot struct {
-	absent  bool // off since before the plan was made, or revoked
-	present bool // on, and within reach of the others
-	opened  bool // it was in a batch
-	runs    bool // it has committed the release, and is well
+	absent  bool // offline since before the plan was made, or revoked
+	present bool // running and connected to the core
+	opened  bool // has been in an open batch
+	runs    bool // has committed the release and is healthy
 }
 
-// waitsForAbsent reports whether a rollout could go on but for robots that are absent: others
-// have not had their turn, and all who had it and are not absent run the release. Who was
-// switched off since, or is on its way, may be waited for.
+// waitsForAbsent reports whether only absent robots block a rollout. That is the case if some
+// present robots have not been in a batch, and every opened robot that is not absent runs the
+// release. A rollout may wait for a robot that went offline later or is still updating.
 func waitsForAbsent(robots []rolloutRobot) bool {
 	absent, next := false, false
 	for _, r := range robots {
@@ -37,7 +37,7 @@ func waitsForAbsent(robots []rolloutRobot) bool {
 	return absent && next
 }
 
-// checkWaitForAbsent judges a rollout that opens nothing new.
+// checkWaitForAbsent checks that a rollout does not stall because of absent robots.
 func (c *Checker) checkWaitForAbsent(now time.Duration, o *order.Order) []finding {
 	r := o.Rollout
 	if r == nil {
@@ -57,8 +57,8 @@ func (c *Checker) checkWaitForAbsent(now time.Duration, o *order.Order) []findin
 	return nil
 }
 
-// canAdvance reports whether a rollout is one that switches robots, whose leader has a quorum, and
-// that neither people nor the plan's own word hold.
+// canAdvance reports whether a rollout is in a stage that updates robots, has a quorum, and is not
+// held by an operator, a halt or the plan itself.
 func (c *Checker) canAdvance(o *order.Order, plan *signedPlan) bool {
 	r, p := o.Rollout, plan.plan
 	c.mu.Lock()
@@ -69,7 +69,7 @@ func (c *Checker) canAdvance(o *order.Order, plan *signedPlan) bool {
 		len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters))
 }
 
-// robotsOf are the robots that a plan is for.
+// robotsOf returns the state of the robots that a plan targets, except for skipped robots.
 func (c *Checker) robotsOf(r *order.Rollout, plan *signedPlan) (list []rolloutRobot) {
 	core := map[*Machine]bool{}
 	for _, m := range c.live.core {
@@ -96,7 +96,8 @@ func (c *Checker) robotsOf(r *order.Rollout, plan *signedPlan) (list []rolloutRo
 	return list
 }
 
-// longOffline are the robots that have been off for so long that every member must know.
+// longOffline returns the robots that have been offline for so long that every member must have
+// noticed.
 func (c *Checker) longOffline() (names []string) {
 	robots := c.robots()
 	for _, r := range robots {
@@ -107,7 +108,8 @@ func (c *Checker) longOffline() (names []string) {
 	return names
 }
 
-// absentCanaries judges the first batch of a rollout. Canaries that a person has named are that person's to answer for.
+// absentCanaries checks that the first batch has no canary that has long been offline while a robot
+// of the same model is online. It does not check canaries that the operator has named.
 func (c *Checker) absentCanaries(r *order.Rollout) (list []finding) {
 	plan := c.planOf(r)
 	if plan == nil || r.Stage != order.Canary || r.Batch != 1 || len(plan.plan.Choice.First) > 0 {

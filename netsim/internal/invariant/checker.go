@@ -78,21 +78,21 @@ func (c *Checker) OnCompromise(name string) {
 	c.adversaries[name] = true
 }
 
-// A finding is a violation before it is written down.
+// A finding is a violation that has not been reported yet.
 type finding struct{ invariant, detail string }
 
 func newFinding(invariant, format string, args ...any) finding {
 	return finding{invariant, fmt.Sprintf(format, args...)}
 }
 
-// report writes findings down; the caller does not hold mu.
+// report passes findings to the World. The caller must not hold mu.
 func (c *Checker) report(list []finding) {
 	for _, x := range list {
 		c.cfg.World.Violate(x.invariant, x.detail)
 	}
 }
 
-// historyOf is what is remembered of a payload; the caller holds mu.
+// historyOf returns the history of a payload. The caller holds mu.
 func (c *Checker) historyOf(p *Payload) *payloadHistory {
 	h := c.histories[p]
 	if h == nil {
@@ -102,7 +102,7 @@ func (c *Checker) historyOf(p *Payload) *payloadHistory {
 	return h
 }
 
-// OnCommit notes that a trial has ended well.
+// OnCommit checks a commit. was is the state of the payload before it.
 func (c *Checker) OnCommit(p *Payload, was PayloadState, what install.Payload) {
 	now := c.now()
 	c.mu.Lock()
@@ -113,7 +113,8 @@ func (c *Checker) OnCommit(p *Payload, was PayloadState, what install.Payload) {
 	}
 }
 
-// commitLocked notes a commit, and says if it came too early. The caller holds mu.
+// commitLocked records a commit and returns a description if it came too early. The caller holds
+// mu.
 func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payload, now time.Duration) string {
 	h := c.historyOf(p)
 	if was.Committed.Digest != what.Release.Digest {
@@ -133,8 +134,8 @@ func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payloa
 	return early
 }
 
-// leastTrial is how long any robot must have tried a release: as long as a robot that no
-// plan rules, or what a plan for it asks for if that is less. The caller holds mu.
+// leastTrial returns the shortest allowed trial of a release. That is the minimum of the nodes'
+// default and the settings of all plans for the release. The caller holds mu.
 func (c *Checker) leastTrial(release manifest.Digest) time.Duration {
 	least := c.cfg.MinHealthy
 	for _, s := range c.plans {
@@ -145,7 +146,8 @@ func (c *Checker) leastTrial(release manifest.Digest) time.Duration {
 	return least
 }
 
-// OnStart judges a start after a restart.
+// OnStart checks the start of a payload after a restart of its node. was is the state before the
+// start.
 func (c *Checker) OnStart(p *Payload, was PayloadState, what install.Payload) {
 	list := slotFindings(p, p.Verify(what))
 	c.mu.Lock()
@@ -157,8 +159,8 @@ func (c *Checker) OnStart(p *Payload, was PayloadState, what install.Payload) {
 	c.report(list)
 }
 
-// OnPowerOff notes that a payload ends with its machine. Of a trial that was told so, the time
-// counts.
+// OnPowerOff records that a payload has stopped with its machine. After a clean shutdown, the trial
+// time so far still counts.
 func (c *Checker) OnPowerOff(p *Payload, clean bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,7 +171,7 @@ func (c *Checker) OnPowerOff(p *Payload, clean bool) {
 	}
 }
 
-// Step judges the whole swarm, at every look.
+// Step runs the periodic checks of the whole swarm.
 func (c *Checker) Step() {
 	now := c.now()
 	c.noteReachable(now)
@@ -183,10 +185,10 @@ func (c *Checker) Step() {
 	}
 }
 
-// snapshotsEvery is how often files and messages are measured.
+// snapshotsEvery is the base interval for measuring files and messages.
 const snapshotsEvery = 30 * time.Second
 
-// samplingInterval is how often this swarm is looked at pair by pair, if a small one is every so often.
+// samplingInterval scales the interval of a quadratic check with the size of the swarm.
 func (c *Checker) samplingInterval(every time.Duration) time.Duration {
 	return every * time.Duration(1+len(c.live.core)/16)
 }

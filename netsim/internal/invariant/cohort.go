@@ -14,10 +14,10 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// The cohorts of a plan, computed again from the roster as the words of the design
-// have it, by the slowest and plainest way: a reference model of package rollout's.
+// This file is a reference model of the cohort selection in package rollout. It is deliberately
+// simple and independent of that code.
 
-// candidate is one robot that a release is for.
+// A candidate is a robot that a plan can update.
 type candidate struct {
 	member  *member.Member
 	variant string
@@ -25,8 +25,9 @@ type candidate struct {
 	rank    [sha256.Size]byte
 }
 
-// candidates are the robots of a roster that a release has a variant for, without the
-// bench, ranked by SHA-256 of the plan, its seed and their key; those that go last come last.
+// candidates returns the robots of a roster for which a release has a variant, except for
+// hardware-in-the-loop benches. They are sorted by the SHA-256 of the plan digest, the plan's seed
+// and their key, with the robots in Choice.Last at the end.
 func candidates(p *rollout.Plan, plan manifest.Digest, rel *manifest.Release, r *member.Roster, votes func(member.Index) bool) []candidate {
 	var list []candidate
 	for i := range r.Members {
@@ -47,8 +48,8 @@ func candidates(p *rollout.Plan, plan manifest.Digest, rel *manifest.Release, r 
 	return list
 }
 
-// canaryShares are the canaries of each variant: total by largest remainder, one at
-// least.
+// canaryShares divides total canaries among the variants by the largest remainder method. Every
+// variant gets at least one.
 func canaryShares(total int, list []candidate) map[string]int {
 	robots := map[string]int{}
 	for _, a := range list {
@@ -76,7 +77,7 @@ func canaryShares(total int, list []candidate) map[string]int {
 	return seats
 }
 
-// plannedCohorts is what a plan means on a roster, and with these voters.
+// plannedCohorts computes the cohorts and floors of a plan for a roster and its voters.
 func plannedCohorts(p *rollout.Plan, digest manifest.Digest, rel *manifest.Release, r *member.Roster, e *order.Electorate) *signedPlan {
 	list := candidates(p, digest, rel, r, e.Has)
 	s := &signedPlan{plan: p, floors: make([]member.Set, len(p.Floors)), cohorts: expectedCohorts(p, list), voters: e.Version, variants: map[int]string{}, off: map[*Machine]int{}}
@@ -93,7 +94,7 @@ func plannedCohorts(p *rollout.Plan, digest manifest.Digest, rel *manifest.Relea
 	return s
 }
 
-// expectedCohorts is the canaries, then each wave.
+// expectedCohorts returns the canaries followed by the robots of each wave.
 func expectedCohorts(p *rollout.Plan, all []candidate) []member.Set {
 	var together member.Set
 	var list []candidate
@@ -123,10 +124,10 @@ func expectedCohorts(p *rollout.Plan, all []candidate) []member.Set {
 	return out
 }
 
-// permilleOf is a share of n robots, rounded up.
+// permilleOf returns share thousandths of n, rounded up.
 func permilleOf(n int, share uint16) int { return (n*int(share) + 999) / 1000 }
 
-// drawnCanaries are the canaries that nobody has named.
+// drawnCanaries selects the canaries of a plan that does not name them.
 func drawnCanaries(p *rollout.Plan, list []candidate) (canaries member.Set) {
 	if (p.CanaryMin > 0 || p.CanaryPermille > 0) && len(list) > 0 {
 		total := min(max(int(p.CanaryMin), permilleOf(len(list), p.CanaryPermille)), len(list))
@@ -157,7 +158,8 @@ func drawnCanaries(p *rollout.Plan, list []candidate) (canaries member.Set) {
 	return canaries
 }
 
-// skippedCanaries are how many canaries of each variant are skipped: another one of it may go first for each.
+// skippedCanaries counts the skipped canaries of each variant. Each may be replaced by another
+// robot of that variant.
 func (p *signedPlan) skippedCanaries(skipped member.Set) map[string]int {
 	out := map[string]int{}
 	for _, i := range skipped.All() {
@@ -168,7 +170,7 @@ func (p *signedPlan) skippedCanaries(skipped member.Set) map[string]int {
 	return out
 }
 
-// hasSubstitute reports whether there is another robot for one of the canaries that are skipped.
+// hasSubstitute reports whether another robot could replace one of the skipped canaries.
 func (p *signedPlan) hasSubstitute(skipped member.Set) bool {
 	missing := p.skippedCanaries(skipped)
 	for _, i := range p.eligible.Minus(skipped).Minus(p.plan.Choice.Together).All() {
@@ -179,8 +181,8 @@ func (p *signedPlan) hasSubstitute(skipped member.Set) bool {
 	return false
 }
 
-// outsideCohorts are robots of a rollout's open batches that are of no cohort up to its stage, nor go first
-// in the place of one that is skipped; empty if there are none.
+// outsideCohorts describes the opened robots that belong to no cohort up to the current stage and
+// do not replace a skipped canary. It returns "" if there are none.
 func (p *signedPlan) outsideCohorts(r *order.Rollout, skipped member.Set) string {
 	cohorts, standIns := p.cohorts, p.skippedCanaries(skipped)
 	last := -1
@@ -192,7 +194,7 @@ func (p *signedPlan) outsideCohorts(r *order.Rollout, skipped member.Set) string
 	case order.Soak, order.Done:
 		last = len(cohorts) - 1
 	case order.HIL:
-		return "" // the bench is in no cohort
+		return "" // benches are in no cohort
 	}
 	var allowed member.Set
 	for i := 0; i <= last && i < len(cohorts); i++ {

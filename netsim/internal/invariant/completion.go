@@ -12,24 +12,23 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// completionReportDelay is how long after it was started a node may not know yet whom a finished
-// rollout has not reached: the robots have a minute to say what they run.
+// completionReportDelay is the time that robots have to report their release to a node. Until then
+// the node may not know which robots a completed rollout has missed.
 const completionReportDelay = time.Minute
 
-// A completionClaim is what a node's status says of a rollout that has passed its stages.
+// A completionClaim is what a node's status reports about a rollout that has passed all stages.
 type completionClaim struct {
 	done    bool     // every robot that has a variant runs the release
-	known   bool     // it says who does not
-	missing []string // those
+	known   bool     // the status lists the robots that do not run it
+	missing []string // that list
 }
 
 func claimOf(r *node.RolloutView) completionClaim {
 	return completionClaim{done: strings.Contains(r.Text, " is done"), known: r.Missing != nil, missing: r.Missing}
 }
 
-// unfounded is what the claim says of a robot that nobody can have told the node; empty if
-// it is right, or was once: runs says that the robot has committed the release, ran that it
-// ever had.
+// unfounded describes a claim about a robot that was never true, or returns "". runs is true if the
+// robot has the release committed now, and ran if it ever had.
 func (f completionClaim) unfounded(robot string, runs, ran bool) string {
 	switch {
 	case runs || ran:
@@ -41,7 +40,7 @@ func (f completionClaim) unfounded(robot string, runs, ran bool) string {
 	return ""
 }
 
-// outdated is what of the claim is not so any more, or not so yet; empty if it is right.
+// outdated describes a claim about a robot that is not true at present, or returns "".
 func (f completionClaim) outdated(robot string, runs bool) string {
 	switch named := slices.Contains(f.missing, robot); {
 	case f.done && !runs:
@@ -56,9 +55,9 @@ func (f completionClaim) outdated(robot string, runs bool) string {
 	return ""
 }
 
-// checkCompletionClaims judges what nodes say of the last rollout once that has finished. Operators and
-// voters hear from all robots. Each is asked as soon as it knows of the end, and then one after
-// the other, for a status looks at every robot.
+// checkCompletionClaims checks the status that operators and voters, which receive reports from all
+// robots, show for a completed rollout. Each node is queried as soon as it knows of the completion.
+// After that the nodes are queried in turn, because computing a status visits every robot.
 func (c *Checker) checkCompletionClaims(now time.Duration) (list []finding) {
 	turn := int(now / livenessEvery)
 	var hear []*Machine
@@ -86,8 +85,8 @@ func (c *Checker) checkCompletionClaims(now time.Duration) (list []finding) {
 	return list
 }
 
-// wrongClaim is what is wrong with what the node of m, which knows v, says of a finished rollout;
-// empty if it is right as far as that node can know.
+// wrongClaim describes an error in the rollout status that the node of m reports, given its view v.
+// It returns "" if the status is as accurate as that node can know.
 func (c *Checker) wrongClaim(now time.Duration, m *Machine, v *node.View, said *node.RolloutView) (wrong string) {
 	r := v.Order.Rollout
 	rel := c.release(r.Release.Digest)
@@ -114,7 +113,7 @@ func (c *Checker) wrongClaim(now time.Duration, m *Machine, v *node.View, said *
 	return wrong
 }
 
-// hasCommitted reports whether a robot has committed a release now, and whether it ever had.
+// hasCommitted reports whether a robot has a release committed now, and whether it ever had.
 func (c *Checker) hasCommitted(r *Machine, component string, release manifest.Ref) (now, ever bool) {
 	for _, p := range r.Payloads {
 		if p.Component == component {

@@ -10,17 +10,17 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// From rollout.ChoiceLevel on components roll out beside each other, and an order shows one of the
-// rollouts. What has become of the others is told from the orders before, and from what is active or
-// blocked since.
+// From rollout.ChoiceLevel on, different components can roll out concurrently, but an order
+// contains only one rollout. The state of the others is inferred from earlier orders and from which
+// releases are active or quarantined.
 
-// mutuallyExclusive reports whether two rollouts may not be under way at once.
+// mutuallyExclusive reports whether two rollouts must not run concurrently.
 func mutuallyExclusive(o *order.Order, a, b *rolloutHistory) bool {
 	return a != b && a.generation == b.generation && (o.Level < rollout.ChoiceLevel || a.component == b.component)
 }
 
-// startedDuring reports whether c started while was, an earlier one, was under way. The start of a
-// rollout ends the one that it replaces.
+// startedDuring reports whether c started before the earlier rollout, was, ended. Starting a
+// rollout ends the rollout that it replaces.
 func (c *rolloutHistory) startedDuring(was *rolloutHistory) bool {
 	if c.replaces == was.id {
 		return was.unfinished >= c.start
@@ -28,7 +28,7 @@ func (c *rolloutHistory) startedDuring(was *rolloutHistory) bool {
 	return was.unfinished+1 >= c.start
 }
 
-// predecessor is the last rollout seen before c that c may not go on beside, or nil.
+// predecessor returns the latest earlier rollout that must not run concurrently with c, or nil.
 func (b *orders) predecessor(o *order.Order, c *rolloutHistory) (last *rolloutHistory) {
 	if o.Level < rollout.ChoiceLevel {
 		return b.rollouts[c.id-1]
@@ -41,16 +41,16 @@ func (b *orders) predecessor(o *order.Order, c *rolloutHistory) (last *rolloutHi
 	return last
 }
 
-// ended reports whether a rollout can have ended before a later order that does not
-// show it any more: it was seen to, or its release is active now, or in quarantine
-// since robots met it, or its plan ran out, or another one has taken its place.
+// ended reports whether c can have ended before o, a later order that does not contain it. That is
+// the case if c was seen to end or was replaced, if its release is active or quarantined, if its
+// plan has expired, or if the generation has changed.
 func (b *orders) ended(c *rolloutHistory, o *order.Order) bool {
 	r := c.last.Rollout
 	active := slices.ContainsFunc(o.Components, func(x order.Component) bool { return x.Active.Digest == r.Release.Digest })
 	return b.wasReplaced(c) || r.Status.Final() || active || o.Quarantined(r.Release.Digest) || o.Generation != c.generation || o.Time > b.expires[r.Plan]
 }
 
-// wasReplaced reports whether another rollout has taken the place of c.
+// wasReplaced reports whether another rollout has replaced c.
 func (b *orders) wasReplaced(c *rolloutHistory) bool {
 	for _, x := range b.rollouts {
 		if x.replaces == c.id && x.generation == c.generation {
@@ -60,7 +60,7 @@ func (b *orders) wasReplaced(c *rolloutHistory) bool {
 	return false
 }
 
-// underWay are the rollouts that have not ended as of an order, as they were last seen, oldest first.
+// underWay returns the rollouts that have not ended as of o, oldest first.
 func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 	for _, c := range b.rollouts {
 		if shown := o.Rollout != nil && o.Rollout.ID == c.id; shown && !o.Rollout.Status.Final() || !shown && o.Level >= rollout.ChoiceLevel && !b.ended(c, o) {
@@ -71,9 +71,9 @@ func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 	return list
 }
 
-// mayKeep reports whether a robot may run a release of a component that is not the active one, once the
-// swarm is at rest: the last rollout that was for it brought that, and was not for all, or another one
-// took its place and came to nothing; or its plan ran out; or the robot is pinned. The caller holds mu.
+// mayKeep reports whether a robot may permanently run a release that is not the active one. It may
+// if it is pinned to the release. It also may if the release is not quarantined and came from the
+// robot's last rollout that completed, expired or was replaced. The caller holds mu.
 func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	v := p.Robot.LastView()
 	if v == nil || v.Me() == nil {
@@ -96,15 +96,15 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	return last != nil && last.last.Rollout.Release == runs && !o.Quarantined(runs.Digest)
 }
 
-// IsAhead reports whether a robot rightly runs a release that is not active: one that is rolling out,
-// or that it keeps.
+// IsAhead reports whether a robot may run a release that is not active, because the release is
+// rolling out or the robot may keep it.
 func (c *Checker) IsAhead(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mayKeep(o, p, runs) || slices.ContainsFunc(c.orders.underWay(o), func(x *rolloutHistory) bool { return x.last.Rollout.Release == runs })
 }
 
-// Plan is a plan by its digest, as text; nil if it is none that an operator made here.
+// Plan returns the plan with the given digest in text form, or nil if OnShip has not seen it.
 func (c *Checker) Plan(digest string) *rollout.Plan {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,7 +116,7 @@ func (c *Checker) Plan(digest string) *rollout.Plan {
 	return nil
 }
 
-// OnSkip notes that an operator takes robots out of a rollout.
+// OnSkip records that an operator skips robots in a rollout.
 func (c *Checker) OnSkip(id uint64, set member.Set) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

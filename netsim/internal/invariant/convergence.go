@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// unsettled is why a payload is not settled; empty if it is: it runs what it has
-// committed, and that is what is active, or it has gone back from that.
+// unsettled describes why a payload is not settled, or returns "". A settled payload runs its
+// committed release. That release must be the active one, named want, unless wanted is false.
 func unsettled(s PayloadState, active, wanted bool, want string) string {
 	switch {
 	case s.Trial || s.OutOfService:
@@ -28,7 +28,7 @@ func unsettled(s PayloadState, active, wanted bool, want string) string {
 // the release that it has committed.
 func (s PayloadState) Transition() string { return unsettled(s, true, false, "") }
 
-// nameOf is a release's version, or "nothing".
+// nameOf returns the version of a release, or "nothing".
 func nameOf(r manifest.Ref) string {
 	if r.IsZero() {
 		return "nothing"
@@ -36,8 +36,8 @@ func nameOf(r manifest.Ref) string {
 	return r.Version
 }
 
-// checkConvergence: when the swarm has decided, robots do what it says; while it decides, it
-// does not wait for those who are gone.
+// checkConvergence checks that a running rollout does not stall. After the rollout has ended, it
+// checks that the robots in the core converge on the active release.
 func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within limits) (list []finding) {
 	since := max(c.live.since, c.live.moved)
 	if r := o.Rollout; r != nil && !r.Status.Final() {
@@ -69,7 +69,7 @@ func (c *Checker) planOf(r *order.Rollout) *signedPlan {
 	return c.plans[r.Plan]
 }
 
-// Unsettled is why p is not settled under an order.
+// Unsettled describes why p is not settled under order o. It returns "" if p is settled.
 func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 	s := p.State()
 	a := o.Component(p.Component)
@@ -85,8 +85,8 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 	return unsettled(s, s.Committed.Digest == a.Active.Digest, fits, a.Active.Version)
 }
 
-// allReachable reports whether every robot that committed or tries the rollout's
-// release is in the core: for others the gate may wait.
+// allReachable reports whether every opened robot that runs the rollout's release is in the core. A
+// gate may wait for a robot outside the core.
 func (c *Checker) allReachable(r *order.Rollout) bool {
 	in := map[*Machine]bool{}
 	for _, m := range c.live.core {
@@ -106,9 +106,9 @@ func (c *Checker) allReachable(r *order.Rollout) bool {
 	return true
 }
 
-// transferLimit is how long a robot may take to get an image and its place in a batch, three
-// times over: every robot of the core gets it over the same radio, and few may catch up
-// at once.
+// transferLimit returns a generous limit for a robot to download an image and get permission to
+// switch. It allows three times the duration of all robots in the core sharing one radio. It adds
+// time for trials, because only a few robots may catch up at once.
 func (c *Checker) transferLimit(p *Payload) time.Duration {
 	var bytes int64
 	for _, r := range c.built() {

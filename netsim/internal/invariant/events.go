@@ -15,9 +15,9 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// What brings the facts to the invariants of a switch, of a new order and of a look.
+// This file checks events: new orders, switches and operator commands.
 
-// slotFindings judges what lies in a slot that is about to run.
+// slotFindings converts the result of verifying a slot that is about to run into findings.
 func slotFindings(p *Payload, wrong error) []finding {
 	switch {
 	case wrong == nil:
@@ -28,7 +28,7 @@ func slotFindings(p *Payload, wrong error) []finding {
 	return []finding{newFinding("verified-first", "%s: %v", p.Robot.Name, wrong)}
 }
 
-// proofOf is the proof of a view's order; nil before the first.
+// proofOf returns the proof of the order in a view, or nil if there is no order.
 func proofOf(v *node.View) *proof {
 	if v == nil || v.Order == nil || v.Genesis == nil {
 		return nil
@@ -37,7 +37,7 @@ func proofOf(v *node.View) *proof {
 	return &proof{genesis: v.Genesis, digest: v.GenesisRef, chain: chain, newest: newest}
 }
 
-// highWatermarkOf is how far a view has got.
+// highWatermarkOf returns the monotonic counters of a view.
 func highWatermarkOf(v *node.View) highWatermark {
 	h := highWatermark{pointer: v.Pointer(), roster: v.RosterRef.Epoch, halt: v.HaltCounter()}
 	if v.Trust != nil {
@@ -47,7 +47,7 @@ func highWatermarkOf(v *node.View) highWatermark {
 	return h
 }
 
-// verifiedProblems is what is wrong with what a machine's node has verified.
+// verifiedProblems checks a view of a machine's node, and records its order.
 func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,11 +85,11 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	return list
 }
 
-// checkPassedStage judges a stage that is over; the caller holds mu.
+// checkPassedStage checks that the gate of a finished stage was really met. The caller holds mu.
 func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Rollout, s stageRecord) []finding {
 	gate, has := gateOf(plan.plan, s.stage)
 	if !has || c.resumed[r.ID] {
-		return nil // an operator may excuse robots
+		return nil // resuming overrides the gate
 	}
 	robots := s.opened
 	if s.stage != order.Soak {
@@ -133,7 +133,7 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 	return nil
 }
 
-// cohortAt is where the cohort of a canary stage or wave stands.
+// cohortAt returns the index in signedPlan.cohorts for a canary stage or wave.
 func cohortAt(s stageRecord) int {
 	if s.stage == order.Wave {
 		return int(s.wave)
@@ -141,7 +141,8 @@ func cohortAt(s stageRecord) int {
 	return 0
 }
 
-// OnActivate judges a switch, at the moment that it happens.
+// OnActivate checks a switch at the moment that it happens. was is the state before the switch, and
+// back is true for a rollback.
 func (c *Checker) OnActivate(p *Payload, was PayloadState, to install.Payload, back bool) {
 	list := slotFindings(p, p.Verify(to))
 	c.mu.Lock()
@@ -169,7 +170,7 @@ func (c *Checker) OnActivate(p *Payload, was PayloadState, to install.Payload, b
 	c.report(list)
 }
 
-// checkRevert judges a way back; the caller holds mu.
+// checkRevert checks a rollback on one robot. The caller holds mu.
 func (c *Checker) checkRevert(p *Payload, h *payloadHistory, was PayloadState, to manifest.Ref) []finding {
 	now := c.now()
 	if was.Trial && !h.trying.IsZero() {
@@ -186,7 +187,7 @@ func (c *Checker) checkRevert(p *Payload, h *payloadHistory, was PayloadState, t
 	return nil
 }
 
-// checkSwitch judges a switch to a release; the caller holds mu.
+// checkSwitch checks a switch to a new release. The caller holds mu.
 func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was PayloadState, to manifest.Ref) (list []finding) {
 	resumes := was.Trial && len(was.Ran) > 0 && was.Ran[len(was.Ran)-1] == to.Digest
 	t := h.release(to.Digest)
@@ -205,7 +206,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 		s.proofErr = pr.check()
 	}
 	if resumes {
-		return nil // it was let go before a restart
+		return nil // the switch was permitted before a restart
 	}
 	if text := s.forbidden(); text != "" {
 		list = append(list, newFinding("permitted-switch", "%s activates %s: %s", p.Robot.Name, to, text))
@@ -225,12 +226,12 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	return append(list, c.checkService(s)...)
 }
 
-// ackWindow is how long ago an order may have become the newest that a voter did not
-// know yet when it let a robot switch.
+// ackWindow is the time after a new order appears in which a voter may still have granted a switch
+// under the previous order.
 const ackWindow = 2 * time.Second
 
-// noVoterReachable is why no voter but the robot itself can have let it switch just
-// now; empty if one can: it can be reached and does not know more. The caller holds mu.
+// noVoterReachable describes why no other voter can have permitted a robot's switch just now. It
+// returns "" if a reachable voter has no newer order than the robot. The caller holds mu.
 func (c *Checker) noVoterReachable(m *Machine, v *node.View) string {
 	if v.Order == nil || v.Roster == nil || len(v.Electorate.Voters) == 1 {
 		return ""
@@ -247,14 +248,14 @@ func (c *Checker) noVoterReachable(m *Machine, v *node.View) string {
 	for _, voter := range c.reachableVoters(m, v) {
 		u := voter.View()
 		if u == nil || !v.Pointer().Before(u.Pointer()) || c.now()-c.orders.since < ackWindow {
-			return "" // nil: a liar, or one that went down since
+			return "" // nil means an adversary, or a voter that has just gone down
 		}
 		best = fmt.Sprintf("is at %s, and every voter that it reaches knows more", v.Pointer())
 	}
 	return best
 }
 
-// haltReason is why a node suspends updates.
+// haltReason returns why a node has suspended updates, or "".
 func haltReason(v *node.View) string {
 	switch {
 	case v.Alarm != "":
@@ -265,11 +266,12 @@ func haltReason(v *node.View) string {
 	return ""
 }
 
-// checkService judges who is out of service now; the caller holds mu. Robots that a fault
-// has switched off meanwhile, or that say goodbye, are not out by an update.
+// checkService checks the number of robots and voters that an update has taken out of service. It
+// does not count robots that have since been switched off or are shutting down. The caller holds
+// mu.
 func (c *Checker) checkService(s *switching) (list []finding) {
 	var inPlan, all member.Set
-	var underWay []*rolloutHistory // what one of them has switched counts for all
+	var underWay []*rolloutHistory // robots that any of these has switched count against the plan
 	if s.order != nil {
 		underWay = c.orders.underWay(s.order)
 	}
@@ -298,8 +300,8 @@ func (c *Checker) checkService(s *switching) (list []finding) {
 	return list
 }
 
-// OnShip notes the plan that an operator brings to the swarm, with the roster and the
-// voters that it was made on.
+// OnShip records a plan that an operator proposes. v is the operator's view, which provides the
+// roster and the voters.
 func (c *Checker) OnShip(p *rollout.Plan, digest manifest.Digest, rel *manifest.Release, v *node.View) {
 	s := plannedCohorts(p, digest, rel, v.Roster, &v.Order.Electorate)
 	for _, r := range c.robots() {
@@ -315,7 +317,7 @@ func (c *Checker) OnShip(p *rollout.Plan, digest manifest.Digest, rel *manifest.
 	c.plans[digest], c.orders.expires[digest], c.orders.replaces[digest] = s, p.Expires, p.Choice.Replaces
 }
 
-// OnResume notes that an operator lets a rollout go on past what held it.
+// OnResume records that an operator resumes a rollout.
 func (c *Checker) OnResume(id uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -323,7 +325,7 @@ func (c *Checker) OnResume(id uint64) {
 	delete(c.paused, id)
 }
 
-// OnPause notes that an operator holds a rollout.
+// OnPause records that an operator pauses a rollout.
 func (c *Checker) OnPause(id uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,23 +8,23 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// A robotResult is how one robot of a stage really fared with the release.
+// A robotResult is the real outcome of a release on one robot of a stage.
 type robotResult struct {
 	robot string
-	// held is how long it had the release committed, at most; a robot's own count of
-	// healthy seconds is never more.
+	// held is the longest time for which the release stayed committed. The robot's own count of
+	// healthy seconds is never higher.
 	held      time.Duration
-	activated bool // it activated the release
-	reverted  bool // and is not on it any more
-	present   bool // it is on, and belongs to the swarm
+	activated bool // the robot activated the release
+	reverted  bool // the robot has rolled it back
+	present   bool // the robot is running and in the roster
 }
 
-// reportDelay is how long it may take until the swarm knows what a robot did: a robot
-// that committed less long ago may rightly count as it stood before.
+// reportDelay is how long a health report may take to reach the leader. A robot that committed more
+// recently may still be counted in its previous state.
 const reportDelay = 5 * time.Second
 
-// gateNotMet is why a gate could not have held on what robots really did; empty if it
-// could have. robots is how many the gate judges.
+// gateNotMet describes why the real results cannot have passed gate g, or returns "". robots is the
+// size of the cohort.
 func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 	soak := time.Duration(g.SoakSeconds) * time.Second
 	var bad, soaked, took int
@@ -43,7 +43,7 @@ func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 		case t.present && t.held >= reportDelay:
 			return fmt.Sprintf("%s has been committed for %s of %s", t.robot, t.held, soak)
 		default:
-			bad++ // still on trial as far as anybody knows, or off: at best it counts as lost
+			bad++ // still on trial as far as the leader knows, or offline; at best it counts as lost
 		}
 	}
 	switch limit := g.Limit(robots); {
@@ -57,8 +57,8 @@ func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 	return ""
 }
 
-// offlineCount are robots that took the release and are off: whether they had left, or count
-// as lost, only the swarm knows.
+// offlineCount counts the robots that activated the release and are now offline. Only the swarm
+// knows whether they left cleanly or count as lost.
 func offlineCount(results []robotResult) (n int) {
 	for _, t := range results {
 		if t.activated && !t.present && !t.reverted {
@@ -68,7 +68,7 @@ func offlineCount(results []robotResult) (n int) {
 	return n
 }
 
-// gateOf is the gate of a stage that has one.
+// gateOf returns the gate of a stage, and false if the stage has none.
 func gateOf(p *rollout.Plan, stage order.Stage) (rollout.Gate, bool) {
 	switch stage {
 	case order.Canary:

@@ -12,12 +12,12 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// unhealthyReportDelay is how long a committed program may fail its probes before its robot must have
-// said so.
+// unhealthyReportDelay is how long a committed program may fail its probes before its robot must
+// report that.
 const unhealthyReportDelay = time.Minute
 
-// checkUnhealthyReported judges robots whose committed program fails its probes for good: people or the
-// swarm must know.
+// checkUnhealthyReported checks that a committed program that keeps failing its probes leads to a
+// warning or stops the rollout.
 func (c *Checker) checkUnhealthyReported(now time.Duration, o *order.Order, within limits) (list []finding) {
 	limit := unhealthyReportDelay + within.order
 	for _, m := range c.live.core {
@@ -36,14 +36,14 @@ func (c *Checker) checkUnhealthyReported(now time.Duration, o *order.Order, with
 	return list
 }
 
-// actedOn reports whether the swarm has stopped a release or takes it back.
+// actedOn reports whether the swarm has stopped, quarantined or rolled back a release.
 func actedOn(o *order.Order, release manifest.Ref) bool {
 	r := o.Rollout
 	return o.Quarantined(release.Digest) || (r != nil && r.Release == release && r.Status != order.Running && r.Status != order.Finished)
 }
 
-// isReportedUnhealthy reports whether an operator's node or the leader, of the core, says that something
-// is wrong with a robot.
+// isReportedUnhealthy reports whether the leader or an operator's node in the core has a warning
+// about a robot.
 func (c *Checker) isReportedUnhealthy(robot string) bool {
 	asked := false
 	for _, m := range c.live.core {
@@ -58,7 +58,7 @@ func (c *Checker) isReportedUnhealthy(robot string) bool {
 			return true
 		}
 	}
-	return !asked // then nobody is there to tell
+	return !asked // no node is available to show a warning
 }
 
 // warnsOf reports whether a status has a warning about a robot.

@@ -1,15 +1,16 @@
 package invariant
 
-// A leaderTerm is one leadership: raft's terms start again with each generation.
+// A leaderTerm identifies a Raft term. Terms restart with each generation.
 type leaderTerm struct {
 	generation uint32
 	term       uint64
 }
 
-// leaderships are who led when.
+// leaderships maps each term to its leader.
 type leaderships map[leaderTerm]string
 
-// secondLeader is a finding if a term has two leaders.
+// secondLeader records who as the leader of a term, and returns a finding if the term already has
+// another.
 func (l leaderships) secondLeader(r leaderTerm, who string) []finding {
 	first, known := l[r]
 	if !known {

@@ -11,17 +11,17 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// limits are how long things may take at last, once nothing goes wrong any more and
-// nobody comes or goes (reference/swarm.md §3.6, 15-20).
+// limits holds the deadlines of the liveness invariants. They count from the time when faults have
+// ended and the topology is stable.
 type limits struct {
 	leader, order, members, settle, voters time.Duration
 }
 
-// limitsOf are the limits for a profile and n machines.
+// limitsOf returns the limits for a profile and n machines.
 func limitsOf(profile string, n int) limits {
 	scale := math.Max(1, math.Log10(float64(n)))
-	// suspicion is memberlist's longest: 6 × mult × log10(n) × probe interval; sync is two
-	// push/pulls, which grow above 32 members.
+	// The first term is memberlist's longest suspicion timeout, 6 × mult × log10(n) × probe
+	// interval. The second is two push/pull intervals, which grow above 32 members.
 	heal := func(mult, probe, sync, rejoin float64) time.Duration {
 		grow := math.Max(1, 1+math.Log2(math.Max(1, float64(n)/32)))
 		return time.Duration((6*mult*scale*probe + 2*sync*grow + rejoin) * float64(time.Second))
@@ -37,11 +37,11 @@ func limitsOf(profile string, n int) limits {
 	return limits{30 * time.Second, time.Minute, heal(4, 2, 60, 180), 5 * time.Minute, 15 * time.Minute}
 }
 
-// An overdueTimer is since when something that must be so at last is not.
+// An overdueTimer records since when each liveness condition has been false.
 type overdueTimer map[string]time.Duration
 
-// overdue reports whether something has not been so for longer than within. It is
-// told once for each such time. since is when nothing stood in its way any more.
+// overdue reports whether the condition named what has been false for longer than within. so is its
+// current value, and time before since does not count. The timer restarts after each true result.
 func (s overdueTimer) overdue(what string, so bool, now, since, within time.Duration) bool {
 	from, late := s[what]
 	switch {
@@ -58,14 +58,15 @@ func (s overdueTimer) overdue(what string, so bool, now, since, within time.Dura
 	return true
 }
 
-// A coreMember is one machine of the core: those that are on, honest and reach each other.
+// A coreMember is one machine of the core, the largest group of honest, running members that can
+// reach each other.
 type coreMember struct {
 	name  string
 	order order.Pointer
-	alive []string // whom it sees alive, sorted; nil is not asked
+	alive []string // the members that it sees alive, sorted; nil if not queried
 }
 
-// outdated are the machines that do not have the newest order of all.
+// outdated returns the newest order in the core and the machines that lack it.
 func outdated(core []coreMember) (newest order.Pointer, list []string) {
 	for _, m := range core {
 		if newest.Before(m.order) {
@@ -80,8 +81,8 @@ func outdated(core []coreMember) (newest order.Pointer, list []string) {
 	return newest, list
 }
 
-// membershipProblem says of the first machine that does not see exactly want alive what is
-// wrong; empty if all do.
+// membershipProblem describes the first machine whose list of alive members differs from want, or
+// returns "".
 func membershipProblem(core []coreMember, want []string) string {
 	for _, m := range core {
 		if m.alive != nil && !slices.Equal(m.alive, want) {
@@ -98,7 +99,7 @@ func membershipProblem(core []coreMember, want []string) string {
 	return ""
 }
 
-// difference are those of a that are not in b.
+// difference returns the elements of a that are not in b.
 func difference(a, b []string) []string {
 	out := []string{}
 	for _, x := range a {
@@ -109,13 +110,13 @@ func difference(a, b []string) []string {
 	return out
 }
 
-// stallLimit is how long a running rollout may show the same order, if every robot that
-// took the release is there.
+// stallLimit returns how long a running rollout may go without a new order while all robots that
+// run its release are reachable.
 func stallLimit(p *rollout.Plan) time.Duration {
 	soak := max(p.CanaryGate.SoakSeconds, p.WaveGate.SoakSeconds, p.SoakGate.SoakSeconds)
 	exposure := max(p.CanaryGate.ExposureSeconds, p.WaveGate.ExposureSeconds, p.SoakGate.ExposureSeconds)
 	s := uint64(p.InstallDeadlineSeconds+p.SilenceDeadlineSeconds+p.HealthyDeadlineSeconds+soak) + exposure
-	return time.Duration(s)*time.Second + 10*time.Minute // the pause before deferred robots are tried again
+	return time.Duration(s)*time.Second + 10*time.Minute // the pause before deferred robots are retried
 }
 
 // ElectionLimit returns the longest time that a swarm with the given profile may be leaderless.

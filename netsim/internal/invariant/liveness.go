@@ -11,23 +11,23 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// What brings the facts of a look, and what must be so at last.
+// This file has the periodic checks, including the liveness invariants.
 
-// liveness is what the observer remembers between two looks.
+// liveness is the state that the periodic checks keep between two steps.
 type liveness struct {
 	late     overdueTimer
-	topology string              // who is on and together, as text; a change restarts all clocks
-	since    time.Duration       // since when the topology is so, and no fault is left
-	core     []*Machine          // of the largest island, honest, as of topology
-	newest   order.Pointer       // in the core
+	topology string              // the core and its start counts as text; a change restarts all timers
+	since    time.Duration       // when topology last changed or a fault was last pending
+	core     []*Machine          // see honestCore; updated with topology
+	newest   order.Pointer       // the newest order in the core
 	moved    time.Duration       // when newest last changed
-	stage    string              // where the last rollout is, as text
+	stage    string              // the progress of the last rollout, as text
 	advanced time.Duration       // when stage last changed
-	queried  map[*Machine]uint64 // the last finished rollout that its node was asked about
+	queried  map[*Machine]uint64 // the last completed rollout for which the node's status was checked
 }
 
-// Islands are looked for, and what must be so at last is judged, at this pace; the
-// members that each node sees are compared more rarely still, for that is quadratic.
+// The core is recomputed and most liveness invariants are checked every livenessEvery. Membership
+// lists are compared less often, because that takes quadratic time.
 const (
 	livenessEvery = 5 * time.Second
 	membersEvery  = 30 * time.Second
@@ -37,7 +37,7 @@ const (
 // last Step.
 func (c *Checker) Core() []*Machine { return c.live.core }
 
-// checkLeaders judges who leads now.
+// checkLeaders checks that each term has at most one leader.
 func (c *Checker) checkLeaders() (list []finding) {
 	for _, m := range c.machines() {
 		l := m.Node()
@@ -57,7 +57,7 @@ func (c *Checker) checkLeaders() (list []finding) {
 	return list
 }
 
-// checkStuck judges payloads that should have come to rest.
+// checkStuck checks that no payload stays on trial past its deadline.
 func (c *Checker) checkStuck(now time.Duration) (list []finding) {
 	for _, r := range c.robots() {
 		if r.Node() == nil {
@@ -65,7 +65,7 @@ func (c *Checker) checkStuck(now time.Duration) (list []finding) {
 		}
 		for _, p := range r.Payloads {
 			s := p.State()
-			if p.StoppedByHand() { // its time stands still
+			if p.StoppedByHand() { // the deadline does not run while it is stopped
 				s = PayloadState{}
 			}
 			c.mu.Lock()
@@ -78,8 +78,8 @@ func (c *Checker) checkStuck(now time.Duration) (list []finding) {
 	return list
 }
 
-// trialLimit is how long what p has on trial may take to be judged: its plan's deadline
-// or its own, and a moment to go back. The caller holds mu.
+// trialLimit returns the longest allowed trial for p: the longest applicable healthy deadline plus
+// time to roll back. The caller holds mu.
 func (c *Checker) trialLimit(p *Payload) time.Duration {
 	limit := c.cfg.HealthyDeadline
 	for _, plan := range c.plans {
@@ -90,7 +90,7 @@ func (c *Checker) trialLimit(p *Payload) time.Duration {
 	return limit + 30*time.Second
 }
 
-// checkSizes measures what nodes keep and say.
+// checkSizes checks the sizes of the nodes' messages and files.
 func (c *Checker) checkSizes() (list []finding) {
 	for _, m := range c.machines() {
 		l := m.Node()
@@ -99,7 +99,7 @@ func (c *Checker) checkSizes() (list []finding) {
 		}
 		report, meta := l.Longest()
 		list = append(list, overLimit(m.Name, messageSizes(report, meta))...)
-		if files, half, err := filesOf(m.Dir); err == nil { // a directory may go while it is read
+		if files, half, err := filesOf(m.Dir); err == nil { // a directory may be removed while it is read
 			list = append(list, overLimit(m.Name, files)...)
 			if half > maxTempFiles {
 				list = append(list, newFinding("within-caps", "%s: %d files are there that were never finished, %d may be while it writes", m.Name, half, maxTempFiles))
@@ -109,8 +109,8 @@ func (c *Checker) checkSizes() (list []finding) {
 	return list
 }
 
-// honestCore is the largest group of machines that are on, never lied, belong to the
-// swarm and reach each other.
+// honestCore returns the largest connected group of running members that are not revoked and were
+// never compromised.
 func (c *Checker) honestCore() (core []*Machine) {
 	byHost := map[int]*Machine{}
 	for _, m := range c.machines() {
@@ -132,7 +132,8 @@ func (c *Checker) honestCore() (core []*Machine) {
 	return core
 }
 
-// checkLiveness judges what must be so once faults have ended and nobody comes or goes.
+// checkLiveness checks the invariants that must hold once faults have ended and the topology is
+// stable.
 func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 	x := &c.live
 	if now%livenessEvery < StepInterval {
@@ -168,7 +169,7 @@ func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 	return list
 }
 
-// orderOf is the newest order that any of some machines has verified, or nil.
+// orderOf returns the newest order that any of the machines has verified, or nil.
 func (c *Checker) orderOf(core []*Machine) (newest *order.Order) {
 	for _, m := range core {
 		if v := m.View(); v != nil && v.Order != nil && (newest == nil || newest.Pointer().Before(v.Order.Pointer())) {
@@ -178,7 +179,8 @@ func (c *Checker) orderOf(core []*Machine) (newest *order.Order) {
 	return newest
 }
 
-// connectedVoters are the voters in the core that reach all its other voters.
+// connectedVoters returns the voters in the core that have two-way connectivity with all other
+// voters in the core.
 func (c *Checker) connectedVoters(e *order.Electorate) (connectedVoters []*Machine) {
 	var voters []*Machine
 	for _, m := range c.live.core {
@@ -198,7 +200,7 @@ func (c *Checker) connectedVoters(e *order.Electorate) (connectedVoters []*Machi
 	return connectedVoters
 }
 
-// checkHasLeader: a core with a quorum has a leader.
+// checkHasLeader checks that a core with a quorum elects a leader.
 func (c *Checker) checkHasLeader(now time.Duration, o *order.Order, within limits) []finding {
 	seats := c.connectedVoters(&o.Electorate)
 	led := len(seats) < quorumOf(len(o.Electorate.Voters))
@@ -214,7 +216,7 @@ func (c *Checker) checkHasLeader(now time.Duration, o *order.Order, within limit
 	return nil
 }
 
-// checkOrderSpread: all of the core know its newest order.
+// checkOrderSpread checks that the newest order in the core reaches all of its members.
 func (c *Checker) checkOrderSpread(now time.Duration, within limits) []finding {
 	var members []coreMember
 	for _, m := range c.live.core {
@@ -232,7 +234,8 @@ func (c *Checker) checkOrderSpread(now time.Duration, within limits) []finding {
 	return nil
 }
 
-// checkMembership: all of the core see each other, if each can send to each.
+// checkMembership checks that all members of the core see each other alive. It applies only if
+// every member can send to every other.
 func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 	var members []coreMember
 	var want []string
@@ -266,7 +269,7 @@ func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 	return nil
 }
 
-// checkVoterCount: the voters are there, and as many as there should be.
+// checkVoterCount checks that the core eventually has the intended number of voters.
 func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limits) []finding {
 	can, there := 0, 0
 	for _, m := range c.live.core {
@@ -289,5 +292,5 @@ func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limi
 	return nil
 }
 
-// defaultVoters is how many voters a swarm has by itself.
+// defaultVoters is the number of voters that a swarm maintains automatically.
 const defaultVoters = 4

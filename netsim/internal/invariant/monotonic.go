@@ -6,8 +6,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// A highWatermark is how far a machine has got in what never decreases, over all runs
-// of its node.
+// A highWatermark holds the counters that must never decrease on a machine, even across restarts.
 type highWatermark struct {
 	pointer             order.Pointer
 	roster, halt        uint64
@@ -15,7 +14,7 @@ type highWatermark struct {
 	snapshot, timestamp uint64
 }
 
-// regressions lists what is lower in now than in h.
+// regressions describes each counter that is lower in now than in h.
 func (h highWatermark) regressions(now highWatermark) []string {
 	var list []string
 	fell := func(what string, from, to uint64) {

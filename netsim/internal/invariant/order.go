@@ -11,20 +11,19 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// orders is everything that any node has ever verified, together: what the swarm
-// has decided, seen from above.
+// orders is the union of all orders that any node has verified.
 type orders struct {
 	at       map[order.Pointer]decided
 	genesis  map[uint32]generationStart // by generation
-	rollouts map[uint64]*rolloutHistory // by number
+	rollouts map[uint64]*rolloutHistory // by ID
 	active   map[manifest.Digest]bool
-	expires  map[manifest.Digest]int64  // of plans, by digest, in Unix seconds
-	replaces map[manifest.Digest]uint64 // the rollout that a plan ends, if any
+	expires  map[manifest.Digest]int64  // expiry of each plan, in Unix seconds
+	replaces map[manifest.Digest]uint64 // the rollout that each plan replaces, or 0
 	newest   *order.Order
 	since    time.Duration // when newest was first seen
 }
 
-// decided is what was certified at one index, and who showed it first.
+// decided is what was certified at one index, and the first machine that was seen with it.
 type decided struct {
 	order, state manifest.Digest
 	who          string
@@ -35,24 +34,24 @@ type generationStart struct {
 	who    string
 }
 
-// rolloutHistory is one rollout as orders have shown it.
+// A rolloutHistory is what the orders have shown of one rollout.
 type rolloutHistory struct {
 	id         uint64
 	component  string
-	replaces   uint64 // the rollout that ended as it started, if any
+	replaces   uint64 // the rollout that it replaced, or 0
 	generation uint32
 	start      uint64
-	voters     uint32 // electorate of the first order that showed it
-	// unfinished is the highest index at which it was not over.
+	voters     uint32 // electorate version of the first order that contained it
+	// unfinished is the highest index at which the rollout had not ended.
 	unfinished uint64
-	batch      uint16        // the newest that any order has shown
-	openedAt   time.Duration // when it was first seen
-	opened     member.Set    // ever, by any order
-	stages     []stageRecord // as they were entered, oldest first
+	batch      uint16        // the highest batch number in any order
+	openedAt   time.Duration // when that batch was first seen
+	opened     member.Set    // the union over all orders
+	stages     []stageRecord // oldest first
 	last       *order.Order
 }
 
-// stageRecord is one stage of a rollout, with the robots opened up to its end.
+// A stageRecord is one stage of a rollout, with all robots opened in it or before it.
 type stageRecord struct {
 	stage  order.Stage
 	wave   uint8
@@ -66,7 +65,7 @@ func newOrders() *orders {
 	}
 }
 
-// proof is an order with all that shows that it is the swarm's.
+// A proof is an order with the certificate chain that links it to the genesis.
 type proof struct {
 	genesis *order.Genesis
 	digest  manifest.Digest // of the genesis envelope
@@ -74,8 +73,8 @@ type proof struct {
 	newest  order.Proven
 }
 
-// quorumOf is how many of n voters must have signed: more than half of those that
-// are not hostile, if a third is.
+// quorumOf returns the number of signatures needed from n voters, if fewer than a third of them are
+// Byzantine.
 func quorumOf(n int) int {
 	hostile := (n - 1) / 3
 	for q := 1; ; q++ {
@@ -85,7 +84,7 @@ func quorumOf(n int) int {
 	}
 }
 
-// signers are the voters of e whose right signature is on c.
+// signers counts the voters of e that have a valid signature on c.
 func signers(c *order.Certificate, e *order.Electorate) int {
 	good := map[envelope.Key]bool{}
 	for _, s := range c.Signatures {
@@ -96,8 +95,8 @@ func signers(c *order.Certificate, e *order.Electorate) int {
 	return len(good)
 }
 
-// check follows the voters from the genesis to the newest order, and returns the
-// first thing that is not proven. It is written apart from order.Ledger on purpose.
+// check verifies the chain of electorates from the genesis to the newest order, and returns the
+// first error. It is deliberately independent of order.Ledger.
 func (p *proof) check() error {
 	voters, parent := p.genesis.Order.Electorate, p.digest
 	proven := func(o *order.Order, c *order.Certificate, by *order.Electorate) error {
@@ -136,8 +135,8 @@ func (p *proof) check() error {
 	return proven(o, p.newest.Certificate, &voters)
 }
 
-// learn takes what a node has verified; entered names the stages that this order
-// shows to be over for the first time.
+// learn checks and records an order that the node who has verified. over lists the stages that this
+// order is the first to show as finished.
 func (b *orders) learn(who string, p *proof, now time.Duration) (findings []finding, over []stageRecord) {
 	o := p.newest.Order
 	at, d := o.Pointer(), decided{order: o.Digest(), who: who}
@@ -174,7 +173,7 @@ func (b *orders) learn(who string, p *proof, now time.Duration) (findings []find
 	return append(findings, more...), over
 }
 
-// checkGenesis judges a generation's start.
+// checkGenesis checks that all nodes have the same genesis for a generation.
 func (b *orders) checkGenesis(who string, p *proof) []finding {
 	g := p.newest.Order.Generation
 	was, known := b.genesis[g]
@@ -188,8 +187,8 @@ func (b *orders) checkGenesis(who string, p *proof) []finding {
 	return nil
 }
 
-// checkRollout takes an order's rollout. Two are under way at once if one is not over
-// just below the start of a later one, or above it.
+// checkRollout checks and records the rollout of an order. Two rollouts overlap if the earlier one
+// has not ended at the index just before the start of the later one, or at any higher index.
 func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageRecord) {
 	r := o.Rollout
 	c := b.rollouts[r.ID]
@@ -222,7 +221,7 @@ func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageR
 	return findings, over
 }
 
-// enterStage notes which stage a newer order shows, and returns those that are over now.
+// enterStage records the stage in a newer order, and returns the stages that have thereby finished.
 func (c *rolloutHistory) enterStage(r *order.Rollout) (over []stageRecord) {
 	n := len(c.stages)
 	if n > 0 && c.stages[n-1].stage == r.Stage && c.stages[n-1].wave == r.Wave {
@@ -236,7 +235,7 @@ func (c *rolloutHistory) enterStage(r *order.Rollout) (over []stageRecord) {
 	return over
 }
 
-// openedBefore are the robots opened before stage i of the rollout.
+// openedBefore returns the robots that were opened before the given stage and wave.
 func (c *rolloutHistory) openedBefore(stage order.Stage, wave uint8) member.Set {
 	var set member.Set
 	for _, s := range c.stages {

@@ -8,12 +8,11 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// reachWindow is how long ago a robot that moves may have parted from the voter that let
-// it switch, or that voter may have lost its power: so long a message may be on its way
-// where the channel is full.
+// reachWindow is how long a message may be in flight on a saturated channel. The voter that
+// permitted a switch may have moved out of range or lost power that long ago.
 const reachWindow = 5 * time.Second
 
-// voters are the machines of the voters that a view names, but its own.
+// voters returns the machines of the voters in a view, except for the view's own member.
 func (c *Checker) voters(v *node.View) (list []*Machine) {
 	for _, seat := range v.Electorate.Voters {
 		if seat.Member == v.Self || int(seat.Member) >= len(v.Roster.Members) {
@@ -26,7 +25,7 @@ func (c *Checker) voters(v *node.View) (list []*Machine) {
 	return list
 }
 
-// reachableVoters are the voters but m itself that m and they reach each other.
+// reachableVoters returns the other voters with which m has two-way connectivity.
 func (c *Checker) reachableVoters(m *Machine, v *node.View) (list []*Machine) {
 	for _, voter := range c.voters(v) {
 		if c.cfg.Network.Reach(m.Host, voter.Host) && c.cfg.Network.Reach(voter.Host, m.Host) {
@@ -36,8 +35,8 @@ func (c *Checker) reachableVoters(m *Machine, v *node.View) (list []*Machine) {
 	return list
 }
 
-// noteReachable notes which robots that wait for permission to switch have a voter in
-// reach that does not know more than they.
+// noteReachable records which armed robots can reach a voter that has no newer order than they
+// have.
 func (c *Checker) noteReachable(now time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,10 +53,10 @@ func (c *Checker) noteReachable(now time.Duration) {
 	}
 }
 
-// weakLoss is from which share of lost packets on a link may well be why something did not come about.
+// weakLoss is the packet loss rate from which a link is a likely cause of a liveness violation.
 const weakLoss = 0.2
 
-// withWeakLink adds to what did not come about at last that the core hangs together by a weak link, if it does.
+// withWeakLink adds a hint to liveness findings if the core is connected only through a lossy link.
 func (c *Checker) withWeakLink(list []finding) []finding {
 	if len(list) == 0 {
 		return nil

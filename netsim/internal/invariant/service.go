@@ -8,25 +8,25 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A signedPlan plan is what an operator asked for, with the roster it was made on.
+// A signedPlan is a plan that an operator has proposed, with facts about the swarm at that time.
 type signedPlan struct {
 	plan        *rollout.Plan
-	eligible    member.Set       // robots that have a variant, without the bench
-	floors      []member.Set     // by Plan.Floors: robots with the label
-	cohorts     []member.Set     // canaries, then wave by wave
-	voters      uint32           // the version of the electorate that cohorts was made with
-	variants    map[int]string   // of those that it fits, by place in the roster
-	longOffline []string         // robots that had been off for long
-	present     member.Set       // robots that were on, and could have been canaries
-	off         map[*Machine]int // how often robots that were off had been started
+	eligible    member.Set       // robots that have a variant, except for benches
+	floors      []member.Set     // for each of Plan.Floors, the robots with its label
+	cohorts     []member.Set     // the canaries, then each wave
+	voters      uint32           // the electorate version used to compute cohorts
+	variants    map[int]string   // of the eligible robots, by roster index
+	longOffline []string         // see Checker.longOffline
+	present     member.Set       // online robots that could have been canaries
+	off         map[*Machine]int // start counts of the robots that were offline
 }
 
-// includes reports whether a robot may take part.
+// includes reports whether the plan's robot selection includes a robot.
 func (p *signedPlan) includes(i member.Index) bool {
 	return p.plan.Choice.Only.Count() == 0 || p.plan.Choice.Only.Has(int(i))
 }
 
-// batchLimit is how many of the plan's robots may be switching at once.
+// batchLimit returns how many of the plan's robots may switch at once.
 func (p *signedPlan) batchLimit() int {
 	limit := p.eligible.Count()
 	if p.plan.BatchPermille > 0 {
@@ -38,8 +38,8 @@ func (p *signedPlan) batchLimit() int {
 	return max(limit, 1)
 }
 
-// tooManyOut is why so many robots may not be out of service for this plan at once;
-// empty if they may. out are the robots between two releases.
+// tooManyOut describes how the robots in out, which are between two releases, exceed the plan's
+// batch limit or one of its floors. It returns "" if they do not.
 func (p *signedPlan) tooManyOut(out member.Set) string {
 	together := out.Minus(p.plan.Choice.Together).Count() == 0
 	if n, limit := out.Count(), p.batchLimit(); n > limit && !together {
@@ -59,8 +59,8 @@ func (p *signedPlan) tooManyOut(out member.Set) string {
 	return ""
 }
 
-// quorumAtRisk is why so many voters may not be out of service by updates at once; empty
-// if they may. One may always go: a swarm with no voter to spare updates too.
+// quorumAtRisk describes how the robots in out break the quorum, or returns "". One voter may
+// always be out, so that a swarm without a spare voter can update too.
 func quorumAtRisk(e *order.Electorate, out member.Set) string {
 	n, away := len(e.Voters), 0
 	for _, v := range e.Voters {

@@ -13,25 +13,25 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// The bounds of DESIGN.md §5 and §7 that the packages do not name themselves.
+// Size limits that other packages do not export as constants.
 const (
 	maxRosterBytes  = 256 << 10
 	maxGenesisBytes = 8 << 10
 	maxReportBytes  = 512
-	// maxFileBytes is enough for what a machine with small images writes in any time.
+	// maxFileBytes bounds the state of a machine with small images, in a run of any length.
 	maxFileBytes = 16 << 20
-	// maxTempFiles is more than a node writes at once; what a power cut left is removed at
-	// the next start.
+	// maxTempFiles exceeds the number of files that a node writes at once. Files left by a power
+	// cut are removed at the next start.
 	maxTempFiles = 12
 )
 
-// A size is how large something is, and may be.
+// A size is a measured size and its limit, in bytes.
 type size struct {
 	what      string
 	got, most int
 }
 
-// overLimit are those sizes that are above their bounds.
+// overLimit returns a finding for each size that exceeds its limit.
 func overLimit(who string, sizes []size) (list []finding) {
 	for _, s := range sizes {
 		if s.got > s.most {
@@ -41,7 +41,7 @@ func overLimit(who string, sizes []size) (list []finding) {
 	return list
 }
 
-// sizesOf are those of what a node has verified.
+// sizesOf returns the sizes of the documents in a view.
 func sizesOf(v *node.View) []size {
 	genesis, chain, newest := v.Proof()
 	list := []size{{"the genesis", len(genesis), maxGenesisBytes}, {"the roster", v.RosterBytes(), maxRosterBytes}}
@@ -56,18 +56,18 @@ func sizesOf(v *node.View) []size {
 	return list
 }
 
-// messageSizes are those of the longest health report and gossip metadata that a node has.
+// messageSizes returns the sizes of a node's longest health report and gossip metadata.
 func messageSizes(report, meta int) []size {
 	return []size{{"a health report", report, maxReportBytes}, {"the gossip metadata", meta, gossip.MaxMetaBytes}}
 }
 
-// filesOf measures what lies below a machine's directory, but for images, what programs
-// write, and the space that is reserved. half counts files that were never finished.
+// filesOf measures the files in a state directory, except for images, slots and the reserve file.
+// half counts the unfinished temporary files.
 func filesOf(dir string) (list []size, half int, err error) {
 	all, audited := 0, 0
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if os.IsNotExist(err) {
-			return nil // it went while we looked
+			return nil // removed during the walk
 		}
 		if err != nil {
 			return err

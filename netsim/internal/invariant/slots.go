@@ -9,30 +9,30 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A payloadHistory is what is remembered of one payload beyond its PayloadState.
+// A payloadHistory is what the Checker remembers about a payload in addition to its PayloadState.
 type payloadHistory struct {
-	slot     update.Slot                         // that holds the committed release
-	good     []manifest.Digest                   // releases it ever committed
-	releases map[manifest.Digest]*releaseHistory // by release
-	// out is the node's run in which it went out of service, and trying the release; both
-	// are zero while it is in service, or if a fault has ended that run since.
+	slot     update.Slot       // the slot of the committed release
+	good     []manifest.Digest // every release that it has committed
+	releases map[manifest.Digest]*releaseHistory
+	// out is the machine's start count at the time when an update took the payload out of service,
+	// or 0 while it is in service. trying is the release of that update.
 	out        int
 	trying     manifest.Ref
 	begun      time.Duration // when it was last activated or started
-	served     time.Duration // how long it ran before, if its machine was switched off in order since
-	wrongSince time.Duration // since when it runs what it should not; 0 is not
+	served     time.Duration // trial time before clean shutdowns
+	wrongSince time.Duration // since when it has run an uncommitted release; 0 if it does not
 }
 
-// releaseHistory is how a payload has fared with one release.
+// A releaseHistory is the history of one release on one payload.
 type releaseHistory struct {
-	installed bool // it could run it
+	installed bool // ready to be activated
 	activated bool
-	reverted  bool          // it went back from it, and has not taken it since
-	from      time.Duration // of its commit; 0 is not committed
-	held      time.Duration // the longest it was committed before
+	reverted  bool          // rolled back and not activated since
+	from      time.Duration // time of the commit; 0 if it is not committed
+	held      time.Duration // the longest earlier period for which it was committed
 }
 
-// longest is how long it has been committed without a break.
+// longest returns the longest uninterrupted period for which the release has been committed.
 func (t *releaseHistory) longest(now time.Duration) time.Duration {
 	if t.from > 0 {
 		return max(t.held, now-t.from)
@@ -50,15 +50,15 @@ func (p *payloadHistory) release(d manifest.Digest) *releaseHistory {
 	return p.releases[d]
 }
 
-// endCommit ends the time of what was committed before.
+// endCommit records that release d is no longer the committed release.
 func (p *payloadHistory) endCommit(d manifest.Digest, now time.Duration) {
 	if t := p.releases[d]; t != nil && t.from > 0 {
 		t.held, t.from = max(t.held, now-t.from), 0
 	}
 }
 
-// switchProblem is why a robot that switches has no good slot left; empty if it has. intact
-// is what is wrong with the bytes of the slot that was committed.
+// switchProblem describes how a switch leaves the robot without a good slot, or returns "". intact
+// is the result of verifying the committed slot.
 func (p *payloadHistory) switchProblem(robot string, was PayloadState, into update.Slot, intact error) string {
 	switch {
 	case was.Committed.IsZero():
@@ -71,7 +71,7 @@ func (p *payloadHistory) switchProblem(robot string, was PayloadState, into upda
 	return ""
 }
 
-// rollbackProblem is why going back to a release is no way back; empty if it is.
+// rollbackProblem describes a rollback to a release that was never committed, or returns "".
 func (p *payloadHistory) rollbackProblem(robot string, to manifest.Ref) string {
 	if slices.Contains(p.good, to.Digest) {
 		return ""
@@ -79,8 +79,8 @@ func (p *payloadHistory) rollbackProblem(robot string, to manifest.Ref) string {
 	return fmt.Sprintf("%s goes back to %s, which it never committed", robot, to)
 }
 
-// bootProblem is why a start after a restart is none in a good slot; empty if it is: what was
-// committed, or what is on trial.
+// bootProblem describes a start of a release that was never committed and is not on trial, or
+// returns "".
 func (p *payloadHistory) bootProblem(robot string, was PayloadState, what manifest.Ref) string {
 	onTrial := was.Trial && len(was.Ran) > 0 && was.Ran[len(was.Ran)-1] == what.Digest
 	if onTrial || slices.Contains(p.good, what.Digest) {
@@ -89,8 +89,8 @@ func (p *payloadHistory) bootProblem(robot string, was PayloadState, what manife
 	return fmt.Sprintf("%s starts %s, which it never committed", robot, what)
 }
 
-// stuckReason is why a payload should not be as it is any more; empty if it may. on says
-// that its machine has been on since at, and deadline how long a trial may take.
+// stuckReason describes a payload that has run an uncommitted release for longer than deadline, or
+// returns "". at is the time of the machine's last start.
 func (p *payloadHistory) stuckReason(robot string, s PayloadState, now, at, deadline time.Duration) string {
 	if s.Committed.IsZero() || (!s.Trial && (s.Running == s.Committed || s.Running.IsZero())) {
 		p.wrongSince = 0
@@ -104,6 +104,6 @@ func (p *payloadHistory) stuckReason(robot string, s PayloadState, now, at, dead
 		return ""
 	}
 	lasted := now - p.wrongSince
-	p.wrongSince = now // told once in a while
+	p.wrongSince = now // report once per deadline
 	return fmt.Sprintf("%s has run %s for %s without committing it or going back to %s", robot, s.Running, lasted, s.Committed)
 }

@@ -9,28 +9,28 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// underHalt is why a halted robot does not update.
+// underHalt is the value of switching.stopped for a halted robot.
 const underHalt = "it is halted"
 
-// A switching is one robot handing control to a release, and what it knew then.
+// A switching describes one switch of a robot to a release, with the robot's knowledge at that
+// moment.
 type switching struct {
 	robot     string
 	me        member.Index
-	component string // component
+	component string
 	from      manifest.Ref
 	to        manifest.Ref
-	// order is the robot's own newest; nil before the first.
+	// order is the robot's newest order, or nil.
 	order *order.Order
-	// stopped is why the robot suspends updates: a halt or an alarm; empty is not.
+	// stopped is why the robot has suspended updates (a halt or an alarm), or empty.
 	stopped string
-	// noVoter says that no other voter was there that could have let it go; it knows of
-	// none of them to be where it is.
+	// noVoter is why no other voter can have permitted the switch, or empty.
 	noVoter string
-	// proofErr is what is wrong with the certificate of order, if anything is.
+	// proofErr is the result of verifying the certificate of order.
 	proofErr error
 }
 
-// rollout is the rollout of the order that is about the switch, or nil.
+// rollout returns the order's rollout if it is for this switch, and otherwise nil.
 func (s *switching) rollout() *order.Rollout {
 	if s.order == nil || s.order.Rollout == nil || s.order.Rollout.Component != s.component || s.order.Rollout.Release.Digest != s.to.Digest {
 		return nil
@@ -38,7 +38,7 @@ func (s *switching) rollout() *order.Rollout {
 	return s.order.Rollout
 }
 
-// forbidden is why the robot's own order does not let it switch; empty if it does.
+// forbidden describes why the robot's own order does not allow the switch, or returns "".
 func (s *switching) forbidden() string {
 	if s.order == nil {
 		return "it knows no order"
@@ -67,8 +67,8 @@ func (s *switching) forbidden() string {
 	return ""
 }
 
-// isRollback reports whether the robot leaves what the swarm has taken back, which it does under
-// a halt as well.
+// isRollback reports whether a halted robot is leaving a release that the swarm has rolled back. A
+// halt does not prevent that.
 func (s *switching) isRollback() bool {
 	return s.stopped == underHalt && s.order != nil && rollout.TargetOf(s.order, s.me, s.component, s.from.Digest).Cause == rollout.GoingBack
 }
@@ -80,7 +80,8 @@ func not(is bool) string {
 	return "not "
 }
 
-// ignoredHalt is the stop that the robot had received and ignored; empty if none.
+// ignoredHalt describes the halt, alarm or stopped rollout that the robot knew of and ignored, or
+// returns "".
 func (s *switching) ignoredHalt() string {
 	if s.stopped != "" && !s.isRollback() {
 		return s.stopped
@@ -91,8 +92,8 @@ func (s *switching) ignoredHalt() string {
 	return ""
 }
 
-// downgrade is why a release with a lower counter than before may not run; empty if
-// it may, or is not lower. An operator who rolls back says so in the order.
+// downgrade describes an unauthorized switch to a release with a lower counter, or returns "". An
+// operator's rollback is authorized through the order.
 func (s *switching) downgrade() string {
 	if s.from.IsZero() || s.to.Counter >= s.from.Counter || s.order == nil {
 		return ""
@@ -109,8 +110,8 @@ func (s *switching) downgrade() string {
 	return fmt.Sprintf("%s is older than %s, and nobody ordered that", s.to, s.from)
 }
 
-// notInBatch is why the switch is in no open batch, as the whole swarm has decided, not as
-// the robot knows it; empty if it is.
+// notInBatch describes a switch that no order has allowed, or returns "". It uses the orders of the
+// whole swarm, not only those that the robot knows.
 func (b *orders) notInBatch(s *switching) string {
 	if b.active[s.to.Digest] {
 		return ""

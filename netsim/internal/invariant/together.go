@@ -10,15 +10,15 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// A group is robots that switch together: those of one batch.
+// A group is a batch of robots that must switch together.
 type group struct {
 	release manifest.Ref
 	began   time.Duration
-	due     map[*Payload]int // those that were ready as the first began, and how often they had been started
+	due     map[*Payload]int // payloads that were ready at the first switch, with their machines' start counts
 }
 
-// groupOf are the payloads that switch together with p, for the rollout that its robot knows; and
-// since when their batch is open. The caller holds mu.
+// groupOf returns the other payloads that must switch together with p, and the time at which their
+// batch opened. The caller holds mu.
 func (c *Checker) groupOf(p *Payload, s *switching) (others []*Payload, open time.Duration) {
 	r := s.rollout()
 	if r == nil || r.Status.Final() || c.plans[r.Plan] == nil || !c.plans[r.Plan].plan.Choice.Together.Has(int(s.me)) {
@@ -38,8 +38,8 @@ func (c *Checker) groupOf(p *Payload, s *switching) (others []*Payload, open tim
 	return others, c.orders.rollouts[r.ID].openedAt
 }
 
-// outOfStep judges the first of a group that switches: the others must be ready, unless they had their
-// time. It notes who is to follow at once. The caller holds mu.
+// outOfStep checks the first switch of a group. The other members must be ready, unless half the
+// install deadline has passed. It records the members that must follow. The caller holds mu.
 func (c *Checker) outOfStep(p *Payload, s *switching) string {
 	others, open := c.groupOf(p, s)
 	now, release := c.now(), s.to.Digest
@@ -52,7 +52,7 @@ func (c *Checker) outOfStep(p *Payload, s *switching) string {
 		switch ready := c.historyOf(q).release(release); {
 		case ready.activated:
 			return "" // p is not the first
-		case ready.installed && q.Robot.WasOn(reachWindow): // that it has gone since may not be known yet
+		case ready.installed && q.Robot.WasOn(reachWindow): // the leader may not know yet that it has gone offline
 			g.due[q] = q.Robot.Starts()
 		default:
 			late = append(late, q.Robot.Name)
@@ -66,7 +66,7 @@ func (c *Checker) outOfStep(p *Payload, s *switching) string {
 	return fmt.Sprintf("%s activates %s, and %s, which should switch together with it, could not", s.robot, s.to, strings.Join(late, ", "))
 }
 
-// checkGroupsFollow judges who should have followed the first of its group long ago.
+// checkGroupsFollow checks that the ready members of a group switch soon after the first.
 func (c *Checker) checkGroupsFollow(now time.Duration) (list []finding) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,7 +87,7 @@ func (c *Checker) checkGroupsFollow(now time.Duration) (list []finding) {
 	return list
 }
 
-// OnInstall notes that a payload could run a release.
+// OnInstall records that a payload is ready to activate a release.
 func (c *Checker) OnInstall(p *Payload, release manifest.Ref) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,21 +20,21 @@ type Alternative struct {
 	Scenario *scenario.Scenario
 }
 
-// Tried is what an Alternative came to, beside the run without its change.
+// Tried is the result of comparing the run of an Alternative with the original run.
 type Tried struct {
 	Change string   `json:"change"`
 	Better []string `json:"better"`
 	Worse  []string `json:"worse"`
-	// Unsure was better or worse with this seed, but not with all others: see Confirm.
+	// Unsure lists findings that did not recur with every seed. See Confirm.
 	Unsure []string `json:"unsure,omitempty"`
 
-	stranded bool              // nobody can finish with the change either
-	subjects map[string]string // of findings that need another seed's word: what each is about, without figures
+	stranded bool              // even with the change, no robot can finish the download
+	subjects map[string]string // maps each finding that needs confirmation to its text without figures
 }
 
-// Confirm keeps those findings that other has as well, which is the same change tried with another seed.
-// Any change draws other canaries and losses, and that alone can make a run sooner. A broken promise
-// stays, however rare.
+// Confirm moves the findings that other lacks to Unsure. other is the same change tried with
+// another seed. Any change alters the random canaries and packet losses, which alone can speed up a
+// run. A violated invariant is always kept.
 func (t *Tried) Confirm(other Tried) {
 	keep := func(found, again []string) []string {
 		return slices.DeleteFunc(found, func(f string) bool {
@@ -49,7 +49,8 @@ func (t *Tried) Confirm(other Tried) {
 	t.Better, t.Worse = keep(t.Better, other.Better), keep(t.Worse, other.Worse)
 }
 
-// addFinding notes a finding, if it is one. Its subject is its format, up to what it is compared with.
+// addFinding records a finding if better or worse is true. Its subject is the format string up to
+// the comparison with the original run.
 func (t *Tried) addFinding(better, worse bool, format string, args ...any) {
 	finding := fmt.Sprintf(format, args...)
 	if better {
@@ -60,7 +61,7 @@ func (t *Tried) addFinding(better, worse bool, format string, args ...any) {
 	t.subjects[finding], _, _ = strings.Cut(format, ", not ")
 }
 
-// Alternatives are changes worth a try for the last rollout of r, a run of s.
+// Alternatives returns changes to s that might improve the last rollout of r, a run of s.
 func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 	if len(r.Rollouts) == 0 {
 		return nil
@@ -100,14 +101,14 @@ func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 		deadline = 10 * time.Minute
 	}
 	try(deadline > 0 && !early, "install_deadline: "+strict.FormatDuration(deadline), func(_ *scenario.Scenario, p *scenario.Ship) { p.InstallDeadline = deadline })
-	// What failed after the canaries had passed it took at most so long to show.
+	// A failure after the canary stage took at most the rollout's duration to appear.
 	late, soak := failedIn(x) != "" && failedIn(x) != stageCanary && len(x.Touched) > len(x.Canaries), time.Duration(x.ended()-x.began()+60)*time.Second
 	soak = soak.Truncate(time.Minute)
 	try(late, "soak: "+strict.FormatDuration(soak), func(_ *scenario.Scenario, p *scenario.Ship) { p.Soak = soak })
 	return list
 }
 
-// keepOperator has operators, who went after a step of the story, wait until a release is out.
+// keepOperator makes the operators who leave after step shipped wait until it is safe to leave.
 func keepOperator(c *scenario.Scenario, shipped int, release scenario.Ref) {
 	safe := scenario.Condition{Event: scenario.SafeToLeave, Release: release}
 	for i := shipped; i < len(c.Story); i++ {
@@ -124,7 +125,7 @@ func keepOperator(c *scenario.Scenario, shipped int, release scenario.Ref) {
 	}
 }
 
-// addBase puts a base machine among the others, or the first one where the laptop stands.
+// addBase adds a base machine. The first is placed at the laptop's position.
 func addBase(c *scenario.Scenario) {
 	if o := c.Operators[0]; c.Base.Count == 0 {
 		c.Base = scenario.Base{Radio: o.Radio, Range: o.Range, Up: o.Up, Down: o.Down, Place: scenario.Place{At: &o.At}}
@@ -132,17 +133,19 @@ func addBase(c *scenario.Scenario) {
 	c.Base.Count++
 }
 
-// noticeable is by how much two times must differ: any change draws other canaries and losses, too.
+// noticeable is the relative difference from which two times count as different. Smaller
+// differences arise from different random canaries and packet losses.
 const noticeable = 0.1
 
-// keepsBelow reports whether the change is a batch of fewer robots than so many. With any other, fewer are
-// out of service at once only where their switches happen not to overlap.
+// keepsBelow reports whether the change sets a batch size below robots. With any other change,
+// fewer robots are out of service only because their switches happen not to overlap.
 func (a Alternative) keepsBelow(robots int) bool {
 	batch, err := strconv.Atoi(strings.TrimPrefix(a.Change, "batch: "))
 	return err == nil && batch < robots
 }
 
-// Compare says what the run of an alternative has done better and worse than r, for which it was made.
+// Compare lists what is better and worse in tried, the run of the alternative, than in the original
+// run r.
 func (a Alternative) Compare(r, tried *Report) Tried {
 	t := Tried{Change: a.Change, Better: []string{}, Worse: []string{}, subjects: map[string]string{}}
 	say := t.addFinding
@@ -168,7 +171,8 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 		sooner("the last robot has it", tried.lastCommit(y)-y.began(), r.lastCommit(x)-x.began())
 		say(tried.OutOfService < r.OutOfService && a.keepsBelow(r.OutOfService), tried.OutOfService > r.OutOfService, "%d out of service at once, not %d", tried.OutOfService, r.OutOfService)
 	}
-	// Where the last robot only catches up when it is back, no plan brings it sooner; the others it may.
+	// If the last robot was offline and caught up later, no plan can speed it up. So also compare
+	// the end of the rollout.
 	if x.Status == statusDone && y.Status == statusDone && (r.lastCommit(x) > x.ended() || tried.lastCommit(y) > y.ended()) {
 		sooner("the rollout is over", y.ended()-y.began(), x.ended()-x.began())
 	}
@@ -189,12 +193,12 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 	return t
 }
 
-// Findings is in a few words what a change has done with one seed.
+// Findings summarizes the effects of the change in one line.
 func (t *Tried) Findings() string {
 	return cmp.Or(strings.Join(slices.Concat(t.Better, t.Worse), "; "), "no effect")
 }
 
-// advice is what all tries come to.
+// advice summarizes all tried changes in one sentence.
 func (r *Report) advice() string {
 	var helps, trades []string
 	for _, t := range r.Tried {
@@ -240,10 +244,12 @@ func (r *Report) textTried(b *strings.Builder) {
 	b.WriteString("\n")
 }
 
-// narrowBelow is the rate, in bits per second, below which the timers of other profiles run out on a busy link.
+// narrowBelow is the rate, in bits per second, below which a busy link causes timeouts with any
+// profile but narrow.
 const narrowBelow = 1e6
 
-// betterProfile is the one that the robots' radios call for; empty if the scenario has it.
+// betterProfile returns the profile that suits the robots' radios, or "" if the scenario needs no
+// change.
 func betterProfile(s *scenario.Scenario) (profile string) {
 	for i := range s.Fleet {
 		switch r, ok := fabric.Preset(s.Fleet[i].Radio); {

@@ -6,20 +6,20 @@ import (
 	"github.com/starling-swarm/starling/netsim/fabric"
 )
 
-// saturated is the share of time from which a cell of radios counts as full: what is
-// left are gaps that nobody can use.
+// saturated is the utilization from which a radio cell counts as full. The remaining gaps are too
+// short to use.
 const saturated = 0.9
 
-// airtime is what was seen of the cells of radios.
+// airtime tracks the utilization of radio cells.
 type airtime struct {
-	last map[cell]time.Duration // busy so far
+	last map[cell]time.Duration // total busy time at the last update
 	at   time.Duration
-	peak map[cell]float64       // highest share of one look
-	full map[cell]time.Duration // time in which it was saturated
-	now  float64                // highest share of any since the last sample
+	peak map[cell]float64       // highest utilization between two updates
+	full map[cell]time.Duration // total time spent saturated
+	now  float64                // highest utilization of any cell since the last sample
 }
 
-// A cell is a place where radios of one kind share a channel.
+// A cell is an area in which radios of one kind share a channel.
 type cell struct {
 	radio string
 	x, y  int
@@ -29,7 +29,7 @@ func newAirtime() airtime {
 	return airtime{last: map[cell]time.Duration{}, peak: map[cell]float64{}, full: map[cell]time.Duration{}}
 }
 
-// update takes how busy each cell has been until now.
+// update records the total busy time of each cell.
 func (a *airtime) update(now time.Duration, cells []fabric.CellTraffic) {
 	window := now - a.at
 	for _, c := range cells {

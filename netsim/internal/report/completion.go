@@ -6,36 +6,36 @@ import (
 	"strings"
 )
 
-// A Completion is how a release came to the robots that it is for.
+// A Completion gives the times at which a release reached the robots that it targets.
 type Completion struct {
 	Release string `json:"release"`
-	For     int    `json:"for"`    // robots that it has a variant for, without revoked ones
-	Robots  int    `json:"robots"` // of them that have committed it in the end
-	// Shipped is when its rollout started; nil for what robots join with.
+	For     int    `json:"for"`    // robots for which it has a variant, except for revoked robots
+	Robots  int    `json:"robots"` // how many of those have it committed at the end
+	// Shipped is when its rollout started. It is nil for the release that robots join with.
 	Shipped *float64 `json:"shipped"`
-	// Fetched is when the last of them had the whole image; nil if that never was.
+	// Fetched is when the last robot had the whole image, or nil if some never had.
 	Fetched *float64 `json:"fetched"`
-	// P50, P90 and Last are when half, nine in ten, and all of them had committed it; nil
-	// if that never was.
+	// P50, P90 and Last are when 50 %, 90 % and all of the robots had committed the release. Each
+	// is nil if that share was never reached.
 	P50  *float64 `json:"p50"`
 	P90  *float64 `json:"p90"`
 	Last *float64 `json:"last"`
 }
 
-// A CurvePoint is how many robots have a release committed, from a time on.
+// A CurvePoint is the number of robots that have a release committed from a given time on.
 type CurvePoint struct {
 	At      float64 `json:"at"`
 	Release string  `json:"release"`
 	Robots  int     `json:"robots"`
 }
 
-// complete fills in Curve, Completion and Completed from Switches, and from when each
-// robot had each release's image, by release and robot.
+// complete computes Curve, Completion and Completed from Switches. goals and whole are
+// Facts.Targets and Facts.Downloaded.
 func (r *Report) complete(goals map[string]map[string]bool, whole map[string]map[string]float64) {
 	r.Curve, r.Completion = []CurvePoint{}, []Completion{}
-	has := map[string]string{}              // robot and component: what it has committed
-	on := map[string]int{}                  // release: how many of its robots have it
-	reached := map[string]map[int]float64{} // release, robots: when there were so many first
+	has := map[string]string{}              // committed release, by robot and component
+	on := map[string]int{}                  // number of robots, by release
+	reached := map[string]map[int]float64{} // first time, by release and number of robots
 	count := func(at float64, release, robot string, by int) {
 		if !goals[release][robot] {
 			return
@@ -83,7 +83,7 @@ func (r *Report) complete(goals map[string]map[string]bool, whole map[string]map
 	}
 }
 
-// lastOf is the latest of these times; nil if some robot has none.
+// lastOf returns the latest time of the given robots, or nil if one of them has none.
 func lastOf(robots map[string]bool, at map[string]float64) *float64 {
 	var last *float64
 	for robot := range robots {
@@ -98,7 +98,7 @@ func lastOf(robots map[string]bool, at map[string]float64) *float64 {
 	return last
 }
 
-// component is that of a release by its name; it need only tell them apart.
+// component returns the component part of a release name, or "" for the default component.
 func component(release string) string {
 	c, _, named := strings.Cut(release, "/")
 	if !named {

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// fullFor is how long a cell must have been saturated before a hint says so.
+	// fullFor is how long a cell must be saturated to cause a hint.
 	fullFor = 30 * time.Second
-	// sentOften is how often an operator may send an image before that is worth a word:
-	// once is the least, and a robot that asks twice costs a little.
+	// sentOften is the number of uploaded copies of an image above which there is a hint. One copy
+	// is the minimum, and repeated requests add a little.
 	sentOften = 1.5
 )
 
-// hints say what an operator could change, where the run shows that it would help.
+// hints returns suggestions for the operator that the run gives evidence for.
 func (r *Report) hints(f Facts) (list []string) {
 	for i := range r.Rollouts {
 		x := &r.Rollouts[i]
@@ -45,9 +45,9 @@ func (r *Report) hints(f Facts) (list []string) {
 	return append(list, hintStuckStep(f.Notes)...)
 }
 
-// hintStuckStep is about a step of the story that was tried to the end, in vain.
+// hintStuckStep reports story steps that were still failing at the end of the run.
 func hintStuckStep(notes []Note) []string {
-	last := map[string]Note{} // by machine: of its steps
+	last := map[string]Note{} // the last note about a step, by machine
 	for _, n := range notes {
 		if n.Kind == "step" || n.Kind == "step-failed" {
 			last[n.Machine] = n
@@ -62,7 +62,7 @@ func hintStuckStep(notes []Note) []string {
 	return list
 }
 
-// hintFrozen is about a rollout that no duration would see end.
+// hintFrozen reports a rollout that cannot end because updates are frozen.
 func hintFrozen(x *RolloutResult, frozen bool) string {
 	if x.Status != statusRunning || !frozen {
 		return ""
@@ -70,7 +70,7 @@ func hintFrozen(x *RolloutResult, frozen bool) string {
 	return x.Release + " cannot go on while updates are frozen: clear in the story ends a halt"
 }
 
-// hintRunTooShort is about a run that ended while its rollout still had to wait.
+// hintRunTooShort explains a rollout that was still running when the scenario's duration ran out.
 func hintRunTooShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Duration) string {
 	if x.Status != statusRunning || r.Virtual < lasts.Seconds()-1 || len(x.Steps) == 0 {
 		return ""
@@ -81,7 +81,7 @@ func hintRunTooShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Du
 		return fmt.Sprintf("the laptop must stay longer for %s, or come back: {after: safe-to-leave %[1]s, leave: operator} in the story shows how long", x.Release)
 	}
 	if len(x.Without) > 0 && !slices.ContainsFunc(x.Without, func(l Left) bool { return l.Why != WhyOff }) {
-		return "" // time does not switch them on
+		return "" // a longer run would not switch them on
 	}
 	if p.Transfer.OnlyWhen&rollout.WhenCharging != 0 {
 		return fmt.Sprintf("robots fetch %s only when they charge, and nobody says that of a simulated one: leave charging out of only_when to see what follows", x.Release)
@@ -94,7 +94,7 @@ func hintRunTooShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Du
 	return fmt.Sprintf("%s was still in %s when the run ended at %s: raise duration to see how it ends", x.Release, x.Stage, format.Seconds(r.Virtual))
 }
 
-// SoakTime is how long a plan waits at the least, whatever the swarm does.
+// SoakTime returns the total soak time of a plan, which is the minimum duration of its rollout.
 func SoakTime(p *rollout.Plan) time.Duration {
 	sum := uint64(p.WaveGate.SoakSeconds)*uint64(len(p.Waves)) + uint64(p.SoakGate.SoakSeconds)
 	if p.CanaryPermille > 0 || p.CanaryMin > 0 {
@@ -103,7 +103,7 @@ func SoakTime(p *rollout.Plan) time.Duration {
 	return time.Duration(sum) * time.Second
 }
 
-// hintWideFailure is about a release that failed when many robots had it already.
+// hintWideFailure reports a release that failed after at least half of the robots had run it.
 func hintWideFailure(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	at := failedIn(x)
 	if at == "" || at == stageCanary || len(p.Waves) == 0 || r.Robots == 0 {
@@ -116,7 +116,7 @@ func hintWideFailure(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	return fmt.Sprintf("stage too wide: %s failed in %s, when %d of %d robots had run it; a smaller wave before it meets the fault with fewer", x.Release, at, len(x.Touched), r.Robots)
 }
 
-// failedIn is the stage in which a rollout failed first; empty if it did not.
+// failedIn returns the stage in which a rollout first failed, or "".
 func failedIn(x *RolloutResult) string {
 	bad := []string{statusHeld, statusReverting, statusReverted}
 	for _, s := range x.Steps {
@@ -127,21 +127,21 @@ func failedIn(x *RolloutResult) string {
 	return ""
 }
 
-// hintShortCanarySoak is about canaries that passed what others failed later.
+// hintShortCanarySoak reports a failure that took longer to appear than the canary soak time.
 func hintShortCanarySoak(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	at := failedIn(x)
 	if at == "" || at == stageCanary || len(x.Canaries) == 0 {
 		return ""
 	}
 	soak := float64(p.CanaryGate.SoakSeconds)
-	var late float64 // longest time from activation to going back
+	var late float64 // longest time from activation to rollback
 	on := map[string]float64{}
 	for _, s := range r.Switches {
 		switch {
 		case s.Did == Activated && s.Release == x.Release:
 			on[s.Robot] = s.At
 		case s.Did == WentBack && on[s.Robot] > 0:
-			if !slices.ContainsFunc(x.Steps, func(st Step) bool { return st.Status == statusReverting && st.At <= s.At }) { // by itself
+			if !slices.ContainsFunc(x.Steps, func(st Step) bool { return st.Status == statusReverting && st.At <= s.At }) { // the robot rolled back by itself
 				late = max(late, s.At-on[s.Robot])
 			}
 			delete(on, s.Robot)
@@ -153,7 +153,7 @@ func hintShortCanarySoak(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	return fmt.Sprintf("canary soak too brief: robots failed %s after they had switched to %s, the canaries soaked for %s", format.Seconds(late), x.Release, format.Seconds(soak))
 }
 
-// hintFullChannel is about radios that had no airtime left.
+// hintFullChannel reports the radio cell that was saturated for longest.
 func hintFullChannel(r *Report) (list []string) {
 	worst := -1
 	for i, c := range r.Cells {
@@ -169,7 +169,7 @@ func hintFullChannel(r *Report) (list []string) {
 	for _, n := range r.Bytes {
 		all += n
 	}
-	// The order in which robots fetch does not change how much they do.
+	// Changing the download order would not reduce the traffic.
 	images, cure := 100*r.Bytes["bulk"]/max(all, 1), "only a smaller release or a faster radio takes less of its time, and max_rate leaves room for the robots' own traffic"
 	if images < 50 {
 		cure = "the rest is the swarm's own talk, of which a slower profile has less"
@@ -178,7 +178,7 @@ func hintFullChannel(r *Report) (list []string) {
 		c.Radio, c.X, c.Y, 100*saturated, format.Seconds(c.Full), 100*c.Peak, images, cure))
 }
 
-// hintSentOften is about images that the operator sent again and again.
+// hintSentOften reports images that the operator uploaded several times.
 func hintSentOften(r *Report) (list []string) {
 	for _, c := range r.Completion {
 		if n := r.SeedSent[c.Release]; n > sentOften && c.Shipped != nil {

@@ -17,7 +17,8 @@ import (
 // stepResolution is the accuracy of Step.At in seconds. The simulator polls the nodes once a second.
 const stepResolution = 1
 
-// batchWindow is from when until when a robot's batch was open first; both are 0 if it never was.
+// batchWindow returns the first period in which a robot was in an open batch. Both results are 0 if
+// it never was.
 func (x *RolloutResult) batchWindow(robot string) (from, until float64) {
 	open := false
 	for _, s := range x.Steps {
@@ -35,7 +36,7 @@ func (x *RolloutResult) batchWindow(robot string) (from, until float64) {
 	return from, until
 }
 
-// switchedAt is when each robot first switched to the release of a rollout.
+// switchedAt returns when each robot first activated the release of a rollout.
 func (r *Report) switchedAt(x *RolloutResult) map[string]float64 {
 	at := map[string]float64{}
 	for _, s := range slices.Backward(r.Switches) {
@@ -46,7 +47,8 @@ func (r *Report) switchedAt(x *RolloutResult) map[string]float64 {
 	return at
 }
 
-// enoughTime is twice the longest that a robot, but for some, took from its turn to its switch, in whole minutes.
+// enoughTime returns twice the longest time from the opening of a robot's batch to its switch,
+// rounded up to minutes. It ignores the robots in but.
 func (r *Report) enoughTime(x *RolloutResult, but ...string) time.Duration {
 	longest := 1.0
 	for robot, at := range r.switchedAt(x) {
@@ -57,8 +59,8 @@ func (r *Report) enoughTime(x *RolloutResult, but ...string) time.Duration {
 	return time.Duration(math.Ceil(2*longest/60)) * time.Minute
 }
 
-// hintDeadlineTooShort is about robots that did not have the image when their batch went on without them. whole is
-// when they had it, without those that were down meanwhile.
+// hintDeadlineTooShort reports robots that were still downloading when their install deadline
+// passed. whole holds the times at which downloads completed, without robots that restarted.
 func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole map[string]float64) string {
 	var late []string
 	for _, robot := range slices.Sorted(maps.Keys(whole)) {
@@ -73,8 +75,8 @@ func hintDeadlineTooShort(r *Report, x *RolloutResult, p *rollout.Plan, whole ma
 		x.Release, format.Names(late), strict.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second), strict.FormatDuration(r.enoughTime(x)))
 }
 
-// shorterDeadline is an install deadline that would end the wait for these robots much sooner, and leave all
-// others their time; 0 if there is none.
+// shorterDeadline returns an install deadline that would greatly shorten the wait for the robots in
+// off and still suffice for all others. It returns 0 if there is none.
 func (r *Report) shorterDeadline(x *RolloutResult, off []string, deadline time.Duration) time.Duration {
 	enough := r.enoughTime(x, off...)
 	for _, robot := range off {
@@ -85,7 +87,7 @@ func (r *Report) shorterDeadline(x *RolloutResult, off []string, deadline time.D
 	return 0
 }
 
-// armed lists RolloutResult.Armed, from when each condition came true.
+// armed computes RolloutResult.Armed from Facts.Reached.
 func (x *RolloutResult) armed(reached map[scenario.Condition]time.Duration) (robots []string) {
 	for c, at := range reached {
 		if c.Event != member.Armed.String() || string(c.Release) != x.Release {
@@ -99,8 +101,8 @@ func (x *RolloutResult) armed(reached map[scenario.Condition]time.Duration) (rob
 	return robots
 }
 
-// waitedFor parts the robots of waitedForOffline: those that are absent can be skipped, those that fell silent
-// while they were switching cannot.
+// waitedFor divides the robots of waitedForOffline. Absent robots can be skipped, but robots that
+// went silent during their switch cannot.
 func (r *Report) waitedFor(x *RolloutResult) (absent, silent []string) {
 	_, names := r.waitedForOffline(x)
 	for _, robot := range names {
@@ -113,7 +115,7 @@ func (r *Report) waitedFor(x *RolloutResult) (absent, silent []string) {
 	return absent, silent
 }
 
-// hintWaitedForOffline is what shortens the wait for absent robots.
+// hintWaitedForOffline suggests how to shorten the wait for absent robots.
 func hintWaitedForOffline(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	absent, _ := r.waitedFor(x)
 	if len(absent) == 0 {
@@ -129,12 +131,14 @@ func hintWaitedForOffline(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	return text
 }
 
-// shortDeadlineRisk is the price of an install deadline that is shorter than the silence deadline of p.
+// shortDeadlineRisk describes the risk of an install deadline that is shorter than the silence
+// deadline of p.
 func shortDeadlineRisk(p *rollout.Plan) string {
 	return fmt.Sprintf("a rollout then goes on past a robot that dies in its switch, until --silence-deadline %s is over", strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
-// hintFellSilent names the deadline that the wait for silent robots goes by.
+// hintFellSilent names the deadline that governs the wait for robots that went silent during their
+// switch.
 func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
 	_, silent := r.waitedFor(x)
 	if len(silent) == 0 {
@@ -148,7 +152,7 @@ func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
 		format.Names(silent), x.Release, strict.FormatDuration(time.Duration(p.SilenceDeadlineSeconds)*time.Second))
 }
 
-// hintRetryPause explains the first pause of a stage before it asks again robots that let their turn pass.
+// hintRetryPause explains the first pause of a stage before it retries deferred robots.
 func hintRetryPause(x *RolloutResult) string {
 	for i := 1; i < len(x.Steps); i++ {
 		idle, next := x.Steps[i-1], x.Steps[i]

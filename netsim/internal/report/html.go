@@ -24,26 +24,26 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"frames": frames, "strip": stripPlot, "voters": voterNames,
 }).Parse(pageSource))
 
-// A page is what the template shows.
+// A page is the data of the HTML template.
 type page struct {
 	Scenario *scenario.Scenario
 	Series   *Series
-	Run      *Report // shown in detail: the first that went wrong, else the first; nil if all died
+	Run      *Report // shown in detail: the first failed run, or else the first run; nil if all died
 	Classes  []string
 	Talkers  []topSender
 }
 
-// A topSender is a machine that sent much.
+// A topSender is a machine with its total bytes sent.
 type topSender struct {
 	Machine
 	Sum uint64
 }
 
-// shownSenders is how many machines the page lists by what they sent.
+// shownSenders is the length of the page's list of top senders.
 const shownSenders = 10
 
-// HTML writes one self-contained page about runs of a scenario, for a browser without a
-// network: no script, no font, no picture from elsewhere.
+// HTML writes a self-contained page about runs of a scenario. The page has no scripts and loads no
+// external resources.
 func HTML(out io.Writer, s *scenario.Scenario, reports []*Report) error {
 	p := page{Scenario: s, Series: NewSeries(reports), Classes: trafficClasses}
 	for _, r := range reports {
@@ -58,7 +58,7 @@ func HTML(out io.Writer, s *scenario.Scenario, reports []*Report) error {
 	if err := pageTemplate.Execute(&b, p); err != nil {
 		return err
 	}
-	_, err := out.Write(bytes.ToValidUTF8(b.Bytes(), []byte("\uFFFD"))) // a text may be any bytes
+	_, err := out.Write(bytes.ToValidUTF8(b.Bytes(), []byte("\uFFFD"))) // scenario texts may be invalid UTF-8
 	return err
 }
 
@@ -74,7 +74,7 @@ func topSenders(r *Report) (list []topSender) {
 	return list[:min(len(list), shownSenders)]
 }
 
-// stripPlot is a dot for each run: when the last robot had the release.
+// stripPlot draws one dot per run at the time when the last robot had the release.
 func stripPlot(s *Series) template.HTML {
 	spread := s.Spread()
 	worst := 0.0

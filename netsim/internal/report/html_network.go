@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	faultRows = 30 // faults that the page shows
-	mapFrames = 12 // maps that the page shows
+	faultRows = 30 // maximum number of faults on the page
+	mapFrames = 12 // maximum number of maps on the page
 )
 
-// faultPlot is what went wrong when, as it was.
+// faultPlot draws the injected faults over time.
 func faultPlot(r *Report) template.HTML {
 	list := r.Faults[:min(len(r.Faults), faultRows)]
 	low := rowHeight * float64(len(list))
@@ -32,8 +32,8 @@ func faultPlot(r *Report) template.HTML {
 	return d.svg("Faults over time")
 }
 
-// splitPlot compares the largest group of machines that reached each other with how many
-// members each voter believed alive.
+// splitPlot compares the size of the largest connected group with the number of members that each
+// voter considered alive.
 func splitPlot(r *Report) template.HTML {
 	top := max(r.Nodes, 1)
 	d := newDrawing(230, r.Virtual)
@@ -57,7 +57,7 @@ func splitPlot(r *Report) template.HTML {
 	return d.svg("Nodes that reached each other, and members as deciding robots saw them")
 }
 
-// voterNames are the voters that splitPlot draws, in the order of their colours.
+// voterNames returns the voters that splitPlot draws, in the order of their colours.
 func voterNames(r *Report) []string {
 	names := map[string]bool{}
 	for _, s := range r.Samples {
@@ -68,10 +68,10 @@ func voterNames(r *Report) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// trafficClasses are in the order of their colours.
+// trafficClasses lists the traffic classes in the order of their colours.
 var trafficClasses = []string{"bulk", "control", "gossip"}
 
-// trafficPlot is what all machines sent, by class.
+// trafficPlot draws the total send rate of each traffic class over time.
 func trafficPlot(r *Report) template.HTML {
 	rates, top := map[string][]dataPoint{}, 0.0
 	for i := 1; i < len(r.Samples); i++ {
@@ -88,7 +88,7 @@ func trafficPlot(r *Report) template.HTML {
 	top = niceTop(top)
 	d := newDrawing(230, r.Virtual)
 	const low, high = 190.0, 12.0
-	y := func(v float64) float64 { return low - (low-high)*math.Sqrt(v/top) } // small classes matter too
+	y := func(v float64) float64 { return low - (low-high)*math.Sqrt(v/top) } // keeps small classes visible
 	for _, share := range []float64{0, 0.01, 0.1, 0.25, 0.5, 1} {
 		d.line(plotLeft, y(share*top), plotWidth-plotRight, y(share*top), "grid")
 		d.text(plotLeft-8, y(share*top)+4, "end", "tick", formatBitRate(share*top))
@@ -101,7 +101,7 @@ func trafficPlot(r *Report) template.HTML {
 	return d.svg("Traffic by class over time")
 }
 
-// formatBitRate prints a rate.
+// formatBitRate formats a rate in bits per second.
 func formatBitRate(v float64) string {
 	switch {
 	case v >= 1e6:
@@ -112,8 +112,8 @@ func formatBitRate(v float64) string {
 	return fmt.Sprintf("%.0f bit/s", v)
 }
 
-// frames are pictures of the swarm at some moments; none if everybody stands in one
-// place.
+// frames draws maps of the swarm at several times. It returns nil if all machines are at one
+// position.
 func frames(r *Report) (list []template.HTML) {
 	var with []Sample
 	low, high := [2]float64{math.Inf(1), math.Inf(1)}, [2]float64{math.Inf(-1), math.Inf(-1)}
@@ -139,7 +139,8 @@ func frames(r *Report) (list []template.HTML) {
 	return list
 }
 
-// frame is one map: machines by island, the operators' and bases as squares.
+// frame draws one map. Machines are coloured by island, and operators and base machines are
+// squares.
 func frame(r *Report, s Sample, low [2]float64, size float64) template.HTML {
 	d := newDrawing(200, 1)
 	const edge = 10.0
@@ -159,5 +160,5 @@ func frame(r *Report, s Sample, low [2]float64, size float64) template.HTML {
 		d.circle(x, y, 3.5, "dot "+class, name)
 	}
 	return template.HTML(fmt.Sprintf(`<figure><svg viewBox="0 0 200 200" role="img" aria-label="map at %s">%s</svg><figcaption>%s, islands: %d</figcaption></figure>`,
-		escape(format.Seconds(s.At)), d.b.String(), escape(format.Seconds(s.At)), s.Islands)) // every word in it went through word
+		escape(format.Seconds(s.At)), d.b.String(), escape(format.Seconds(s.At)), s.Islands)) // all text has been escaped
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// ganttRows is how many robots the time line of a rollout shows.
+// ganttRows is the maximum number of robots in the chart of a rollout.
 const ganttRows = 40
 
-// curvePlot is how many robots have each release.
+// curvePlot draws the number of robots that have committed each release over time.
 func curvePlot(r *Report) template.HTML {
 	top := max(r.Robots, 1)
 	d := newDrawing(230, r.Virtual)
@@ -33,10 +33,10 @@ func curvePlot(r *Report) template.HTML {
 	return d.svg("How many robots have committed each release, over time")
 }
 
-// colorClass is the colour of the i-th thing.
+// colorClass returns the CSS class for the i-th data series.
 func colorClass(i int) string { return fmt.Sprintf("c%d", i%6) }
 
-// rolloutPlot is who of a rollout's robots did what when: canaries first.
+// rolloutPlot draws a Gantt chart of the robots in a rollout, canaries first.
 func rolloutPlot(r *Report, x *RolloutResult) template.HTML {
 	rows := slices.Clone(x.Canaries)
 	for _, name := range x.Touched {
@@ -72,7 +72,7 @@ func rolloutPlot(r *Report, x *RolloutResult) template.HTML {
 	return d.svg("What each robot did in the rollout of " + x.Release)
 }
 
-// stages draws the stages of a rollout as its first row.
+// stages draws the stages of a rollout as the first row of its chart.
 func stages(d *drawing, x *RolloutResult, from float64) {
 	d.row(0, "stage")
 	for i := 0; i < len(x.Steps); i++ {
@@ -101,14 +101,14 @@ func stages(d *drawing, x *RolloutResult, from float64) {
 	}
 }
 
-// A span is what a robot was about for a while.
+// A span is a period in which a robot was in one state.
 type span struct {
 	from, to float64
-	did      string // class: trial, committed or back
+	did      string // CSS class: trial, committed or back
 	text     string
 }
 
-// spans are those of one robot with a rollout's release.
+// spans returns the states of one robot with respect to a rollout's release.
 func spans(r *Report, x *RolloutResult, robot string) (list []span) {
 	close := func(at float64) {
 		if n := len(list); n > 0 && list[n-1].to == 0 {
@@ -124,7 +124,7 @@ func spans(r *Report, x *RolloutResult, robot string) (list []span) {
 		case s.Did == WentBack && s.Release != x.Release:
 			list = append(list, span{from: s.At, did: "back", text: "went back to " + s.Release})
 		case s.Release != x.Release:
-			return list // a later rollout
+			return list // the switch belongs to a later rollout
 		case s.Did == Activated:
 			list = append(list, span{from: s.At, did: "trial", text: "on trial"})
 		case s.Did == Committed:
@@ -135,7 +135,7 @@ func spans(r *Report, x *RolloutResult, robot string) (list []span) {
 	return list
 }
 
-// leadershipPlot is who led and who voted when.
+// leadershipPlot draws the leaders and voters over time.
 func leadershipPlot(r *Report) template.HTML {
 	var names []string
 	for _, e := range r.Voters {

@@ -9,32 +9,32 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// lastStretch is the end of a run in which it is measured what each machine sends.
+// lastStretch is the period at the end of a run over which Report.Rest is measured.
 const lastStretch = 10 * time.Minute
 
-// A Stretch is what machines of one role sent towards the end of a run. Where nothing went
-// on, that is what a swarm costs at rest.
+// A Stretch is the traffic of the machines in one role near the end of a run. If nothing happened
+// in that period, it is the idle traffic of the swarm.
 type Stretch struct {
 	Role     string  `json:"role"` // "member", "voter", "leader"
 	Machines int     `json:"machines"`
 	Seconds  float64 `json:"seconds"`
-	// Median is what the machine in the middle sent, headers included, in bits by second.
+	// Median is the median send rate in bits per second, including headers.
 	Median float64 `json:"median_bits_per_second"`
-	// Classes is the average of all by what it carried.
+	// Classes is the mean send rate of each traffic class.
 	Classes map[string]float64 `json:"average_by_class"`
-	// Connections is how many the machine in the middle had when it began.
+	// Connections is the median number of open connections at the start of the period.
 	Connections int `json:"median_connections"`
 }
 
-// A stretch is what had been sent when the last stretch of a run began. Short runs have none.
+// A stretch holds the counters at the start of the last period of a run. It is zero for short runs.
 type stretch struct {
-	at   time.Duration // 0 is not yet
+	at   time.Duration // 0 until the counters are saved
 	sent []Machine
-	// streams is how many each machine had open, by name.
+	// streams is the number of open streams, by machine name.
 	streams map[string]int
 }
 
-// stretches are the roles in the end, with what they sent since s.
+// stretches computes the traffic since s, grouped by the roles that machines have at the end.
 func (r *Report) stretches(s stretch) []Stretch {
 	list := []Stretch{}
 	if s.at == 0 {

@@ -9,14 +9,15 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// An Outage is a time in which a machine's node did not run; To is the end of the run if it never came back.
+// An Outage is a period in which the node of a machine was not running. To is the end of the run if
+// the node never restarted.
 type Outage struct {
 	Machine string  `json:"machine"`
 	From    float64 `json:"from"`
 	To      float64 `json:"to"`
 }
 
-// outages pairs the notes of machines that fell with those of their next start.
+// outages pairs each crash or power loss in the event log with the machine's next boot.
 func outages(notes []Note, end float64) []Outage {
 	list, open := []Outage{}, map[string]int{}
 	for _, n := range notes {
@@ -31,18 +32,19 @@ func outages(notes []Note, end float64) []Outage {
 	return list
 }
 
-// downAt reports whether a machine's node was down at a time.
+// downAt reports whether a machine's node was down at the given time.
 func (r *Report) downAt(machine string, at float64) bool {
 	return slices.ContainsFunc(r.Outages, func(o Outage) bool { return o.Machine == machine && o.From <= at && at < o.To })
 }
 
-// notableDelay is the shortest delay of a rollout that its report explains.
+// notableDelay returns the shortest delay of the rollout that the report explains, in seconds.
 func (x *RolloutResult) notableDelay() float64 {
 	return max(time.Minute.Seconds(), (x.ended()-x.began())/20)
 }
 
-// waitedForOffline is how long batches stayed open for robots that were off to their end, when all others in them had
-// committed, and for whom; nothing unless that is worth a word.
+// waitedForOffline returns how long batches stayed open only for robots that were still offline
+// when the batch closed, and names those robots. It returns nothing if the total is below
+// notableDelay.
 func (r *Report) waitedForOffline(x *RolloutResult) (waited float64, robots []string) {
 	committed, off := map[string]float64{}, map[string]bool{}
 	for _, s := range r.firstCommits(x) {
@@ -75,7 +77,8 @@ func (r *Report) waitedForOffline(x *RolloutResult) (waited float64, robots []st
 	return waited, slices.Sorted(maps.Keys(off))
 }
 
-// leaderless is for how long nobody led while a rollout was under way, and the middle of the longest such time.
+// leaderless returns the total time without a leader during a rollout, and the midpoint of the
+// longest such period.
 func (r *Report) leaderless(x *RolloutResult) (seconds, middle float64) {
 	end, longest := x.ended(), 0.0
 	if x.Status == statusRunning {
@@ -96,7 +99,7 @@ func (r *Report) leaderless(x *RolloutResult) (seconds, middle float64) {
 	return seconds, middle
 }
 
-// whyLeaderless is what kept the deciding robots from a majority at a time.
+// whyLeaderless explains why the voters had no quorum at the given time.
 func (r *Report) whyLeaderless(at float64) string {
 	var voters []string
 	for _, e := range r.Voters {
@@ -114,7 +117,7 @@ func (r *Report) whyLeaderless(at float64) string {
 	return "its deciding robots did not reach each other well enough"
 }
 
-// delays say where a rollout has lost time to machines that were not there.
+// delays describes the time that a rollout lost to a missing leader or to offline robots.
 func (r *Report) delays(x *RolloutResult) (list []string) {
 	if seconds, middle := r.leaderless(x); seconds >= x.notableDelay() {
 		list = append(list, fmt.Sprintf("%s: for %s the swarm had no leader and decided nothing: %s", x.Release, format.Seconds(seconds), r.whyLeaderless(middle)))

@@ -9,59 +9,61 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// ReportSchema is the schema of a Report as JSON. Its number rises when a key changes
-// its meaning or goes.
+// ReportSchema identifies the JSON format of a Report. The version increases when a key changes its
+// meaning or is removed.
 const ReportSchema = "starling.netsim/v1"
 
-// A Report is what one run showed. Times are in seconds of virtual time since the
-// start, unless they say otherwise.
+// A Report is the result of one run. Unless noted otherwise, times are seconds of virtual time
+// since the start of the run.
 type Report struct {
 	Schema   string `json:"schema"`
 	Scenario string `json:"scenario"`
 	Seed     uint64 `json:"seed"`
-	// Died is why the run came to no end: the simulation, or a node in it, died. Then
-	// nothing below is known. Empty in a report that Run returns.
+	// Died is the error if the simulation process or a node in it crashed. The fields below are
+	// then unknown. It is empty in a report that netsim.Run returns.
 	Died string `json:"died,omitempty"`
-	// Replay is the command that does this very run again, if whoever started it said so.
+	// Replay is the command that repeats this run, if the caller has set it.
 	Replay string `json:"replay,omitempty"`
-	// Exact says that the same scenario and seed give this very run again; if not,
-	// Loose says what was left to chance.
+	// Exact is true if the same scenario and seed reproduce this run. Otherwise Loose lists the
+	// sources of nondeterminism.
 	Exact bool     `json:"exact"`
 	Loose []string `json:"loose,omitempty"`
-	// Digest is over every packet, every piece of a stream, and every note.
+	// Digest is a hash of every packet, stream segment and note.
 	Digest  string  `json:"digest"`
 	Virtual float64 `json:"virtual_seconds"`
-	Wall    float64 `json:"wall_seconds"`          // real time, with the start of the process
-	CPU     float64 `json:"cpu_seconds,omitempty"` // of the process, and of the kernel for it
+	Wall    float64 `json:"wall_seconds"`          // real time, including process startup
+	CPU     float64 `json:"cpu_seconds,omitempty"` // user and system time of the process
 	Memory  int64   `json:"peak_rss_bytes,omitempty"`
 	Nodes   int     `json:"nodes"`
 	Robots  int     `json:"robots"`
-	// Answers say in sentences when each rollout is done, who is missing, and how long the operator is needed.
+	// Answers summarizes in sentences when each rollout completed, which robots are missing, and
+	// how long the operator was needed.
 	Answers []string  `json:"answers"`
 	Seeding []Seeding `json:"seeding"`
-	// Tried is what changes of the scenario came to, if somebody has tried them: see Alternatives.
+	// Tried holds the results of alternative scenarios, if the caller has run any. See
+	// Alternatives.
 	Tried []Tried `json:"tried,omitempty"`
-	// Verdicts are one for each invariant. Violations are promises that were broken,
-	// Unmet is what was expected and is not so: both empty if all went well.
+	// Verdicts has one entry per invariant. Violations lists the violated invariants, and Unmet the
+	// failed expectations. Both are empty if the run passed.
 	Verdicts   []Verdict `json:"verdicts"`
 	Violations []Breach  `json:"violations"`
 	Unmet      []string  `json:"unmet"`
-	// Completed is when the last robot committed a release, by its name; a release that
-	// not every robot it is for has committed is not there. Completion says more.
+	// Completed is when the last robot committed each release, by release name. It omits releases
+	// that did not reach all their robots. Completion has the details.
 	Completed  map[string]float64 `json:"completed_at"`
 	Completion []Completion       `json:"completion"`
-	// Bytes are those sent by all machines, headers included, by what they carry.
+	// Bytes is the total sent by all machines, including headers, by traffic class.
 	Bytes map[string]uint64 `json:"bytes"`
-	// Rest is what machines sent in the last minutes of a long run, by their roles.
+	// Rest is the traffic in the last minutes of a long run, by role.
 	Rest         []Stretch `json:"rest,omitempty"`
 	OutOfService int       `json:"max_out_of_service"`
-	// SeedSent is how often operators sent each release's images, by its name.
+	// SeedSent is the number of image copies that the operators uploaded, by release name.
 	SeedSent map[string]float64 `json:"seed_sent"`
 	Rollouts []RolloutResult    `json:"rollouts"`
-	Behind   []Left             `json:"left_behind"` // robots that run something else in the end
-	Hints    []string           `json:"hints"`       // what to change, where the facts say so
-	// Untold are steps of the story that were not done, and Idle are faults that hit nobody:
-	// what held without them may not hold with them. Each says why.
+	Behind   []Left             `json:"left_behind"` // robots that run another release at the end
+	Hints    []string           `json:"hints"`       // suggested changes
+	// Untold describes the story steps that were not completed, and Idle the faults and settings
+	// that had no effect. The run proves nothing about these.
 	Untold []string `json:"untold"`
 	Idle   []string `json:"idle"`
 
@@ -71,20 +73,20 @@ type Report struct {
 	Machines []Machine    `json:"machines"`
 	Faults   []Trouble    `json:"faults"`
 	Outages  []Outage     `json:"outages"`
-	Curve    []CurvePoint `json:"curve"` // robots that have committed each release, whenever that changes
+	Curve    []CurvePoint `json:"curve"` // one point whenever the count of a release changes
 	Switches []Switch     `json:"switches"`
 	Samples  []Sample     `json:"samples"`
 }
 
-// A Breach is an invariant that did not hold.
+// A Breach is a violation of an invariant.
 type Breach struct {
 	Invariant string   `json:"invariant"`
 	At        float64  `json:"at"`
 	Detail    string   `json:"detail"`
-	Trace     []Moment `json:"trace,omitempty"` // what happened before it, oldest first
+	Trace     []Moment `json:"trace,omitempty"` // the preceding events, oldest first
 }
 
-// A Moment is one thing that happened.
+// A Moment is a Note with its time in seconds.
 type Moment struct {
 	At      float64 `json:"at"`
 	Machine string  `json:"machine"`
@@ -92,47 +94,49 @@ type Moment struct {
 	Text    string  `json:"text"`
 }
 
-// A Leadership is one leader's term; an empty name is a time without one, or with two.
+// A Leadership names the leader from a given time on. The name is empty while there is no leader or
+// more than one.
 type Leadership struct {
 	From   float64 `json:"from"`
 	Leader string  `json:"leader"`
 }
 
-// An Electorate is who votes, from a time on.
+// An Electorate lists the voters from a given time on.
 type Electorate struct {
 	From   float64  `json:"from"`
 	Voters []string `json:"voters"`
 }
 
-// A Cell is the airtime of one place.
+// A Cell is the airtime used in one radio cell.
 type Cell struct {
 	Radio string  `json:"radio"`
 	X     int     `json:"x"`
 	Y     int     `json:"y"`
-	Busy  float64 `json:"busy"`      // share of the run
-	Peak  float64 `json:"busiest"`   // highest share of any 5 s
-	Full  float64 `json:"saturated"` // seconds in which nothing more fitted
+	Busy  float64 `json:"busy"`      // utilization over the whole run
+	Peak  float64 `json:"busiest"`   // highest utilization in any 5 s
+	Full  float64 `json:"saturated"` // seconds spent saturated
 }
 
-// A Machine is one computer, and what it sent.
+// A Machine is a simulated computer with its traffic counters.
 type Machine struct {
 	Name  string            `json:"name"`
-	Model string            `json:"model,omitempty"` // of a robot
-	Sent  map[string]uint64 `json:"sent"`            // bytes by class
+	Model string            `json:"model,omitempty"` // empty unless it is a robot
+	Sent  map[string]uint64 `json:"sent"`            // bytes by traffic class
 }
 
-// A Trouble is a fault, from when to when; To is the end of the run if it was not lifted.
+// A Trouble is an injected fault with its start and end. To is the end of the run if the fault
+// never ended.
 type Trouble struct {
 	From float64 `json:"from"`
 	To   float64 `json:"to"`
 	Text string  `json:"text"`
 }
 
-// OK reports whether all went as it should.
+// OK reports whether the run finished without a violation or an unmet expectation.
 func (r *Report) OK() bool { return r.Died == "" && len(r.Violations) == 0 && len(r.Unmet) == 0 }
 
-// Kind is what went wrong, without the details that differ from run to run: the first
-// broken invariant, or the first word of what was not met; empty if all went well.
+// Kind classifies a failure without the details that vary between runs. It names the first violated
+// invariant or the first unmet expectation, and is empty if the run passed.
 func (r *Report) Kind() string {
 	switch {
 	case r.Died != "":
@@ -146,9 +150,9 @@ func (r *Report) Kind() string {
 	return ""
 }
 
-// End is Kind with how far the story came and what its rollouts came to: where something
-// that was expected did not come, two runs went wrong alike only if these are alike too.
-// Empty if all went well.
+// End is like Kind, but for an unmet expectation it adds the final status of each rollout and the
+// number of unfinished story steps. Two runs failed in the same way only if their End is equal. It
+// is empty if the run passed.
 func (r *Report) End() string {
 	if r.Died != "" || len(r.Violations) > 0 || len(r.Unmet) == 0 {
 		return r.Kind()
@@ -163,7 +167,7 @@ func (r *Report) End() string {
 	return end
 }
 
-// Why is one sentence about what went wrong first; empty if all went well.
+// Why describes the first failure in one sentence. It is empty if the run passed.
 func (r *Report) Why() string {
 	switch {
 	case r.Died != "":
@@ -177,7 +181,7 @@ func (r *Report) Why() string {
 	return ""
 }
 
-// faultSpans pairs the notes about faults that came and were lifted.
+// faultSpans pairs the start and end of each fault in the event log.
 func faultSpans(notes []Note) []Trouble {
 	list, end := []Trouble{}, 0.0
 	for _, n := range notes {
@@ -200,26 +204,28 @@ func faultSpans(notes []Note) []Trouble {
 	return list
 }
 
-// A Note is one thing that happened.
+// A Note is an entry in the event log of a run.
 type Note struct {
-	At      time.Duration `json:"at"` // since the start
+	At      time.Duration `json:"at"` // since the start of the run
 	Machine string        `json:"machine"`
 	Kind    string        `json:"kind"` // "activate", "commit", "order", "fault", …
 	Text    string        `json:"text"`
 }
 
-// A Left is a robot that runs something else than the others in the end.
+// A Left describes a robot that does not run the expected release at the end of the run.
 type Left struct {
 	Robot   string `json:"robot"`
-	Release string `json:"release"` // what it should run
-	Runs    string `json:"runs"`    // empty: nothing
-	Why     string `json:"why"`     // as it really is
-	Says    string `json:"says"`    // its own node's explanation; empty if it is off
-	// Fetched is the share of the image that it has, while it fetches that.
+	Release string `json:"release"` // the release that it should run
+	Runs    string `json:"runs"`    // empty if nothing runs
+	Why     string `json:"why"`     // the reason according to ground truth
+	Says    string `json:"says"`    // the explanation of its own node; empty if it is off
+	// Fetched is the downloaded share of the image, while the download is in progress.
 	Fetched float64 `json:"fetched,omitempty"`
 }
 
-// WhyNotSwitched is a Why of which the robot knows more than the truth.
+// WhyNotSwitched is the value of Left.Why if ground truth shows no specific reason. Left.Says may
+// have one.
 const WhyNotSwitched = "it has not switched"
 
+// WhyOff is the value of Left.Why for a robot that is switched off.
 const WhyOff = "it is off"

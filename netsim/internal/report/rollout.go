@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// A RolloutResult is how one rollout went.
+// A RolloutResult describes how one rollout went.
 type RolloutResult struct {
 	ID       uint64   `json:"id"`
 	Release  string   `json:"release"`
@@ -16,22 +16,24 @@ type RolloutResult struct {
 	Stage    string   `json:"stage"`
 	Reason   string   `json:"reason"`
 	Touched  []string `json:"touched"`  // robots that ever ran the release
-	Canaries []string `json:"canaries"` // in the order in which they were opened
+	Canaries []string `json:"canaries"` // in the order in which their batches opened
 	Steps    []Step   `json:"steps"`
-	// Without are the robots that the release is for and that have not committed it in the end.
+	// Without lists the targeted robots that have not committed the release at the end.
 	Without []Left `json:"without"`
-	// Restarted are the robots whose node was started again between the command and their commit: they had crashed, or were off.
+	// Restarted lists the robots whose node restarted between the command and their commit, after a
+	// crash or an outage.
 	Restarted []string `json:"restarted,omitempty"`
-	// Armed are the robots that were ready to switch before their turn had ended: from then on the silence deadline counts.
+	// Armed lists the robots that were ready to switch before their batch closed. From then on the
+	// silence deadline applies to them.
 	Armed []string `json:"armed,omitempty"`
-	// Unwanted says that the scenario expects the release to come back.
+	// Unwanted is true if the scenario expects the release to be rolled back.
 	Unwanted bool `json:"unwanted,omitempty"`
-	// Asked is when the operator gave the command, and Flags are the times in which its plan differs from
-	// the defaults of starling rollout start.
+	// Asked is when the operator gave the command. Flags lists the settings in which the plan
+	// differs from the defaults of "starling rollout start".
 	Asked float64 `json:"asked"`
 	Flags string  `json:"flags,omitempty"`
 
-	plan *rollout.Plan // nil unless this run's operators made it
+	plan *rollout.Plan // nil unless an operator of this run signed it
 }
 
 // The names of statuses and stages as they appear in a report.
@@ -46,23 +48,23 @@ var (
 	stageWave       = order.Wave.String()
 )
 
-// A Step is how a rollout stands from a time on.
+// A Step is the state of a rollout from a given time on.
 type Step struct {
 	At     float64  `json:"at"`
 	Status string   `json:"status"`
 	Stage  string   `json:"stage"`
-	Open   []string `json:"open"` // robots that may switch
+	Open   []string `json:"open"` // robots in the open batch
 	Reason string   `json:"reason,omitempty"`
 }
 
-// What a Switch is.
+// The values of Switch.Did.
 const (
 	Activated = "activated"
 	Committed = "committed"
-	WentBack  = "back" // to Release
+	WentBack  = "back" // rolled back to Switch.Release
 )
 
-// A Switch is a payload that changed its release, as it really happened.
+// A Switch is a change of a payload's release, according to ground truth.
 type Switch struct {
 	At      float64 `json:"at"`
 	Robot   string  `json:"robot"`
@@ -70,7 +72,7 @@ type Switch struct {
 	Did     string  `json:"did"` // Activated, Committed or WentBack
 }
 
-// restarted are the robots whose node was started again between the command of x and their commit.
+// restarted computes RolloutResult.Restarted.
 func (r *Report) restarted(x *RolloutResult, f Facts) (names []string) {
 	committed, operators := map[string]float64{}, f.Scenario.Who(scenario.Term{Key: scenario.Operators})
 	for _, s := range r.firstCommits(x) {
@@ -86,7 +88,7 @@ func (r *Report) restarted(x *RolloutResult, f Facts) (names []string) {
 	return slices.Compact(names)
 }
 
-// rolloutOf is the last rollout of a release, or nil.
+// rolloutOf returns the last rollout of a release, or nil.
 func (r *Report) rolloutOf(release string) *RolloutResult {
 	for i := range slices.Backward(r.Rollouts) {
 		if r.Rollouts[i].Release == release {
@@ -96,7 +98,7 @@ func (r *Report) rolloutOf(release string) *RolloutResult {
 	return nil
 }
 
-// began is when the rollout started.
+// began returns the time of the operator's command, or of the first step if that is unknown.
 func (x *RolloutResult) began() float64 {
 	if x.Asked > 0 || len(x.Steps) == 0 {
 		return x.Asked
@@ -104,7 +106,7 @@ func (x *RolloutResult) began() float64 {
 	return x.Steps[0].At
 }
 
-// ended is when the rollout came to its last status.
+// ended returns when the rollout reached its last status.
 func (x *RolloutResult) ended() float64 {
 	end := x.began()
 	for i := 1; i < len(x.Steps); i++ {

@@ -7,24 +7,30 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// A Seeding is how long a release needed the operator. Times count from the start of the run.
+// A Seeding describes how long the operator had to stay to upload a release. Times count from the
+// start of the run.
 type Seeding struct {
 	Release string  `json:"release"`
 	Shipped float64 `json:"shipped"`
-	// SafeToLeave is when the operator's node said so, Left when the last laptop went off for good; nil is never.
+	// SafeToLeave is when the operator's node reported that it could leave. Left is when the last
+	// laptop went off for good. Each is nil if it never happened.
 	SafeToLeave *float64 `json:"safe_to_leave"`
 	Left        *float64 `json:"left"`
-	// CutOff is since when no laptop that was needed reached a robot, if that lasted until Left or the end.
+	// CutOff is when the laptops lost contact with all robots while they were still needed, if that
+	// lasted until Left or the end of the run.
 	CutOff *float64 `json:"cut_off,omitempty"`
-	// Sent is the share of what is new in it that had left the laptops by either, or by the end.
+	// Sent is the share of the release's new data that had been uploaded by SafeToLeave, Left or
+	// the end of the run.
 	Sent float64 `json:"sent"`
-	// Most is the largest share of its image that any robot has in the end: what is sent may be lost, or sent twice.
+	// Most is the largest share of the image that any robot has at the end. It can be below Sent,
+	// because data may be lost or sent twice.
 	Most float64 `json:"most"`
-	// Stranded are the models whose image no robot has whole, and of which a part never left; "" is all.
+	// Stranded lists the models whose image was never fully uploaded and is complete on no robot.
+	// The model "" stands for all robots.
 	Stranded []string `json:"stranded"`
 }
 
-// seedingOf is that of a release, or nil.
+// seedingOf returns the Seeding of a release, or nil.
 func (r *Report) seedingOf(release string) *Seeding {
 	if i := slices.IndexFunc(r.Seeding, func(s Seeding) bool { return s.Release == release }); i >= 0 {
 		return &r.Seeding[i]
@@ -32,7 +38,7 @@ func (r *Report) seedingOf(release string) *Seeding {
 	return nil
 }
 
-// sentence says how long the laptop is needed.
+// sentence describes how long the laptop was needed.
 func (s *Seeding) sentence() string {
 	if s.CutOff != nil {
 		return s.need() + "; it reached no robot after " + formatSince(s.CutOff, &s.Shipped)

@@ -10,20 +10,20 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// SeriesSchema is the schema of a Series as JSON.
+// SeriesSchema identifies the JSON format of a Series.
 const SeriesSchema = "starling.netsim.runs/v1"
 
-// A Series is one scenario with many seeds.
+// A Series summarizes runs of one scenario with different seeds.
 type Series struct {
 	Schema   string `json:"schema"`
 	Scenario string `json:"scenario"`
 	Failed   int    `json:"failed"`
-	// UpperBound is the share of all seeds that go wrong, at most, with 95 % confidence.
+	// UpperBound is the upper bound, at 95 % confidence, of the share of all seeds that fail.
 	UpperBound float64   `json:"upper_bound_95"`
 	Runs       []*Report `json:"runs"`
 }
 
-// NewSeries sums reports of one scenario up; there is one at least.
+// NewSeries summarizes reports of one scenario. There must be at least one report.
 func NewSeries(reports []*Report) *Series {
 	s := &Series{Schema: SeriesSchema, Scenario: reports[0].Scenario, Runs: reports}
 	for _, r := range reports {
@@ -51,7 +51,8 @@ func (s *Series) text(b *strings.Builder) {
 	fmt.Fprintf(b, "  at most %d robots out of service at once in any run\n", worst)
 }
 
-// textRanges says between which times the laptop may leave, and a release that misses robots has come to the others.
+// textRanges writes the range of times at which it was safe to leave. For a release that missed
+// some robots, it also writes the range of times at which it reached the others.
 func (s *Series) textRanges(b *strings.Builder) {
 	took := map[string][]float64{}
 	for _, r := range s.Runs {
@@ -74,13 +75,13 @@ func (s *Series) textRanges(b *strings.Builder) {
 	}
 }
 
-// A miss is something that the scenario asks for and that did not happen in some runs.
+// A miss is a story step or fault that did not take effect in some runs.
 type miss struct {
 	what string
 	runs int
 }
 
-// missed are all misses, the most frequent first.
+// missed returns all misses, the most frequent first.
 func (s *Series) missed() (list []miss) {
 	for _, r := range s.Runs {
 		for _, what := range slices.Concat(r.Untold, r.Idle) {
@@ -95,15 +96,15 @@ func (s *Series) missed() (list []miss) {
 	return list
 }
 
-// A Finish is when the last robot had a release, over the runs in which it came to
-// that; in seconds since the rollout started.
+// A Finish gives percentiles of the seconds from the start of a rollout until the last robot
+// committed the release. It covers only the runs in which all robots did.
 type Finish struct {
 	Release         string
 	Runs            int
 	P50, P90, Worst float64
 }
 
-// Spread is one Finish for each release that was rolled out and completed at least once.
+// Spread returns a Finish for each release that was rolled out to all robots in at least one run.
 func (s *Series) Spread() (list []Finish) {
 	took := map[string][]float64{}
 	var names []string
@@ -128,15 +129,15 @@ func (s *Series) Spread() (list []Finish) {
 	return list
 }
 
-// UpperBound is the one-sided 95 % upper bound of the share of runs that fail, after
-// failed of runs did (Clopper and Pearson 1934); with none it is about 3/runs.
+// UpperBound returns the one-sided 95 % upper bound of the failure probability, given the number of
+// failed runs (Clopper and Pearson 1934). With no failure it is about 3/runs.
 func UpperBound(runs, failed int) float64 {
 	if runs == 0 || failed >= runs {
 		return 1
 	}
 	const alpha = 0.05
 	low, high := 0.0, 1.0
-	for range 60 { // P(X <= failed | p) falls with p
+	for range 60 { // bisection; P(X <= failed | p) decreases with p
 		p := (low + high) / 2
 		if binomialCDF(failed, runs, p) > alpha {
 			low = p
@@ -147,7 +148,8 @@ func UpperBound(runs, failed int) float64 {
 	return high
 }
 
-// binomialCDF is the chance of at most k failures in n runs that fail with chance p.
+// binomialCDF returns the probability of at most k failures in n runs that each fail with
+// probability p.
 func binomialCDF(k, n int, p float64) float64 {
 	if p <= 0 {
 		return 1
@@ -156,7 +158,7 @@ func binomialCDF(k, n int, p float64) float64 {
 		return 0
 	}
 	sum := 0.0
-	for i := 0; i <= k; i++ { // in logarithms: (1-p)^n alone may be too small for a float
+	for i := 0; i <= k; i++ { // use logarithms, because (1-p)^n can underflow
 		choose, _ := math.Lgamma(float64(n + 1))
 		a, _ := math.Lgamma(float64(i + 1))
 		c, _ := math.Lgamma(float64(n - i + 1))

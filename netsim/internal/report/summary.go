@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// answers are what a person asks of each rollout: is it done, when, who is missing, when may I go. Times count
-// from its command.
+// answers summarizes each rollout: whether and when it completed, which robots are missing, and
+// when the operator could leave. Times count from the operator's command.
 func (r *Report) answers() []string {
 	list := []string{}
 	for i := range r.Rollouts {
@@ -37,7 +37,7 @@ func (r *Report) answers() []string {
 	return list
 }
 
-// restartedNote names the robots that were down and have the release all the same.
+// restartedNote names the robots that restarted during the rollout and still got the release.
 func (r *Report) restartedNote(x *RolloutResult) []string {
 	arrived := r.firstCommits(x)
 	well := slices.DeleteFunc(slices.Clone(x.Restarted), func(robot string) bool {
@@ -50,7 +50,8 @@ func (r *Report) restartedNote(x *RolloutResult) []string {
 	return []string{fmt.Sprintf("%s is also on those that were down and came back: %s", x.Release, format.Names(well))}
 }
 
-// withDefaultSoak says when a rollout that is done would be so with the command line's watch times.
+// withDefaultSoak estimates the duration of a completed rollout with the default soak times, if
+// those add at least an hour.
 func (r *Report) withDefaultSoak(x *RolloutResult) []string {
 	if x.plan == nil || x.Status != statusDone {
 		return nil
@@ -63,7 +64,7 @@ func (r *Report) withDefaultSoak(x *RolloutResult) []string {
 	}
 	last := 0.0
 	for _, s := range r.firstCommits(x) {
-		if s.At <= x.ended() { // who catches up does so when it is back, however long others are watched
+		if s.At <= x.ended() { // a robot that catches up later does so on its return, regardless of soak times
 			s.At += max(usualBefore-before, 0)
 		}
 		last = max(last, s.At)
@@ -73,7 +74,7 @@ func (r *Report) withDefaultSoak(x *RolloutResult) []string {
 		x.Release, format.Seconds(all), about(last), about(x.ended()+usualAll-all))}
 }
 
-// roughly is clock for an estimate: from an hour on, to ten minutes.
+// roughly formats an estimate. From one hour on, it rounds to ten minutes.
 func roughly(seconds float64) string {
 	if seconds >= time.Hour.Seconds() {
 		seconds = 600 * math.Round(seconds/600)
@@ -81,7 +82,8 @@ func roughly(seconds float64) string {
 	return format.Seconds(seconds)
 }
 
-// soakSeconds are the seconds for which p watches these canaries and waves: before the last of them opens, and in all.
+// soakSeconds returns the soak time that p would impose on this rollout's canaries and waves, both
+// before the last wave opens and in total.
 func (x *RolloutResult) soakSeconds(p *rollout.Plan) (before, all float64) {
 	if n := len(x.Canaries); n > 0 {
 		all = max(float64(p.CanaryGate.SoakSeconds), float64(p.CanaryGate.ExposureSeconds)/float64(n))
@@ -93,15 +95,16 @@ func (x *RolloutResult) soakSeconds(p *rollout.Plan) (before, all float64) {
 			before, all = all, all+float64(p.WaveGate.SoakSeconds)
 		}
 	}
-	return before, max(all, before+float64(p.SoakGate.SoakSeconds)) // the final watch counts from each robot's commit
+	return before, max(all, before+float64(p.SoakGate.SoakSeconds)) // the final soak counts from each robot's commit
 }
 
-// rolledBack reports whether the swarm has turned against the release.
+// rolledBack reports whether the rollout was aborted or rolled back, or is rolling back.
 func (x *RolloutResult) rolledBack() bool {
 	return slices.Contains([]string{statusReverting, statusReverted, statusAborted}, x.Status)
 }
 
-// rollbackSummary says when the swarm stopped a release that it took back, and when the last robot had left it.
+// rollbackSummary describes when a rolled-back rollout was stopped and when the last robot left its
+// release.
 func (r *Report) rollbackSummary(x *RolloutResult) []string {
 	stop := slices.IndexFunc(x.Steps, func(s Step) bool { return s.Status != statusRunning })
 	on, back := map[string]bool{}, 0.0
@@ -127,7 +130,7 @@ func (r *Report) rollbackSummary(x *RolloutResult) []string {
 	return []string{fmt.Sprintf("%s: all robots are back after %s; it was %s after %s%s", x.Release, format.Seconds(back-x.began()), first.Status, format.Seconds(max(first.At-x.began(), 0)), format.Reason(first.Reason))}
 }
 
-// completionOf is that of a release.
+// completionOf returns the Completion of a release, or the zero value.
 func (r *Report) completionOf(release string) Completion {
 	if i := slices.IndexFunc(r.Completion, func(c Completion) bool { return c.Release == release }); i >= 0 {
 		return r.Completion[i]
@@ -135,8 +138,8 @@ func (r *Report) completionOf(release string) Completion {
 	return Completion{}
 }
 
-// firstCommits are the switches by which robots committed the release of a rollout, one for each: not
-// again, when they came back to it from a later one.
+// firstCommits returns each robot's first commit of the rollout's release. It ignores commits after
+// a rollback from a later release.
 func (r *Report) firstCommits(x *RolloutResult) (out []Switch) {
 	has := map[string]bool{}
 	for _, s := range r.Switches {
@@ -147,7 +150,7 @@ func (r *Report) firstCommits(x *RolloutResult) (out []Switch) {
 	return out
 }
 
-// lastCommit is the time of the last of the arrivals; 0 is never.
+// lastCommit returns the time of the last of firstCommits, or 0 if there is none.
 func (r *Report) lastCommit(x *RolloutResult) (at float64) {
 	for _, s := range r.firstCommits(x) {
 		at = s.At
@@ -155,7 +158,7 @@ func (r *Report) lastCommit(x *RolloutResult) (at float64) {
 	return at
 }
 
-// outcome is what became of a rollout.
+// outcome describes the result of a rollout.
 func (r *Report) outcome(x *RolloutResult) string {
 	c := r.completionOf(x.Release)
 	after := func(at float64) string { return format.Seconds(max(at-x.began(), 0)) }
@@ -190,10 +193,10 @@ func (r *Report) outcome(x *RolloutResult) string {
 	return text + format.Reason(x.Reason)
 }
 
-// shownReasons is how many reasons for missing robots are told.
+// shownReasons is the maximum number of reasons that are listed for missing robots.
 const shownReasons = 4
 
-// missing is a sentence for each reason for which robots do not have the release.
+// missing returns one sentence for each reason why robots lack the release.
 func (x *RolloutResult) missing() (list []string) {
 	var reasons []string
 	robots := map[string][]string{}
@@ -219,7 +222,8 @@ func (x *RolloutResult) missing() (list []string) {
 	return list
 }
 
-// shortfall is what no expectation need have asked for, and a person would: empty if there is none.
+// shortfall describes the last wanted release that did not reach all its robots, even if no
+// expectation covers it. It returns "" if there is none.
 func (r *Report) shortfall() string {
 	for i := range slices.Backward(r.Rollouts) {
 		x := &r.Rollouts[i]

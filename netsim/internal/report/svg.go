@@ -8,16 +8,16 @@ import (
 	"strings"
 )
 
-// The size of a plot, in units of its own; a browser scales it.
+// Plot dimensions in SVG user units.
 const (
 	plotWidth = 760.0
-	plotLeft  = 118.0 // room for names of rows
+	plotLeft  = 118.0 // space for row labels
 	plotRight = 14.0
 	rowHeight = 18.0
 )
 
-// A drawing is an SVG picture. Colours are classes of the page's style, so that they
-// follow a light or dark screen; every word in it is escaped.
+// A drawing is an SVG image under construction. Colours are CSS classes, so that they follow the
+// light or dark theme. All text is escaped.
 type drawing struct {
 	b      strings.Builder
 	height float64
@@ -26,12 +26,12 @@ type drawing struct {
 
 func newDrawing(high, to float64) *drawing { return &drawing{height: high, to: max(to, 1)} }
 
-// x is where a time is.
+// x returns the x coordinate of a time.
 func (d *drawing) x(at float64) float64 {
 	return plotLeft + (plotWidth-plotLeft-plotRight)*min(max(at, 0), d.to)/d.to
 }
 
-// rect is a box with a title, which a browser shows when one points at it.
+// rect draws a rectangle with a tooltip.
 func (d *drawing) rect(x, y, wide, high float64, class, title string) {
 	fmt.Fprintf(&d.b, `<rect x="%.1f" y="%.1f" width="%.1f" height="%.1f" class="%s">`, x, y, max(wide, 1), high, class)
 	d.title(title)
@@ -50,7 +50,7 @@ func (d *drawing) title(text string) {
 	}
 }
 
-// text is a word; anchor is start, middle or end.
+// text draws a label. anchor is start, middle or end.
 func (d *drawing) text(x, y float64, anchor, class, text string) {
 	fmt.Fprintf(&d.b, `<text x="%.1f" y="%.1f" text-anchor="%s" class="%s">%s</text>`, x, y, anchor, class, escape(text))
 }
@@ -62,7 +62,7 @@ func (d *drawing) line(x1, y1, x2, y2 float64, class string) {
 // A dataPoint is a value at a time, in seconds.
 type dataPoint struct{ at, value float64 }
 
-// curve joins spots: by steps, or by straight lines. y says where a value is.
+// curve draws a step function or a polyline through the points. y maps a value to its coordinate.
 func (d *drawing) curve(spots []dataPoint, steps bool, y func(float64) float64, class, title string) {
 	if len(spots) == 0 {
 		return
@@ -86,13 +86,13 @@ func (d *drawing) curve(spots []dataPoint, steps bool, y func(float64) float64, 
 	d.b.WriteString("</path>")
 }
 
-// row names a row of a time line.
+// row draws the label and the rule of a chart row.
 func (d *drawing) row(y float64, name string) {
 	d.text(plotLeft-8, y+rowHeight-6, "end", "name", truncate(name, 17))
 	d.line(plotLeft, y+rowHeight-1, plotWidth-plotRight, y+rowHeight-1, "grid")
 }
 
-// timeAxis draws the axis of time below y.
+// timeAxis draws the time axis below y.
 func (d *drawing) timeAxis(y float64) {
 	step := niceStep(d.to)
 	for at := 0.0; at <= d.to*1.001; at += step {
@@ -101,7 +101,7 @@ func (d *drawing) timeAxis(y float64) {
 	}
 }
 
-// countAxis draws the axis of a number of things from 0 to top, from low up.
+// countAxis draws a vertical axis from 0 to top. low is the y coordinate of 0.
 func (d *drawing) countAxis(top int, low float64, y func(float64) float64) {
 	for n := 0; n <= top; n += max((top+3)/4, 1) {
 		d.line(plotLeft, y(float64(n)), plotWidth-plotRight, y(float64(n)), "grid")
@@ -110,13 +110,13 @@ func (d *drawing) countAxis(top int, low float64, y func(float64) float64) {
 	d.line(plotLeft, low, plotWidth-plotRight, low, "axis")
 }
 
-// svg is the whole picture; about is what it shows, for those who cannot see it.
+// svg returns the finished image. about is its accessible label.
 func (d *drawing) svg(about string) template.HTML {
 	return template.HTML(fmt.Sprintf(`<div class="plot"><svg viewBox="0 0 %.0f %.0f" role="img" aria-label="%s">%s</svg></div>`,
-		plotWidth, d.height, escape(about), d.b.String())) // every word in it went through word
+		plotWidth, d.height, escape(about), d.b.String())) // all text has been escaped
 }
 
-// escape escapes text, and drops what no page may hold.
+// escape escapes text for HTML, and replaces control characters and invalid UTF-8.
 func escape(s string) string {
 	return html.EscapeString(strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {
@@ -126,7 +126,7 @@ func escape(s string) string {
 	}, strings.ToValidUTF8(s, "?")))
 }
 
-// truncate shortens a name to n letters.
+// truncate shortens s to at most n runes.
 func truncate(s string, n int) string {
 	if r := []rune(s); len(r) > n {
 		return string(r[:n-1]) + "…"
@@ -134,7 +134,7 @@ func truncate(s string, n int) string {
 	return s
 }
 
-// niceStep is a step of time with at most eight of them to the end.
+// niceStep returns a round tick interval that divides to into at most eight parts.
 func niceStep(to float64) float64 {
 	for _, s := range []float64{1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 4 * 3600, 6 * 3600, 12 * 3600, 86400} {
 		if to/s <= 8 {
@@ -144,7 +144,7 @@ func niceStep(to float64) float64 {
 	return 86400 * math.Ceil(to/86400/8)
 }
 
-// tickLabel prints a time on an axis in the unit of its steps.
+// tickLabel formats a time on an axis in a unit that suits the tick interval.
 func tickLabel(at, step float64) string {
 	switch {
 	case at == 0:
@@ -157,7 +157,7 @@ func tickLabel(at, step float64) string {
 	return fmt.Sprintf("%.0f h", at/3600)
 }
 
-// niceTop is a round number at or above v.
+// niceTop returns a round number that is at least v.
 func niceTop(v float64) float64 {
 	if v <= 0 {
 		return 1

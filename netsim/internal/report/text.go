@@ -10,11 +10,11 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
-// shownBehind is how many robots left behind are named one by one.
+// shownBehind is the maximum number of lines about robots left behind or unmet expectations.
 const shownBehind = 10
 
-// Text prints reports for people: one run whole, of many those that went wrong, and
-// what the whole series says.
+// Text writes reports as plain text. A single run is shown in full. For several runs it lists the
+// failures and summarizes the series.
 func Text(out io.Writer, reports []*Report) error {
 	var b strings.Builder
 	for _, r := range reports {
@@ -31,7 +31,7 @@ func Text(out io.Writer, reports []*Report) error {
 	return err
 }
 
-// replayLine is the line that says how to replay the run.
+// replayLine returns the line with the replay command, or "".
 func (r *Report) replayLine(indent string) string {
 	if r.Replay == "" {
 		return ""
@@ -85,7 +85,8 @@ func (r *Report) text(b *strings.Builder) {
 	}
 }
 
-// textBroken says each breach once, and what led to the first of each promise. textVerdicts has counted them.
+// textBroken writes each distinct violation, with the trace of the first violation of each
+// invariant.
 func (r *Report) textBroken(b *strings.Builder) {
 	said := map[string][]string{}
 	for _, v := range r.Violations {
@@ -104,7 +105,7 @@ func (r *Report) textBroken(b *strings.Builder) {
 	}
 }
 
-// textUnmet is what was expected in vain; what holds for several robots alike is one line.
+// textUnmet writes the unmet expectations. Robots that fail in the same way share a line.
 func (r *Report) textUnmet(b *strings.Builder) {
 	type line struct{ what, how string }
 	var lines []line
@@ -145,7 +146,7 @@ func (r *Report) textUnmet(b *strings.Builder) {
 	}
 }
 
-// textRollouts is a line for each rollout, and a table of who had what when.
+// textRollouts writes a line for each rollout and a table of completion times.
 func (r *Report) textRollouts(b *strings.Builder) {
 	for _, x := range r.Rollouts {
 		fmt.Fprintf(b, "  rollout %d of %s: %s, ran on %d of %d robots%s\n", x.ID, x.Release, format.Progress(x.Status, x.Stage), len(x.Touched), r.Robots, format.Reason(x.Reason))
@@ -180,7 +181,7 @@ func (r *Report) textTraffic(b *strings.Builder) {
 	b.WriteString("\n")
 }
 
-// textVerdicts counts the promises that held, and names the others.
+// textVerdicts writes the number of invariants that held, and names the others.
 func (r *Report) textVerdicts(b *strings.Builder) {
 	held, unchecked := 0, []string(nil)
 	for _, v := range r.Verdicts {
@@ -227,7 +228,8 @@ func orNothing(s string) string {
 	return s
 }
 
-// formatSince prints a time that may not have come, counted from another.
+// formatSince formats the time at relative to from. It returns "-" if at is nil, and the absolute
+// time if from is nil.
 func formatSince(at, from *float64) string {
 	switch {
 	case at == nil:
@@ -235,5 +237,5 @@ func formatSince(at, from *float64) string {
 	case from == nil:
 		return format.Seconds(*at)
 	}
-	return format.Seconds(max(*at-*from, 0)) // before: a rollout of the same release had brought it
+	return format.Seconds(max(*at-*from, 0)) // at is earlier if a previous rollout delivered the same release
 }

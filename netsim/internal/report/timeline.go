@@ -98,21 +98,21 @@ func (t *Timeline) RecordSample(now time.Duration, take func(places bool) Sample
 	t.nextSample = now + t.sampleGap
 }
 
-// A Sample is the swarm at one moment. Lists are indexed as Report.Machines; machines
-// that are not there yet are at the end, and missing.
+// A Sample is a snapshot of the swarm. Its slices are indexed like Report.Machines, and are shorter
+// if some machines did not exist yet.
 type Sample struct {
 	At      float64           `json:"at"`
 	Out     int               `json:"out_of_service"`
-	Islands int               `json:"islands"`        // of machines that reach each other, as it was
-	Largest int               `json:"largest_island"` // nodes that run on one of them, at most
-	Seen    map[string]int    `json:"seen,omitempty"` // members alive, as each voter sees it
-	Bytes   map[string]uint64 `json:"bytes"`          // so far, by class
-	Busiest float64           `json:"busiest_cell"`   // share of airtime since the sample before, in the fullest cell
+	Islands int               `json:"islands"`        // number of connected groups
+	Largest int               `json:"largest_island"` // highest number of running nodes in one group
+	Seen    map[string]int    `json:"seen,omitempty"` // number of alive members, by the voter that counted them
+	Bytes   map[string]uint64 `json:"bytes"`          // total so far, by traffic class
+	Busiest float64           `json:"busiest_cell"`   // highest utilization of any cell since the previous sample
 	Places  [][2]float64      `json:"places,omitempty"`
-	Island  []int             `json:"island,omitempty"` // number of the island each machine is on
+	Island  []int             `json:"island,omitempty"` // the group number of each machine
 }
 
-// everySecond keeps the first and each second one after it.
+// everySecond returns the samples with even indexes.
 func everySecond(all []Sample) (kept []Sample) {
 	for i := 0; i < len(all); i += 2 {
 		kept = append(kept, all[i])

@@ -6,26 +6,26 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// What a Verdict says.
+// The values of Verdict.Verdict.
 const (
 	Held      = "held"
 	Broken    = "broken"
-	Unchecked = "unchecked" // the scenario does not ask for it
+	Unchecked = "unchecked" // the scenario excludes the invariant
 )
 
-// A Verdict is what came of one invariant.
+// A Verdict is the result of checking one invariant.
 type Verdict struct {
 	Invariant string `json:"invariant"`
 	Means     string `json:"means"`
-	// AtLast says that it is about the connected robots after the faults; others hold
-	// at every step.
+	// AtLast is true for a liveness invariant, which applies to connected robots after the faults
+	// have ended. The other invariants must hold at all times.
 	AtLast  bool    `json:"at_last"`
 	Verdict string  `json:"verdict"`
-	Times   int     `json:"times"` // how often it was broken, as far as that was kept
-	First   float64 `json:"first"` // when it was broken first
+	Times   int     `json:"times"` // number of recorded violations
+	First   float64 `json:"first"` // time of the first violation
 }
 
-// verdicts are one for each invariant, in the order of scenario.Invariants.
+// verdicts returns one Verdict per invariant, in the order of scenario.Invariants.
 func verdicts(e *scenario.Expect, broken []Breach) []Verdict {
 	list, asked := []Verdict{}, e.Checked()
 	for _, i := range scenario.Invariants() {
