@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// captureAndRevoke has a thief take the robot that pick names and lie with it to the end, while a release is shipped.
-// The operator revokes it at the first note of a kind that she gets.
+// captureAndRevoke compromises the robot that pick selects while a release is shipped. The operator
+// revokes the robot at its first note of the given kind.
 func captureAndRevoke(t *testing.T, pick, how, kind string) (s *runResult, taken string) {
 	if os.Getenv("STARLING_LONG") == "" {
 		t.Skip("a robot lies for minutes: set STARLING_LONG=1")
@@ -33,7 +33,7 @@ expect: {active: "1.1", left_behind: 1}
 			asked = true
 			w.observer.revoke(taken)
 			go func() {
-				ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // that of t is of real time
+				ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // t.Context uses real time
 				defer cancel()
 				_, refusal = w.machineNamed("operator").running().node.Revoke(ctx, member.ID(taken))
 			}()
@@ -56,13 +56,13 @@ expect: {active: "1.1", left_behind: 1}
 	return s, taken
 }
 
-// He signs two orders for one place, and is reported for it.
+// The compromised voter signs two orders for one index and is reported.
 func TestAttackWithADecidingRobot(t *testing.T) {
 	s, taken := captureAndRevoke(t, "random 1 of followers", "lying-voter", "signed-twice")
 	s.first("operator", "signed-twice", taken)
 }
 
-// He keeps the lead and takes no proposal, so that shipping fails; what he decides himself nobody signs.
+// The compromised leader ignores proposals, so shipping fails. No other voter signs its decisions.
 func TestAttackWithTheRobotThatLeads(t *testing.T) {
 	s, taken := captureAndRevoke(t, "leader", "captured-leader", "step-failed")
 	require.Less(t, s.first(taken, "lie", "it leads").At, s.first("operator", "step-failed", "ship").At)

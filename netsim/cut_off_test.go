@@ -9,12 +9,12 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// A robot whose batch is open and that reaches no voter waits, however good its image is: it
-// asks in vain while it is cut off, and switches after.
+// A robot in an open batch that cannot reach a voter stays armed, and switches only after the
+// partition ends.
 func TestNobodySwitchesWithoutAVoter(t *testing.T) {
 	s, err := scenario.Open("cut-off")
 	require.NoError(t, err)
-	asked := false // while the canary was cut off
+	asked := false // whether the canary armed during the partition
 	cut := false
 	r := runScenario(t, string(s.Print()), func(_ *World, n Note) {
 		switch {

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// aWorld has two robots that run 1.0 of app, and releases 1.0 and 1.1 for any model.
+// aWorld returns a world with two robots that run app 1.0, and releases 1.0 and 1.1 for any model.
 func aWorld(t *testing.T, e scenario.Expect) (*World, []*invariant.PayloadState) {
 	t.Helper()
 	s := &scenario.Scenario{Duration: 3 * time.Minute, Expect: e, Fleet: []scenario.Group{{Name: "cart", Count: 2, Model: "m"}}}
@@ -36,7 +36,8 @@ func aWorld(t *testing.T, e scenario.Expect) (*World, []*invariant.PayloadState)
 	return w, list
 }
 
-// runs is the invariant.PayloadState of a robot that runs release i, committed, after 1.0.
+// runs returns the state of a payload that has run all releases up to index i and committed the
+// last.
 func runs(w *World, i int) *invariant.PayloadState {
 	s := &invariant.PayloadState{}
 	for _, r := range w.releases[:i+1] {
@@ -53,7 +54,7 @@ func TestUnmet(t *testing.T) {
 		return &order.Order{Rollout: &order.Rollout{ID: 1, Component: "app", Release: fresh, Status: s, Reason: reason}}
 	}
 	both := func(w *World, s []*invariant.PayloadState) { *s[0], *s[1] = *runs(w, 1), *runs(w, 1) }
-	went := func(w *World, s []*invariant.PayloadState) { // to 1.1 and back
+	went := func(w *World, s []*invariant.PayloadState) { // update to 1.1 and roll back
 		both(w, s)
 		s[0].Running, s[0].Committed = w.releases[0].Ref(), w.releases[0].Ref()
 		s[1].Running, s[1].Committed = s[0].Running, s[0].Committed
@@ -137,7 +138,7 @@ func TestUnmetOfShips(t *testing.T) {
 	require.Empty(t, x.unmet(&scenario.Expect{}, time.Hour, seen.seedSent()))
 }
 
-// A violation of what was not asked for is none, and of what was, no flood.
+// Violations of unchecked invariants are dropped, and those of checked invariants are capped.
 func TestViolations(t *testing.T) {
 	w, _ := aWorld(t, scenario.Expect{Safety: []string{"one-order"}})
 	for range maxViolations + 5 {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A run can go well though half of what its scenario asks for never happened: it says so.
+// A passing run reports the steps and faults of its scenario that had no effect.
 func TestWhatDidNotHappen(t *testing.T) {
 	s := runScenario(t, small+`
 story:

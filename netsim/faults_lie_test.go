@@ -22,7 +22,7 @@ expect: {active: "1.1", except: [`+except+`]}
 	return s
 }
 
-// lied is how often the machine has lied, in the end.
+// lied returns the text of the note that gives the machine's number of lies.
 func (s *runResult) lied(name string) string { return s.first(name, "lie-over", "").Text }
 
 func TestAdversariesWithPieces(t *testing.T) {
@@ -44,7 +44,7 @@ func TestAdversariesWithPieces(t *testing.T) {
 	}
 }
 
-// What a machine says of orders, of members and of itself is not believed, or does no harm.
+// False messages about orders, membership and health are rejected or harmless.
 func TestAdversariesWithMessages(t *testing.T) {
 	for _, how := range []string{"stale-certificate", "forged-health", "forged-membership"} {
 		t.Run(how, func(t *testing.T) {
@@ -57,9 +57,9 @@ func TestAdversariesWithMessages(t *testing.T) {
 	}
 }
 
-// A voter signs twice; another decides what nobody has asked for.
+// One voter signs conflicting orders, and another proposes unauthorized decisions.
 func TestLyingVoters(t *testing.T) {
-	// Whether an adversary leads is not for its own node to say.
+	// The checker cannot see an adversary's leadership, so it would find no leader.
 	for how, except := range map[string]string{"lying-voter": "", "captured-leader": "one-leader-at-last"} {
 		t.Run(how, func(t *testing.T) {
 			var taken string
@@ -77,7 +77,7 @@ func TestLyingVoters(t *testing.T) {
 	}
 }
 
-// The others elect leaders and decide while it lies, and afterwards.
+// The honest voters elect leaders and make decisions during and after the attack.
 func TestNobodyBelievesInTheLastTerm(t *testing.T) {
 	s := shipWithAdversary(t, `{at: 15s, for: 30s, pick: leader, lie: {how: last-term}}`, "", nil)
 	require.NotContains(t, s.notes("", "lie-over")[0].Text, " 0 times")

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// Machines go down in four ways at the same moment, and all come back. Where only the
-// node died the payload has never stopped; where the machine did it was started again.
+// Machines go down in four ways at once, and all return. A payload survives a crash of its node,
+// and is restarted after the machine was down.
 func TestMachinesGoDownAndComeBack(t *testing.T) {
 	s := runScenario(t, small+`
 faults:
@@ -36,7 +36,7 @@ expect: {active: "1.0"}
 		p := s.robotNamed(name).payloads[0]
 		require.Len(t, s.truth.stateOf(p).Ran, starts, name)
 		away := s.first(name, "boot", "").At - 20*time.Second
-		if name == "cart-1" { // its machine was on all the time
+		if name == "cart-1" { // only its node was down
 			require.Equal(t, 6*time.Second, away)
 		} else {
 			require.GreaterOrEqual(t, away, 7*time.Second, "%s boots for a second", name)
@@ -45,7 +45,8 @@ expect: {active: "1.0"}
 	require.Len(t, s.notes("", "fault-over"), 3, "what lasts is lifted, what happens in a moment is not")
 }
 
-// A node that dies at a step does nothing after it; the next one goes on from there.
+// A node that crashes at a step does nothing afterwards, and the restarted node continues the
+// update.
 func TestCrashAtAStep(t *testing.T) {
 	for step, power := range map[string]string{"app/armed": "crash", "app/activated": "crash", "app/trial": "power_cut"} {
 		t.Run(step, func(t *testing.T) {
@@ -66,7 +67,8 @@ expect: {active: "1.1"}
 	}
 }
 
-// A fault that waits for a phase or a stage comes in that very moment: on fast links the next is milliseconds away.
+// A fault that waits for a phase or stage fires at that instant. On fast links the next phase is
+// only milliseconds away.
 func TestAFaultComesAsSoonAsItsConditionIsSo(t *testing.T) {
 	s := runScenario(t, small+`
 story: [{after: joined, ship: {version: "1.1", install_deadline: 5m, canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 3s}}]
@@ -81,7 +83,7 @@ expect: {active: "1.1"}
 	require.Equal(t, trial.At, s.first("netsim", "fault", "delay ["+trial.Machine+"]").At)
 }
 
-// cart-1 goes first, so its trial is the first of all, and not that of cart-3.
+// cart-1 is the canary, so the first trial is its own and not that of cart-3.
 func TestAFaultWaitsForThePhaseOfTheRobotThatItNames(t *testing.T) {
 	s := runScenario(t, small+`
 story: [{after: joined, ship: {version: "1.1", install_deadline: 5m, first: cart-1, waves: [100%], soak: 1s, min_healthy: 3s}}]
@@ -98,7 +100,7 @@ expect: {active: "1.1"}
 	require.Subset(t, s.report.Hints, s.earlyFaults())
 }
 
-// What a robot's software does is changed and changed back.
+// A fault overrides the behaviour of a release on one robot, and then ends.
 func TestBehave(t *testing.T) {
 	s := runScenario(t, small+`
 story:
@@ -117,7 +119,7 @@ expect: {active: "1.1", left_behind: 1}
 	require.NotEmpty(t, s.notes("", "fault-over"))
 }
 
-// A computer that is slower checks an image more slowly, and its network stutters.
+// A slow machine takes longer to verify an image, and delays packets.
 func TestSlowCPU(t *testing.T) {
 	stationaryWorld(t, small+`faults: [{at: 10s, for: 5s, pick: cart-2, slow_cpu: {factor: 10}}]`, func(t *testing.T, w *World) {
 		r := w.robotNamed("cart-2")
@@ -134,7 +136,7 @@ func TestSlowCPU(t *testing.T) {
 		require.NoError(t, err)
 		to, err := r.host.ListenPacket(t.Context(), r.host.IP()+":100")
 		require.NoError(t, err)
-		late := func() (late int) { // of ten packets in a second, which arrive after more than 50 ms
+		late := func() (late int) { // counts the packets, of ten in one second, that take over 50 ms
 			for range 10 {
 				at := time.Now()
 				_, err := from.WriteTo([]byte("x"), to.LocalAddr())
@@ -160,7 +162,7 @@ func TestSlowCPU(t *testing.T) {
 	})
 }
 
-// What follows a fail point in the node is never reached, as in a process that is gone.
+// The code after a fail point never runs, as in a killed process.
 func TestNothingFollowsAFailPoint(t *testing.T) {
 	r, died := &robot{}, 0
 	r.crashAt("app/armed", func() { died++ })

@@ -11,7 +11,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// Two laptops ship at the same instant: one rollout begins, and the other operator is told.
+// Two operators give commands at the same instant. One rollout starts, and the other command is
+// tried once.
 func TestRaceOfTwoOperators(t *testing.T) {
 	s := runScenario(t, small+`
 operators: [{name: north}, {name: south}]
@@ -24,7 +25,7 @@ expect: {active: "1.1"}
 	require.NotEqual(t, s.operators[0].key, s.operators[1].key)
 }
 
-// The swarm gives a seat to another, and who lost it comes back without one.
+// The swarm replaces a voter, which then returns as an ordinary member.
 func TestVotersMove(t *testing.T) {
 	var before []string
 	s := runScenario(t, small+`
@@ -44,7 +45,7 @@ expect: {active: "1.0"}
 	require.Len(t, o.Electorate.Voters, 4)
 }
 
-// A machine goes away at its speed, waits, and comes back to where its track is then.
+// A machine moves away at the given speed, waits, and returns to its track.
 func TestMove(t *testing.T) {
 	const text = line + `
 faults: [{at: 10s, for: 20s, pick: cart-1 cart-2, move: {by: [0, 30], speed: 3}}]
@@ -57,7 +58,7 @@ faults: [{at: 10s, for: 20s, pick: cart-1 cart-2, move: {by: [0, 30], speed: 3}}
 			require.InDelta(t, x, p.X, 0.01)
 			require.InDelta(t, y, p.Y, 0.01)
 		}
-		time.Sleep(time.Millisecond) // between two steps
+		time.Sleep(time.Millisecond) // avoids the instant of a position update
 		lift := strikeOnce(t, w)
 		time.Sleep(5 * time.Second)
 		at("cart-1", 0, 15)
@@ -74,7 +75,7 @@ faults: [{at: 10s, for: 20s, pick: cart-1 cart-2, move: {by: [0, 30], speed: 3}}
 	})
 }
 
-// Robots are where their tracks say, whatever moves them, and only they move.
+// Robots follow their tracks with every kind of mobility, and stationary robots stay in place.
 func TestMobility(t *testing.T) {
 	const text = `
 name: moving

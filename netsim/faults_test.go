@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// small is a swarm that is up within seconds; a test adds faults and a story to it.
+// small is a swarm that starts within seconds. Tests append faults and a story.
 const small = `
 name: small
 about: A test.
@@ -26,7 +26,7 @@ releases:
   - {version: "1.1", size: 64KiB, shared: 50%}
 `
 
-// onRAM is an empty directory, on a RAM disk if there is one.
+// onRAM returns an empty directory, on a RAM disk if there is one.
 func onRAM(t *testing.T) string {
 	dir, err := os.MkdirTemp("/dev/shm", "netsim-test")
 	if err != nil {
@@ -42,23 +42,24 @@ func parse(t *testing.T, text string) *scenario.Scenario {
 	return s
 }
 
-// A runResult is a run that a test looks at.
+// A runResult is a finished run.
 type runResult struct {
 	*World
 	t      *testing.T
 	report *Report
 }
 
-// runScenario runs a scenario; seen is called with each note while the world stands.
+// runScenario runs a scenario. It calls seen, if not nil, with each note on the observer's
+// goroutine.
 func runScenario(t *testing.T, text string, seen func(w *World, n Note)) *runResult {
 	return runPrepared(t, text, seen, func(*World) {})
 }
 
-// runPrepared is runScenario in a world that prepare has changed first.
+// runPrepared is like runScenario, but first calls prepare with the world.
 func runPrepared(t *testing.T, text string, seen func(w *World, n Note), prepare func(*World)) *runResult {
 	s, dir := parse(t, text), onRAM(t)
 	out := &runResult{t: t}
-	t.Cleanup(func() { // a test's run is not exact, so a seed does not bring it back
+	t.Cleanup(func() { // the run is not exact, so a failure cannot be replayed from its seed
 		if t.Failed() && out.World != nil {
 			for _, n := range out.notes("", "") {
 				t.Log(n.At, n.Machine, n.Kind, n.Text)
@@ -79,12 +80,12 @@ func runPrepared(t *testing.T, text string, seen func(w *World, n Note), prepare
 		out.World = w
 		out.report, err = w.run(t.Context(), o)
 		require.NoError(t, err)
-		time.Sleep(10 * time.Minute) // what is left of the nodes runs into its timeouts
+		time.Sleep(10 * time.Minute) // lets the nodes' remaining goroutines time out
 	})
 	return out
 }
 
-// notes are those of a kind about a machine; empty is any.
+// notes returns the notes with the given machine and kind. An empty argument matches any.
 func (s *runResult) notes(machine, kind string) (list []Note) {
 	for _, n := range s.truth.since(0) {
 		if (machine == "" || n.Machine == machine) && (kind == "" || n.Kind == kind) {
@@ -94,7 +95,7 @@ func (s *runResult) notes(machine, kind string) (list []Note) {
 	return list
 }
 
-// first is the first note of a kind about a machine whose text has some words in it.
+// first returns the first note with the given machine and kind whose text contains words.
 func (s *runResult) first(machine, kind, words string) Note {
 	for _, n := range s.notes(machine, kind) {
 		if strings.Contains(n.Text, words) {
@@ -105,7 +106,7 @@ func (s *runResult) first(machine, kind, words string) Note {
 	return Note{}
 }
 
-// stationaryWorld is a world whose machines stand where they stand, and are off.
+// stationaryWorld calls look with a world whose machines are on the network but run no nodes.
 func stationaryWorld(t *testing.T, text string, look func(t *testing.T, w *World)) {
 	s := parse(t, text)
 	synctest.Test(t, func(t *testing.T) {
@@ -128,7 +129,7 @@ func stationaryWorld(t *testing.T, text string, look func(t *testing.T, w *World
 	})
 }
 
-// strikeOnce brings the only fault of a scenario now.
+// strikeOnce injects the first fault of the scenario immediately.
 func strikeOnce(t *testing.T, w *World) (lift func()) {
 	f := &w.scenario.Timeline(w.seed)[0].Fault
 	key, _ := f.Action()
@@ -155,7 +156,7 @@ func TestNetworkFaultsAreTranslated(t *testing.T) {
 		`pick: cart-2, mtu: {bytes: 600B, to: cart-3, direction: out}`:        fabric.MTU{On: fabric.Links{From: one, To: []string{"cart-3"}}, Bytes: 600},
 		`partition: {groups: [cart-2, cart-3 cart-4]}`:                        fabric.Partition{Groups: [][]string{one, {"cart-3", "cart-4"}}},
 		`partition: {groups: [cart-2, cart-2 cart-3]}`:                        fabric.Partition{Groups: [][]string{one, {"cart-3"}}},
-		`pick: leader, clog: {}`:                                              nil, // nobody leads
+		`pick: leader, clog: {}`:                                              nil, // there is no leader
 		`pick: cart-2, clog: {to: leader}`:                                    nil,
 		`partition: {groups: [leader]}`:                                       nil,
 		`partition: {circle: {center: [1000, 1000], radius: 1}}`:              nil,
@@ -177,8 +178,7 @@ func TestNetworkFaultsAreTranslated(t *testing.T) {
 	}
 }
 
-// The mean share of packets lost in bursts is the rate that was asked for, also where
-// it needs longer bursts.
+// The mean loss rate equals the requested rate, even if that needs longer bursts.
 func TestBurstsLoseTheirRate(t *testing.T) {
 	for _, rate := range []float64{0.01, 0.2, 0.5, 0.9, 0.99} {
 		for _, length := range []int{2, 12, 10_000} {
@@ -190,7 +190,7 @@ func TestBurstsLoseTheirRate(t *testing.T) {
 	}
 }
 
-// line is five carts 10 m apart, from 0 to 40, and the operator at 0.
+// line has five carts 10 m apart, from x = 0 to 40, and the operator at 0.
 const line = `
 name: line
 about: A test.
@@ -203,10 +203,10 @@ releases: [{version: "1.0"}]
 func TestPartitionsCutTheMap(t *testing.T) {
 	for text, want := range map[string][][]int{ // hosts: 0 is the operator, 1 to 5 are carts
 		`{x: 15}`:       {{0, 1, 2}, {3, 4, 5}},
-		`{x: [10, 30]}`: {{0, 1, 2}, {3, 4}, {5}}, // who stands on a line is below it
+		`{x: [10, 30]}`: {{0, 1, 2}, {3, 4}, {5}}, // a machine on a cut belongs to the lower strip
 		`{y: 15}`:       {{0, 1, 2, 3, 4, 5}},
 		`{circle: {center: [20, 0], radius: 10}}`: {{0, 1, 5}, {2, 3, 4}},
-		`{shares: [50%, 50%]}`:                    nil, // by chance
+		`{shares: [50%, 50%]}`:                    nil, // random groups
 	} {
 		t.Run(text, func(t *testing.T) {
 			stationaryWorld(t, line+"faults: [{at: 10s, for: 5s, partition: "+text+"}]", func(t *testing.T, w *World) {
@@ -225,7 +225,7 @@ func TestPartitionsCutTheMap(t *testing.T) {
 	}
 }
 
-// One way: packets pass from later groups to earlier ones, not back.
+// In a one-way partition, packets pass only from later groups to earlier groups.
 func TestOneWayPartition(t *testing.T) {
 	stationaryWorld(t, line+"faults: [{at: 10s, for: 5s, partition: {groups: [cart-1, cart-2 cart-3], one_way: true}}]", func(t *testing.T, w *World) {
 		lift := strikeOnce(t, w)

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// While nothing goes on, robots, voters and the leader leave the air to others.
+// In an idle swarm, members, voters and the leader send little traffic.
 func TestASwarmAtRestIsQuiet(t *testing.T) {
 	s := runScenario(t, `
 name: quiet

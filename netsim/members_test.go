@@ -11,8 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What one more member costs each of the others, in bytes that stay: STARLING_MEMBERS=1 go test
-// -v -run TestBytesOfAMember ./netsim. It reads the profile of the whole process, and so runs alone.
+// TestBytesOfAMember measures the memory that each node retains per additional member. It reads the
+// heap profile of the whole process, so run it alone:
+//
+//	STARLING_MEMBERS=1 go test -v -run TestBytesOfAMember ./netsim
 func TestBytesOfAMember(t *testing.T) {
 	if os.Getenv("STARLING_MEMBERS") == "" {
 		t.Skip("STARLING_MEMBERS is not set")
@@ -20,7 +22,8 @@ func TestBytesOfAMember(t *testing.T) {
 	rate := runtime.MemProfileRate
 	runtime.MemProfileRate = 4 << 10
 	defer func() { runtime.MemProfileRate = rate }()
-	// All keep n*own + voters + n*n*each: of three sizes in a row, as far apart, each remains.
+	// The total is n*own + voters + n*n*each, so the second difference of three equally spaced
+	// sizes gives each.
 	const step = 70
 	a, b, c := bytesOfNodes(t, step), bytesOfNodes(t, 2*step), bytesOfNodes(t, 3*step)
 	each := (c - 2*b + a) / (2 * step * step)
@@ -29,7 +32,7 @@ func TestBytesOfAMember(t *testing.T) {
 	require.LessOrEqual(t, each, 2048.0)
 }
 
-// bytesOfNodes is what all nodes of a quiet swarm keep in the end.
+// bytesOfNodes returns the memory that all nodes of an idle swarm retain.
 func bytesOfNodes(t *testing.T, members int) (kept float64) {
 	runScenario(t, fmt.Sprintf(`
 name: members
@@ -49,10 +52,10 @@ story: [{at: 350s, leave: operator}]
 	return kept
 }
 
-// keptByNodes is what is in use and was not allocated by the simulator itself.
+// keptByNodes returns the live heap bytes that the simulator itself did not allocate.
 func keptByNodes() (sum float64) {
 	runtime.GC()
-	runtime.GC() // the profile is that of the collection before the last
+	runtime.GC() // the profile lags by one collection
 	records := make([]runtime.MemProfileRecord, 1<<20)
 	n, ok := runtime.MemProfile(records, false)
 	if !ok {
@@ -63,14 +66,15 @@ func keptByNodes() (sum float64) {
 			continue
 		}
 		size := float64(r.InUseBytes()) / float64(r.InUseObjects())
-		seen := 1 - math.Exp(-size/float64(runtime.MemProfileRate)) // the share of objects of that size that are sampled
+		seen := 1 - math.Exp(-size/float64(runtime.MemProfileRate)) // the sampling probability for objects of this size
 		sum += float64(r.InUseBytes()) / seen
 	}
 	return sum
 }
 
-// isOfNode reports whether a node has allocated, or a library for it. The buffers of compression are
-// left out: they are large, not every node has some, and none grows with the swarm.
+// isOfNode reports whether an allocation was made by a node or by a library on its behalf. It
+// excludes compression buffers, which are large, exist only on some nodes, and do not grow with the
+// swarm.
 func isOfNode(stack []uintptr) bool {
 	for frames, more := runtime.CallersFrames(stack), true; more; {
 		var f runtime.Frame

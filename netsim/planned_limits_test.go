@@ -12,9 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// A plan's rate is kept by every robot that fetches the release, and known to whoever may
-// serve it; when the rollout is done it counts no more, and the next release comes as fast
-// as the links are.
+// A plan's rate limit applies to every machine that downloads or serves the release. It ends with
+// the rollout, so the next release is not limited.
 func TestAPlansRate(t *testing.T) {
 	const text = `
 name: slow
@@ -33,7 +32,7 @@ story:
   - {after: done 1.1, ship: {version: "1.2", canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 1s, prefetch: all, batch: 5}}
 expect: {active: "1.2"}
 `
-	var during, after []int64 // what may be sent, by machine
+	var during, after []int64 // upload limits, by machine
 	s := runScenario(t, text, func(w *World, n Note) {
 		if n.Kind != "phase" || n.Machine != "cart-1" {
 			return
@@ -60,8 +59,8 @@ expect: {active: "1.2"}
 	}
 }
 
-// A robot that is to charge for a release waits, and fetches when its application says
-// that it does.
+// If the plan requires charging, a robot downloads only after its application reports that it is
+// charging.
 func TestAPlansConditions(t *testing.T) {
 	const wait = 30 * time.Second
 	s := runScenario(t, small+`
@@ -90,7 +89,7 @@ expect: {active: "1.1"}
 	}
 }
 
-// A rehearsal keeps to the plan's rates, and takes its conditions for granted.
+// A rehearsal keeps the plan's rate limits and drops its conditions.
 func TestARehearsalOfLimits(t *testing.T) {
 	p := rollout.DefaultPlan()
 	p.Created, p.Expires = 1, 1000

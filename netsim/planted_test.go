@@ -19,11 +19,11 @@ import (
 
 type plantedRun struct {
 	bug, scenario string
-	seed          uint64 // 0 is the scenario's own
+	seed          uint64 // 0 means the scenario's seed
 }
 
-// plantedRuns say by which run each planted bug is found: a scenario of the library or of
-// testdata/planted, with its own seed unless another is named.
+// plantedRuns lists the run that detects each planted bug. The scenario is from the library or from
+// testdata/planted.
 var plantedRuns = []plantedRun{
 	{"quorum-of-one", "demo", 0},
 	{"two-rollouts", "testdata/planted/second-ship.yaml", 0},
@@ -57,8 +57,8 @@ var plantedRuns = []plantedRun{
 	{"far-behind", "testdata/planted/far-behind.yaml", 0},
 }
 
-// TestPlantedBugsAreFound builds the simulator with bugs in it and lets each loose: the
-// invariant that it breaks must say so.
+// TestPlantedBugsAreFound builds the simulator with planted bugs and enables one at a time. Each
+// must violate its invariant.
 func TestPlantedBugsAreFound(t *testing.T) {
 	if os.Getenv("NETSIM_PLANTED") == "" {
 		t.Skip("runs the simulator for minutes: NETSIM_PLANTED=1 go test -timeout 30m -run TestPlanted ./netsim")
@@ -84,7 +84,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 			require.Contains(t, broken, bug.Breaks, "%s on %s, seed %d", bug.Does, h.scenario, h.seed)
 		})
 	}
-	t.Run("none", func(t *testing.T) { // it was the bug that broke the promise
+	t.Run("none", func(t *testing.T) { // without the bug, the same scenarios pass
 		var names []string
 		for _, h := range plantedRuns {
 			names = append(names, h.scenario)
@@ -114,7 +114,7 @@ func aScenario(t *testing.T, name string) *scenario.Scenario {
 // runPlanted runs s once with a bug, and returns the report.
 func runPlanted(t *testing.T, program string, s *scenario.Scenario, seed uint64, bug string) *Report {
 	t.Helper()
-	dir, err := os.MkdirTemp("/dev/shm", "planted.") // nodes sync a lot
+	dir, err := os.MkdirTemp("/dev/shm", "planted.") // nodes call fsync often
 	if err != nil {
 		dir = t.TempDir()
 	}
@@ -135,7 +135,7 @@ func runPlanted(t *testing.T, program string, s *scenario.Scenario, seed uint64,
 	}
 }
 
-// TestNothingIsPlanted looks for what the bugs are named by in a build without them.
+// TestNothingIsPlanted checks that a normal build contains no strings of the planted bugs.
 func TestNothingIsPlanted(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the simulator")
@@ -151,7 +151,7 @@ func TestNothingIsPlanted(t *testing.T) {
 	}
 }
 
-// TestEveryInvariantHasABug keeps the list of bugs as long as that of the invariants.
+// TestEveryInvariantHasABug checks that each invariant has a planted bug that violates it.
 func TestEveryInvariantHasABug(t *testing.T) {
 	for _, i := range scenario.Invariants() {
 		require.True(t, slices.ContainsFunc(planted.Bugs(), func(b planted.Bug) bool { return b.Breaks == i.Name }), "nobody has shown that %s is noticed when it breaks", i.Name)

@@ -21,7 +21,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// orchard is a small swarm whose operator asks for a report of a simulation.
+// orchard is a small swarm whose plan requires a simulation report.
 const orchard = `
 name: orchard
 about: Three carts get a release that waits for a simulation.
@@ -37,13 +37,12 @@ story:
 expect: {active: "1.1"}
 `
 
-// windDown is how long goroutines of stopped nodes still wait for something: a bubble
-// must not end before.
+// windDown is how long the goroutines of stopped nodes may still be blocked. A bubble must not end
+// earlier.
 const windDown = 10 * time.Minute
 
-// offer writes what an operator of the orchard has in hand before the rollout: the
-// signed plan and the signed release. They are those of the very swarm that a run of
-// the orchard founds.
+// offer writes the signed plan and the signed release that the orchard's operator has before the
+// rollout. They are valid for the swarm that a run of orchard creates.
 func offer(t *testing.T, dir string) (plan, star string, key ed25519.PrivateKey) {
 	s := parse(t, orchard)
 	plan = filepath.Join(dir, "orchard.plan")
@@ -87,9 +86,8 @@ func rehearse(t *testing.T, sub *Subject) *Series {
 	return NewSeries([]*Report{r})
 }
 
-// The whole way of an operator: a rollout that waits for a simulation stays where it is
-// without a report, and with one for another release; the report of a rehearsal of this
-// plan and release opens it.
+// A rollout that requires a simulation waits while there is no report, or only one for another
+// release. The report of a rehearsal of its plan and release lets it continue.
 func TestRehearsalOpensTheSimStage(t *testing.T) {
 	plan, star, key := offer(t, t.TempDir())
 	sub, err := OpenSubject(plan, star)
@@ -110,10 +108,10 @@ func TestRehearsalOpensTheSimStage(t *testing.T) {
 		waiting = true
 		go func() {
 			for _, data := range [][]byte{wrong, report} {
-				time.Sleep(time.Minute) // without, and then with one for another release
+				time.Sleep(time.Minute) // first without a report, then with one for another release
 				stages <- w.observer.order().Rollout.Stage
 				node := clone(w, &w.operators)[0].running().node
-				said <- node.Propose(context.Background(), &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: data}) // until the run ends
+				said <- node.Propose(context.Background(), &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: data}) // may block until the run ends
 			}
 		}()
 	})
@@ -132,7 +130,7 @@ func TestRehearsalOpensTheSimStage(t *testing.T) {
 	require.Contains(t, r.Summary, RehearsalJudges)
 }
 
-// A plan of hours, with floors and gates that a scenario cannot say, is shipped as it is.
+// A rehearsal ships the plan unchanged, including settings that a scenario cannot express.
 func TestRehearsalShipsThePlanItself(t *testing.T) {
 	plan, star, _ := offer(t, t.TempDir())
 	sub, err := OpenSubject(plan, star)
@@ -140,7 +138,7 @@ func TestRehearsalShipsThePlanItself(t *testing.T) {
 	sub.Plan.WaveGate.ExposureSeconds = 77
 	sub.Plan.WaveGate.MaxFailuresPermille = 9
 	sub.Plan.HIL = true
-	sub.Plan.Choose(rollout.Choice{Generation: 9, First: member.Set{}.With(300), Last: member.Set{}.With(301), Only: member.Set{}.With(300).With(301), Replaces: 4}) // of the real swarm
+	sub.Plan.Choose(rollout.Choice{Generation: 9, First: member.Set{}.With(300), Last: member.Set{}.With(301), Only: member.Set{}.With(300).With(301), Replaces: 4}) // indexes in the real swarm
 	c, err := Rehearsal(parse(t, orchard), sub.Plan, sub.Release)
 	require.NoError(t, err)
 	dir := onRAM(t)
@@ -148,7 +146,7 @@ func TestRehearsalShipsThePlanItself(t *testing.T) {
 		o := Options{Seed: 1, Dir: dir, Plan: sub.Plan}.withDefaults()
 		w, err := newWorld(c, o)
 		require.NoError(t, err)
-		r, err := w.run(context.Background(), o) // the run's own end
+		r, err := w.run(context.Background(), o) // the run ends by itself
 		require.NoError(t, err)
 		require.True(t, r.OK(), r.Why())
 		time.Sleep(windDown)

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 )
 
-// takenForDead says who takes whom for gone, of the machines that are on and belong to the swarm.
+// takenForDead lists the running members that another running member does not consider alive.
 func (w *World) takenForDead() (list []string) {
 	for _, m := range w.machines() {
 		l := m.running()
@@ -30,8 +30,8 @@ func (w *World) takenForDead() (list []string) {
 	return list
 }
 
-// watchGossip looks ten times a second, from the first revocation on, for as long as it is told, and returns what
-// was seen first of each.
+// watchGossip polls takenForDead ten times a second, from the first revocation on, for the duration
+// lasts. It returns when each entry first appeared.
 func watchGossip(t *testing.T, text string, lasts time.Duration) (*runResult, map[string]time.Duration) {
 	seen, begun := map[string]time.Duration{}, false
 	s := runScenario(t, text, func(w *World, n Note) {
@@ -54,8 +54,8 @@ func watchGossip(t *testing.T, text string, lasts time.Duration) (*runResult, ma
 	return s, seen
 }
 
-// A new gossip key goes round before anybody sends with it: whoever gets it a little later
-// than others hears them all the same.
+// A new gossip key is distributed before any member encrypts with it, so members that receive it
+// later stay connected.
 func TestRevokeLeavesNobodyForDead(t *testing.T) {
 	s, seen := watchGossip(t, small+`
 story:
@@ -77,8 +77,8 @@ story:
 	}
 }
 
-// While a new key goes round, which takes a minute and a half on a lan, a robot that joins
-// hears those who still send with the old one, and one that restarts is heard by all.
+// Distributing a new key takes 90 s on a LAN. Meanwhile a joining robot can read messages under the
+// old key, and a restarted robot stays visible to all.
 func TestJoinWhileAKeyGoesRound(t *testing.T) {
 	knows, wrong := 0, []string{"nobody looked"}
 	s := runScenario(t, `
@@ -98,7 +98,7 @@ faults:
 `, func(w *World, n Note) {
 		if n.Kind == "step" && strings.Contains(n.Text, "invite") {
 			go func() {
-				time.Sleep(40 * time.Second) // more than a member needs to be taken for dead, and less than the key
+				time.Sleep(40 * time.Second) // longer than failure detection, shorter than the key change
 				knows, wrong = len(w.machineNamed("late-1").running().node.Nodes().Nodes), w.takenForDead()
 			}()
 		}
@@ -108,8 +108,8 @@ faults:
 	require.Empty(t, wrong)
 }
 
-// Robots that were out of reach while the key changed come back to a swarm that has
-// forgotten theirs, with nobody among them who votes: they find the new one.
+// Non-voters that were partitioned during a key change get the new key when they return, although
+// the swarm has dropped their old key.
 func TestBackWithAnOldKey(t *testing.T) {
 	s := runScenario(t, `
 name: back

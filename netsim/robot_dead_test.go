@@ -9,7 +9,7 @@ import (
 )
 
 func TestARobotWithoutPowerDoesNotSwitch(t *testing.T) {
-	p := &payload{r: &robot{}} // without a world or a driver: who touches one panics
+	p := &payload{r: &robot{}} // has no world or driver, so using either panics
 	for name, call := range map[string]func() error{
 		"activate": func() error { return p.Activate(t.Context(), install.Payload{}, false) },
 		"install":  func() error { return p.Install(t.Context(), install.Payload{}) },

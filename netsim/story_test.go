@@ -17,7 +17,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/fabric"
 )
 
-// beforeAnswer is a log that calls do when a leader has applied a proposal of a kind, and not yet answered.
+// beforeAnswer is a log handler that calls do after a leader has applied a proposal of the given
+// kind, and before it responds.
 type beforeAnswer struct {
 	kind rollout.Kind
 	do   func()

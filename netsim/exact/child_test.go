@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// programs are the load, built once: with the pins and without.
+// programs builds the test load once with the patches and once without.
 var programs = sync.OnceValues(func() (built [2]Built, err error) {
 	out, err := os.MkdirTemp("", "exact-load-")
 	if err != nil {
@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// needChild gives the two programs, or skips the test where none can be built.
+// needChild returns the paths of both programs, or skips the test if they cannot be built.
 func needChild(t *testing.T) (pinned, plain string) {
 	t.Helper()
 	if testing.Short() {
@@ -56,7 +56,7 @@ func needChild(t *testing.T) (pinned, plain string) {
 	return built[0].Path, built[1].Path
 }
 
-// child is what one run of the load said.
+// A child is the output of one run of the load.
 type child struct {
 	out, errs string
 	digest    string
@@ -91,7 +91,7 @@ func runChild(t *testing.T, path string, seed uint64, args ...string) child {
 	return c
 }
 
-// digests are those of n runs of one seed.
+// digests returns the digests of n runs with one seed.
 func digests(t *testing.T, path string, n int, seed uint64, args ...string) []string {
 	t.Helper()
 	var list []string
@@ -104,7 +104,7 @@ func digests(t *testing.T, path string, n int, seed uint64, args ...string) []st
 	return list
 }
 
-// alike reports whether all are the same.
+// alike reports whether all digests are equal.
 func alike(list []string) bool {
 	for _, d := range list {
 		if d != list[0] {

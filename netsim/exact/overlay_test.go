@@ -71,7 +71,7 @@ func TestEdit(t *testing.T) {
 	}
 }
 
-// fakeToolchain is a Go whose only source file is runtime/a.go.
+// fakeToolchain returns a toolchain whose only source file is runtime/a.go.
 func fakeToolchain(t *testing.T) toolchain {
 	root := t.TempDir()
 	file := filepath.Join(root, "src", "runtime", "a.go")
@@ -98,7 +98,7 @@ func TestOverlayFiles(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, added, copied)
 
-	// Nothing is rewritten when nothing changed; another version lies apart.
+	// An unchanged overlay is not rewritten, and another Go version gets its own directory.
 	before, err := os.Stat(file)
 	require.NoError(t, err)
 	again, _, err := tc.overlay(cache, ps)
@@ -112,8 +112,8 @@ func TestOverlayFiles(t *testing.T) {
 	require.NotEqual(t, file, apart)
 }
 
-// A Go release whose scheduler has one line changed: whoever simulates is told what fits and
-// what does not, what that costs and what to do, and tests that need replay say so and skip.
+// With a Go release in which one patched line has changed, the error names the patch, the
+// consequences and the remedy. Tests that need exact runs are skipped.
 func TestTheNextGoRelease(t *testing.T) {
 	tc, err := findToolchain(t.Context(), "")
 	if err != nil {
@@ -160,10 +160,10 @@ func TestUnfitToolchainLeavesNothing(t *testing.T) {
 	require.Empty(t, left)
 }
 
-// TestBuildWithoutPins: a patch that does not fit costs exactness, not the program.
+// If a patch does not apply, Build still produces a program, but not an exact one.
 func TestBuildWithoutPins(t *testing.T) {
 	needChild(t)
-	// Broken overlays must not lie in the user's cache; the compiler's stays.
+	// Keep broken overlays out of the user's cache, but keep using the compiler's cache.
 	out, err := exec.CommandContext(t.Context(), "go", "env", "GOCACHE").Output()
 	require.NoError(t, err)
 	t.Setenv("GOCACHE", strings.TrimSpace(string(out)))
@@ -194,7 +194,7 @@ func TestBuildTellsCompilersWords(t *testing.T) {
 	require.ErrorContains(t, err, "undefined: nowhere")
 }
 
-// TestPatchesExplainThemselves: each is somebody's work at the next Go version.
+// Every patch needs a unique name and a reason, for porting it to the next Go version.
 func TestPatchesExplainThemselves(t *testing.T) {
 	seen := map[string]bool{}
 	for _, p := range patches {

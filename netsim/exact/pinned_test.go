@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLooseHere: an ordinary test binary is not pinned, and says why.
+// An ordinary test binary is not pinned, and Loose gives the reasons.
 func TestLooseHere(t *testing.T) {
 	require.False(t, Pinned())
 	t.Setenv("GOGC", "100")

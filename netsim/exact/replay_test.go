@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestReplay: equal seeds give equal runs, other seeds others, also while
-// goroutines outside the bubble wake hundreds of times a second.
+// Equal seeds give equal runs and different seeds give different runs, even while goroutines
+// outside the bubble wake hundreds of times a second.
 func TestReplay(t *testing.T) {
 	pinned, _ := needChild(t)
 	c := runChild(t, pinned, 1)
@@ -51,8 +51,8 @@ func whereTheyPart(t *testing.T, one, other string) string {
 	return d.String()
 }
 
-// TestPlainBuildDiffers shows that TestReplay can fail, and that a program
-// without the pins knows it.
+// TestPlainBuildDiffers shows that TestReplay can fail, and that a plain build reports that it is
+// not pinned.
 func TestPlainBuildDiffers(t *testing.T) {
 	_, plain := needChild(t)
 	c := runChild(t, plain, 1)
@@ -61,8 +61,8 @@ func TestPlainBuildDiffers(t *testing.T) {
 	require.False(t, alike(digests(t, plain, 4, 1)))
 }
 
-// TestEachPinMatters switches pins off, one at a time. Then runs of one seed
-// differ, or runs of two seeds do not.
+// TestEachPinMatters disables one group of patches at a time. Then either runs with one seed
+// differ, or runs with different seeds are equal.
 func TestEachPinMatters(t *testing.T) {
 	pinned, _ := needChild(t)
 	const ( // as in runtime.go.txt
@@ -80,7 +80,7 @@ func TestEachPinMatters(t *testing.T) {
 		name  string
 		pin   int
 		parts string
-		deaf  bool // all else being pinned, the part does not depend on the seed
+		deaf  bool // with all patches, the part does not depend on the seed
 	}{
 		{"rand", pinRand, "maps", false},
 		{"select", pinSelect, "select", false},
@@ -98,7 +98,7 @@ func TestEachPinMatters(t *testing.T) {
 			other := digests(t, pinned, 1, 2, args...)
 			require.Equal(t, c.deaf, alike(append(other, on...)), "another seed, with all pins")
 
-			// The pin shows at some run, which one is chance.
+			// The missing patch shows only in some runs.
 			args = append(args, "-off", fmt.Sprint(c.pin))
 			off := digests(t, pinned, 1, 1, args...)
 			if !c.deaf && alike(append(off, digests(t, pinned, 1, 2, args...)...)) {
@@ -126,8 +126,8 @@ func TestStall(t *testing.T) {
 	}
 }
 
-// TestAPauseIsNoStall: a run that was stopped for longer than its Stall goes on, and is as
-// it is without the wait.
+// A process that is suspended for longer than Stall continues, and produces the same output as
+// without the pause.
 func TestAPauseIsNoStall(t *testing.T) {
 	pinned, _ := needChild(t)
 	const stall = 2 * time.Second
@@ -159,7 +159,7 @@ func TestOverrun(t *testing.T) {
 	require.Contains(t, c.errs, "main.forever")
 }
 
-// TestQuietBoundsMemory: collections are off but for those of Quiet.
+// Automatic garbage collection is off, so only Quiet bounds the memory.
 func TestQuietBoundsMemory(t *testing.T) {
 	pinned, _ := needChild(t)
 	mib := func(args ...string) (n int) {

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// Rollouts of different components go on beside each other from feature level 3 on. Those of one
-// component do not, unless the later one replaces the earlier.
+// From feature level 3 on, rollouts of different components may be concurrent. Rollouts of one
+// component may not, unless the later one replaces the earlier.
 func TestRolloutsBesideEachOther(t *testing.T) {
 	plan := manifest.Sum([]byte("the later plan"))
 	see := func(b *orders, level uint, index, id, start uint64, component string) []finding {

@@ -17,7 +17,7 @@ func voterKey(i int) ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i + 1)}, ed25519.SeedSize))
 }
 
-// electorateOf are members as voters.
+// electorateOf returns an electorate of the given members.
 func electorateOf(version uint32, members ...int) order.Electorate {
 	e := order.Electorate{Version: version}
 	for _, i := range members {
@@ -32,21 +32,21 @@ var (
 	fresh    = manifest.Ref{Version: "1.1", Counter: 2, Digest: manifest.Sum([]byte("1.1"))}
 )
 
-// beginning is a generation with voters 0 to 3.
+// beginning returns a genesis with voters 0 to 3.
 func beginning() *order.Genesis {
 	return &order.Genesis{Order: order.Order{
 		Format: 1, Swarm: "s", Generation: 1, Level: 1, Electorate: electorateOf(1, 0, 1, 2, 3), Components: []order.Component{{Name: "app", Active: old}},
 	}}
 }
 
-// at is an order of the founding voters.
+// at returns an order with the electorate of the genesis.
 func at(index uint64, r *order.Rollout) *order.Order {
 	o := beginning().Order
 	o.Index, o.Parent, o.Rollout = index, founding, r
 	return &o
 }
 
-// signed is an order with the signatures of voters.
+// signed returns o with a certificate signed by the given voters.
 func signed(o *order.Order, voters ...int) order.Proven {
 	s := order.Statement{Swarm: o.Swarm, Generation: o.Generation, Index: o.Index, Order: o.Digest(), State: manifest.Sum([]byte{byte(o.Index)})}
 	var sigs []envelope.Signature
@@ -78,7 +78,7 @@ func TestProof(t *testing.T) {
 	loose.Order = at(4, &order.Rollout{ID: 1})
 	for name, c := range map[string]struct {
 		p    *proof
-		want string // "" is proven
+		want string // "" means valid
 	}{
 		"the genesis itself":       {proofFor(order.Proven{Order: &beginning().Order}), ""},
 		"three of four":            {proofFor(signed(at(4, nil), 0, 1, 2)), ""},
@@ -148,7 +148,7 @@ func TestOrders(t *testing.T) {
 	}
 }
 
-// The end of a rollout may go unseen, but not without a trace.
+// The order that ends a rollout may go unobserved, but later orders must show evidence of the end.
 func TestRolloutsEnd(t *testing.T) {
 	first := at(4, &order.Rollout{ID: 1, Component: "app", Release: fresh, Start: 4, Opened: setOf(5)})
 	next := manifest.Ref{Version: "1.2", Counter: 3, Digest: manifest.Sum([]byte("1.2"))}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What a node writes beside images is measured, and what it should have removed is found.
+// A node's files are measured, except for images, and leftover temporary files are counted.
 func TestFilesAreMeasured(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name string, bytes int64) {

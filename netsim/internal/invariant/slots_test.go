@@ -64,7 +64,7 @@ func TestTenancy(t *testing.T) {
 	require.Equal(t, 20*s, x.longest(100*s))
 	x.from = 90 * s
 	require.Equal(t, 20*s, x.longest(100*s), "the longest without a break, not the sum")
-	p.endCommit(old.Digest, 100*s) // never held: nothing happens
+	p.endCommit(old.Digest, 100*s) // never committed, so nothing changes
 }
 
 func TestBytesOf(t *testing.T) {

@@ -67,7 +67,8 @@ func TestFewVoters(t *testing.T) {
 	require.Empty(t, quorumAtRisk(&one, setOf(0)), "a swarm with one voter updates it too")
 }
 
-// The model and the product agree on many rosters, whatever people choose, and a robot from elsewhere is seen.
+// The reference model agrees with package rollout for many rosters and robot selections, and
+// detects a robot outside the cohorts.
 func TestCohorts(t *testing.T) {
 	rel := &manifest.Release{Component: "app", Version: "1.1", Counter: 2, Variants: []manifest.Variant{
 		{Name: "a", Match: map[string]string{"model": "a"}}, {Name: "b", Match: map[string]string{"model": "b"}},
@@ -120,7 +121,7 @@ func TestCohorts(t *testing.T) {
 	}
 }
 
-// For a canary that is skipped another one of its variant goes first, and no more than one.
+// A skipped canary may be replaced by exactly one robot of the same variant.
 func TestStandIns(t *testing.T) {
 	p := &signedPlan{plan: &rollout.Plan{}, eligible: setOf(0, 1, 2, 3), cohorts: []member.Set{setOf(0), setOf(1, 2, 3)}, variants: map[int]string{0: "a", 1: "a", 2: "a", 3: "b"}}
 	opened := func(who ...int) *order.Rollout {

@@ -18,8 +18,7 @@ func setOf(list ...int) (s member.Set) {
 	return s
 }
 
-// switchUnder is robot 5 switching from old to fresh, whose rollout has opened a batch
-// of it, and what is different.
+// switchUnder returns the switch of robot 5 from old to fresh in an open batch, modified by change.
 func switchUnder(change func(s *switching, r *order.Rollout)) *switching {
 	r := &order.Rollout{ID: 1, Component: "app", Release: fresh, Status: order.Running, Stage: order.Canary, Open: setOf(5), Opened: setOf(5)}
 	s := &switching{robot: "cart-5", me: 5, component: "app", from: old, to: fresh, order: at(9, r)}
@@ -33,7 +32,7 @@ func TestSwitches(t *testing.T) {
 	lower := manifest.Ref{Version: "0.9", Counter: 1, Digest: manifest.Sum([]byte("0.9"))}
 	for name, c := range map[string]struct {
 		change                   func(s *switching, r *order.Rollout)
-		forbidden, defies, lower string // "" is as it should be
+		forbidden, defies, lower string // "" means no problem
 	}{
 		"in its batch":         {nil, "", "", ""},
 		"catches up":           {func(s *switching, r *order.Rollout) { s.order.Components[0].Active = fresh; s.order.Rollout = nil }, "", "", ""},

@@ -28,7 +28,7 @@ func TestPageShowsEverything(t *testing.T) {
 		"radio saturated", "◆ cart-1", "cart-3 back at 99.0 s: went back to 1.0", "it is off", "cart-3 runs 1.1 on trial", "cart-2 leads from 1m50s",
 		"base-1 decides from", "partition [cart-1], 50.0 s to 80.0 s", "cart-1 sees alive", "97.0 %", "map at 5.0 s", "2.50 ×", "unchecked",
 	} {
-		require.True(t, strings.Contains(page, want), want) // the page itself is too long to show
+		require.True(t, strings.Contains(page, want), want) // require.Contains would print the whole page
 	}
 	require.False(t, strings.Contains(page, "95 % confidence"))
 }
@@ -39,12 +39,12 @@ func TestPageOfASeries(t *testing.T) {
 	good.Completion[1].Last = new(80.0)
 	page := pageOf(t, good, told(), &Report{Scenario: "orchard", Seed: 9, Died: "seed 9: exit status 2"})
 	for _, want := range []string{"2 of 3 runs went wrong", "95 % confidence at most", "seed 8: 50.0 s", "<td class=\"n\">9</td>", "the run died: seed 9", "Seed 7 in detail"} {
-		require.True(t, strings.Contains(page, want), want) // the page itself is too long to show
+		require.True(t, strings.Contains(page, want), want) // require.Contains would print the whole page
 	}
 	require.True(t, strings.Contains(pageOf(t, &Report{Seed: 1, Died: "x"}), "went wrong"), "even if there is nothing else to show")
 }
 
-// The page stands alone: it asks no network for anything.
+// The page loads no external resources.
 func TestPageFetchesNothing(t *testing.T) {
 	page := pageOf(t, told())
 	require.Empty(t, regexp.MustCompile(`(?i)https?://`).FindString(page))
@@ -52,7 +52,7 @@ func TestPageFetchesNothing(t *testing.T) {
 	require.Empty(t, regexp.MustCompile(`(?i)@import|url\(|\bsrc=|\bhref=`).FindString(page))
 }
 
-// Names and texts of a scenario are shown as they are, and do nothing.
+// Names and texts from a scenario are escaped.
 func TestPageEscapes(t *testing.T) {
 	const evil = `"><script>alert(1)</script><a href="x` + "\x00\xff"
 	r := told()
@@ -68,7 +68,7 @@ func TestPageEscapes(t *testing.T) {
 	require.Greater(t, strings.Count(page, "&lt;script"), 10)
 }
 
-// Every drawing is well-formed, and no number in it is none.
+// Every drawing is well-formed XML and contains no NaN, infinity or negative size.
 func TestDrawingsAreWellFormed(t *testing.T) {
 	empty := &Report{Virtual: 0, Rollouts: []RolloutResult{{}}}
 	page := pageOf(t, told(), empty) + pageOf(t, empty)

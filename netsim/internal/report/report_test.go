@@ -31,7 +31,7 @@ func golden(t *testing.T, name string, got []byte) {
 	require.Equal(t, string(want), string(got), "%s; -update writes it anew", path)
 }
 
-// told is a report with something of everything.
+// told returns a report in which most fields are set.
 func told() *Report {
 	r := &Report{
 		Schema: ReportSchema, Scenario: "orchard", Seed: 7, Replay: "netsim run orchard --seed 7 -v", Exact: true, Digest: "0123456789abcdef0123456789abcdef",
@@ -82,7 +82,7 @@ func TestText(t *testing.T) {
 	golden(t, "report-series.txt", b.Bytes())
 }
 
-// What tools read keeps its keys.
+// The JSON keys that tools depend on are stable.
 func TestReportKeys(t *testing.T) {
 	data, err := json.Marshal(told())
 	require.NoError(t, err)
@@ -109,7 +109,7 @@ func TestCompletion(t *testing.T) {
 		map[string]map[string]float64{"1.0": {"a": 0.5, "b": 2.5, "c": 1}, "1.1": {"a": 4.7}})
 	at := func(x float64) *float64 { return &x }
 	require.Equal(t, []Completion{
-		{Release: "1.0", For: 3, Robots: 2, Fetched: at(2.5), P50: at(3), P90: at(4), Last: at(4)}, // a went back, c never left
+		{Release: "1.0", For: 3, Robots: 2, Fetched: at(2.5), P50: at(3), P90: at(4), Last: at(4)}, // a rolled back, and c never updated
 		{Release: "1.1", For: 2, Robots: 1, Shipped: at(4.5), P50: at(5), P90: at(6), Last: at(6)},
 		{Release: "9.9"},
 		{Release: "nav/1.1", For: 2, Robots: 1, P50: at(6.5)},
@@ -136,7 +136,7 @@ func TestFaultsAreOneSpanEach(t *testing.T) {
 	}))
 }
 
-// Hints speak only where the run has shown it.
+// A hint appears only if the run has evidence for it.
 func TestHints(t *testing.T) {
 	p := &rollout.Plan{Waves: []uint16{1000}, CanaryMin: 1, CanaryGate: rollout.Gate{SoakSeconds: 5}, WaveGate: rollout.Gate{SoakSeconds: 7200}}
 	r := told()
@@ -179,7 +179,7 @@ func TestAirCountsSaturatedTime(t *testing.T) {
 		a.update(now*time.Second, []fabric.CellTraffic{{Radio: "r", Busy: busy * time.Second}})
 	}
 	at(10, 5)
-	at(20, 15) // all of it
+	at(20, 15) // busy for the whole interval
 	at(30, 16)
 	k := cell{"r", 0, 0}
 	require.Equal(t, 10*time.Second, a.full[k])
@@ -192,7 +192,7 @@ func TestSamplesAreBounded(t *testing.T) {
 	require.Equal(t, []Sample{{At: 0}, {At: 2}, {At: 4}}, everySecond(all))
 }
 
-// A batch that waits for a robot that is off counts from when its last other robot has committed.
+// The wait for an offline robot counts from the last commit of another robot in its batch.
 func TestHintOfWaitingInVain(t *testing.T) {
 	r := &Report{Switches: []Switch{{150, "a", "1.1", Activated}, {160, "a", "1.1", Committed}}, Outages: []Outage{{"b", 50, 500}}}
 	x := &RolloutResult{Release: "1.1", Asked: 90, Steps: []Step{
@@ -243,7 +243,8 @@ func TestBriefWatchesAreSaidWithTheAnswer(t *testing.T) {
 	require.Equal(t, []string{fmt.Sprintf(says, "20h00m")}, r.withDefaultSoak(x))
 }
 
-// A robot that is revoked, or of a model that the release is not for, is not missing; nor does it have the release.
+// A robot that is revoked or has no variant is not missing, but it does not have the release
+// either.
 func TestOnlyWhoCommittedIsSaidToHaveComeBackToARelease(t *testing.T) {
 	r := &Report{Switches: []Switch{{20, "a", "1.1", Committed}, {20, "went-back", "1.1", Committed}}}
 	x := &RolloutResult{Release: "1.1", Restarted: []string{"a", "other-model", "went-back"}, Without: []Left{{Robot: "went-back"}}}
@@ -278,7 +279,7 @@ func TestAnEstimateOfMinutesIsNotRoundedAway(t *testing.T) {
 	}
 }
 
-// What was expected and did not come is the same only if the story came equally far.
+// Two runs with an unmet expectation end alike only if their stories progressed equally far.
 func TestEnd(t *testing.T) {
 	r := told()
 	require.Equal(t, r.Kind(), r.End(), "a broken promise says it all")

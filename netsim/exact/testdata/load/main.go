@@ -1,5 +1,5 @@
-// Load is a small swarm that leans on everything that Go leaves to chance. The
-// tests of package exact build it and compare its runs.
+// Load is a test program that exercises every source of nondeterminism in Go. The tests of package
+// exact build it and compare its runs.
 package main
 
 import (
@@ -21,7 +21,7 @@ import (
 //go:linkname rtPins runtime.exactPins
 var rtPins uint32
 
-// loads are the parts, run one after the other in one bubble.
+// loads lists the parts, which run in order in one bubble.
 var loads = []struct {
 	name string
 	run  func(*exact.Writer)
@@ -68,7 +68,8 @@ func run() int {
 	return 0
 }
 
-// stir draws from the thread's generator, more often in one run than in another, as a busy machine makes the runtime do.
+// stir advances the thread's random generator by a different amount in each process, as the runtime
+// does on a busy host.
 func stir() {
 	a, b := make(chan int), make(chan int)
 	for range os.Getpid() % 64 * 1000 {
@@ -80,7 +81,8 @@ func stir() {
 	}
 }
 
-// body runs the parts. It keeps the record in memory: files are one of the parts.
+// body runs the parts. It keeps the trace in memory, because file I/O is one of the parts under
+// test.
 func body(parts []string, record string, quiet bool) int {
 	var kept bytes.Buffer
 	var out io.Writer
@@ -115,7 +117,7 @@ func body(parts []string, record string, quiet bool) int {
 	return 0
 }
 
-// disturb is what a library's background goroutine does: it wakes in real time.
+// disturb wakes periodically in real time, like a library's background goroutine.
 func disturb(every time.Duration) {
 	for range time.Tick(every) {
 		burn(10)

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/exact"
 )
 
-// memory makes garbage with finalizers, pools and stacks that grow, with
-// collections in between, and then looks at the order of fresh pointers.
+// memory exercises finalizers, pools and stack growth between collections, and then records the
+// order of a map with new pointers as keys.
 func memory(t *exact.Writer) {
 	pool := sync.Pool{New: func() any { t.Event("pool grows"); return new([512]byte) }}
 	for i := range 10 {
@@ -39,7 +39,7 @@ func memory(t *exact.Writer) {
 	}
 }
 
-var finalized int // by the runtime's goroutine, never while ours run
+var finalized int // written by the finalizer goroutine, never while the bubble runs
 
 func deep(n int) byte {
 	var room [128]byte
@@ -50,8 +50,8 @@ func deep(n int) byte {
 	return room[0]
 }
 
-// pages frees and takes whole pages, with collections and real time in between,
-// and looks at the order of objects by address.
+// pages frees and allocates whole pages, with collections and real delays in between, and records
+// the order of objects by address.
 func pages(t *exact.Writer) {
 	for i := range 20 {
 		for range 64 {
@@ -60,7 +60,7 @@ func pages(t *exact.Writer) {
 		exact.Quiet()
 		burn(2_000_000)
 		places := map[any]int{}
-		for j := range 20 { // above 8, or a map keeps the order of insertion
+		for j := range 20 { // a map with up to 8 entries keeps the insertion order
 			places[new([5000]int)] = j
 		}
 		for _, j := range places {
@@ -69,8 +69,7 @@ func pages(t *exact.Writer) {
 	}
 }
 
-// types asks thousands of times what an interface holds, which fills the
-// runtime's caches, and looks at the order of objects by address.
+// types fills the runtime's type assertion caches, and records the order of objects by address.
 func types(t *exact.Writer) {
 	values := []any{1, "a", 2.5, time.Second, time.Now(), errors.New("no"), &robot{}, []int{1}, [2]int{}, struct{}{}}
 	for i := range 40 {
@@ -92,7 +91,7 @@ func types(t *exact.Writer) {
 		}()
 		places := map[any]int{<-done: 0}
 		for j := range 40 {
-			places[&make([]byte, 24+8*j)[0]] = j // beside the caches: of their sizes, and without pointers
+			places[&make([]byte, 24+8*j)[0]] = j // same size classes as the caches, and without pointers
 		}
 		for _, j := range places {
 			t.Event("type %d %d", i, j)
@@ -114,7 +113,7 @@ func garbage(*exact.Writer) {
 	}
 }
 
-var collect bool // see the flag quiet
+var collect bool // set by the flag -quiet
 
 // sink makes its argument escape to the heap.
 func sink(b []byte) {

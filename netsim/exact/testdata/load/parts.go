@@ -19,7 +19,7 @@ var seedOfMaps = maphash.MakeSeed() // drawn in init, before any bubble
 
 var keyOfInit = func() (k [8]byte) { crand.Read(k[:]); return k }()
 
-// burn takes n steps of processor time and nothing else.
+// burn spends n steps of CPU time.
 func burn(n int) uint64 {
 	x := uint64(1)
 	for range n {
@@ -29,7 +29,7 @@ func burn(n int) uint64 {
 	return x
 }
 
-var spent uint64 // so that the compiler keeps the work
+var spent uint64 // keeps the compiler from removing the work
 
 func selects(t *exact.Writer) {
 	chans := make([]chan int, 6)
@@ -94,8 +94,7 @@ func timers(t *exact.Writer) {
 	wg.Wait()
 }
 
-// mutexes hold a lock for about as long as makes a waiter starve, and take it
-// again at once.
+// mutexes holds a lock for about the starvation threshold, and relocks it at once.
 func mutexes(t *exact.Writer) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -113,7 +112,7 @@ func mutexes(t *exact.Writer) {
 	wg.Wait()
 }
 
-// spins compute for longer than the runtime lets anybody.
+// spins computes for longer than the preemption time slice.
 func spins(t *exact.Writer) {
 	var wg sync.WaitGroup
 	for i := range 3 {
@@ -127,8 +126,8 @@ func spins(t *exact.Writer) {
 	wg.Wait()
 }
 
-// crowd makes more goroutines runnable than a processor's own queue takes, while
-// others yield: the global queue decides who is next.
+// crowd overflows the processor's local run queue while goroutines yield, so that the global queue
+// determines the order.
 func crowd(t *exact.Writer) {
 	for round := range 5 {
 		var wg sync.WaitGroup
@@ -152,7 +151,7 @@ func crowd(t *exact.Writer) {
 	}
 }
 
-// files writes and reads back many files, each call a system call.
+// files writes many files concurrently, which makes many system calls.
 func files(t *exact.Writer) {
 	var wg sync.WaitGroup
 	for i := range 20 {
@@ -190,13 +189,13 @@ func randoms(t *exact.Writer) {
 	t.Event("temporary %s %v", dir, err)
 }
 
-// stuck never lets virtual time move, and calls nothing that could yield.
+// stuck spins without yielding, so virtual time cannot advance.
 func stuck(*exact.Writer) {
 	for burn(1) != 0 {
 	}
 }
 
-// paused is stopped from outside twice within one instant, as by Ctrl-Z, and works on.
+// paused is suspended twice at one virtual instant, as by Ctrl-Z, and then continues.
 func paused(t *exact.Writer) {
 	for range 2 {
 		t.Event("stopped: %v", syscall.Kill(os.Getpid(), syscall.SIGSTOP))
@@ -206,5 +205,5 @@ func paused(t *exact.Writer) {
 	t.Event("loose: %q", exact.Loose())
 }
 
-// forever waits for what never comes.
+// forever blocks forever.
 func forever(*exact.Writer) { <-make(chan int) }

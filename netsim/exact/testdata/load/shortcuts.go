@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/exact"
 )
 
-// shortcuts leaves nothing to chance, and goes where the exact build saves work.
+// shortcuts deterministically exercises the code that the exact build optimizes.
 func shortcuts(t *exact.Writer) {
 	a, b := ed25519.NewKeyFromSeed(make([]byte, 32)), ed25519.NewKeyFromSeed(bytes.Repeat([]byte{1}, 32))
 	for _, by := range []ed25519.PrivateKey{a, b, slices.Concat(a[:32], b[32:]), a} {
@@ -26,7 +26,7 @@ func shortcuts(t *exact.Writer) {
 	for n := range 20 {
 		var out bytes.Buffer
 		w := lzw.NewWriter(&out, lzw.LSB, 8)
-		_, err := w.Write(a[:n%2]) // a short write first, or none
+		_, err := w.Write(a[:n%2]) // an initial write of one byte or none
 		t.Event("%v", err)
 		_, err = w.Write(bytes.Repeat(a[n:], n*n))
 		t.Event("%v %v %x", err, w.Close(), out.Bytes())

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/exact"
 )
 
-// robot gossips: it probes a random peer every 200 ms, passes rumours on with a
-// random delay, and gives up on silent peers.
+// A robot gossips. It probes a random peer every 200 ms, forwards rumours with a random delay, and
+// suspects silent peers.
 type robot struct {
 	id     int
 	in     chan packet
@@ -86,7 +86,7 @@ func (r *robot) note(from int) {
 	r.seen[from] = time.Now()
 }
 
-// oldest depends on the map's order where times are equal.
+// oldest returns the peer seen longest ago. Ties are broken by map order.
 func (r *robot) oldest() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -99,8 +99,8 @@ func (r *robot) oldest() int {
 	return id
 }
 
-// send loses one packet of twenty and delays the others; jitter is in steps of a
-// millisecond, so that many arrive at one instant.
+// send drops one packet in twenty and delays the others. Delays are whole milliseconds, so that
+// many packets arrive at the same instant.
 func (r *robot) send(to int, kind string, rumour int) {
 	p := packet{from: r.id, kind: kind, rumour: rumour}
 	crand.Read(p.nonce[:])
