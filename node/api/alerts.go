@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The schemas of alerts.
+// Schema names of the alert documents.
 const (
 	AlertsSchema       = "starling.alerts/v1"
 	AlertTestSchema    = "starling.alert-test/v1"
@@ -16,70 +16,73 @@ const (
 
 // An Alerter raises the alerts of a node. It is safe for concurrent use.
 type Alerter interface {
-	// Alerts is how it stands now; the caller does not change it.
+	// Alerts returns the current alerts. The caller must not modify the result.
 	Alerts() *Alerts
-	// Test sends a message by each way, once.
+	// Test sends one test message through each alert channel.
 	Test(ctx context.Context) (*AlertTest, error)
 }
 
-// Alerts is what is wrong as one node sees it, and how it tells people.
+// Alerts lists the active alerts of one node and the state of its alert channels ("ways").
 type Alerts struct {
 	Schema string `json:"schema"`
-	// Watches is "swarm", "self" on a robot, or "nothing".
+	// Watches is the scope of the rules: "swarm", "self" on a robot, or "nothing".
 	Watches string     `json:"watches"`
-	Rules   []string   `json:"rules"`    // those that are on
-	On      []Alert    `json:"on"`       // by rule and member
-	LeftOut int        `json:"left_out"` // further conditions, for which there is no room
+	Rules   []string   `json:"rules"`    // the enabled rules
+	On      []Alert    `json:"on"`       // the active alerts, sorted by rule and member
+	LeftOut int        `json:"left_out"` // number of conditions dropped because the alert table is full
 	Ways    []AlertWay `json:"ways"`
-	// Unasked are robots that are on, and whose battery, disk and thresholds are not known here; Older
-	// those of them that run an older Starling.
+	// Unasked lists online robots whose battery, disk and thresholds are unknown to this node.
+	// Older lists those among them that run an older Starling.
 	Unasked []string `json:"unasked"`
 	Older   []string `json:"older"`
 }
 
-// An Alert is one thing that is wrong.
+// An Alert is one active problem.
 type Alert struct {
 	Rule   string    `json:"rule"`
-	Member string    `json:"member,omitempty"` // whom it is about; empty is the swarm
-	Name   string    `json:"name,omitempty"`   // which of several: a threshold, a rollout
+	Member string    `json:"member,omitempty"` // the affected member; empty means the whole swarm
+	Name   string    `json:"name,omitempty"`   // distinguishes alerts of one rule, such as a threshold or a rollout
 	Text   string    `json:"text"`
 	Next   string    `json:"next"`
-	Since  time.Time `json:"since"` // when this node first saw it
-	// Unknown says that it cannot be looked at now: Text is the last that was known.
+	Since  time.Time `json:"since"` // when this node first observed the condition
+	// Unknown is true if the condition cannot be evaluated at present. Text is then the last known
+	// state.
 	Unknown bool `json:"unknown,omitempty"`
 }
 
-// An AlertWay is how messages get out. Counts start with the node.
+// An AlertWay is the state of one alert channel. The counters start at zero when the node starts.
 type AlertWay struct {
 	Way     string `json:"way"`          // "log", "command" or "webhook"
-	To      string `json:"to,omitempty"` // the program or the host: the rest may be a secret
+	To      string `json:"to,omitempty"` // the program or host only, because the rest may be secret
 	Sent    uint64 `json:"sent"`
-	Lost    uint64 `json:"lost"` // were given up
+	Lost    uint64 `json:"lost"` // number of messages that were dropped
 	Waiting int    `json:"waiting"`
-	Error   string `json:"error,omitempty"` // of the last try
+	Error   string `json:"error,omitempty"` // error of the last attempt
 }
 
-// An AlertTest says how a test message fared by each way: Sent is 1, or Error says why not.
+// An AlertTest is the result of a test message for each alert channel. Either Sent is 1, or Error
+// holds the cause of the failure.
 type AlertTest struct {
 	Schema string     `json:"schema"`
 	Ways   []AlertWay `json:"ways"`
 }
 
-// An AlertMessage is what a command and a webhook get: all that one rule has to say at a time.
+// An AlertMessage is the payload for alert commands and webhooks. It groups the alerts of one rule
+// that changed state together.
 type AlertMessage struct {
 	Schema string    `json:"schema"`
-	ID     string    `json:"id"` // the same if it is sent again
+	ID     string    `json:"id"` // stays the same when the message is resent
 	Time   time.Time `json:"time"`
 	Swarm  string    `json:"swarm"`
-	From   string    `json:"from"` // the node that has seen it
+	From   string    `json:"from"` // the node that raised the alert
 	Rule   string    `json:"rule"`
-	// State is "begun", "over", "dropped" (not watched any more) or "test".
+	// State is "begun", "over", "dropped" (no longer monitored) or "test".
 	State   string   `json:"state"`
-	Text    string   `json:"text"` // one line for people
+	Text    string   `json:"text"` // one-line summary
 	Next    string   `json:"next,omitempty"`
-	Count   int      `json:"count"`   // of alerts
-	Members []string `json:"members"` // all whom they are about
-	Alerts  []Alert  `json:"alerts"`  // the first 20
+	Count   int      `json:"count"`   // number of alerts
+	Members []string `json:"members"` // all affected members
+	Alerts  []Alert  `json:"alerts"`  // the first 20 alerts
 }
 
 func (s *Server) getAlerts(*http.Request) (any, error) {
@@ -100,19 +103,20 @@ func noAlerts() error {
 	return &Problem{Schema: ProblemSchema, Code: Refused, Reason: "this node is part of a program that raises no alerts", Next: "ask the operator's node, or a base", status: http.StatusConflict}
 }
 
-// Alerts are those that are on.
+// Alerts returns the node's active alerts.
 func (c *Client) Alerts(ctx context.Context) (*Alerts, error) {
 	a, err := get[Alerts](ctx, c, "/v1/alerts")
 	return a, beforeAlerts(err)
 }
 
-// TestAlerts has the node send a message by each way.
+// TestAlerts makes the node send a test message through each alert channel.
 func (c *Client) TestAlerts(ctx context.Context) (*AlertTest, error) {
 	t, err := post[AlertTest](ctx, c, "/v1/alerts/test", struct{}{})
 	return t, beforeAlerts(err)
 }
 
-// beforeAlerts explains the answer of a node that does not know the routes.
+// explainAlertsUnsupported replaces the "not found" error of an older node, which lacks the alert
+// routes, with an explanation.
 func beforeAlerts(err error) error {
 	var p *Problem
 	if errors.As(err, &p) && p.status == http.StatusNotFound {

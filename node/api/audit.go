@@ -7,7 +7,8 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// postAudit is no GET, for the socket's group may do that, and settings may hold secrets.
+// postAudit uses POST although it only reads. The socket's group may send any GET request, and the
+// settings in an audit log may contain secrets.
 func (s *Server) postAudit(r *http.Request) (any, error) {
 	var q audit.Request
 	if err := input(r, &q); err != nil {
@@ -16,7 +17,7 @@ func (s *Server) postAudit(r *http.Request) (any, error) {
 	return s.n.Audit(r.Context(), &q)
 }
 
-// Audit is a page of what a member has recorded.
+// Audit returns a page of a member's audit log.
 func (c *Client) Audit(ctx context.Context, q *audit.Request) (*audit.Page, error) {
 	return parse[audit.Page](c.peek(ctx, "/v1/audit", q))
 }

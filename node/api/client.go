@@ -24,19 +24,20 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// maxAnswer bounds an answer: a thousand members with their reports, or a manifest.
+// maxResponseBytes limits a response body. The largest are a manifest and the list of a thousand
+// members with their reports.
 const maxAnswer = 64 << 20
 
-// A Client talks to the node behind one socket. It is safe for concurrent use. Every
-// error of its methods is a *Problem.
+// A Client sends requests to the node behind one socket. It is safe for concurrent use. Every error
+// that its methods return is a *Problem.
 type Client struct {
 	path    string
 	http    *http.Client
 	changed atomic.Bool
 }
 
-// Dial returns a client for the unix socket at path, with or without "unix:" before
-// it. It does not connect yet.
+// Dial returns a client for the unix socket at path, which may have the prefix "unix:". It does not
+// connect until the first request.
 func Dial(path string) *Client {
 	path = strings.TrimPrefix(path, "unix:")
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -53,90 +54,93 @@ func Dial(path string) *Client {
 	return &Client{path: path, http: &http.Client{Transport: &http.Transport{DialContext: dial, MaxIdleConns: 2}}}
 }
 
-// Close gives idle connections back.
+// Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Changed reports whether a call that may change something has succeeded.
+// Changed reports whether any request that may modify state has succeeded.
 func (c *Client) Changed() bool { return c.changed.Load() }
 
-// Status is how the swarm looks from the node.
+// Status returns the state of the swarm as the node sees it.
 func (c *Client) Status(ctx context.Context) (*node.Status, error) {
 	return get[node.Status](ctx, c, "/v1/status")
 }
 
-// Nodes are the members of the roster.
+// Nodes returns the members of the roster.
 func (c *Client) Nodes(ctx context.Context) (*node.Nodes, error) {
 	return get[node.Nodes](ctx, c, "/v1/nodes")
 }
 
-// Node is one member.
+// Node returns one member.
 func (c *Client) Node(ctx context.Context, id member.ID) (*node.NodeView, error) {
 	return get[node.NodeView](ctx, c, "/v1/nodes/"+url.PathEscape(string(id)))
 }
 
-// Releases are what the owner has signed.
+// Releases returns the releases that the owner has signed.
 func (c *Client) Releases(ctx context.Context) (*node.Releases, error) {
 	return get[node.Releases](ctx, c, "/v1/releases")
 }
 
-// Rollouts are those that the node knows of.
+// Rollouts returns the rollouts known to the node.
 func (c *Client) Rollouts(ctx context.Context) (*node.Rollouts, error) {
 	return get[node.Rollouts](ctx, c, "/v1/rollouts")
 }
 
-// Rollout is one of them with its history.
+// Rollout returns one rollout with its history.
 func (c *Client) Rollout(ctx context.Context, id uint64) (*node.RolloutDetail, error) {
 	return get[node.RolloutDetail](ctx, c, "/v1/rollouts/"+strconv.FormatUint(id, 10))
 }
 
-// Explain says why the last rollout stands as it does, or why one node does.
+// Explain returns the reasons for the state of the latest rollout, or for the state of one node if
+// id is not empty.
 func (c *Client) Explain(ctx context.Context, id member.ID) (*node.Explanation, error) {
 	return get[node.Explanation](ctx, c, "/v1/explain?node="+url.QueryEscape(string(id)))
 }
 
-// Health says whether the node's goroutines answer.
+// Health reports whether the node's goroutines are responsive.
 func (c *Client) Health(ctx context.Context) (*Health, error) {
 	return get[Health](ctx, c, "/v1/health")
 }
 
-// Trust is the encoded trust metadata that the node has verified.
+// Trust returns the encoded trust metadata that the node has verified.
 func (c *Client) Trust(ctx context.Context) ([]byte, error) {
 	return c.do(ctx, http.MethodGet, "/v1/trust", "", nil)
 }
 
-// Roster is the sealed roster that the node has verified.
+// Roster returns the signed roster that the node has verified.
 func (c *Client) Roster(ctx context.Context) ([]byte, error) {
 	return c.do(ctx, http.MethodGet, "/v1/roster", "", nil)
 }
 
-// Document is a document by its digest, from the node or from another member.
+// Document returns the document with the given digest. The node fetches it from another member if
+// necessary.
 func (c *Client) Document(ctx context.Context, kind join.DocumentKind, digest string) ([]byte, error) {
 	return c.do(ctx, http.MethodGet, "/v1/documents/"+url.PathEscape(string(kind))+"/"+url.PathEscape(digest), "", nil)
 }
 
-// Propose brings a decision that proves itself to the swarm, and returns when it is
-// applied.
+// Propose submits a signed decision to the swarm and waits until it is applied.
 func (c *Client) Propose(ctx context.Context, d *rollout.Decision) (*Outcome, error) {
 	return send[Outcome](ctx, c, "/v1/decisions", d.Encode())
 }
 
-// RaiseLevel has an operator's node ask the swarm for its next feature level, and returns when
-// that is decided. There is no way back.
+// RaiseLevel makes an operator's node propose the swarm's next feature level, and waits until it is
+// decided. The change cannot be undone.
 func (c *Client) RaiseLevel(ctx context.Context, level uint) (*Outcome, error) {
 	return post[Outcome](ctx, c, "/v1/level", map[string]uint{"level": level})
 }
 
-// PublishTrust hands new trust metadata to an operator's node, which publishes it.
+// PublishTrust sends new trust metadata to an operator's node, which publishes it.
 func (c *Client) PublishTrust(ctx context.Context, bundle []byte) (*Outcome, error) {
 	return send[Outcome](ctx, c, "/v1/trust", bundle)
 }
 
-// Publish hands any member what an operator has signed, and the word that makes it the swarm's.
+// Publish sends documents signed by an operator to any member, together with the signed decision
+// that puts them into effect.
 func (c *Client) Publish(ctx context.Context, p *node.Publication) (*Outcome, error) {
 	return send[Outcome](ctx, c, "/v1/publish", canonical.Encode(p))
 }
 
-// Handover is what a new operator's node must know to take part; it is a secret.
+// Handover returns the data that a new operator's node needs to join the swarm. The result is
+// secret.
 func (c *Client) Handover(ctx context.Context) (*node.Handover, error) {
 	data, err := c.do(ctx, http.MethodPost, "/v1/handover", "application/json", []byte("{}"))
 	if err != nil {
@@ -149,12 +153,12 @@ func (c *Client) Handover(ctx context.Context) (*node.Handover, error) {
 	return &h, nil
 }
 
-// Halt gives out a sealed halt token, one that halts or one that ends a halt.
+// Halt distributes a signed halt token, which either freezes or unfreezes updates.
 func (c *Client) Halt(ctx context.Context, token []byte) (*node.Halting, error) {
 	return send[node.Halting](ctx, c, "/v1/halt", token)
 }
 
-// Import takes the images of a .star file that the node can read.
+// Import imports the images of a .star file. The node must be able to read the file.
 func (c *Client) Import(ctx context.Context, path string) (*Imported, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -163,85 +167,85 @@ func (c *Client) Import(ctx context.Context, path string) (*Imported, error) {
 	return post[Imported](ctx, c, "/v1/import", map[string]string{"path": path})
 }
 
-// Pack makes and serves the packs from one release to another, which are named by
-// their digests.
+// Pack makes the node build and serve the delta packs between two releases, given by their digests.
 func (c *Client) Pack(ctx context.Context, from, to manifest.Digest) (*node.Packs, error) {
 	return post[node.Packs](ctx, c, "/v1/packs", packRequest{From: from, To: to})
 }
 
-// Works is how far the node is with what somebody waits for.
+// Works returns the progress of the node's long-running operations.
 func (c *Client) Works(ctx context.Context) (*node.Works, error) {
 	return get[node.Works](ctx, c, "/v1/work")
 }
 
-// PackBeside has the node make the packs beside everything else. They are in the answer if
+// PackBeside makes the node build the delta packs in the background. The response includes them if
 // they are ready within a second.
 func (c *Client) PackBeside(ctx context.Context, from, to manifest.Digest) (*node.Packs, error) {
 	return post[node.Packs](ctx, c, "/v1/packs", packRequest{From: from, To: to, Beside: true})
 }
 
-// Invite writes an invite into the operator's book.
+// Invite creates an invite and records it on the operator's node.
 func (c *Client) Invite(ctx context.Context, q node.InviteRequest) (*join.Invite, error) {
 	return post[join.Invite](ctx, c, "/v1/invites", q)
 }
 
-// SetLabels changes labels of a member; an empty value takes one away.
+// SetLabels changes a member's labels. An empty value removes the label.
 func (c *Client) SetLabels(ctx context.Context, id member.ID, labels map[string]string) (*Outcome, error) {
 	return post[Outcome](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/labels", map[string]any{"labels": labels})
 }
 
-// Revoke takes a member out of the roster for good.
+// Revoke permanently removes a member from the swarm.
 func (c *Client) Revoke(ctx context.Context, id member.ID) (*node.Revocation, error) {
 	return post[node.Revocation](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/revoke", struct{}{})
 }
 
-// Begin starts generation 1 with this many voters.
+// Begin bootstraps the swarm: it starts generation 1 with the given number of voters.
 func (c *Client) Begin(ctx context.Context, voters int) (*Outcome, error) {
 	return post[Outcome](ctx, c, "/v1/begin", map[string]int{"voters": voters})
 }
 
-// BeginAnew ends a generation whose quorum is gone, and starts the next one.
+// BeginAnew re-bootstraps the swarm: it ends a generation that has lost its quorum and starts the
+// next.
 func (c *Client) BeginAnew(ctx context.Context, after uint32, voters int) (*Outcome, error) {
 	return post[Outcome](ctx, c, "/v1/begin", map[string]int{"voters": voters, "after": int(after)})
 }
 
-// Renew begins the next generation with the same voters.
+// Renew starts the next generation with the same voters.
 func (c *Client) Renew(ctx context.Context) (*Outcome, error) {
 	return post[Outcome](ctx, c, "/v1/begin", map[string]bool{"renew": true})
 }
 
-// Gate is how the interlock of a component stands.
+// Gate returns the state of a component's update lock.
 func (c *Client) Gate(ctx context.Context, component string) (*node.GateView, error) {
 	return get[node.GateView](ctx, c, "/v1/gate?component="+url.QueryEscape(component))
 }
 
-// Reach has the node ask the member at a host, or host:port of its gossip, who is there.
+// Reach makes the node contact the member at address and returns that member's identity. The
+// address is a host, or the host:port of its gossip listener.
 func (c *Client) Reach(ctx context.Context, address string) (*node.Reached, error) {
 	return post[node.Reached](ctx, c, "/v1/reach", map[string]string{"address": address})
 }
 
-// SetGate grants, holds or releases.
+// SetGate permits updates, or holds or releases the update lock.
 func (c *Client) SetGate(ctx context.Context, q node.GateRequest) (*node.GateView, error) {
 	return post[node.GateView](ctx, c, "/v1/gate", q)
 }
 
-// Conditions is what this robot's fetching depends on.
+// Conditions returns the conditions under which this robot downloads images.
 func (c *Client) Conditions(ctx context.Context) (*node.Conditions, error) {
 	return get[node.Conditions](ctx, c, "/v1/conditions")
 }
 
-// SetConditions says how the robot is, for a while.
+// SetConditions sets download conditions of this robot for a limited time.
 func (c *Client) SetConditions(ctx context.Context, q node.ConditionsRequest) (*node.Conditions, error) {
 	return post[node.Conditions](ctx, c, "/v1/conditions", q)
 }
 
-// Rollback sends this robot's component back one step, by hand.
+// Rollback manually rolls a component of this robot back to its previous release.
 func (c *Client) Rollback(ctx context.Context, component, reason string) (*node.ComponentView, error) {
 	return post[node.ComponentView](ctx, c, "/v1/rollback", map[string]string{"component": component, "reason": reason})
 }
 
-// SetProgram stops this robot's program of a component, or starts it again, and returns when that
-// is so.
+// SetProgram stops or starts a component's program on this robot, and waits until that is done.
 func (c *Client) SetProgram(ctx context.Context, q node.ProgramRequest) (*node.ComponentView, error) {
 	return post[node.ComponentView](ctx, c, "/v1/program", q)
 }
@@ -276,7 +280,7 @@ func parse[T any](data []byte, err error) (*T, error) {
 	return &v, nil
 }
 
-// do sends a request and returns the body of a success.
+// do sends a request and returns the body of a successful response.
 func (c *Client) do(ctx context.Context, method, path, kind string, in []byte) ([]byte, error) {
 	resp, err := c.open(ctx, method, path, kind, in, nil)
 	if err != nil {
@@ -293,7 +297,7 @@ func (c *Client) do(ctx context.Context, method, path, kind string, in []byte) (
 	return data, nil
 }
 
-// open sends a request and returns the answer if it is a success.
+// open sends a request and returns the response if it is successful. The caller closes the body.
 func (c *Client) open(ctx context.Context, method, path, kind string, in []byte, header http.Header) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://localhost"+path, bytes.NewReader(in))
 	if err != nil {
@@ -316,7 +320,7 @@ func (c *Client) open(ctx context.Context, method, path, kind string, in []byte,
 	return nil, problemIn(resp)
 }
 
-// problemIn reads the Problem of an answer.
+// readProblem decodes the Problem in an error response.
 func problemIn(resp *http.Response) error {
 	data, err := io.ReadAll(io.LimitReader(resp.Body, maxJSON))
 	p := &Problem{}
@@ -330,7 +334,7 @@ func problemIn(resp *http.Response) error {
 	return p
 }
 
-// lost is the Problem of a node that does not answer.
+// connectionProblem converts a connection error into a Problem.
 func (c *Client) lost(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ProblemOf(ctx.Err())

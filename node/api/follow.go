@@ -13,19 +13,20 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// maxEvent bounds one event of a stream.
+// maxEvent limits the size of one stream event, in bytes.
 const maxEvent = 8 << 20
 
-// A Happening is one item of a stream of events: an Event, or a Gap.
+// A Happening is one item of an event stream: either an Event or a Gap.
 type Happening struct {
 	Event *node.Event
-	Gap   *Gap // events are missing here
+	Gap   *Gap // set if events are missing at this position
 }
 
-// Events streams what happened after the event with number since (0: as far back as
-// the node remembers) and what happens, until ctx ends or the loop is left. The
-// last pair has an error, a *Problem, if the stream broke; then go on from the last
-// number seen.
+// Events streams past and future events with numbers above since. If since is 0, it starts at the
+// oldest event that the node retains. The stream ends when ctx ends or the caller leaves the loop.
+//
+// If the stream breaks, the last pair holds a *Problem. The caller can then resume from the last
+// event number that it received.
 func (c *Client) Events(ctx context.Context, since uint64) iter.Seq2[Happening, error] {
 	path := "/v1/events"
 	if since > 0 {
@@ -53,8 +54,8 @@ func (c *Client) Events(ctx context.Context, since uint64) iter.Seq2[Happening, 
 	}
 }
 
-// Watch streams whole statuses, one now and one whenever something changes, until ctx
-// ends or the loop is left. The last pair has an error if the stream broke.
+// Watch streams the full status, once at the start and again after each change. The stream ends
+// when ctx ends or the caller leaves the loop. If the stream breaks, the last pair holds an error.
 func (c *Client) Watch(ctx context.Context) iter.Seq2[*node.Status, error] {
 	return func(yield func(*node.Status, error) bool) {
 		c.stream(ctx, "/v1/watch", func(_ string, data []byte) error {
@@ -70,11 +71,11 @@ func (c *Client) Watch(ctx context.Context) iter.Seq2[*node.Status, error] {
 	}
 }
 
-// errLeft ends a stream whose reader has left its loop.
+// errIterationStopped ends a stream after the caller has left its loop.
 var errLeft = fmt.Errorf("api: the reader has left")
 
-// stream reads server-sent events and hands each to take, until take returns an
-// error. It calls broke at most once, and not after errLeft or when ctx has ended.
+// stream reads server-sent events and passes each to take, until take returns an error. It calls
+// broke at most once, and never after errIterationStopped or after ctx has ended.
 func (c *Client) stream(ctx context.Context, path string, take func(name string, data []byte) error, broke func(error)) {
 	resp, err := c.open(ctx, http.MethodGet, path, "", nil, nil)
 	if err != nil {

@@ -26,38 +26,38 @@ import (
 )
 
 const (
-	// maxBody bounds every body: the largest is trust metadata.
+	// maxBody limits every request body. The largest is trust metadata.
 	maxBody = trust.MaxBundleBytes
-	// maxJSON bounds a body of JSON.
+	// maxJSON limits a JSON request body.
 	maxJSON = 64 << 10
-	// decideTime is how long a decision may take to be applied.
+	// decisionTimeout limits the wait for a decision to be applied.
 	decideTime = time.Minute
-	// publishTime is how long new trust metadata may take to reach the voters.
+	// publishTimeout limits the wait for new trust metadata to reach the voters.
 	publishTime = 10 * time.Second
-	// pingTime is how long a healthy node takes to answer itself.
+	// pingTimeout limits the node's internal health check.
 	pingTime = 2 * time.Second
 )
 
 // DoneSchema is the schema of an Outcome.
 const DoneSchema = "starling.done/v1"
 
-// An Outcome is the answer to a request that has nothing else to tell.
+// An Outcome is the response to a request that returns no other data.
 type Outcome struct {
 	Schema string `json:"schema"`
 	Text   string `json:"text"`
-	// Published, for trust metadata, says that the voters have it.
+	// Published is true if the voters have received the trust metadata.
 	Published bool `json:"published,omitempty"`
 }
 
-// An Imported is the answer to an import.
+// An Imported is the response to an import request.
 type Imported struct {
 	Schema  string           `json:"schema"`
 	Release node.ReleaseName `json:"release"`
-	Packs   int              `json:"packs"` // of the file's, that are served
+	Packs   int              `json:"packs"` // number of the file's delta packs that the node serves
 	Text    string           `json:"text"`
 }
 
-// Health says whether the node's goroutines answer.
+// Health reports whether the node's goroutines are responsive.
 type Health struct {
 	Schema string `json:"schema"`
 	OK     bool   `json:"ok"`
@@ -65,8 +65,8 @@ type Health struct {
 	Text   string `json:"text"`
 }
 
-// readBody takes in the whole body before it is acted on: it must arrive in time,
-// and what follows may take long.
+// readBody buffers the whole request body before the handler runs. The read deadline then applies
+// to the body only, and the handler may take longer.
 func readBody(w http.ResponseWriter, r *http.Request) error {
 	if r.Method != http.MethodPost {
 		return nil
@@ -86,7 +86,7 @@ func readBody(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// body is the body of bytes, if it is within limit.
+// bodyBytes returns the request body, or an error if it is longer than limit.
 func body(r *http.Request, limit int64) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r.Body, limit+1))
 	if err == nil && int64(len(data)) > limit {
@@ -95,7 +95,7 @@ func body(r *http.Request, limit int64) ([]byte, error) {
 	return data, err
 }
 
-// input reads a body of JSON strictly.
+// decodeJSON decodes the request body into v and rejects unknown fields.
 func input(r *http.Request, v any) error {
 	data, err := body(r, maxJSON)
 	if err != nil {
@@ -109,7 +109,7 @@ func input(r *http.Request, v any) error {
 	return nil
 }
 
-// A nodeDoc is one member as a document.
+// A nodeDoc is the response that describes one member.
 type nodeDoc struct {
 	Schema string `json:"schema"`
 	*node.NodeView
@@ -154,7 +154,7 @@ func (s *Server) getHealth(r *http.Request) (any, error) {
 	return h, nil
 }
 
-// postDecision takes a decision that proves itself, and answers when it is applied.
+// postDecision proposes a signed decision and responds when it is applied.
 func (s *Server) postDecision(r *http.Request) (any, error) {
 	data, err := body(r, rollout.MaxDecisionBytes)
 	if err != nil {
@@ -172,7 +172,8 @@ func (s *Server) postDecision(r *http.Request) (any, error) {
 	return &Outcome{Schema: DoneSchema, Text: d.Kind.String() + " is decided"}, nil
 }
 
-// postLevel is apart from postDecision, for no signature guards it.
+// postLevel is separate from postDecision because the request is not signed, so only the machine's
+// owner may send it.
 func (s *Server) postLevel(r *http.Request) (any, error) {
 	var q levelRequest
 	if err := input(r, &q); err != nil {
@@ -235,11 +236,11 @@ func (s *Server) postPack(r *http.Request) (any, error) {
 	return s.n.Pack(r.Context(), q.From, q.To)
 }
 
-// packRequest names two releases by their digests.
+// packRequest identifies two releases by their digests.
 type packRequest struct {
 	From manifest.Digest `json:"from"`
 	To   manifest.Digest `json:"to"`
-	// Beside has the answer come within a second, and the packs made after it.
+	// Beside builds the packs in the background, so that the response arrives within a second.
 	Beside bool `json:"beside,omitempty"`
 }
 
@@ -270,7 +271,7 @@ func (s *Server) postLabels(r *http.Request) (any, error) {
 	return &Outcome{Schema: DoneSchema, Text: text}, nil
 }
 
-// labelsOf are those of a member, if there is one of that name.
+// labelsOf returns the labels of a member, or nil if no member has that name.
 func (s *Server) labelsOf(id member.ID) map[string]string {
 	if v := s.n.View(); v != nil && v.Roster != nil {
 		if m := v.Roster.ByID(id); m != nil {
@@ -357,7 +358,8 @@ func (s *Server) postHalt(r *http.Request) (any, error) {
 	return s.n.Halt(r.Context(), data)
 }
 
-// postHandover answers with a secret: it is no GET, which a group may do as well.
+// postHandover uses POST because the response is secret, and the socket's group may send any GET
+// request.
 func (s *Server) postHandover(r *http.Request) (any, error) {
 	h, err := s.n.Handover(r.Context())
 	if err != nil {
@@ -385,7 +387,7 @@ func boolParameter(r *http.Request, name string) (bool, error) {
 	if is, ok := human.Bool(text); ok || text == "" {
 		return is, nil
 	}
-	is, err := strconv.ParseBool(text) // 1 and 0
+	is, err := strconv.ParseBool(text) // also accept 1 and 0
 	if err != nil {
 		return false, fmt.Errorf("%w: %s=%s: want true or false", node.ErrRequest, name, text)
 	}

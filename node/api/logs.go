@@ -11,7 +11,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// postLogs and postPreserve only look. They are no GET, for the socket's group may do that, and logs may hold secrets.
+// postLogs and postPreserve use POST although they only read. The socket's group may send any GET
+// request, and logs may contain secrets.
 func (s *Server) postLogs(r *http.Request) (any, error) {
 	var q node.LogsRequest
 	if err := input(r, &q); err != nil {
@@ -28,17 +29,17 @@ func (s *Server) postPreserve(r *http.Request) (any, error) {
 	return s.n.Evidence(r.Context(), &q)
 }
 
-// Logs is a page of what a machine's programs and its daemon have printed.
+// Logs returns a page of the output of a machine's programs and its daemon.
 func (c *Client) Logs(ctx context.Context, q *node.LogsRequest) (*node.Logs, error) {
 	return parse[node.Logs](c.peek(ctx, "/v1/logs", q))
 }
 
-// Evidence is a piece of all that a machine knows of itself.
+// Evidence returns one piece of a machine's evidence archive.
 func (c *Client) Evidence(ctx context.Context, q *node.EvidenceRequest) (*node.EvidencePiece, error) {
 	return parse[node.EvidencePiece](c.peek(ctx, "/v1/preserve", q))
 }
 
-// peek posts a question that changes nothing.
+// postReadOnly sends a POST request that modifies nothing, and so does not affect Changed.
 func (c *Client) peek(ctx context.Context, path string, q any) ([]byte, error) {
 	data, err := json.Marshal(q)
 	if err != nil {

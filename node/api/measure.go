@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// measured is the body of POST /v1/metrics. A null is no zero.
+// measured is the body of POST /v1/metrics. A null value is ignored, not read as zero.
 type measured struct {
 	Values map[string]*float64 `json:"values"`
 }
@@ -43,7 +43,8 @@ func (s *Server) postMetrics(r *http.Request) (any, error) {
 	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("values kept: %d", len(values))}, s.n.Record(values)
 }
 
-// Metrics asks a member how it fares; the empty id is the agent's machine. With day, also over the last day.
+// Metrics returns a member's current metrics. An empty id means the agent's own machine. If day is
+// set, the result also covers the last 24 hours.
 func (c *Client) Metrics(ctx context.Context, id member.ID, day bool) (*node.MetricsView, error) {
 	v, err := get[node.MetricsView](ctx, c, "/v1/metrics?"+url.Values{"node": {string(id)}, "day": {strconv.FormatBool(day)}}.Encode())
 	if p := (*Problem)(nil); errors.As(err, &p) && p.Reason == "no GET /v1/metrics" {
@@ -52,13 +53,14 @@ func (c *Client) Metrics(ctx context.Context, id member.ID, day bool) (*node.Met
 	return v, err
 }
 
-// Record gives the agent's machine values of its metrics, as measured now.
+// Record adds metric values, measured now, to the agent's machine.
 func (c *Client) Record(ctx context.Context, values map[string]float64) error {
 	_, err := post[Outcome](ctx, c, "/v1/metrics", map[string]any{"values": values})
 	return err
 }
 
-// Facts asks the robots that are there for theirs. An agent that does not know the question answers for none.
+// Facts returns the system facts of all reachable robots. The result is empty if the agent is too
+// old to support the request.
 func (c *Client) Facts(ctx context.Context) (*node.Facts, error) {
 	facts, err := get[node.Facts](ctx, c, "/v1/facts")
 	if p := (*Problem)(nil); errors.As(err, &p) && p.status == http.StatusNotFound {

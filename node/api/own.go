@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// getOwn keeps from the socket's group why probes fail, as logs are kept from it.
+// getOwn hides probe failure messages from the socket's group, which may not read logs either.
 func (s *Server) getOwn(r *http.Request) (any, error) {
 	v, err := s.n.Own(r.Context(), member.ID(r.PathValue("id")))
 	if err != nil || !s.opts.Shared {
@@ -41,7 +41,8 @@ func (s *Server) getCourse(r *http.Request) (any, error) {
 	return s.n.Course(r.Context(), id)
 }
 
-// olderAgent says so if err is that of an agent which does not know a route.
+// explainUnsupported replaces the error of an older agent that lacks a route with
+// node.ErrNotSpoken.
 func olderAgent(err error) error {
 	if p := (*Problem)(nil); errors.As(err, &p) && strings.HasPrefix(p.Reason, "no GET /v1/") {
 		return ProblemOf(fmt.Errorf("the agent %w", node.ErrNotSpoken))
@@ -49,7 +50,7 @@ func olderAgent(err error) error {
 	return err
 }
 
-// Own asks a member for what only it knows.
+// Own requests a member's local details: links, pieces, probes, update lock, disk and metrics.
 func (c *Client) Own(ctx context.Context, id member.ID) (*node.OwnView, error) {
 	v, err := get[node.OwnView](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/own")
 	return v, olderAgent(err)
@@ -61,7 +62,7 @@ func (c *Client) Links(ctx context.Context, id member.ID) (*node.Links, error) {
 	return v, olderAgent(err)
 }
 
-// Course asks a deciding robot for the stages of a rollout.
+// Course requests the stages of a rollout from a voter.
 func (c *Client) Course(ctx context.Context, id uint64) (*node.Course, error) {
 	v, err := get[node.Course](ctx, c, "/v1/rollouts/"+strconv.FormatUint(id, 10)+"/course")
 	return v, olderAgent(err)

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// userOf is who called: the kernel's word (SO_PEERCRED in unix(7)).
+// peerUID returns the caller's user ID as reported by the kernel (SO_PEERCRED in unix(7)).
 func userOf(c net.Conn) (uid int, ok bool) {
 	u, isUnix := c.(*net.UnixConn)
 	if !isUnix {

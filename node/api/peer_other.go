@@ -4,5 +4,5 @@ package api
 
 import "net"
 
-// userOf knows nobody: Share is for Linux.
+// peerUID always fails, because Share is supported on Linux only.
 func userOf(net.Conn) (uid int, ok bool) { return 0, false }

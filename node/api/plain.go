@@ -6,8 +6,8 @@ import (
 	"strconv"
 )
 
-// plainJSON encodes v for people's eyes: what robots, applications and other people have written
-// stays text, and has no character that a terminal would obey. Line breaks and tabs stay.
+// printableJSON encodes v as JSON and removes control characters other than line feeds and tabs.
+// Text from robots, applications and other users is therefore safe to print in a terminal.
 func plainJSON(v any) ([]byte, error) {
 	data, err := json.Marshal(v)
 	if err != nil || !obeyed(data) {
@@ -27,7 +27,7 @@ func plainJSON(v any) ([]byte, error) {
 			out = append(out, b, data[i+1])
 			i++
 		case b == 0x7f: // DEL
-		case b == 0xc2 && data[i+1] < 0xa0: // C1: the other way to begin an escape sequence
+		case b == 0xc2 && data[i+1] < 0xa0: // C1 control characters can also start an escape sequence
 			i++
 		default:
 			out = append(out, b)
@@ -36,7 +36,7 @@ func plainJSON(v any) ([]byte, error) {
 	return out, nil
 }
 
-// obeyed reports whether encoded text may have a control character.
+// mayContainControl reports whether encoded JSON may contain a control character.
 func obeyed(data []byte) bool {
 	return bytes.Contains(data, []byte(`\u00`)) || bytes.ContainsAny(data, "\x7f") || bytes.Contains(data, []byte{0xc2}) ||
 		bytes.Contains(data, []byte(`\b`)) || bytes.Contains(data, []byte(`\f`)) || bytes.Contains(data, []byte(`\r`))

@@ -20,10 +20,10 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A Code says how something ended, in a word for tools. Each has an exit code.
+// A Code is the machine-readable result of an operation. Each Code maps to a process exit code.
 type Code string
 
-// The codes. More may be added; an unknown one is a failure.
+// Result codes. More may be added, so treat an unknown code as a failure.
 const (
 	Done         Code = "done"
 	Failed       Code = "failed"
@@ -45,13 +45,12 @@ const (
 // A CodeInfo is one row of the table of codes.
 type CodeInfo struct {
 	Code    Code   `json:"code"`
-	Exit    int    `json:"exit"` // of the process
-	HTTP    int    `json:"-"`    // status of an answer with this code
+	Exit    int    `json:"exit"` // process exit code
+	HTTP    int    `json:"-"`    // HTTP status of a response with this code
 	Meaning string `json:"meaning"`
 }
 
-// codes is the one table from which exit codes, answers and their documentation
-// come.
+// codes is the single source of exit codes, HTTP statuses and their documentation.
 var codes = []CodeInfo{
 	{Done, 0, http.StatusOK, "done, or the condition is reached"},
 	{Failed, 1, http.StatusInternalServerError, "failed for a reason that has no code of its own"},
@@ -70,10 +69,10 @@ var codes = []CodeInfo{
 	{Interrupted, 130, 499, "interrupted; what the swarm does is not affected"},
 }
 
-// Codes is the table of codes, by exit code.
+// Codes returns the table of codes, sorted by exit code.
 func Codes() []CodeInfo { return slices.Clone(codes) }
 
-// Info is the row of c; that of Failed for an unknown code.
+// Info returns the table row for c, or the row for Failed if c is unknown.
 func (c Code) Info() CodeInfo {
 	for _, i := range codes {
 		if i.Code == c {
@@ -86,18 +85,17 @@ func (c Code) Info() CodeInfo {
 // ProblemSchema is the schema of a Problem.
 const ProblemSchema = "starling.problem/v1"
 
-// A Problem is an error with what a person can do about it. It is the body of
-// every answer that is not a success.
+// A Problem is an error with a suggested next step. It is the body of every error response.
 type Problem struct {
 	Schema string `json:"schema"`
 	Code   Code   `json:"code"`
 	Reason string `json:"reason"` // what happened and why
-	Next   string `json:"next"`   // what to do; may be empty
+	Next   string `json:"next"`   // suggested next step; may be empty
 	status int
 	cause  error
 }
 
-// Error is the reason, and what to do.
+// Error returns the reason and the suggested next step.
 func (p *Problem) Error() string {
 	if p.Next == "" {
 		return p.Reason
@@ -105,11 +103,11 @@ func (p *Problem) Error() string {
 	return p.Reason + "; next: " + p.Next
 }
 
-// Unwrap is what caused the problem, on the side where it arose.
+// Unwrap returns the underlying error. It is only available in the process that created the
+// Problem.
 func (p *Problem) Unwrap() error { return p.cause }
 
-// causes say what code an error has, and what to do about it. The first match
-// counts.
+// causes maps errors to a code and a suggested next step. The first match wins.
 var causes = []struct {
 	err  error
 	code Code
@@ -163,10 +161,10 @@ var causes = []struct {
 	{context.Canceled, Interrupted, ""},
 }
 
-// notFound are errors about things that are not there.
+// notFound lists the errors that map to HTTP status 404.
 var notFound = []error{node.ErrNoMember, node.ErrNoRollout, node.ErrNoRelease, node.ErrNoDocument}
 
-// ProblemOf puts err into the form of a Problem; nil for nil.
+// ProblemOf converts err into a Problem. It returns nil if err is nil.
 func ProblemOf(err error) *Problem {
 	if err == nil {
 		return nil
@@ -176,7 +174,7 @@ func ProblemOf(err error) *Problem {
 		return p
 	}
 	p = &Problem{Schema: ProblemSchema, Code: Failed, Reason: err.Error(), cause: err}
-	var damaged *bundle.DamagedError // whatever it wraps: the file is what a person can mend
+	var damaged *bundle.DamagedError // takes precedence over the wrapped error, because the user can replace the file
 	if errors.As(err, &damaged) {
 		p.Code, p.Next = BadSignature, "copy the file again from where it was built"
 		p.status = p.Code.Info().HTTP
@@ -188,7 +186,7 @@ func ProblemOf(err error) *Problem {
 			break
 		}
 	}
-	if errors.Is(err, syscall.EROFS) { // whatever was to be written
+	if errors.Is(err, syscall.EROFS) { // the same advice applies to every failed write
 		p.Next = "sudo mount -o remount,rw / (or the disk that findmnt -O ro names), and on a robot: sudo systemctl restart starlingd"
 	}
 	p.status = p.Code.Info().HTTP
@@ -200,7 +198,7 @@ func ProblemOf(err error) *Problem {
 	return p
 }
 
-// ExitCode is what a process ends with after err.
+// ExitCode returns the process exit code for err.
 func ExitCode(err error) int {
 	if err == nil {
 		return 0

@@ -17,7 +17,8 @@ func (s *Server) postReplace(r *http.Request) (any, error) {
 	return s.n.Replace(r.Context(), member.ID(r.PathValue("id")), q)
 }
 
-// Replace revokes a member, unless it is revoked, and returns the invite for the computer that gets its name.
+// Replace revokes a member, unless it is already revoked, and returns an invite for the computer
+// that takes over its name.
 func (c *Client) Replace(ctx context.Context, id member.ID, q node.ReplaceRequest) (*node.Replacement, error) {
 	return post[node.Replacement](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/replace", q)
 }

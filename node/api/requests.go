@@ -1,34 +1,34 @@
 package api
 
-// A levelRequest asks for the next feature level.
+// A levelRequest requests the next feature level.
 type levelRequest struct {
 	Level uint `json:"level"`
 }
 
 // An importRequest names a .star file.
 type importRequest struct {
-	Path string `json:"path"` // as the node finds it
+	Path string `json:"path"` // path on the node's file system
 }
 
 // A labelsRequest changes labels of a member.
 type labelsRequest struct {
-	Labels map[string]string `json:"labels"` // an empty value takes one away
+	Labels map[string]string `json:"labels"` // an empty value removes the label
 }
 
-// A beginRequest starts the swarm, or starts it anew.
+// A beginRequest bootstraps or re-bootstraps the swarm.
 type beginRequest struct {
-	Voters int    `json:"voters"` // how many robots decide
-	After  uint32 `json:"after"`  // the generation to end; 0 starts the first
-	Renew  bool   `json:"renew"`  // begin the next one with the voters of this one
+	Voters int    `json:"voters"` // number of voters
+	After  uint32 `json:"after"`  // the generation to end; 0 starts the first generation
+	Renew  bool   `json:"renew"`  // start the next generation with the current voters
 }
 
-// A reachRequest names where a member is.
+// A reachRequest holds the address of a member.
 type reachRequest struct {
-	Address string `json:"address"` // a host, or host:port of its gossip
+	Address string `json:"address"` // a host, or the host:port of its gossip listener
 }
 
-// A rollbackRequest sends a component of this robot back.
+// A rollbackRequest rolls back a component of this robot.
 type rollbackRequest struct {
-	Component string `json:"component"` // empty is the only one
-	Reason    string `json:"reason"`    // for people
+	Component string `json:"component"` // may be empty if the robot has only one component
+	Reason    string `json:"reason"`    // free text for display
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// postRoom asks robots whether they have room for a release, which need not be signed.
+// postRoom checks whether the robots have enough disk space for a release. The release need not be
+// signed.
 func (s *Server) postRoom(r *http.Request) (any, error) {
 	data, err := body(r, manifest.MaxReleaseBytes)
 	if err != nil {
@@ -24,12 +25,12 @@ func (s *Server) postRoom(r *http.Request) (any, error) {
 	return s.n.Room(r.Context(), rel)
 }
 
-// Room asks the robots that are there whether they have room for a release. An agent that does not
-// know the question answers for none.
+// Room checks whether the reachable robots have enough disk space for a release. The result is
+// empty if the agent is too old to support the request.
 func (c *Client) Room(ctx context.Context, rel *manifest.Release) (*node.Room, error) {
 	resp, err := c.open(ctx, http.MethodPost, "/v1/room", "application/octet-stream", rel.Encode(), nil)
 	var p *Problem
-	if errors.As(err, &p) && (p.status == http.StatusNotFound || p.status == http.StatusForbidden) { // the latter to a group
+	if errors.As(err, &p) && (p.status == http.StatusNotFound || p.status == http.StatusForbidden) { // an older agent returns 403 to the socket's group
 		return &node.Room{Schema: node.RoomSchema, Component: rel.Component, Version: rel.Version}, nil
 	}
 	if err != nil {

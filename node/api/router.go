@@ -2,7 +2,8 @@ package api
 
 import "net/http"
 
-// A router is a ServeMux that can tell what it serves: the routes are a promise.
+// A router is a ServeMux that records its patterns, so that tests can check that released routes
+// remain.
 type router struct {
 	http.ServeMux
 	patterns []string

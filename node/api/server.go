@@ -1,28 +1,29 @@
-// Package api lets programs on the same machine talk to a node: HTTP over a unix
-// socket, JSON in and out, and two event streams.
+// Package api is the local API of a node: HTTP over a unix socket, with JSON requests and responses
+// and two event streams.
 //
 //	GET  /v1/status /v1/nodes /v1/nodes/{id} /v1/releases /v1/health
 //	GET  /v1/rollouts /v1/rollouts/{id} /v1/explain?node=ID
-//	GET  /v1/nodes/{id}/own /v1/rollouts/{id}/course           (asked of that member, of a voter)
-//	GET  /v1/nodes/{id}/links  (requested from that member)
-//	GET  /v1/store /v1/releases/{component}/{version}/bundle?packs=BOOL (the latter bytes)
-//	GET  /v1/trust /v1/roster /v1/documents/{kind}/{digest}    (bytes)
+//	GET  /v1/nodes/{id}/own /v1/nodes/{id}/links               (requested from that member)
+//	GET  /v1/rollouts/{id}/course                              (requested from a voter)
+//	GET  /v1/store /v1/releases/{component}/{version}/bundle?packs=BOOL (the bundle is binary)
+//	GET  /v1/trust /v1/roster /v1/documents/{kind}/{digest}    (binary)
 //	GET  /v1/events?since=N    (SSE; id = number, Last-Event-ID, event "gap")
-//	GET  /v1/watch             (SSE; a whole status whenever it changes)
+//	GET  /v1/watch             (SSE; the full status after each change)
 //	GET  /v1/gate?component=C /v1/conditions /v1/alerts
 //	GET  /v1/metrics?node=ID&day=BOOL /v1/facts; POST /v1/metrics
-//	POST /v1/room                                              (a release as bytes)
-//	POST /v1/decisions /v1/trust /v1/halt /v1/publish /v1/succession (signed bytes)
+//	POST /v1/room                                              (an encoded release)
+//	POST /v1/decisions /v1/trust /v1/halt /v1/publish /v1/succession (signed, binary)
 //	POST /v1/import /v1/packs /v1/invites /v1/begin /v1/gate /v1/conditions /v1/rollback /v1/program
 //	POST /v1/alerts/test /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
 //	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/nodes/{id}/replace /v1/reach /v1/handover /v1/level /v1/operator-key
-//	POST /v1/logs /v1/preserve                                 (they only look, at what may hold secrets)
+//	POST /v1/logs /v1/preserve                                 (read-only, but may return secrets)
 //
-// Whoever may open the socket may look at everything. What changes the swarm
-// carries a signature that the swarm checks, or needs the operator's key, which
-// only an operator's node has; so the socket's permissions guard this robot and no
-// other. A group that the configuration lets in (api_group) may do less than the machine's
-// owner: see Share. Every answer that is not a success is a Problem.
+// Any process that can open the socket may send GET requests. A request that changes the swarm
+// either carries a signature, which the swarm verifies, or needs the operator's key, which only an
+// operator's node has. The socket's permissions therefore protect this robot only. The group
+// configured as api_group has fewer rights than the machine's owner; see Share.
+//
+// The body of every error response is a Problem.
 package api
 
 import (
@@ -39,29 +40,29 @@ import (
 )
 
 const (
-	// headerTime and bodyTime bound how long a request may take to arrive.
+	// headerTimeout and bodyTimeout limit the time to receive a request.
 	headerTime = 5 * time.Second
 	bodyTime   = 30 * time.Second
-	// writeTime bounds one write of an event.
+	// writeTimeout limits the time to write one event.
 	writeTime = 10 * time.Second
-	// stopTime is how long answers that are under way have to end.
+	// shutdownTimeout is how long requests in progress may continue during shutdown.
 	stopTime = 2 * time.Second
 )
 
-// Options of a Server; the zero value is good.
+// Options configures a Server. The zero value is valid.
 type Options struct {
-	// Hosts are Host headers that are let in beside localhost: the names under
-	// which a proxy forwards to the socket.
+	// Hosts lists the Host headers that are accepted in addition to localhost, for proxies that
+	// forward to the socket.
 	Hosts []string
-	// Shared says that the socket is open to a group (see Share): who is not the machine's
-	// owner may look, and do what a robot's program needs.
+	// Shared must be set if the socket is open to a group (see Share). Callers other than the
+	// machine's owner may then only read, and send the requests that a robot's program needs.
 	Shared bool
-	Log    *slog.Logger // nil discards
-	// Alerts raises this node's alerts; nil is nobody.
+	Log    *slog.Logger // nil disables logging
+	// Alerts provides this node's alerts. If it is nil, the alert routes return an error.
 	Alerts Alerter
 }
 
-// A Server answers for one node. It is safe for concurrent use.
+// A Server serves the API of one node. It is safe for concurrent use.
 type Server struct {
 	n    *node.Node
 	opts Options
@@ -69,7 +70,7 @@ type Server struct {
 	mux  *router
 }
 
-// New makes a server; it starts nothing.
+// New returns a Server for n. It starts no goroutines.
 func New(n *node.Node, opts Options) *Server {
 	s := &Server{n: n, opts: opts, log: opts.Log, mux: &router{}}
 	if s.log == nil {
@@ -79,8 +80,8 @@ func New(n *node.Node, opts Options) *Server {
 	return s
 }
 
-// Serve answers on l until ctx ends, then ends the streams and closes l. It
-// returns nil if ctx ended it.
+// Serve accepts requests on l until ctx ends. It then ends the event streams, closes l and returns
+// nil. Any other return is an error.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	srv := &http.Server{
 		Handler: s.Handler(), ReadHeaderTimeout: headerTime, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
@@ -94,7 +95,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		return err
 	case <-ctx.Done():
 	}
-	// ctx is over; those who wait for an answer get a little longer.
+	// Give requests in progress a short grace period.
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
 	defer cancel()
 	err := srv.Shutdown(last)
@@ -105,7 +106,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	return err
 }
 
-// Handler is the API as an http.Handler, with its checks of Host and origin.
+// Handler returns the API as an http.Handler, including the Host and origin checks.
 func (s *Server) Handler() http.Handler {
 	cross := http.NewCrossOriginProtection()
 	cross.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -114,7 +115,7 @@ func (s *Server) Handler() http.Handler {
 	return s.checkHost(cross.Handler(s.guard(s.mux)))
 }
 
-// checkHost refuses names that a web page could have pointed here.
+// checkHost rejects unknown Host headers, to prevent DNS rebinding attacks from web pages.
 func (s *Server) checkHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host := r.Host
@@ -133,7 +134,7 @@ func (s *Server) checkHost(next http.Handler) http.Handler {
 	})
 }
 
-// routes is the list in the package comment.
+// routes registers the routes that the package comment lists.
 func (s *Server) routes() {
 	get := func(path string, f func(r *http.Request) (any, error)) { s.mux.Handle("GET "+path, s.answer(f)) }
 	post := func(path string, f func(r *http.Request) (any, error)) { s.mux.Handle("POST "+path, s.answer(f)) }
@@ -197,7 +198,7 @@ func (s *Server) routes() {
 	})
 }
 
-// raw is an answer that is bytes as they are.
+// raw is a response body that is sent unchanged instead of as JSON.
 type raw []byte
 
 func orNotReady(b []byte) (any, error) {
@@ -207,7 +208,7 @@ func orNotReady(b []byte) (any, error) {
 	return raw(b), nil
 }
 
-// answer makes a handler of a function that returns what to send.
+// handle wraps f in a handler that sends f's result or error as the response.
 func (s *Server) answer(f func(r *http.Request) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := readBody(w, r); err != nil {

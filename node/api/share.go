@@ -18,11 +18,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// ErrGroup is wrapped by Share's complaints: correct api_group, or make the group.
+// ErrGroup is wrapped by the errors of Share. To fix it, correct api_group or create the group.
 var ErrGroup = errors.New("api: the group may not use the socket")
 
-// Share lets a group of this machine use the socket at path, and reach it in its folder. A
-// Server for it needs Options.Shared.
+// Share gives a local group access to the socket at path and to its directory. The Server for the
+// socket must set Options.Shared.
 func Share(path, group string) error {
 	path = strings.TrimPrefix(path, "unix:")
 	if runtime.GOOS != "linux" {
@@ -42,8 +42,8 @@ func Share(path, group string) error {
 	return letThrough(filepath.Dir(path), gid)
 }
 
-// letThrough lets a group pass through the folder, if not everybody may. What is in it has
-// modes of its own.
+// allowTraversal lets the group traverse dir, unless all users already can. The files in dir keep
+// their own modes.
 func letThrough(dir string, gid int) error {
 	info, err := os.Stat(dir)
 	if err != nil {
@@ -63,7 +63,7 @@ func letThrough(dir string, gid int) error {
 	return nil
 }
 
-// callerKey is the context key of who called: an int, the user's id.
+// callerKey is the context key for the caller's user ID, an int.
 type callerKey struct{}
 
 func withCaller(ctx context.Context, c net.Conn) context.Context {
@@ -73,17 +73,18 @@ func withCaller(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// forPrograms are the requests that change something and that the robot's own program needs
-// (the gate, the conditions, metrics), or that carry a signature which decides; and the one that only
-// looks, but at more than fits into an address (room).
+// groupRoutes lists the POST routes that the socket's group may use:
+//   - routes that the robot's own program needs (gate, conditions, metrics)
+//   - routes that are authorized by a signature (halt, decisions)
+//   - room, which only reads but has an input that is too large for a URL
 //
-// All else is for the machine's owner, root or who runs the node. A program is not trusted
-// more than the network is: it could go back to an old release with a known hole, past the
-// gate (rollback), have root read any file (import), or take the room and the images that
-// other robots need (store, packs).
+// All other POST routes are restricted to the machine's owner: root, or the user that runs the
+// node. A program is trusted no more than the network. It could otherwise bypass the update lock
+// and roll back to a vulnerable release (rollback), make root read any file (import), or use up
+// disk space and remove images that other robots need (store, packs).
 var forPrograms = []string{"/v1/gate", "/v1/conditions", "/v1/halt", "/v1/decisions", "/v1/room", "/v1/metrics"}
 
-// guard refuses what a member of the socket's group may not do.
+// authorize rejects requests that members of the socket's group may not send.
 func (s *Server) guard(next http.Handler) http.Handler {
 	if !s.opts.Shared {
 		return next
@@ -100,8 +101,8 @@ func (s *Server) guard(next http.Handler) http.Handler {
 	})
 }
 
-// callerOf names who called, and says whether that is the machine's owner. Whom the system
-// does not name is nobody.
+// callerOf returns the caller's user name and whether the caller is the machine's owner. The name
+// is "nobody" if the system does not identify the caller.
 func callerOf(r *http.Request) (name string, owner bool) {
 	uid, ok := r.Context().Value(callerKey{}).(int)
 	if !ok {
@@ -114,8 +115,8 @@ func callerOf(r *http.Request) (name string, owner bool) {
 	return name, uid == 0 || uid == os.Geteuid()
 }
 
-// owned is the name under which a caller's word at a gate is kept. Each user of the group
-// has names of its own, so that nobody releases what another one holds.
+// leaseOwner returns the owner name for a caller's lease on the update lock. Each user in the group
+// has a separate namespace, so that no user can release another user's lease.
 func (s *Server) owned(r *http.Request, name string) string {
 	caller, owner := callerOf(r)
 	if !s.opts.Shared || owner || name == caller || strings.HasPrefix(name, caller+".") {

@@ -12,27 +12,26 @@ import (
 	"time"
 )
 
-// ErrInUse is returned by Listen when somebody answers on the socket already: stop
-// that process, or use another path.
+// ErrInUse is returned by Listen when another process is listening on the socket. Stop that
+// process, or use another path.
 var ErrInUse = errors.New("api: another process answers on this socket")
 
-// SocketMode is the socket's: its owner and group may use the API.
+// SocketMode is the socket's file mode. Its owner and group may use the API.
 const SocketMode = 0o660
 
-// maxSocketPath is what every system allows for the path of a unix socket.
+// maxSocketPath is the longest unix socket path that all supported systems allow.
 const maxSocketPath = 103
 
-// runFolder is in memory, and only root can make it.
+// runFolder is on a tmpfs, and only root can create it.
 var runFolder = "/run/starling"
 
-// Spare is where a node listens meanwhile if the disk does not take its socket at path. A Client for
-// path finds it there.
+// Spare returns the fallback socket path, where a node listens while it cannot create the socket at
+// path on disk. A Client for path also tries the fallback.
 func Spare(path string) string {
 	return filepath.Join(runFolder, strings.ReplaceAll(strings.Trim(strings.TrimPrefix(path, "unix:"), "/"), "/", "-"))
 }
 
-// Listen opens the unix socket at path. A socket that nobody answers on is a
-// leftover and is replaced.
+// Listen opens the unix socket at path. It replaces a stale socket on which no process listens.
 func Listen(ctx context.Context, path string) (net.Listener, error) {
 	path = strings.TrimPrefix(path, "unix:")
 	if len(path) > maxSocketPath {
@@ -55,7 +54,7 @@ func Listen(ctx context.Context, path string) (net.Listener, error) {
 	return l, nil
 }
 
-// clear removes a socket that nobody answers on.
+// removeStaleSocket removes the socket at path if no process listens on it.
 func clear(ctx context.Context, path string) error {
 	info, err := os.Lstat(path)
 	switch {

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// postCollect removes images that nobody needs, or says which it would.
+// postCollect removes unneeded images, or only lists them in a dry run.
 func (s *Server) postCollect(r *http.Request) (any, error) {
 	var q collectRequest
 	if err := input(r, &q); err != nil {
@@ -20,14 +20,14 @@ func (s *Server) postCollect(r *http.Request) (any, error) {
 	return s.n.Collect(r.Context(), q.DryRun)
 }
 
-// A collectRequest asks to remove the images that nobody needs.
+// A collectRequest requests the removal of unneeded images.
 type collectRequest struct {
 	DryRun bool `json:"dry_run"`
 }
 
-// getBundle streams a release as a .star file, with ?packs=true with the packs that lead
-// to it: not unless asked, for a client from before cannot read such a file. If it
-// breaks off, fewer bytes come than were promised, and the connection ends.
+// getBundle streams a release as a .star file. The delta packs that lead to the release are
+// included only with ?packs=true, because older clients cannot read such a file. If the export
+// fails midway, the connection closes before Content-Length bytes are sent.
 func (s *Server) getBundle(w http.ResponseWriter, r *http.Request) {
 	packs, err := boolParameter(r, "packs")
 	if err != nil {
@@ -49,29 +49,29 @@ func (s *Server) getBundle(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Stored are the images that the node keeps beside its slots.
+// Stored returns the images in the node's cache, which excludes its slots.
 func (c *Client) Stored(ctx context.Context) (*node.StoreView, error) {
 	return get[node.StoreView](ctx, c, "/v1/store")
 }
 
-// VerifyStore reads every byte of every image that the node has.
+// VerifyStore makes the node read and verify all of its images.
 func (c *Client) VerifyStore(ctx context.Context) (*node.StoreCheck, error) {
 	return post[node.StoreCheck](ctx, c, "/v1/store/verify", struct{}{})
 }
 
-// Collect removes the images that nobody needs, or with dryRun says which.
+// Collect removes unneeded images. With dryRun it only lists them.
 func (c *Client) Collect(ctx context.Context, dryRun bool) (*node.Collected, error) {
 	return post[node.Collected](ctx, c, "/v1/store/gc", collectRequest{dryRun})
 }
 
-// RemoveRelease removes the images of a release from beside the slots.
+// RemoveRelease removes the images of a release from the node's cache. Slots are not affected.
 func (c *Client) RemoveRelease(ctx context.Context, component, version string) (*node.Collected, error) {
 	return post[node.Collected](ctx, c, "/v1/releases/"+url.PathEscape(component)+"/"+url.PathEscape(version)+"/rm", struct{}{})
 }
 
-// Export writes a release as a .star file to w; with packs, those that lead to it and are
-// there go along. progress, which may be nil, is told how many bytes of how many have
-// come. What came is not verified; bundle.Open does that.
+// Export writes a release to w as a .star file. If packs is set, the file includes the available
+// delta packs that lead to the release. progress, which may be nil, receives the number of bytes
+// copied and the total. Export does not verify the data; bundle.Open does.
 func (c *Client) Export(ctx context.Context, component, version string, packs bool, w io.Writer, progress func(done, total int64)) error {
 	resp, err := c.open(ctx, http.MethodGet, "/v1/releases/"+url.PathEscape(component)+"/"+url.PathEscape(version)+"/bundle?packs="+strconv.FormatBool(packs), "", nil, nil)
 	if err != nil {
@@ -80,7 +80,7 @@ func (c *Client) Export(ctx context.Context, component, version string, packs bo
 	defer resp.Body.Close()
 	from := &counted{r: resp.Body, total: resp.ContentLength, tell: progress}
 	_, err = io.Copy(w, from)
-	if err != nil && from.broken == nil { // it was w that failed
+	if err != nil && from.broken == nil { // the write to w failed
 		return ProblemOf(fmt.Errorf("write %s %s: %w", component, version, err))
 	}
 	if err == nil && from.done != from.total {
@@ -92,12 +92,12 @@ func (c *Client) Export(ctx context.Context, component, version string, packs bo
 	return nil
 }
 
-// counted is a reader that tells how far it is.
+// A progressReader reports how many bytes have been read.
 type counted struct {
 	r           io.Reader
 	done, total int64
 	tell        func(done, total int64)
-	broken      error // of r, but for its end
+	broken      error // the read error of r, other than io.EOF
 }
 
 func (c *counted) Read(p []byte) (int, error) {

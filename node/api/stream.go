@@ -11,21 +11,20 @@ import (
 )
 
 const (
-	// quiet is how long a stream of events says nothing before it shows that it
-	// is alive.
+	// keepAliveInterval is the interval between keep-alive comments on an event stream.
 	quiet = 15 * time.Second
-	// watchEvery is the least time between two statuses; changes in between are
-	// merged.
+	// minWatchInterval is the minimum time between two statuses. Changes within it are coalesced.
 	watchEvery = 250 * time.Millisecond
-	// watchAtLeast is the most: ages change though nothing else does.
+	// maxWatchInterval is the maximum time between two statuses. Ages in a status change even if
+	// nothing else does.
 	watchAtLeast = 10 * time.Second
 )
 
-// A Gap says that events were lost to this reader: it fell too far behind, or the
-// history was.
+// A Gap reports events that the client has missed, because it fell too far behind or the history
+// was lost.
 type Gap struct {
-	From uint64 `json:"from"` // the first number that is missing
-	To   uint64 `json:"to"`   // the last one, 0 if nobody knows
+	From uint64 `json:"from"` // the first missing event number
+	To   uint64 `json:"to"`   // the last missing event number; 0 if unknown
 }
 
 // stream writes server-sent events.
@@ -44,7 +43,7 @@ func newStream(w http.ResponseWriter) (*stream, error) {
 
 func (s *stream) flush() error { return s.rc.Flush() }
 
-// say sends one event; id and name may be empty.
+// send writes one event. id and name may be empty.
 func (s *stream) say(id, name string, v any) error {
 	data, err := plainJSON(v)
 	if err != nil {
@@ -70,8 +69,8 @@ func (s *stream) write(text string) error {
 	return s.flush()
 }
 
-// events streams the history after ?since= or Last-Event-ID, and what happens.
-// Without either it begins as far back as the node remembers.
+// events streams past and future events after the number in ?since= or Last-Event-ID. Without
+// either, it starts at the oldest event that the node retains.
 func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	last, asked, err := position(r)
 	if err != nil {
@@ -87,7 +86,8 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// position is the number after which a reader wants events, and whether it said so.
+// resumePosition returns the number of the last event that the client has seen, and whether the
+// request specified one.
 func position(r *http.Request) (last uint64, asked bool, err error) {
 	text := r.Header.Get("Last-Event-ID")
 	if text == "" {
@@ -105,7 +105,7 @@ func position(r *http.Request) (last uint64, asked bool, err error) {
 
 func (s *Server) follow(ctx context.Context, out *stream, last uint64, asked bool) error {
 	if all := s.n.Events(0); asked && last > 0 && (len(all) == 0 || all[len(all)-1].Number < last) {
-		// The reader has seen more than there is: the history began anew.
+		// The client is ahead of the node, so the history was reset.
 		if err := out.say("", "gap", Gap{From: last + 1}); err != nil {
 			return err
 		}
@@ -138,7 +138,7 @@ func (s *Server) follow(ctx context.Context, out *stream, last uint64, asked boo
 	}
 }
 
-// watch streams whole statuses.
+// watch streams the full status after each change.
 func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 	out, err := newStream(w)
 	if err == nil {
@@ -183,7 +183,7 @@ func (s *Server) watchStatus(ctx context.Context, out *stream) error {
 	}
 }
 
-// fingerprint is equal for two statuses that differ in nothing but the time.
+// fingerprint returns a string that is equal for statuses that differ only in times and ages.
 func fingerprint(s *node.Status) (string, error) {
 	c := *s
 	c.Time = time.Time{}
@@ -207,7 +207,7 @@ func fingerprint(s *node.Status) (string, error) {
 	}
 	c.Warnings = append([]node.Warning(nil), c.Warnings...)
 	for i := range c.Warnings {
-		c.Warnings[i].Text = "" // it may name an age
+		c.Warnings[i].Text = "" // the text may contain an age
 	}
 	data, err := plainJSON(&c)
 	return string(data), err

@@ -33,12 +33,13 @@ func (s *Server) postOperatorKey(r *http.Request) (any, error) {
 	return &Outcome{Schema: DoneSchema, Text: "the node signs with this key"}, nil
 }
 
-// Succeed gives the node a succession; see node.Node.Succeed.
+// Succeed sends a key rotation (a "succession") to the node; see node.Node.Succeed.
 func (c *Client) Succeed(ctx context.Context, s *node.Succession) (*Outcome, error) {
 	return send[Outcome](ctx, c, "/v1/succession", canonical.Encode(s))
 }
 
-// SetOperatorKey gives an operator's node its new key. The socket must be this machine's own.
+// SetOperatorKey sends a new private key to an operator's node. The socket must be on the local
+// machine.
 func (c *Client) SetOperatorKey(ctx context.Context, key ed25519.PrivateKey) (*Outcome, error) {
 	return send[Outcome](ctx, c, "/v1/operator-key", key)
 }

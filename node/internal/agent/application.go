@@ -13,17 +13,19 @@ import (
 )
 
 const (
-	// applicationProgram is an application's file in its releases.
+	// applicationProgram is the name of the executable in an application's releases.
 	applicationProgram = "run"
-	// supervisedBy is the variable that does for an application what StartedBy does for starlingd. The linker leaves its
-	// name out of a program that does not call Supervise, which tells them apart without running one.
+	// supervisedBy is the environment variable that replaces the StartedBy flag for applications.
+	// The linker omits this string from programs that do not call Supervise, so they can be
+	// detected without running them.
 	supervisedBy = "STARLINGD_SUPERVISED_BY"
 )
 
-// Supervise is Boot and New for an application, which keeps its arguments.
+// Supervise combines Boot and New for an application that embeds a node. The application keeps its
+// command-line arguments.
 func Supervise(dir statedir.Dir, component string, restart func(), log *slog.Logger) (d *Driver, err error) {
 	cfg := Config{Home: Home{dir, os.Getenv(supervisedBy), component}, Program: os.Args[0], Fit: supervised, Restart: restart, Log: log}
-	if err := os.Unsetenv(supervisedBy); err != nil { // not for what it starts
+	if err := os.Unsetenv(supervisedBy); err != nil { // child processes must not inherit it
 		return nil, err
 	}
 	if cfg.Rescue == "" {
@@ -38,7 +40,8 @@ func Supervise(dir statedir.Dir, component string, restart func(), log *slog.Log
 	return New(cfg)
 }
 
-// supervised refuses a program that would run, and never end its trial.
+// checkSupervised rejects a program that does not call Supervise. Such a program would run but
+// never finish its trial.
 func supervised(program string) error {
 	f, err := os.Open(program)
 	if err != nil {
@@ -59,5 +62,6 @@ func supervised(program string) error {
 	}
 }
 
-// Leave says that this process is ended in good order: no start counts against it, and what was passed over gets new tries.
+// Leave records a clean shutdown. It resets the boot counters of both slots, so that a skipped slot
+// is tried again.
 func (d *Driver) Leave() error { return d.cfg.Forgive(update.A, update.B) }

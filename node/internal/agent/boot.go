@@ -1,12 +1,15 @@
-// Package agent lets starlingd update itself. Its releases lie in two slots as any component's do, and the same
-// machine tries them; only, what is started is the process that holds that machine.
+// Package agent lets starlingd update itself. Its releases use two slots and the same update state
+// machine as any other component. The difference is that the program being switched is the process
+// that runs the state machine.
 //
-// systemd always starts the starlingd that was installed, the rescue. That one does what a boot loader does (Boot): it
-// counts the start, and becomes the program of the current slot. One that ends or hangs is started again by systemd;
-// after a few such starts the committed one runs, or the rescue itself, and its Driver tells the machine. So the way
-// back needs nothing of the program on trial.
+// systemd always starts the installed starlingd, called the rescue binary. It acts as a boot loader
+// (see Boot): it increments a boot counter and executes the program in the current slot. If that
+// program exits or hangs, systemd restarts the service. After a few failed starts, Boot runs the
+// committed slot or the rescue binary itself, whose Driver reports the failure to the state
+// machine. A rollback therefore does not depend on the program on trial.
 //
-// A rescue may be years older than what it starts. The two agree on StartedBy, the links, and the two files below.
+// The rescue binary may be years older than the program that it starts. Their interface is the
+// StartedBy flag, the slot links, and the two files below.
 package agent
 
 import (
@@ -21,28 +24,29 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// StartedBy is the flag by which the rescue tells a program its path.
+// StartedBy is the flag with which the rescue binary passes its own path to the program.
 const StartedBy = "started-by"
 
 const (
-	// installedFile, in a slot without a program, stands for the rescue.
+	// installedFile marks a slot that has no program and stands for the rescue binary.
 	installedFile = "installed"
-	// startsFile, with a slot's name behind it, holds its starts.
+	// bootCounterFile, followed by a slot's name, is the file that holds the slot's boot counter.
 	startsFile = "starts-"
 )
 
-// starts are those of a slot's program since it last ran for a while or was ended in good order.
+// A bootCounter counts the starts of a slot's program since it last ran stably or shut down
+// cleanly.
 type starts struct {
 	Count int    `json:"count"`
-	Boot  string `json:"boot"` // of the machine, at the last
+	Boot  string `json:"boot"` // the machine's boot ID at the last start
 }
 
-// A Home is where the agents of one node lie.
+// A Home locates the agent binaries of one node.
 type Home struct {
-	Dir    statedir.Dir // the node's
-	Rescue string       // path of the starlingd that was installed
-	// Application is the component of a program that embeds a node, and takes the place of starlingd in all this;
-	// empty is starlingd.
+	Dir    statedir.Dir // the node's state directory
+	Rescue string       // path of the installed starlingd
+	// Application is the component name of a program that embeds a node and takes the role of
+	// starlingd. It is empty for starlingd itself.
 	Application string
 }
 
@@ -58,7 +62,7 @@ func (h Home) link(name string) (update.Slot, bool) {
 	return s, unread == nil && err == nil
 }
 
-// program is the path of what a slot stands for.
+// program returns the path of the executable for a slot.
 func (h Home) program(s update.Slot) string {
 	path := h.path(s.String(), manifest.AgentProgram)
 	if h.Application != "" {
@@ -75,7 +79,8 @@ func there(path string) bool {
 	return err == nil
 }
 
-// Boot has this process become the agent that is to run: become is execve(2). It returns if that is the rescue.
+// Boot replaces this process with the agent that should run, by calling become, which is execve(2).
+// Boot returns if the rescue binary itself should run.
 func (h Home) Boot(become func(program string) error, log *slog.Logger) {
 	committed, marked := h.link("committed")
 	var turns []update.Slot
@@ -99,8 +104,11 @@ func (h Home) Boot(become func(program string) error, log *slog.Logger) {
 	}
 }
 
-// count writes down a start, or says why there is to be none. A committed agent begins anew with each boot of the
-// machine, and runs on a disk that takes nothing: batteries are pulled whatever runs.
+// countStart increments a slot's boot counter, or returns an error if the slot must be skipped.
+//
+// Robots lose power regardless of the release that they run. The counter of a committed agent is
+// therefore reset at each boot of the machine, and a committed agent starts even if the counter
+// cannot be written.
 func (h Home) count(s update.Slot, trial bool, log *slog.Logger) error {
 	path, limit := h.path(startsFile+s.String()), update.MaxAttempts
 	was, _, err := statedir.Load[starts](path)
@@ -123,7 +131,7 @@ func (h Home) count(s update.Slot, trial bool, log *slog.Logger) error {
 	return err
 }
 
-// Forgive forgets the starts of slots.
+// Forgive resets the boot counters of the slots.
 func (h Home) Forgive(slots ...update.Slot) (err error) {
 	for _, s := range slots {
 		err = errors.Join(err, statedir.Remove(h.path(startsFile+s.String())))

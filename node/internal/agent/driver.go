@@ -22,47 +22,52 @@ import (
 )
 
 const (
-	// proven is how long an agent must run for its start not to count. It is more than systemd's watchdog takes.
+	// stableAfter is how long an agent must run before its boot counter is reset. It is longer than
+	// systemd's watchdog timeout.
 	proven = 3 * time.Minute
-	// checkWithin bounds starlingd --check.
+	// checkTimeout limits starlingd --check.
 	checkWithin = time.Minute
 )
 
-// errPassedOver is what the machine hears of a slot that Boot has not started.
+// errSkipped is reported to the state machine for a slot that Boot has skipped.
 var errPassedOver = errors.New("it ends or hangs at each start; the journal says why")
 
-// Config is what a Driver is made of.
+// Config configures a Driver.
 type Config struct {
 	Home
-	// Program is the path of what this process runs, as Boot has named it; File is its configuration.
+	// Program is the path of this process's executable, as chosen by Boot. File is the path of its
+	// configuration file.
 	Program, File string
-	// Fit says why a program must not be switched to; nil has it run with --check.
+	// Fit returns an error if the driver must not switch to a program. If Fit is nil, the driver
+	// runs the program with --check instead.
 	Fit func(program string) error
-	// Restart has this process end its node and be followed by the rescue. It does not wait.
+	// Restart makes this process shut down its node and start the rescue binary. It must not block.
 	Restart func()
 	Log     *slog.Logger
 }
 
-// A Driver switches between agents. It touches no other component's payload.
+// A Driver switches between agent binaries. It does not affect the programs of other components.
 type Driver struct {
 	links
 	cfg    Config
-	exited chan install.Exit // sent by Activate; one deep, a full one drops
+	exited chan install.Exit // sent by Activate; capacity 1, dropped when full
 }
 
-// IsStarlingd reports whether a driver is that of starlingd itself.
+// IsStarlingd reports whether d is the driver that updates starlingd itself.
 func IsStarlingd(d install.Driver) bool {
 	self, is := d.(*Driver)
 	return is && self.cfg.Application == ""
 }
 
-// links is what a Driver has of install.Data, which runs nothing either.
+// links is the part of install.Data that a Driver reuses. That driver also switches slots without
+// running a program.
 type links interface {
 	install.Driver
 	Switch(update.Slot) error
 }
 
-// New makes the folders; the first time also the record, by which the rescue is what the robot goes back to.
+// New creates the slot directories. On first use it also writes an update record that makes the
+// rescue binary the rollback target.
 func New(cfg Config) (*Driver, error) {
 	state := cfg.Dir.Path("state", cfg.component())
 	if err := os.MkdirAll(state, 0o700); err != nil {
@@ -87,12 +92,12 @@ func New(cfg Config) (*Driver, error) {
 	return d, d.Switch(update.A)
 }
 
-// Capabilities are those of two directories and a link.
+// Capabilities returns the capabilities of A/B directories that are switched by a symlink.
 func (d *Driver) Capabilities() install.Capabilities {
 	return install.Capabilities{Atomic: true, AB: true, Revert: true, Agent: d.cfg.Application == "", SpaceFactor: 1}
 }
 
-// Output is the command that shows the agent's output.
+// Output returns the command that shows the agent's output.
 func (d *Driver) Output() string {
 	if d.cfg.Application != "" {
 		return ""
@@ -102,14 +107,15 @@ func (d *Driver) Output() string {
 
 func (d *Driver) runs(s update.Slot) bool { return d.cfg.program(s) == d.cfg.Program }
 
-// Find reads the links. The current slot runs if this process is its program.
+// Find reads the slot links. The current slot counts as running if this process is its program.
 func (d *Driver) Find(ctx context.Context) (install.Found, error) {
 	f, err := d.links.Find(ctx)
 	f.Running = f.Linked && d.runs(f.Link)
 	return f, err
 }
 
-// Start cannot do what Boot has not.
+// Start succeeds only if this process already is the slot's program, because only Boot can start an
+// agent.
 func (d *Driver) Start(_ context.Context, p install.Payload) error {
 	if !d.runs(p.Slot) {
 		return errPassedOver
@@ -117,7 +123,8 @@ func (d *Driver) Start(_ context.Context, p install.Payload) error {
 	return nil
 }
 
-// Activate moves the link and restarts this process, unless that is where it goes back to.
+// Activate switches the link and restarts this process. It does not restart if this process already
+// is the target of a rollback.
 func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) error {
 	if !back {
 		if err := d.maySwitch(ctx, p.Slot); err != nil {
@@ -131,7 +138,7 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 	if err := d.Switch(p.Slot); err != nil || back && d.runs(p.Slot) {
 		return err
 	}
-	if back && linked && was == p.Slot { // Boot has tried it; the machine must come to rest for another release
+	if back && linked && was == p.Slot { // Boot already tried this slot; report an exit so that the state machine settles and can accept another release
 		select {
 		case d.exited <- install.Exit{Slot: p.Slot, Code: -1, Reason: errPassedOver.Error()}:
 		default:
@@ -140,12 +147,12 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 	}
 	d.cfg.Log.Info("this process restarts; other programs go on", "release", p.Release.Version)
 	d.cfg.Restart()
-	<-ctx.Done() // or this process would be probed in place of the next
+	<-ctx.Done() // block, so that the probes do not check this process instead of its successor
 	return nil
 }
 
-// maySwitch has both agents read the configuration and the state. What the one to go back to refuses is no fault of
-// the other.
+// checkSwitch verifies that both the old and the new agent accept the configuration and the state.
+// If the old agent rejects them, the update is deferred, because the new agent is not at fault.
 func (d *Driver) maySwitch(ctx context.Context, to update.Slot) error {
 	if d.cfg.Fit != nil {
 		return d.cfg.Fit(d.cfg.program(to))
@@ -169,7 +176,8 @@ type later string
 func (l later) Error() string { return string(l) }
 func (l later) Unwrap() error { return install.ErrLater }
 
-// check also fails for a starlingd that does not know StartedBy: it would run, and never end its trial.
+// check runs the program with --check. It also fails for a starlingd that lacks the StartedBy flag,
+// which would run but never finish its trial.
 func (d *Driver) check(ctx context.Context, program string) error {
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
@@ -187,10 +195,10 @@ func (d *Driver) check(ctx context.Context, program string) error {
 	return errors.New(strings.ReplaceAll(said, filepath.Dir(d.cfg.File)+"/", ""))
 }
 
-// Exited tells of a slot to go back to that does not run either.
+// Exited reports a rollback target that does not run either.
 func (d *Driver) Exited() <-chan install.Exit { return d.exited }
 
-// Run forgives this process its start once it has lasted.
+// Run resets this process's boot counter after it has run for stableAfter.
 func (d *Driver) Run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():

@@ -2,7 +2,8 @@ package agent
 
 import "github.com/starling-swarm/starling/node/install"
 
-// Logs is the journal of the agent's service; none if that is an application's, whose name is not known.
+// Logs returns the journal of the starlingd service. It returns nil for an application, whose
+// service name is unknown.
 func (d *Driver) Logs() []install.Log {
 	if d.cfg.Application != "" {
 		return nil

@@ -1,13 +1,14 @@
-// Package alert decides what people are told of the conditions that a node sees, and when: once when
-// one begins, and once when it is over.
+// Package alert turns observed conditions into notifications: one when an alert fires and one when
+// it is resolved.
 //
-//	t := alert.New(pace, toldBefore)
-//	notices := t.Step(now, conditions, standing) // again and again
-//	save(t.Told())
+//	t := alert.New(timing, notifiedBefore)
+//	notices := t.Step(now, conditions, evaluate) // call periodically
+//	save(t.Notified())
 //
-// A condition must hold for its time before it is an alert, and be gone for a while before it is over; one
-// that comes back must be gone for longer. What cannot be looked at neither begins nor ends. All that one
-// rule has to say at a time is one Notice, and a rule's notices keep a distance.
+// A condition must hold for a minimum time before it fires, and be absent for some time before it
+// is resolved. A flapping condition must be absent for longer. A condition that cannot be evaluated
+// neither fires nor resolves. Changes of one rule are grouped into one Notice, and each rule's
+// notices are rate-limited.
 package alert
 
 import (
@@ -15,77 +16,77 @@ import (
 	"time"
 )
 
-// A Key tells an alert from all others.
+// A Key identifies an alert.
 type Key struct {
 	Rule   string `json:"rule"`
-	Member string `json:"member,omitempty"` // whom it is about; empty is the swarm
-	Name   string `json:"name,omitempty"`   // which of several: a threshold, a rollout
+	Member string `json:"member,omitempty"` // the affected member; empty means the whole swarm
+	Name   string `json:"name,omitempty"`   // distinguishes alerts of one rule, such as a threshold or a rollout
 }
 
 func (k Key) compare(o Key) int {
 	return cmp.Or(cmp.Compare(k.Rule, o.Rule), cmp.Compare(k.Member, o.Member), cmp.Compare(k.Name, o.Name))
 }
 
-// Words are what people read of an alert.
+// A Description is the human-readable text of an alert.
 type Words struct {
-	Text string `json:"text"` // what is wrong
-	Next string `json:"next"` // what to do
-	Over string `json:"over"` // what is said when it has ended
+	Text string `json:"text"` // the problem
+	Next string `json:"next"` // the suggested next step
+	Over string `json:"over"` // the message when the alert is resolved
 }
 
-// A Condition is something that is wrong now.
+// A Condition is a problem that is currently observed.
 type Condition struct {
 	Key
 	Words
-	For time.Duration // how long it must hold to be an alert
+	For time.Duration // how long it must hold before it fires
 }
 
-// A Standing is how it is with a condition that is not seen to hold.
+// An Evaluation explains why a condition is not currently observed.
 type Standing int
 
-// The standings.
+// Evaluations of an absent condition.
 const (
-	Well      Standing = iota // it is seen not to hold
-	Unknown                   // nobody can tell now
-	Unwatched                 // nobody will look again: its rule is off, or its robot is no member
+	Well      Standing = iota // the condition is known not to hold
+	Unknown                   // the condition cannot be evaluated at present
+	Unwatched                 // the rule is disabled, or the robot has left the swarm
 )
 
-// An Alert is a condition that has held for long enough.
+// An Alert is a condition that has held long enough to fire.
 type Alert struct {
 	Key
 	Words
-	Since time.Time `json:"since"` // when it was first seen
-	// Unknown says that it could not be looked at in the last step.
+	Since time.Time `json:"since"` // when the condition was first observed
+	// Unknown is true if the condition could not be evaluated in the last step.
 	Unknown bool `json:"-"`
-	// Passed says that it was seen not to hold then.
+	// Passed is true if the condition was known not to hold in the last step.
 	Passed bool `json:"-"`
 }
 
-// A State is what a Notice says of its alerts.
+// A State is the transition that a Notice reports for its alerts.
 type State string
 
-// The states.
+// States of a Notice.
 const (
 	Begun   State = "begun"
 	Over    State = "over"
-	Dropped State = "dropped" // not watched any more, whether it is over or not
+	Dropped State = "dropped" // no longer monitored, whether resolved or not
 )
 
-// A Notice is one thing to tell.
+// A Notice is one notification to send.
 type Notice struct {
 	Rule   string
 	State  State
-	Alerts []Alert // at least one, by key
+	Alerts []Alert // at least one, sorted by key
 }
 
-// Pace is how patient a Tracker is. The zero value tells everything at once.
+// Timing configures the delays of a Tracker. With the zero value, every change is notified at once.
 type Pace struct {
-	// Gather is how long news waits for more of its kind.
+	// GroupWait is how long a change waits for others of the same rule and state.
 	Gather time.Duration
-	// Apart is the least time between two notices of one rule and state.
+	// MinInterval is the minimum time between two notices of one rule and state.
 	Apart time.Duration
-	// Calm is how long a condition must be gone to be over. It doubles each time that an alert comes back
-	// within Memory, maxRelapses times at most.
+	// ResolveAfter is how long a condition must be absent to be resolved. It doubles each time the
+	// alert fires again within FlapWindow, at most maxFlaps times.
 	Calm   time.Duration
 	Memory time.Duration
 }

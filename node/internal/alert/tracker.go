@@ -7,37 +7,38 @@ import (
 )
 
 const (
-	// Max bounds the conditions that are followed: four for each member of the largest swarm. Further ones
-	// are counted, and taken up when there is room. It bounds the ended alerts that are remembered, too.
+	// Max limits the tracked conditions to four per member of the largest swarm. Further conditions
+	// are counted, and tracked once there is capacity. Max also limits the remembered resolved
+	// alerts.
 	Max = 4096
-	// maxRelapses bounds how often Pace.Calm doubles.
+	// maxFlaps limits how often Timing.ResolveAfter doubles.
 	maxRelapses = 6
 )
 
 type phase int
 
 const (
-	pending  phase = iota // it has not held for long enough
-	due                   // it has, and nobody was told; it does not end before somebody is
-	on                    // people were told
-	over                  // it has ended, and nobody was told
-	unwanted              // the same, because nobody looks any more
+	pending  phase = iota // has not held long enough to fire
+	due                   // has fired but is not notified yet; cannot be resolved before it is
+	on                    // has fired and was notified
+	over                  // is resolved but not notified yet
+	unwanted              // is no longer monitored but not notified yet
 )
 
-// news is what is to be said in a phase.
+// noticeState maps each phase that awaits a notification to the state to report.
 var news = map[phase]State{due: Begun, over: Over, unwanted: Dropped}
 
 type entry struct {
 	Alert
 	phase    phase
-	holds    bool          // in the last step
-	held     time.Duration // while pending: for how long it was seen to hold
-	well     time.Time     // while on: since when it is seen not to; zero is not
-	waits    time.Time     // since when its news waits
+	holds    bool          // whether the condition held in the last step
+	held     time.Duration // while pending: how long the condition has held
+	well     time.Time     // while firing: since when the condition is known not to hold, or zero
+	waits    time.Time     // since when its notification has been waiting
 	relapses int
 }
 
-// An ended alert is remembered for Pace.Memory.
+// An ended alert is remembered for Timing.FlapWindow.
 type ended struct {
 	at       time.Time
 	relapses int
@@ -48,18 +49,18 @@ type topic struct {
 	state State
 }
 
-// A Tracker follows conditions. It does no I/O and reads no clock; equal steps give equal notices.
-// One goroutine owns it.
+// A Tracker tracks conditions over time. It is deterministic: it does no I/O and reads no clock. It
+// is not safe for concurrent use.
 type Tracker struct {
 	pace    Pace
-	last    time.Time // of the last step
+	last    time.Time // time of the last step
 	entries map[Key]*entry
 	ended   map[Key]ended
 	said    map[topic]time.Time
 	leftOut int
 }
 
-// New makes a Tracker that goes on where one ended whose Told was told.
+// New returns a Tracker that resumes from told, the result of an earlier Tracker's Notified.
 func New(pace Pace, told []Alert) *Tracker {
 	t := &Tracker{pace: pace, entries: map[Key]*entry{}, ended: map[Key]ended{}, said: map[topic]time.Time{}}
 	for _, a := range told[:min(len(told), Max)] {
@@ -69,8 +70,8 @@ func New(pace Pace, told []Alert) *Tracker {
 	return t
 }
 
-// Step takes all conditions that hold now, and returns what to tell. standing is asked about each that held
-// before and is not among them. now never goes back.
+// Step takes all conditions that currently hold and returns the notices to send. It calls standing
+// for each tracked condition that is not in holding. now must never decrease.
 func (t *Tracker) Step(now time.Time, holding []Condition, standing func(Key) Standing) []Notice {
 	seen := make(map[Key]bool, len(holding))
 	t.leftOut = 0
@@ -114,7 +115,7 @@ func (t *Tracker) holds(now time.Time, c Condition) {
 	switch {
 	case e.phase == pending && e.held >= c.For:
 		e.phase, e.waits = due, now
-	case e.phase > on: // for those who were told it has never ended
+	case e.phase > on: // the resolution was never notified, so the alert simply continues
 		e.phase = on
 	}
 }
@@ -138,7 +139,8 @@ func (t *Tracker) lacks(now time.Time, e *entry, s Standing) {
 	}
 }
 
-// tell makes a notice of each topic whose time has come.
+// dueNotices returns a notice for each topic whose delays have elapsed, and marks its alerts as
+// notified.
 func (t *Tracker) tell(now time.Time) (out []Notice) {
 	ripe := map[topic]bool{}
 	for _, e := range t.entries {
@@ -178,14 +180,15 @@ func (t *Tracker) list(such func(*entry) bool) (out []Alert) {
 	return out
 }
 
-// On are the alerts that have begun and are not over, by key, whether people were told yet or not.
+// Active returns the alerts that have fired and are not resolved, sorted by key. It includes alerts
+// that are not notified yet.
 func (t *Tracker) On() []Alert {
 	return t.list(func(e *entry) bool { return e.phase == due || e.phase == on })
 }
 
-// Told are the alerts of which people know the beginning and not the end: what must outlive a restart.
-// Which they are changes only with a notice.
+// Notified returns the alerts whose firing was notified and whose end was not. The caller must
+// persist them across restarts. The set changes only when Step returns a notice.
 func (t *Tracker) Told() []Alert { return t.list(func(e *entry) bool { return e.phase >= on }) }
 
-// LeftOut is how many conditions of the last step found no room.
+// Overflow returns how many conditions of the last step exceeded Max.
 func (t *Tracker) LeftOut() int { return t.leftOut }

@@ -11,10 +11,10 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// A tempo is how often things are done on links of a profile.
+// intervals holds the timing for one network profile.
 type tempo struct {
-	look time.Duration // the rules judge; that sends nothing
-	ask  time.Duration // from an answer to the next question, to whomever: this bounds what alerts cost the radio
+	look time.Duration // between evaluations of the rules, which send no traffic
+	ask  time.Duration // between a response and the next request to any member; limits the radio traffic of alerting
 }
 
 var tempos = map[string]tempo{
@@ -24,17 +24,18 @@ var tempos = map[string]tempo{
 	"local":  {time.Second, 100 * time.Millisecond},
 }
 
-// An asker asks one member after the other for its metrics, always the one whose answer is oldest.
+// A poller requests metrics from one member at a time, always from the member with the oldest
+// result.
 type asker struct {
 	every, pause time.Duration
 
-	mu      sync.Mutex // guards what follows
-	wanted  []string   // who is on and watched
+	mu      sync.Mutex // guards the fields below
+	wanted  []string   // members that are online and monitored
 	answers map[string]answer
 }
 
-// want says whom to ask from now on, and returns their answers. Those of others are forgotten: a robot that
-// comes back is asked before it is judged.
+// setMembers sets the members to poll and returns their latest results. Results of other members
+// are discarded, so a robot that returns is polled before it is evaluated.
 func (a *asker) want(members []string) map[string]answer {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -48,7 +49,7 @@ func (a *asker) want(members []string) map[string]answer {
 	return maps.Clone(kept)
 }
 
-// next is whom to ask now; empty is nobody.
+// next returns the member to poll now, or "" if none is due.
 func (a *asker) next(now time.Time) (who string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -65,7 +66,7 @@ func (a *asker) next(now time.Time) (who string) {
 	return who
 }
 
-// run asks until ctx ends.
+// run polls until ctx ends.
 func (a *asker) run(ctx context.Context, n Node, failed func(id string, err error)) {
 	for wait(ctx, a.pause) {
 		id := a.next(time.Now())
@@ -86,7 +87,7 @@ func (a *asker) run(ctx context.Context, n Node, failed func(id string, err erro
 	}
 }
 
-// wait reports whether d has passed before ctx ended.
+// wait sleeps for d and reports whether ctx is still active.
 func wait(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

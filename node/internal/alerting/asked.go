@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// blank is what is shown while nothing is wrong.
+// emptyAlerts returns the API document for a node without active alerts.
 func (s *Service) blank() *api.Alerts {
 	a := &api.Alerts{Schema: api.AlertsSchema, Watches: "self", Rules: s.rules, On: []api.Alert{}, Unasked: []string{}, Older: []string{}}
 	switch {
@@ -21,14 +21,15 @@ func (s *Service) blank() *api.Alerts {
 	return a
 }
 
-// Alerts are those that were on at the last look, and how the ways fare now.
+// Alerts returns the active alerts of the last evaluation and the current state of the channels.
 func (s *Service) Alerts() *api.Alerts {
 	a := *s.shown.Load()
 	a.Ways = append([]api.AlertWay{{Way: "log", Sent: s.said.Load()}}, s.out.standing()...)
 	return &a
 }
 
-// Test sends a message by each way, once, ahead of those that wait. Errors are node.ErrNotReady and ctx's.
+// Test sends one test message through each channel, ahead of queued messages and without retries.
+// It returns node.ErrNotReady or ctx's error on failure.
 func (s *Service) Test(ctx context.Context) (*api.AlertTest, error) {
 	self := s.self.Load()
 	if self == nil {
@@ -52,7 +53,7 @@ func (s *Service) Test(ctx context.Context) (*api.AlertTest, error) {
 			out.Ways[1+i] = api.AlertWay{Way: w.name, To: w.to, Error: words(err)}
 			if err == nil {
 				out.Ways[1+i].Sent = 1
-				s.out.tried(i, m.ID, nil, false) // it works: status warns no more
+				s.out.tried(i, m.ID, nil, false) // the channel works, so clear its status warning
 			}
 		})
 	}

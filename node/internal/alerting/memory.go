@@ -12,20 +12,22 @@ import (
 
 const (
 	memoryFormat = 1
-	// vitalBytes is up to which length the file may take from the node's reserve on a full disk.
+	// vitalBytes is the largest file size that may use the node's reserved space on a full disk.
 	vitalBytes = 32 << 10
 )
 
-// memory is the file alerts. It is written before anybody is told, and again when a message has left.
+// savedState is the content of the file "alerts". It is written before any notification is sent,
+// and again after each delivery.
 type memory struct {
 	Format   int             `json:"format"`
-	Swarm    string          `json:"swarm"` // a machine may join another
+	Swarm    string          `json:"swarm"` // detects that the machine has joined another swarm
 	Told     []alert.Alert   `json:"told"`
 	Letters  []letter        `json:"letters"`
 	Goodbyes map[string]bool `json:"goodbyes"`
 }
 
-// recall reads the file; with an error, and for another swarm, it is empty.
+// loadState reads the file. The state is empty after an error, or if the file belongs to another
+// swarm.
 func recall(path, swarm string) (memory, error) {
 	m, found, err := statedir.Load[memory](path)
 	if found && m.Format != memoryFormat {
@@ -48,7 +50,8 @@ func (m *memory) save(path string) error {
 	return durable.WriteFile(path, data, 0o600)
 }
 
-// goodbyesOf are the members that are off and said so. Of one that this run has not heard, the run before may know.
+// cleanShutdowns returns the offline members that announced their shutdown. For a member not seen
+// since this process started, it uses before, the previous result.
 func goodbyesOf(nodes []node.NodeView, before map[string]bool) map[string]bool {
 	out := map[string]bool{}
 	for i := range nodes {

@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// maxListed bounds the alerts that a message has in full, maxNamed the members that its text names, and
-	// maxSentences the alerts that its text spells out.
+	// maxListed limits the alerts that a message includes in full. maxNamed limits the members that
+	// its text names, and maxSentences the alerts that its text describes.
 	maxListed    = 20
 	maxNamed     = 10
 	maxSentences = 3
 )
 
-// heading is a message without its alerts.
+// newMessage returns a message that has no alerts yet.
 func heading(now time.Time, s *node.Status, rule, state string) api.AlertMessage {
 	id := sha256.Sum256(fmt.Append(nil, s.Self.Key, now.UnixNano(), rule, state))
 	return api.AlertMessage{
@@ -29,7 +29,7 @@ func heading(now time.Time, s *node.Status, rule, state string) api.AlertMessage
 	}
 }
 
-// compose puts a notice into words.
+// compose builds the message for a notice.
 func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 	m := heading(now, s, n.Rule, string(n.State))
 	m.Count, m.Alerts = len(n.Alerts), view(n.Alerts[:min(len(n.Alerts), maxListed)])
@@ -71,7 +71,8 @@ func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 	return m
 }
 
-// textOf is what is wrong, or was: news may have waited, and an alert stays on until all has been well for a while.
+// textOf returns an alert's text, with a remark if the condition has already cleared. That happens
+// because notifications are delayed and alerts resolve only after a quiet period.
 func textOf(a alert.Alert) string {
 	if a.Passed {
 		return a.Text + " (no longer)"
@@ -79,7 +80,7 @@ func textOf(a alert.Alert) string {
 	return a.Text
 }
 
-// some joins the first few of a list, and counts the others.
+// joinFirst joins the first few items of list and appends the number of remaining items.
 func some(list []string, few int, between string) string {
 	if len(list) <= few {
 		return strings.Join(list, between)

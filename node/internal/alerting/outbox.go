@@ -12,33 +12,35 @@ import (
 )
 
 const (
-	// maxLetters bounds the messages that wait; for one more the oldest is given up.
+	// maxQueued limits the queued messages. When the queue is full, the oldest message is dropped.
 	maxLetters = 64
-	// A message is tried again after firstRetry, then after twice as long up to longestRetry, until it has failed
-	// at an age of givenUp.
+	// Retries back off exponentially from firstRetry to longestRetry. A message is dropped when an
+	// attempt fails and the message is older than maxMessageAge.
 	firstRetry   = 5 * time.Second
 	longestRetry = 5 * time.Minute
 	givenUp      = 24 * time.Hour
-	// lastWords is how long a try may go on when the node ends: one that is cut off is made again.
+	// shutdownGrace is how long an attempt may continue during shutdown. An interrupted attempt is
+	// repeated after the restart.
 	lastWords = time.Second
 )
 
-// A letter is a message, and the ways by which it has not left yet.
+// A queuedMessage is a message and the channels that have not delivered it yet.
 type letter struct {
 	Message api.AlertMessage `json:"message"`
 	Ways    []string         `json:"ways"`
 }
 
-// An outbox has messages leave by each way in their order. A way that fails keeps no other waiting.
+// An outbox delivers messages through each channel in order. A failing channel does not block the
+// others.
 type outbox struct {
 	ways    []way
 	log     *slog.Logger
-	news    []chan struct{} // by way, of depth 1: a letter has come
-	changed chan struct{}   // of depth 1: a letter has left
+	news    []chan struct{} // one per channel, capacity 1; signals a new message
+	changed chan struct{}   // capacity 1; signals that a message was delivered or dropped
 
-	mu      sync.Mutex     // guards what follows
-	letters []letter       // oldest first; an element's Ways are replaced, never changed
-	counts  []api.AlertWay // by way
+	mu      sync.Mutex     // guards the fields below
+	letters []letter       // oldest first; an element's Channels slice is replaced, never modified
+	counts  []api.AlertWay // one per channel
 }
 
 func newOutbox(ways []way, log *slog.Logger) *outbox {
@@ -49,7 +51,7 @@ func newOutbox(ways []way, log *slog.Logger) *outbox {
 	return o
 }
 
-// address makes letters for all ways.
+// address addresses each message to all channels.
 func (o *outbox) address(messages []api.AlertMessage) (out []letter) {
 	var names []string
 	for _, w := range o.ways {
@@ -63,7 +65,7 @@ func (o *outbox) address(messages []api.AlertMessage) (out []letter) {
 	return out
 }
 
-// add takes letters, for those of their ways that there are.
+// add queues messages for those of their channels that are configured.
 func (o *outbox) add(letters []letter) {
 	var lost []letter
 	o.mu.Lock()
@@ -92,14 +94,14 @@ func (o *outbox) add(letters []letter) {
 	}
 }
 
-// waiting is a copy of the letters.
+// waiting returns a copy of the queue.
 func (o *outbox) waiting() []letter {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Clone(o.letters)
 }
 
-// standing is how each way fares.
+// channelStatus returns the counters and the last error of each channel.
 func (o *outbox) standing() []api.AlertWay {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -114,7 +116,7 @@ func (o *outbox) standing() []api.AlertWay {
 	return out
 }
 
-// first is the oldest message that waits for a way; nil is none.
+// first returns the oldest message that is queued for channel i, or nil.
 func (o *outbox) first(i int) *api.AlertMessage {
 	for _, l := range o.waiting() {
 		if slices.Contains(l.Ways, o.ways[i].name) {
@@ -124,7 +126,8 @@ func (o *outbox) first(i int) *api.AlertMessage {
 	return nil
 }
 
-// tried notes how a try has ended; unless it is made again, the message has left by that way.
+// recordAttempt records the result of an attempt on channel i. Unless again is set, it removes the
+// message from that channel's queue.
 func (o *outbox) tried(i int, id string, err error, again bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -145,9 +148,9 @@ func (o *outbox) tried(i int, id string, err error, again bool) {
 	nudge(o.changed)
 }
 
-// carry sends by one way until ctx ends.
+// deliver sends queued messages through channel i until ctx ends.
 func (o *outbox) carry(ctx context.Context, i int) {
-	sending, cut := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx by lastWords
+	sending, cut := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx by shutdownGrace
 	defer cut()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastWords, cut) })()
 	w, tries, last := o.ways[i], 0, ""
@@ -180,7 +183,8 @@ func (o *outbox) carry(ctx context.Context, i int) {
 	}
 }
 
-// words are those of an error, in which others may have written; empty for nil.
+// errorText returns the sanitized text of err, which may quote untrusted input. It returns "" for
+// nil.
 func words(err error) string {
 	if err == nil {
 		return ""

@@ -15,31 +15,33 @@ import (
 )
 
 const (
-	// maxText bounds each sentence of an alert, and maxName its name, in bytes.
+	// maxText limits each sentence of an alert and maxName its name, in bytes.
 	maxText = 300
 	maxName = 100
-	// lately is how long after its last lie a member is a liar, as long as status warns of it.
+	// peerFaultWindow is how long the alert stays active after a member last sent invalid data. It
+	// matches the warning in the status.
 	lately = time.Hour
-	// signedTwice is the event of a lie that is never over.
+	// signedTwice is the event kind for conflicting signatures. Its alert is never resolved.
 	signedTwice = "signed-twice"
 )
 
-// A look is all that the rules judge by.
+// A snapshot is the input of the rules.
 type look struct {
 	now      time.Time
 	status   *node.Status
 	nodes    []node.NodeView
 	events   []node.Event
-	answers  map[string]answer // by member
-	goodbyes map[string]bool   // members that are off and said so
+	answers  map[string]answer // polled metrics by member
+	goodbyes map[string]bool   // offline members that announced their shutdown
 }
 
-// A rule finds what is wrong of one kind.
+// A rule detects one kind of problem.
 type rule struct {
 	name  string
-	own   bool // a robot judges itself by it
+	own   bool // a robot also applies this rule to itself
 	judge func(*verdict)
-	// many and manyOver are said of several members, with their number.
+	// many and manyOver are the message formats for several firing or resolved members. They take
+	// the count.
 	many, manyOver string
 }
 
@@ -54,21 +56,22 @@ var rules = []rule{
 	{"trust", false, trust, "", ""},
 }
 
-// A verdict is what the rules make of a look.
+// An evaluation is the result of applying the rules to a snapshot.
 type verdict struct {
 	look
 	cfg     *config.Alerts
 	rules   []string
-	members []*node.NodeView // those that are watched
-	watched map[string]bool  // the same by name
-	rule    string           // the one that judges now
+	members []*node.NodeView // the monitored members
+	watched map[string]bool  // the monitored members by name
+	rule    string           // the rule being evaluated
 	holding []alert.Condition
-	unknown map[alert.Key]bool // anyName stands for all names
+	unknown map[alert.Key]bool // conditions that cannot be evaluated; anyName matches all names
 }
 
 const anyName = "*"
 
-// judge applies the rules of these names, to all members or to this one.
+// evaluate applies the named rules to all members if swarm is set, and otherwise to this member
+// only.
 func judge(l look, cfg *config.Alerts, names []string, swarm bool) *verdict {
 	v := &verdict{look: l, cfg: cfg, rules: names, watched: map[string]bool{}, unknown: map[alert.Key]bool{}}
 	for i := range l.nodes {
@@ -84,18 +87,19 @@ func judge(l look, cfg *config.Alerts, names []string, swarm bool) *verdict {
 	return v
 }
 
-// holds notes a condition of the rule that judges.
+// holds records a condition of the current rule.
 func (v *verdict) holds(member, name string, after time.Duration, w alert.Words) {
 	w = alert.Words{Text: text.Plain(w.Text, maxText), Next: text.Plain(w.Next, maxText), Over: text.Plain(w.Over, maxText)}
 	v.holding = append(v.holding, alert.Condition{Key: alert.Key{Rule: v.rule, Member: member, Name: text.Plain(name, maxName)}, Words: w, For: after})
 }
 
-// cannotTell keeps a condition of that rule from ending.
+// markUnknown records that a condition of the current rule cannot be evaluated, which keeps it from
+// resolving.
 func (v *verdict) cannotTell(member, name string) {
 	v.unknown[alert.Key{Rule: v.rule, Member: member, Name: text.Plain(name, maxName)}] = true
 }
 
-// standing is for conditions that do not hold.
+// classify explains why a condition was not recorded as holding.
 func (v *verdict) standing(k alert.Key) alert.Standing {
 	switch {
 	case !slices.Contains(v.rules, k.Rule), k.Member != "" && !v.watched[k.Member]:
@@ -106,7 +110,8 @@ func (v *verdict) standing(k alert.Key) alert.Standing {
 	return alert.Well
 }
 
-// warned makes a condition of the first warning with this code.
+// fromWarning records the first status warning with this code as a condition, and reports whether
+// there was one.
 func (v *verdict) warned(code, member, name string, after time.Duration, over string) bool {
 	for _, w := range v.status.Warnings {
 		if w.Code == code {
@@ -117,10 +122,11 @@ func (v *verdict) warned(code, member, name string, after time.Duration, over st
 	return false
 }
 
-// isOn reports whether a member is heard.
+// isOnline reports whether gossip considers a member alive or suspect.
 func isOn(w *node.NodeView) bool { return w.State == "alive" || w.State == "suspect" }
 
-// alone reports whether this node hears nobody: then it knows nothing of the swarm.
+// isolated reports whether this node reaches no other member. It then knows nothing about the
+// swarm.
 func (v *verdict) alone() bool { return v.status.Members.Alive+v.status.Members.Suspect <= 1 }
 
 func silent(v *verdict) {
@@ -152,7 +158,7 @@ func held(v *verdict) {
 				Text: which + " is held: " + r.Reason, Over: which + " is not held any more",
 				Next: "starling rollout explain; to go on: starling rollout resume " + id + "; to take it back: starling rollout rollback " + id,
 			})
-		case i == 0: // status looks only at this one
+		case i == 0: // the status warning covers only the first rollout
 			v.warned("rollout_stands", "", id, v.cfg.HeldFor, which+" does not stand still any more")
 		}
 	}
@@ -168,7 +174,7 @@ func quorum(v *verdict) {
 		}
 	}
 	switch {
-	case v.alone() && len(off) > 0: // all are switched off, or the rule silent tells
+	case v.alone() && len(off) > 0: // either all robots are off, or the "silent" rule reports it
 		v.cannotTell("", anyName)
 	case v.warned("no_quorum", "", lost, v.cfg.QuorumFor, back), v.warned("no_leader", "", lost, 0, back):
 		v.cannotTell("", danger)
@@ -183,7 +189,7 @@ func quorum(v *verdict) {
 }
 
 func lies(v *verdict) {
-	for _, e := range slices.Backward(v.events) { // the newest words count
+	for _, e := range slices.Backward(v.events) { // the newest event provides the text
 		next := "look at that machine, or take it out: starling node revoke " + e.Member
 		switch {
 		case !v.watched[e.Member]:
@@ -194,7 +200,7 @@ func lies(v *verdict) {
 		}
 	}
 	for _, w := range v.members {
-		v.cannotTell(string(w.ID), signedTwice) // events are forgotten, and this must not be
+		v.cannotTell(string(w.ID), signedTwice) // the event leaves the history, but the alert must not resolve
 	}
 	v.warned("alarm", "", "alarm", 0, "updates are not suspended any more")
 	v.warned("clone", "", "clone", 0, "no two machines are heard under one name any more")

@@ -12,28 +12,30 @@ import (
 )
 
 const (
-	// margin is by how many hundredths a battery or disk must be better than its level for the alert to end.
+	// hysteresis is how many percentage points a battery or disk must recover beyond its limit
+	// before the alert resolves.
 	margin = 5
-	// stale is the age of a value, when the robot answers, from which on it says nothing.
+	// maxValueAge is the age, at the time of the response, from which a metric value is ignored.
 	stale = 15 * time.Minute
-	// maxBreaches bounds the thresholds of one robot that are alerts at a time.
+	// maxBreaches limits the simultaneous threshold alerts of one robot.
 	maxBreaches = 8
 )
 
-// An answer is what the rules need of a robot's metrics.
+// A pollResult holds the metrics of a robot that the rules need.
 type answer struct {
-	at            time.Time // when it was last asked
-	known         bool      // it has answered then; else the rest is empty
-	older         bool      // it does not know the question
-	battery, disk float64   // in hundredths; NaN is not known
+	at            time.Time // when the robot was last polled
+	known         bool      // the robot responded; otherwise the metrics are empty
+	older         bool      // the robot runs a version without metrics
+	battery, disk float64   // in percent; NaN if unknown
 	breached      []node.MetricTrouble
-	// whole says that a threshold which is not among them is not breached. A robot that has just started knows
-	// of no breach yet, so that takes two answers in a row.
+	// complete is true if thresholds missing from breached are known not to be breached. That takes
+	// two consecutive responses, because a robot that has just started has not detected any breach
+	// yet.
 	whole  bool
-	before []node.MetricTrouble // what the first of them had
+	before []node.MetricTrouble // the breaches of the previous response
 }
 
-// answerOf is the answer that follows last.
+// newPollResult builds the result for response m. last is the previous result.
 func answerOf(now time.Time, m *node.MetricsView, last answer) answer {
 	fresh := func(name string) float64 {
 		if x, ok := m.Metric(name); ok && x.AgeSeconds < int64(stale/time.Second) {
@@ -48,7 +50,7 @@ func answerOf(now time.Time, m *node.MetricsView, last answer) answer {
 	}
 }
 
-// measured is what a member that is on has answered last.
+// measured returns the latest result of an online member, or unknown values.
 func (v *verdict) measured(w *node.NodeView) answer {
 	if a := v.answers[string(w.ID)]; a.known && isOn(w) {
 		return a
@@ -60,10 +62,10 @@ func battery(v *verdict) {
 	low := float64(v.cfg.BatteryBelow)
 	for _, w := range v.members {
 		switch id, left := string(w.ID), v.measured(w).battery; {
-		case w.Role == "operator": // a laptop says so itself
+		case w.Role == "operator": // a laptop warns about its own battery
 		case left < low:
 			v.holds(id, "", 0, alert.Words{Text: fmt.Sprintf("the battery of %s is at %.0f %%", id, math.Floor(left)), Next: "charge it", Over: "the battery of " + id + " is charged again"})
-		case !(left >= min(low+margin, (low+100)/2)): // nor NaN
+		case !(left >= min(low+margin, (low+100)/2)): // also true for NaN
 			v.cannotTell(id, "")
 		}
 	}
@@ -88,7 +90,7 @@ func disk(v *verdict) {
 	}
 }
 
-// diskRefuses is what a member's node says of a disk that keeps it from its work; empty is nothing.
+// diskError returns the disk problem that blocks a member's work, or "" if it reports none.
 func (v *verdict) diskRefuses(w *node.NodeView) string {
 	if w.Self {
 		for _, x := range v.status.Warnings {

@@ -1,10 +1,10 @@
-// Package alerting raises the alerts of a node: it looks at what the node knows, asks robots for what only they
-// know, has rules judge it and package alert decide what is news, and takes that out by the log, a command and a
-// webhook.
+// Package alerting raises a node's alerts. It reads the node's status, polls robots for their
+// metrics and evaluates rules. Package alert decides which changes to notify. The notifications go
+// to the log, a command and a webhook.
 //
-// The node never waits for it, and nothing that goes wrong here ends the node: status says so instead. What people
-// were told is written down, so a restart tells nothing again. Only a message that was leaving at the moment of a
-// power cut leaves twice, with the same id.
+// Alerting never blocks or stops the node. Its own failures appear as status warnings. Notified
+// alerts are persisted, so a restart does not repeat them. Only a message that was being sent
+// during a power cut is sent twice, with the same ID.
 package alerting
 
 import (
@@ -27,7 +27,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/alert"
 )
 
-// Node is what is needed of a *node.Node.
+// Node is the part of *node.Node that a Service uses.
 type Node interface {
 	Ready() <-chan struct{}
 	Status() *node.Status
@@ -36,38 +36,39 @@ type Node interface {
 	Metrics(ctx context.Context, id member.ID, day bool) (*node.MetricsView, error)
 }
 
-// Config is what a Service is made of.
+// Config configures a Service.
 type Config struct {
 	config.Alerts
-	Dir     string // the node's
+	Dir     string // the node's state directory
 	Profile string
-	// Swarm has it watch all members. Else it watches this one, if there is a command or a webhook.
+	// Swarm enables monitoring of all members. Otherwise the Service monitors only this member, and
+	// only if a command or webhook is configured.
 	Swarm    bool
-	Launcher func() install.Launcher // of the command
+	Launcher func() install.Launcher // runs the alert command
 	Log      *slog.Logger
 }
 
-// A Service is the alerts of one node. It is safe for concurrent use; Run runs once.
+// A Service raises the alerts of one node. It is safe for concurrent use. Run may be called once.
 type Service struct {
 	cfg     Config
 	tempo   tempo
-	rules   []string // those that are on
+	rules   []string // the enabled rules
 	out     *outbox
 	asker   *asker
-	testing chan struct{} // holds a token while a test is under way
+	testing chan struct{} // semaphore that allows one test at a time
 
-	self    atomic.Pointer[node.Status] // names this node in a test; nil before it takes part
-	shown   atomic.Pointer[api.Alerts]  // without Ways
-	said    atomic.Uint64               // messages in the log
-	unsaved atomic.Pointer[string]      // why the file is behind; nil if it is not
+	self    atomic.Pointer[node.Status] // identifies this node in test messages; nil until the node is ready
+	shown   atomic.Pointer[api.Alerts]  // the latest alerts, without channel status
+	said    atomic.Uint64               // number of messages logged
+	unsaved atomic.Pointer[string]      // the error of the last save; nil if it succeeded
 
-	// Run's own.
+	// The fields below are owned by Run.
 	began    time.Time
 	tracker  *alert.Tracker
 	goodbyes map[string]bool
 }
 
-// New makes a Service; it opens and starts nothing.
+// New returns a Service. It opens no files and starts no goroutines.
 func New(c Config) *Service {
 	c.Alerts = c.Alerts.WithDefaults()
 	s := &Service{cfg: c, tempo: tempos[cmp.Or(c.Profile, node.DefaultProfile)], rules: []string{}, testing: make(chan struct{}, 1)}
@@ -81,7 +82,7 @@ func New(c Config) *Service {
 	return s
 }
 
-// Run raises alerts from when the node takes part until ctx ends, and returns nil.
+// Run waits until the node is ready and then raises alerts until ctx ends. It always returns nil.
 func (s *Service) Run(ctx context.Context, n Node) error {
 	select {
 	case <-ctx.Done():
@@ -128,16 +129,16 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 	return nil
 }
 
-// measures reports whether a rule that is on needs metrics.
+// needsMetrics reports whether any enabled rule needs metrics.
 func (s *Service) measures() bool {
 	return slices.ContainsFunc(rules, func(r rule) bool { return r.own && slices.Contains(s.rules, r.name) })
 }
 
-// step looks once, and tells what is news.
+// step evaluates the rules once and sends the resulting notifications.
 func (s *Service) step(ctx context.Context, n Node) {
 	l := look{now: time.Now(), status: n.Status(), nodes: n.Nodes().Nodes, events: n.Events(0)}
 	if len(l.nodes) == 0 {
-		return // without a roster all would look revoked
+		return // without a roster, every member would appear revoked
 	}
 	l.goodbyes = goodbyesOf(l.nodes, s.goodbyes)
 	shown := s.blank()
@@ -161,7 +162,8 @@ func (s *Service) step(ctx context.Context, n Node) {
 	s.self.Store(l.status)
 }
 
-// answers are the newest of the members that are on; shown is told whose are lacking.
+// pollResults returns the latest metrics of the online members. It lists the members without
+// metrics in shown.
 func (s *Service) answers(ctx context.Context, n Node, nodes []node.NodeView, shown *api.Alerts) map[string]answer {
 	if !s.measures() {
 		return nil
@@ -181,7 +183,7 @@ func (s *Service) answers(ctx context.Context, n Node, nodes []node.NodeView, sh
 			shown.Older = append(shown.Older, id)
 		}
 	}
-	if m, err := n.Metrics(ctx, "", false); err == nil { // else its own alerts stay as they are
+	if m, err := n.Metrics(ctx, "", false); err == nil { // on error, this node's own alerts stay unchanged
 		all[string(m.Node)] = answerOf(time.Now(), m, answer{known: time.Since(s.began) >= s.cfg.AskEvery})
 	}
 	return all
@@ -189,7 +191,8 @@ func (s *Service) answers(ctx context.Context, n Node, nodes []node.NodeView, sh
 
 func (s *Service) path() string { return filepath.Join(s.cfg.Dir, "alerts") }
 
-// save writes down what was told, with letters that are about to be. People are told whether that works or not.
+// save persists the notified alerts and the queue, including more, which is about to be queued.
+// Notifications are sent even if saving fails.
 func (s *Service) save(more []letter) {
 	letters := append(s.out.waiting(), more...)
 	m := memory{memoryFormat, s.self.Load().Swarm, s.tracker.Told(), letters[max(0, len(letters)-maxLetters):], s.goodbyes}
@@ -201,7 +204,7 @@ func (s *Service) save(more []letter) {
 	s.unsaved.Store(nil)
 }
 
-// Amend adds to a status what keeps alerts from people.
+// Amend adds warnings to a status if alerts cannot be delivered or saved.
 func (s *Service) Amend(to *node.Status) {
 	for _, w := range s.out.standing() {
 		if w.Error != "" {

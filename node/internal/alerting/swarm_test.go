@@ -22,7 +22,7 @@ type swarm struct {
 	t   *testing.T
 	dir string
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	status  node.Status
 	nodes   []node.NodeView // the operator's, r01, r02, …
 	events  []node.Event

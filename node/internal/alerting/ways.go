@@ -18,19 +18,21 @@ import (
 )
 
 const (
-	// commandTime and webhookTime bound one try.
+	// commandTimeout and webhookTimeout limit one attempt.
 	commandTime = 30 * time.Second
 	webhookTime = 15 * time.Second
-	// commandTries is how often a command that fails is run for one message: each run may have rung a telephone.
+	// commandTries limits how often a failing command runs for one message, because each run may
+	// have paged someone.
 	commandTries = 3
-	// maxComplaint is how much of a webhook's refusal is shown, in bytes.
+	// maxErrorBody is how many bytes of a webhook's error response are shown.
 	maxComplaint = 120
 )
 
-// A way takes messages out of this process.
+// A channel delivers messages to a destination outside this process.
 type way struct {
-	name, to string // as api.AlertWay has them
-	// send tries once. again says whether the failure may pass, after so many tries.
+	name, to string // as in api.AlertWay
+	// send makes one attempt; tries is its number. again reports whether a failure should be
+	// retried.
 	send func(ctx context.Context, m *api.AlertMessage, tries int) (again bool, err error)
 }
 
@@ -38,19 +40,19 @@ func waysOf(c *Config) (all []way) {
 	if len(c.Command) > 0 {
 		all = append(all, way{"command", c.Command[0], c.run})
 	}
-	if u, err := url.Parse(c.Webhook); c.Webhook != "" && err == nil { // the configuration was checked
+	if u, err := url.Parse(c.Webhook); c.Webhook != "" && err == nil { // the configuration was validated earlier
 		all = append(all, way{"webhook", u.Host, c.post})
 	}
 	return all
 }
 
-// say is the way that every message takes.
+// logMessage writes a message to the log, which receives every message.
 func say(log *slog.Logger, m *api.AlertMessage) {
 	args := []any{"text", m.Text}
 	if m.Next != "" {
 		args = append(args, "next", m.Next)
 	}
-	log.Warn("alert "+m.State, append(args, "rule", m.Rule, "id", m.ID)...) // by its id none is taken for a repetition
+	log.Warn("alert "+m.State, append(args, "rule", m.Rule, "id", m.ID)...) // the ID keeps the logger from suppressing it as a duplicate
 }
 
 func (c *Config) run(ctx context.Context, m *api.AlertMessage, tries int) (bool, error) {
@@ -59,10 +61,11 @@ func (c *Config) run(ctx context.Context, m *api.AlertMessage, tries int) (bool,
 	return tries < commandTries || errors.Is(err, install.ErrLater), err
 }
 
-// client follows no redirection: that would lose the message, or give the headers to another host.
+// client does not follow redirects, which would lose the message or leak the headers to another
+// host.
 var client = &http.Client{Timeout: webhookTime, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 
-// post has errors without the URL, which is often the secret.
+// post sends m to the webhook. Its errors omit the URL, which is often secret.
 func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, error) {
 	body, err := json.Marshal(m)
 	if err != nil {
@@ -92,15 +95,15 @@ func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, er
 	}
 	why := "write into alerts.webhook the URL that it leads to"
 	if code/100 != 3 {
-		words, _ := io.ReadAll(io.LimitReader(resp.Body, maxComplaint))                     // the number says enough without
-		if why = string(words); strings.Contains(resp.Header.Get("Content-Type"), "html") { // its beginning says nothing
+		words, _ := io.ReadAll(io.LimitReader(resp.Body, maxComplaint))                     // on a read error, the status code is enough
+		if why = string(words); strings.Contains(resp.Header.Get("Content-Type"), "html") { // the start of an HTML page is not informative
 			why = ""
 		}
 		if path := req.URL.Path; len(path) > 1 {
 			why = strings.ReplaceAll(why, path, "/…")
 		}
 	}
-	// These are about this message, and it must not keep the others waiting.
+	// These statuses reject this particular message. Retrying would block the messages behind it.
 	never := code == http.StatusBadRequest || code == http.StatusRequestEntityTooLarge || code == http.StatusUnprocessableEntity
 	return !never, errors.New(strings.TrimSuffix(fmt.Sprintf("it answers %d %s: %s", code, http.StatusText(code), strings.TrimSpace(why)), ": "))
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// execute starts what the machine wants. Whatever takes time runs in a goroutine
-// of its own and answers with an event.
+// execute starts an action of the state machine. Slow actions run in their own goroutine and report
+// their result as an event.
 func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action) {
 	spawn := func(f func() update.Event) {
 		g.Go(func() error {
@@ -84,8 +84,9 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 	}
 }
 
-// tell has the swarm hear of a new status. Progress alone can wait for the report that comes now and then: each
-// is signed, and goes to all voters and operators over the links that the image needs.
+// reportStatus requests a health report for a new status. Changes of progress alone are
+// rate-limited, because each report is signed and sent to all voters and operators over the links
+// that the download needs.
 func (r *Runner) tell(s update.Status) {
 	was := r.told
 	was.Progress, was.Healthy = s.Progress, s.Healthy
@@ -100,8 +101,7 @@ func (r *Runner) payload(s update.Slot, c update.SlotRecord) install.Payload {
 	return install.Payload{Slot: s, Release: c.Release, Manifest: c.Manifest, Component: r.cfg.Name, Run: c.Run}
 }
 
-// hook runs the hooks of a point about the release ref, which is in slot to or is
-// going there.
+// hook runs the hooks at point p for release ref, whose target slot is to.
 func (r *Runner) hook(ctx context.Context, p install.Point, to update.Slot, ref manifest.Ref) error {
 	s := r.Status()
 	in := install.HookInput{
@@ -120,30 +120,30 @@ func (r *Runner) hook(ctx context.Context, p install.Point, to update.Slot, ref 
 	return r.cfg.Hooks.Run(ctx, in)
 }
 
-// askHooks runs the health hooks while a release is on trial.
+// runHealthHooks runs the health hooks while a release is on trial.
 func (r *Runner) askHooks(ctx context.Context) error {
 	s := r.Status()
 	switch {
 	case s.Phase != member.Trial:
 		return nil
-	case s.Running != s.Release: // another slot runs, or none
+	case s.Running != s.Release: // another slot is running, or none
 		return install.ErrLater
 	}
 	return r.hook(ctx, install.Healthy, s.Slot, s.Release)
 }
 
-// folders is an Installer that gives its payload folders of its own.
+// folderProvider is an Installer that gives its program private directories.
 type folders interface {
-	// Folders are $STARLING_DATA and $STARLING_CACHE.
+	// Folders returns $STARLING_DATA and $STARLING_CACHE.
 	Folders() (data, cache string)
 }
 
-// unfit says why this robot cannot install a variant; nil if it can.
+// checkVariant returns an error if this robot cannot install the variant.
 func (r *Runner) unfit(v manifest.Variant) error {
 	missing := ""
-	if len(v.Requires) > 0 { // a driver may have to ask others what it can
+	if len(v.Requires) > 0 { // Capabilities can be slow, because a driver may have to query other programs
 		can := r.cfg.Installer.Capabilities()
-		can.Limits = can.Limits || v.Driver == manifest.ContainerDriver || v.Driver == manifest.ComposeDriver // the engine's
+		can.Limits = can.Limits || v.Driver == manifest.ContainerDriver || v.Driver == manifest.ComposeDriver // the container engine enforces limits
 		missing = can.Missing(v.Requires)
 	}
 	_, runs := r.cfg.Installer.(*install.DirSlot)
@@ -162,7 +162,8 @@ func (r *Runner) unfit(v manifest.Variant) error {
 	return nil
 }
 
-// unfitFor is unfit for what a slot holds: an image that an earlier release has brought is not fetched.
+// checkSlot applies checkVariant to the content of a slot. It is needed because an image that an
+// earlier release downloaded skips the check in download.
 func (r *Runner) unfitFor(c update.SlotRecord) (err error) {
 	rel := r.env.Releases.Get(c.Release.Digest)
 	if rel == nil {
@@ -179,7 +180,7 @@ func (r *Runner) unfitFor(c update.SlotRecord) (err error) {
 	return err
 }
 
-// bring fetches an image into its slot.
+// download fetches an image into its slot.
 func (r *Runner) bring(ctx context.Context, a update.Fetch) update.Event {
 	fail := func(err error) update.Event {
 		var full *store.SpaceError
@@ -199,7 +200,7 @@ func (r *Runner) bring(ctx context.Context, a update.Fetch) update.Event {
 	if err != nil {
 		return fail(err)
 	}
-	if err := r.images.DropPack(img.Digest()); err != nil { // another image's: the room may be needed
+	if err := r.images.DropPack(img.Digest()); err != nil { // free the disk space of another image's pack
 		return fail(err)
 	}
 	if err := r.images.Admit(a.Slot, img.Digest(), m.Bytes()); err != nil {
@@ -209,13 +210,13 @@ func (r *Runner) bring(ctx context.Context, a update.Fetch) update.Event {
 	if err := r.fill(ctx, a.Release.Digest, a.Slot, img, progress); err != nil {
 		return fail(err)
 	}
-	if rel := r.env.Releases.Get(a.Release.Digest); rel != nil { // for an export from here, when whoever imported it is away
+	if rel := r.env.Releases.Get(a.Release.Digest); rel != nil { // lets this node export the release when the importing node is offline
 		r.node.Want(join.ProvenanceDocument, rel.Provenance)
 	}
 	return update.FetchDone{Op: a.Op}
 }
 
-// stage makes a fetched slot ready to run: read back whole, synced, read-only.
+// stage prepares a downloaded slot to run: it verifies the image, syncs it and makes it read-only.
 func (r *Runner) stage(ctx context.Context, a update.Stage) update.Event {
 	if err := r.unfitFor(a.Content); err != nil {
 		return update.StageFailed{Op: a.Op, Err: err.Error(), Later: true}
@@ -224,7 +225,7 @@ func (r *Runner) stage(ctx context.Context, a update.Stage) update.Event {
 	if err != nil {
 		return update.StageFailed{Op: a.Op, Err: err.Error(), Later: true}
 	}
-	img, err := r.images.Open(a.Slot, m) // for writing, also what a restart found whole
+	img, err := r.images.Open(a.Slot, m) // reopen for writing, because a restart opens complete images read-only
 	if err != nil {
 		return update.StageFailed{Op: a.Op, Err: err.Error(), Damaged: errors.Is(err, store.ErrDamaged)}
 	}
@@ -243,7 +244,7 @@ func later(err error) bool {
 	return errors.Is(err, install.ErrLater) || errors.Is(err, install.ErrUnsafe) || errors.Is(err, install.ErrStopped)
 }
 
-// ask gets the robot's own consent, then a voter's.
+// arm obtains permission to switch, first from the robot's hooks and then from a voter.
 func (r *Runner) ask(ctx context.Context, a update.Arm) update.Event {
 	for _, p := range []install.Point{install.Quiesce, install.PreActivate} {
 		if err := r.hook(ctx, p, a.Slot, a.Release); err != nil {
@@ -260,7 +261,7 @@ func (r *Runner) ask(ctx context.Context, a update.Arm) update.Event {
 	return update.Granted{Op: a.Op}
 }
 
-// activate switches to a slot, and tells the hooks of a revert if it is one.
+// activate switches to a slot. For a rollback it also runs the revert hooks.
 func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 	if a.Back {
 		if err := r.hook(ctx, install.PreRevert, a.To, a.Content.Release); err != nil && later(err) {
@@ -284,7 +285,7 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 	return e
 }
 
-// move switches to a slot and starts nothing, for somebody has stopped the payload.
+// switchStopped switches to a slot without starting it, because a user has stopped the program.
 func (r *Runner) move(ctx context.Context, a update.Switch) update.Event {
 	d, ok := r.cfg.Installer.(install.Mover)
 	if !ok {
@@ -296,10 +297,10 @@ func (r *Runner) move(ctx context.Context, a update.Switch) update.Event {
 	return update.Activated{Op: a.Op}
 }
 
-// activated is the answer to a switch or start.
+// activated converts the result of a switch or start into an event.
 func (r *Runner) activated(op uint32, err error) update.Event {
 	if err != nil {
-		if r.unstarted != err.Error() { // it is tried again and again
+		if r.unstarted != err.Error() { // the start is retried, so log each error only once
 			r.log.Warn("payload not started", "err", err)
 		}
 		r.unstarted = err.Error()
@@ -323,8 +324,9 @@ func (r *Runner) commit(ctx context.Context, a update.Commit) update.Event {
 	return update.CommitDone{Op: a.Op}
 }
 
-// probe runs the probes until stopProbes, if none run and the machine knows that the payload is up. Not sooner: it would
-// drop their answer, and the next may be minutes away. Both belong to the machine's goroutine.
+// startProbes starts the probes if they are not running and the state machine knows that the
+// program is up. If they started earlier, the state machine would drop their first result, and the
+// next may take minutes. Only the event loop may call startProbes and stopProbes.
 func (r *Runner) probe(ctx context.Context, g *errgroup.Group) {
 	if r.probing != nil || r.busy || !r.now.Load().Up {
 		return

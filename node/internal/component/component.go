@@ -1,6 +1,7 @@
-// Package component drives one component of this machine. Its updater says what comes next, the
-// driver does it, and probes say how the program fares; the bytes come from its slots, from what
-// was imported here, and from other members. Of the swarm it knows what its Node tells.
+// Package component runs the updates of one component on this machine. The update state machine
+// (package update) decides the next action, the driver executes it, and probes check the program's
+// health. Image data comes from the slots, the local cache and other members. All knowledge of the
+// swarm comes through the Node interface.
 package component
 
 import (
@@ -24,7 +25,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Config says how a component is installed and watched. Package node describes its fields.
+// Config describes how a component is installed and monitored. Package node documents the fields.
 type Config struct {
 	Name                        string
 	Installer                   install.Driver
@@ -35,70 +36,78 @@ type Config struct {
 	Update                      update.Config
 }
 
-// Env is what a component finds on its machine.
+// Env holds the resources and settings that the node provides to a component.
 type Env struct {
-	Dir      string // its folder, for what it must remember
+	Dir      string // the component's state directory
 	Cache    *images.Cache
 	Releases *verified.Releases
-	Retry    time.Duration // after which what did not work is tried again
-	Call     time.Duration // what a request and its answer may take
-	// ProgressApart is how long after a report the progress of a fetch is worth another.
+	Retry    time.Duration // delay before a failed operation is retried
+	Call     time.Duration // timeout of one request to another member
+	// ProgressApart is the minimum time between reports that differ only in download progress.
 	ProgressApart time.Duration
 	Log           *slog.Logger
-	// Measure is told whenever probes begin, with a ctx that ends with them: after each start of the program, and after
-	// a switch that was put off. It returns further probes, and what is to run meanwhile. Nil is nothing.
+	// Measure is called whenever the probes start: after each start of the program and after a
+	// deferred switch. ctx ends when the probes stop. Measure returns additional probes and a
+	// function to run alongside them. It may be nil.
 	Measure func(ctx context.Context, component string, d install.Driver) ([]install.Watch, func() error)
 }
 
-// A Node is what a component belongs to, and its way to the swarm.
+// A Node hosts a component and connects it to the swarm.
 type Node interface {
-	// View is what the node has verified; nil while it has not looked.
+	// View returns the node's verified state, or nil before it is loaded.
 	View() *verified.View
-	// Joined is closed when View has something.
+	// Joined returns a channel that is closed once View is available.
 	Joined() <-chan struct{}
-	// Leaving reports that this process is being ended in good order.
+	// Leaving reports whether this process is shutting down cleanly.
 	Leaving() bool
 
-	// Wanted is what the order in v wants of a component that runs a release; nil is nothing new.
+	// Wanted returns the event that the order in v implies for a component that runs the given
+	// release. It returns nil if nothing changes.
 	Wanted(ctx context.Context, v *verified.View, component string, runs manifest.Ref) (update.Event, error)
-	// Moved says that a component has committed something else: others may have waited for it.
+	// Moved reports that a component has committed a different release. Other components may depend
+	// on it.
 	Moved(component string)
-	// Gather returns when all are ready that switch together with this robot. Nothing here has stopped
-	// for it yet.
+	// Gather waits until all robots that switch together with this one are ready. The program keeps
+	// running during the wait.
 	Gather(ctx context.Context, component string, to manifest.Ref) error
-	// Arm returns nil if the voters let this robot switch now. empty says that nothing runs yet.
+	// Arm returns nil if the voters permit this robot to switch now. empty means that no release is
+	// running yet.
 	Arm(ctx context.Context, component string, to manifest.Ref, empty bool) error
 
-	// Manifest and Notice return documents, from here or from others. Want asks for one without
-	// waiting; false is not now.
+	// Manifest and Notice return documents from the local store or from other members. Want
+	// requests a document in the background and returns false if it cannot do so now.
 	Manifest(context.Context, manifest.Digest) (*manifest.Manifest, error)
 	Notice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error)
-	// NewNotice is Notice for a pack that is not made yet: it returns when an operator's node has it.
+	// NewNotice is like Notice, but waits until an operator's node has built the pack.
 	NewNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error)
 	Want(join.DocumentKind, manifest.Digest) bool
-	// Lacks says why nothing of a release may be fetched now; empty if it may.
+	// Lacks returns the unmet condition that blocks downloading a release, or "" if there is none.
 	Lacks(release manifest.Digest) string
-	// Fetch brings what an image lacks from other members. Announce tells a few of them of one
-	// that did not come from any.
+	// Fetch downloads the missing pieces of an image from other members. Announce advertises an
+	// image that was obtained locally to a few members.
 	Fetch(ctx context.Context, img *store.Image, progress func(permille int)) error
 	Announce(ctx context.Context, img *store.Image, members int)
-	// Nowhere is how many pieces a fetch lacks that nobody has who is there, and how many there are.
+	// Nowhere returns how many missing pieces of a download no reachable member has, and the total
+	// number of pieces.
 	Nowhere(image manifest.Digest) (missing, pieces int)
 
-	// Note, NoteExit and NoteStatus write the history. Tell has the swarm hear how this robot is.
+	// Note, NoteExit and NoteStatus append to the event history. Tell triggers a health report to
+	// the swarm.
 	Note(component, kind, text string)
 	NoteExit(component string, x install.Exit)
 	NoteStatus(component string, s update.Status)
 	Tell()
-	// Healthy says that the seconds for which the committed release has been healthy have risen.
+	// Healthy reports that the healthy time of the committed release has increased. from and to are
+	// in seconds.
 	Healthy(release manifest.Ref, from, to uint32)
-	// Trouble is what is wrong with the whole machine, for a report that has nothing to say.
+	// Trouble returns a machine-wide problem, for health reports that have no reason of their own.
 	Trouble() string
-	// FailPoint lets a test end the process at a named step.
+	// FailPoint lets a test terminate the process at a named step.
 	FailPoint(step string)
 }
 
-// New prepares a component, which has a name and an Installer. Nothing runs before Run.
+// New returns a Runner for a component. c.Name and c.Installer are required. Nothing starts before
+// Run.
 func New(c Config, env Env, n Node) (*Runner, error) {
 	if c.Gate == nil {
 		g, err := install.NewGate(install.GateNone, "")
@@ -107,7 +116,7 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 		}
 		c.Gate = g
 	}
-	if err := os.MkdirAll(env.Dir, 0o700); err != nil { // what is installed runs without
+	if err := os.MkdirAll(env.Dir, 0o700); err != nil { // not fatal: the installed program can run without it
 		env.Log.Error("no folder for the component's state", "component", c.Name, "err", err)
 	}
 	var r *Runner
@@ -123,7 +132,7 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 		bye: make(chan struct{}), runs: make(chan struct{}), began: make(chan struct{}),
 	}
 	rec, err := r.record.Load()
-	if err != nil { // the machine decides from what the driver finds
+	if err != nil { // the state machine recovers from what the driver finds on disk
 		r.lost = errors.Is(err, recordfile.ErrLost)
 		r.log.Error("record damaged", "err", err)
 		n.Note(c.Name, "record-damaged", err.Error())
@@ -133,28 +142,29 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 	return r, nil
 }
 
-// A Turn is an error of Node.Arm: others switch first, and this robot after them.
+// A Turn is an error from Node.Arm that means that other robots must switch before this one.
 type Turn string
 
-// Error says who has its turn.
+// Error names the robots that switch first.
 func (t Turn) Error() string { return string(t) }
 
-// Name is what releases call the component.
+// Name returns the component's name, as used in releases.
 func (r *Runner) Name() string { return r.cfg.Name }
 
-// Gate is the interlock with the application.
+// Gate returns the update lock, with which the application controls when updates happen.
 func (r *Runner) Gate() *install.Gate { return r.cfg.Gate }
 
-// Images are those in its slots.
+// Images returns the images in the component's slots.
 func (r *Runner) Images() *images.Slots { return r.images }
 
-// Taking is closed when the component hears what a person asks of it.
+// Taking returns a channel that is closed once the component accepts user commands.
 func (r *Runner) Taking() <-chan struct{} { return r.runs }
 
-// Began is closed when the first start of the program was tried, or there is none.
+// Began returns a channel that is closed after the first attempt to start the program, or if no
+// program is installed.
 func (r *Runner) Began() <-chan struct{} { return r.began }
 
-// Leave says that this process is being ended in good order. It may be called once.
+// Leave announces a clean shutdown of this process. It must be called at most once.
 func (r *Runner) Leave() {
 	close(r.bye)
 	if d, self := r.cfg.Installer.(*agent.Driver); self {
@@ -170,7 +180,7 @@ func (r *Runner) IsSelf() bool {
 	return self
 }
 
-// LastExit is the last end of the program that nobody had asked for.
+// LastExit returns the program's last unexpected exit.
 func (r *Runner) LastExit() install.Exit {
 	if x := r.exit.Load(); x != nil {
 		return *x
@@ -178,7 +188,7 @@ func (r *Runner) LastExit() install.Exit {
 	return install.Exit{}
 }
 
-// Output is where the program prints to; empty if the driver does not say.
+// Output returns the location of the program's output, or "" if the driver does not provide it.
 func (r *Runner) Output() string {
 	if o, ok := r.cfg.Installer.(interface{ Output() string }); ok {
 		return o.Output()
@@ -186,7 +196,7 @@ func (r *Runner) Output() string {
 	return ""
 }
 
-// Ping returns nil when the component's goroutine has answered.
+// Ping returns nil once the component's event loop has accepted an event.
 func (r *Runner) Ping(ctx context.Context) error {
 	select {
 	case r.events <- update.Tick{}:

@@ -9,18 +9,19 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// conditionPace is how often conditions are looked at while something depends on them:
-// gates and words expire without telling anybody.
+// conditionPollInterval is how often download conditions are checked. Polling is needed because
+// locks and conditions expire without a notification.
 const conditionPace = time.Second
 
-// Waits begins the reason in reports of a robot that waits for a condition.
+// Waits is the prefix of the reported reason while a download waits for a condition.
 const Waits = "waits with fetching: "
 
-// errConditions ends a fetch whose conditions hold no longer.
+// errConditions cancels a download whose conditions have stopped holding.
 var errConditions = errors.New("node: the conditions of transfer do not hold any more")
 
-// underConditions fetches what a release needs while the conditions hold, and again when
-// they hold again: what came is kept. Its errors are fetch's and ctx's.
+// underConditions runs fetch while the download conditions of the release hold. It cancels fetch
+// when they stop holding and resumes it when they hold again, keeping the downloaded data. It
+// returns the error of fetch or ctx.
 func (r *Runner) underConditions(ctx context.Context, release manifest.Digest, fetch func(context.Context) error) error {
 	lacks := func() string { return r.node.Lacks(release) }
 	for {
@@ -40,7 +41,7 @@ func (r *Runner) underConditions(ctx context.Context, release manifest.Digest, f
 	}
 }
 
-// watchConditions ends a fetch when a condition does not hold any more.
+// watchConditions cancels a download when one of its conditions stops holding.
 func watchConditions(ctx context.Context, lacks func() string, end context.CancelCauseFunc) {
 	tick := time.NewTicker(conditionPace)
 	defer tick.Stop()
@@ -57,7 +58,8 @@ func watchConditions(ctx context.Context, lacks func() string, end context.Cance
 	}
 }
 
-// await returns when the conditions hold. It says what it waits for, and that it goes on.
+// awaitConditions blocks until the download conditions hold. It records events when it starts to
+// wait and when it resumes.
 func (r *Runner) await(ctx context.Context, lacks func() string) error {
 	why := lacks()
 	if why == "" {
@@ -84,13 +86,13 @@ func (r *Runner) await(ctx context.Context, lacks func() string) error {
 	}
 }
 
-// waitFor makes why part of what the robot reports; empty is no waiting.
+// setWaitReason sets the wait reason in the robot's health reports. An empty string clears it.
 func (r *Runner) waitFor(why string) {
 	r.waits.Store(&why)
 	r.node.Tell()
 }
 
-// Waiting is why the robot does not fetch what it should, empty if it does.
+// Waiting returns why a download is blocked, or "" if none is.
 func (r *Runner) Waiting() string {
 	if w := r.waits.Load(); w != nil && *w != "" {
 		return Waits + *w

@@ -10,19 +10,20 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// errImported ends a fetch whose image was imported here meanwhile.
+// errImported cancels a download whose image was imported locally in the meantime.
 var errImported = errors.New("node: the image was imported")
 
-// fill brings what an image of a release lacks in its slot: from the other slot, from what
-// is imported here, by a pack, and from other members. Whoever brings the image on a stick
-// need not wait for them: an import ends the fetch, or the wait for its conditions, and
-// is copied.
+// fill completes an image in its slot from these sources, in order: the other slot, the local
+// cache, a delta pack, and other members.
+//
+// An import, for example from a USB stick, interrupts the download or the wait for its conditions.
+// The imported image is then copied instead.
 func (r *Runner) fill(ctx context.Context, release manifest.Digest, slot update.Slot, img *store.Image, progress func(permille int)) error {
 	r.images.CopyFrom(slot.Other(), img)
 	for {
 		during, cancel := context.WithCancelCause(ctx)
 		done := r.env.Cache.Watch(img.Digest(), func() { cancel(errImported) })
-		r.env.Cache.CopyTo(img) // after watch, so that no import falls between
+		r.env.Cache.CopyTo(img) // after Watch, so that no import is missed
 		err := r.gather(during, release, slot, img, progress)
 		done()
 		again := err != nil && errors.Is(context.Cause(during), errImported) && ctx.Err() == nil
@@ -33,17 +34,18 @@ func (r *Runner) fill(ctx context.Context, release manifest.Digest, slot update.
 	}
 }
 
-// errPacked ends a fetch because a pack was made meanwhile, which is shorter than the rest.
+// errPacked cancels a download because a new delta pack is smaller than the remaining chunks.
 var errPacked = errors.New("node: a pack was made")
 
-// gather brings what nobody here has. A whole image needs no link, and so no condition. A pack
-// that is made meanwhile ends the fetch of chunks, and makes the rest.
+// fillRemote downloads the parts of an image that are not available locally. A complete image needs
+// no network, so the download conditions do not apply to it. If a delta pack becomes available, it
+// replaces the remaining chunk download.
 func (r *Runner) gather(ctx context.Context, release manifest.Digest, slot update.Slot, img *store.Image, progress func(permille int)) error {
 	fetch := func(ctx context.Context) error { return r.fromOthers(ctx, img, progress) }
 	for first := true; ; first = false {
 		later := r.patch(ctx, release, slot, img, progress)
 		if img.Complete() {
-			r.node.Announce(ctx, img, seedsTold) // nobody will hear of it by a fetch
+			r.node.Announce(ctx, img, seedsTold) // no download will advertise this image
 			return fetch(ctx)
 		}
 		during, cancel := context.WithCancelCause(ctx)

@@ -9,23 +9,23 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A committed payload is ill when it has failed its probes for as long as it had to be well to be
-// committed, within these bounds, and was not well for as long between: a hiccup is no reason to
-// hold a rollout.
+// A committed program is unhealthy once its probes have failed for the release's minimum healthy
+// time, clamped to these bounds. Passing for the same duration resets the failure. The delay keeps
+// a brief failure from holding a rollout.
 const (
 	illAfterLeast = 10 * time.Second
 	illAfterMost  = time.Minute
 )
 
 const (
-	// KeepsEnding begins what people are told of a committed payload that has ended so often in a row,
-	// each time soon after its start.
+	// KeepsEnding is the prefix of the reported reason for a crash loop: a committed program that
+	// has exited crashLoopExits times in a row, each time soon after its start.
 	KeepsEnding = "its program keeps ending: "
 	endsInARow  = 3
 )
 
-// keepsEnding is that, or empty. Who needs no probe to tell that it is ill needs no gate either: the
-// machine counts exits by itself.
+// crashLoopReason returns the reason to report for a crash loop, or "". It is for display only,
+// because the state machine counts exits itself.
 func (r *Runner) keepsEnding() string {
 	x := r.exit.Load()
 	if x == nil || r.fails.Load() < endsInARow || time.Since(time.Unix(0, r.since.Load())) > 2*mendSoon {
@@ -34,7 +34,7 @@ func (r *Runner) keepsEnding() string {
 	return text.Clip(KeepsEnding+x.Text(), member.MaxReason)
 }
 
-// illAfter is that time.
+// unhealthyAfter returns how long the probes must fail before the program is unhealthy.
 func (r *Runner) illAfter() time.Duration {
 	if m := time.Duration(r.u.Record().MinHealthy) * time.Second; m > 0 {
 		return min(max(m, illAfterLeast), illAfterMost)
@@ -42,26 +42,26 @@ func (r *Runner) illAfter() time.Duration {
 	return illAfterMost
 }
 
-// An illness is how a payload fails its probes.
+// A probeFailure describes a period in which the program fails its probes.
 type illness struct {
-	first, last time.Time // failures
+	first, last time.Time // times of the first and last failure
 	after       time.Duration
-	reason      string // what the first one said, and when
-	well        bool   // the last answer was that it is well
+	reason      string // message and time of the first failure
+	well        bool   // the latest probe passed
 }
 
 func (i *illness) lasts() bool {
 	return i != nil && i.last.Sub(i.first) >= i.after && !planted.Is("ignore-illness")
 }
 
-// feel counts what the probes say of a payload that runs.
+// trackHealth updates the failure period of the running program with a probe result.
 func (r *Runner) feel(e update.Event) {
 	p, ok := e.(update.Probe)
 	was, now := r.ill.Load(), time.Now()
 	if !ok || (p.OK && was == nil) {
 		return
 	}
-	if p.OK && now.Sub(was.last) < was.after { // a moment in which it is well ends no illness
+	if p.OK && now.Sub(was.last) < was.after { // a brief recovery does not end the failure period
 		is := *was
 		is.well = true
 		r.ill.Store(&is)
@@ -90,10 +90,14 @@ func (r *Runner) feel(e update.Event) {
 	}
 }
 
-// Status is how the component stands. A committed release that is ill has failed here, and the
-// gates of its rollout count that; a trial is the machine's to judge. Until then people are told what
-// the probes say. What a robot went back from is told no more once the swarm has blocked it and what
-// runs instead is ill.
+// Status returns the component's current state.
+//
+// A committed release that is unhealthy is reported as failed, which counts against the gates of
+// its rollout. Until it counts as unhealthy, only the probe's message is reported. Trials are
+// evaluated by the state machine instead.
+//
+// After a rollback, the status describes the abandoned release. Once the swarm has blocked that
+// release and the running one is unhealthy, the status describes the running release.
 func (r *Runner) Status() Standing {
 	s := *r.now.Load()
 	if s.Phase == member.Committed && s.Reason == "" && s.Stopped == "" {

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// judge tells the machine what the newest order wants, whenever that may have
-// changed.
+// reconcile sends the desired state from the newest order to the state machine, whenever it may
+// have changed.
 func (r *Runner) judge(ctx context.Context) error {
 	for {
 		v := r.node.View()
@@ -40,15 +40,15 @@ func (r *Runner) judge(ctx context.Context) error {
 	}
 }
 
-// wants is what v wants of the component. A halt needs no document, and does not
-// wait for one that is on its way.
+// desired returns the event that v implies for the component. A freeze takes effect at once, and
+// cancels the wait for any document.
 func (r *Runner) wants(ctx context.Context, v *verified.View) (update.Event, error) {
 	if v.Frozen() && !r.Leaves(v) {
 		return r.underHalt(v), nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { // ends with this call
+	go func() { // exits when this call returns
 		for w := v; !w.Frozen() || r.Leaves(w); w = r.node.View() {
 			select {
 			case <-w.Superseded:
@@ -69,7 +69,8 @@ func (r *Runner) wants(ctx context.Context, v *verified.View) (update.Event, err
 	return r.elsewhere(v, r.unplanned(e)), err
 }
 
-// elsewhere keeps what this component prepares or tries, while orders show the rollout of another.
+// keepConcurrentRollout preserves this component's download or trial while the order shows another
+// component's rollout.
 func (r *Runner) elsewhere(v *verified.View, e update.Event) update.Event {
 	if w, ok := e.(update.Wanted); ok {
 		r.last = w
@@ -89,7 +90,8 @@ func (r *Runner) elsewhere(v *verified.View, e update.Event) update.Event {
 	return e
 }
 
-// unplanned gives a trial that no plan rules the component's own bounds.
+// withDefaultHealthTimes applies the component's configured health times to a trial that no plan
+// governs.
 func (r *Runner) unplanned(e update.Event) update.Event {
 	if w, ok := e.(update.Wanted); ok && w.MinHealthy == 0 {
 		w.MinHealthy, w.HealthyDeadline = r.cfg.MinHealthy, r.cfg.HealthyDeadline
@@ -98,12 +100,11 @@ func (r *Runner) unplanned(e update.Event) update.Event {
 	return e
 }
 
-// Frozen begins the reason why nothing new starts under a halt.
+// Frozen is the prefix of the reported reason while updates are frozen.
 const Frozen = "updates are frozen: "
 
-// underHalt keeps a halted robot from preparing anything, or from trying again what
-// an earlier order wants; a trial that has begun runs to its end, unless the swarm has
-// taken back what is tried.
+// desiredWhileFrozen keeps a frozen robot from preparing a release or retrying an earlier order. A
+// trial in progress continues, unless the swarm has rolled back its release.
 func (r *Runner) underHalt(v *verified.View) update.Event {
 	switch s := r.Status(); {
 	case s.Phase == member.Trial && v.Withdrawn(v.Self, r.cfg.Name, s.Release.Digest):
@@ -114,9 +115,9 @@ func (r *Runner) underHalt(v *verified.View) update.Event {
 	return update.Unwanted{Reason: text.Clip(Frozen+v.HaltReason+v.Alarm, member.MaxReason)}
 }
 
-// lockToGoBack waits for this robot's turn to go back to what ran before the swarm's first
-// release, if it votes and has something to go back to. Unlike a switch to a release,
-// that has no phase before it in which the updater would ask.
+// awaitRollbackTurn waits until this robot may roll back to the software that ran before the
+// swarm's first release. It waits only if the robot is a voter and has a slot to roll back to. The
+// state machine cannot request the permission itself, because such a rollback has no arming phase.
 func (r *Runner) lockToGoBack(ctx context.Context, v *verified.View) error {
 	s := r.Status()
 	whole := s.Filled[0] && s.Filled[1] && s.Phase == member.Committed
@@ -126,11 +127,11 @@ func (r *Runner) lockToGoBack(ctx context.Context, v *verified.View) error {
 	return r.node.Arm(ctx, r.cfg.Name, manifest.Ref{}, false)
 }
 
-// Leaves reports whether this robot is to go back from what it has committed.
+// Leaves reports whether this robot must roll back its committed release.
 func (r *Runner) Leaves(v *verified.View) bool {
 	runs := r.Status().Committed
 	return !unreleased(runs) && v.Withdrawn(v.Self, r.cfg.Name, runs.Digest)
 }
 
-// unreleased reports whether r stands for what was there before any release.
+// unreleased reports whether r is a placeholder for software that was installed before any release.
 func unreleased(r manifest.Ref) bool { return r == update.Adopted || r == update.Packaged }

@@ -12,21 +12,23 @@ import (
 )
 
 const (
-	// HasChanged begins the reason in reports of a robot whose program has changed files of its own
-	// image: others cannot fetch those from it.
+	// HasChanged is the prefix of the reported reason when a program has modified files of its own
+	// image. Other members cannot download those files from this robot.
 	HasChanged = "has changed its own image: "
-	// HasAdded begins that of one whose program keeps files there.
+	// HasAdded is the prefix of the reported reason when a program has added files to its slot.
 	HasAdded = "keeps files in its release's folder: "
-	// imageEvery is how often the image that runs is looked at, beside once it is committed.
+	// imageCheckInterval is how often the running image is checked for modifications. It is also
+	// checked after each commit.
 	imageEvery = time.Hour
-	// imageFirst is when it is looked at after a start of the node.
+	// firstImageCheck is the delay of the first check after the node starts.
 	imageFirst = time.Minute
 )
 
-// written is what a program has done to its own release.
+// modifications lists the files that a program has changed in or added to its own slot.
 type written struct{ changed, added []string }
 
-// why is that for a report: what others cannot fetch comes first.
+// reason returns the text for a health report. Changed files take priority, because they affect
+// downloads by other members.
 func (w *written) why() string {
 	switch {
 	case len(w.changed) > 0:
@@ -37,7 +39,7 @@ func (w *written) why() string {
 	return ""
 }
 
-// watchImage looks whether the program writes into its slot.
+// watchImage periodically checks whether the program writes into its slot.
 func (r *Runner) watchImage(ctx context.Context) error {
 	next := time.NewTimer(imageFirst)
 	defer next.Stop()
@@ -72,7 +74,7 @@ func (r *Runner) watchImage(ctx context.Context) error {
 	}
 }
 
-// tellWritten notes names that were not known.
+// noteModified logs the names that are not yet in known, and adds them to it.
 func (r *Runner) tellWritten(version string, known *[]string, names []string, kind, what, then string) {
 	names = slices.DeleteFunc(names, func(n string) bool { return slices.Contains(*known, n) })
 	if len(names) == 0 {
@@ -83,7 +85,7 @@ func (r *Runner) tellWritten(version string, known *[]string, names []string, ki
 	r.note(kind, fmt.Sprintf("%s %s %s%s: %s with another release; what the program keeps belongs into $STARLING_DATA", r.cfg.Name, version, what, listed(names, 10), then))
 }
 
-// Marred says what the program has changed of its own image; empty if nothing is known.
+// Marred describes the program's modifications of its own image, or returns "" if none are known.
 func (r *Runner) Marred() string {
 	if m := r.marred.Load(); m != nil {
 		return *m
@@ -91,7 +93,7 @@ func (r *Runner) Marred() string {
 	return ""
 }
 
-// listed names some files, and how many more there are.
+// joinFirst joins up to most names and appends the number of remaining names.
 func listed(names []string, most int) string {
 	if len(names) <= most {
 		return strings.Join(names, ", ")

@@ -12,19 +12,22 @@ import (
 )
 
 const (
-	// mendAfter is how often in a row a payload fails before its files are suspected.
+	// repairAfterFailures is the number of consecutive failures after which the program's files are
+	// verified.
 	mendAfter = 2
-	// mendSoon is how long a payload runs at least whose end says nothing of its files.
+	// stableRunTime is the run time after which an exit no longer suggests damaged files.
 	mendSoon = time.Minute
-	// mendEvery is the least time between two looks at them, for that reads them all.
+	// repairInterval is the minimum time between two verifications, each of which reads the whole
+	// image.
 	mendEvery = 10 * time.Minute
-	// mendTime bounds one look, and the fetch of what is damaged: the payload waits meanwhile.
+	// repairTimeout limits one verification and the download of damaged chunks. The program's start
+	// waits for both.
 	mendTime = 5 * time.Minute
 )
 
-// mend reads the image of a payload that fails again and again, before it is started once more,
-// and brings what the disk has damaged from other members. It is called by whoever starts the
-// payload, and nobody does so twice at a time.
+// repair verifies the image of a program that fails repeatedly, before the next start, and
+// downloads damaged chunks from other members. It is called only as part of a start, and starts
+// never overlap.
 func (r *Runner) mend(ctx context.Context, slot update.Slot, c update.SlotRecord) {
 	v := r.node.View()
 	if r.fails.Load() < mendAfter || c.State != update.Whole || c.Manifest.IsZero() || v == nil || v.Frozen() || time.Since(r.looked) < mendEvery {
@@ -47,7 +50,7 @@ func (r *Runner) mend(ctx context.Context, slot update.Slot, c update.SlotRecord
 	}
 }
 
-// restore makes the image in a slot what its manifest says, and reports whether it was not.
+// restore makes the image in a slot match its manifest, and reports whether it was damaged.
 func (r *Runner) restore(ctx context.Context, slot update.Slot, c update.SlotRecord) (damaged bool, err error) {
 	m, err := r.node.Manifest(ctx, c.Manifest)
 	if err != nil {
@@ -75,7 +78,7 @@ func (r *Runner) restore(ctx context.Context, slot update.Slot, c update.SlotRec
 	if err := img.Seal(ctx); !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrIncomplete) {
 		return damaged, err
 	}
-	// What Seal has found is fetched as well.
+	// Seal found further damage. Download those chunks too.
 	if err := r.fill(ctx, c.Release.Digest, slot, img, func(int) {}); err != nil {
 		return true, err
 	}

@@ -10,15 +10,18 @@ import (
 )
 
 const (
-	// NobodyHas begins what a robot waits for, after Waits, whose image nobody who is there has whole.
+	// NobodyHas follows Waits in the reported reason when no reachable member has some pieces of
+	// the image.
 	NobodyHas = "nobody who is there has "
-	// nowherePace is how often a fetch is asked for that, and nowherePatience how long it must
-	// be so: members come and go, and tell what they have one after the other.
+	// availabilityPollInterval is how often a download is checked for unavailable pieces. They are
+	// reported only after unavailableAfter, because members come and go and advertise their pieces
+	// at different times.
 	nowherePace     = 5 * time.Second
 	nowherePatience = 30 * time.Second
 )
 
-// fromOthers fetches the rest of an image from other members, and says so when none of them has it.
+// fetchFromPeers downloads the rest of an image from other members, and reports when none of them
+// has the missing pieces.
 func (r *Runner) fromOthers(ctx context.Context, img *store.Image, progress func(permille int)) error {
 	during, cancel := context.WithCancel(ctx)
 	var watch sync.WaitGroup

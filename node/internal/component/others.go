@@ -10,10 +10,11 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// lookTime is how long a driver may take to say whether somebody stops the payload.
+// stoppingQueryTimeout limits the driver's check whether the program is being stopped.
 const lookTime = 5 * time.Second
 
-// turns are what others do to the payload; nil if the driver knows of no others.
+// externalChanges returns the channel of starts and stops made outside Starling, or nil if the
+// driver cannot detect them.
 func (r *Runner) turns() <-chan install.Turn {
 	if d, ok := r.cfg.Installer.(install.Attended); ok {
 		return d.Turns()
@@ -21,7 +22,7 @@ func (r *Runner) turns() <-chan install.Turn {
 	return nil
 }
 
-// turned takes in that a person, or the system, has stopped or started the payload.
+// onExternalChange handles a start or stop of the program by a user or the system.
 func (r *Runner) turned(t install.Turn) update.Event {
 	r.stopProbes()
 	if !t.On {
@@ -38,7 +39,7 @@ func (r *Runner) turned(t install.Turn) update.Event {
 	return update.PayloadStarted{Slot: t.Slot}
 }
 
-// exited takes in that the payload has ended by itself.
+// onExit handles an unexpected exit of the program.
 func (r *Runner) exited(x install.Exit) update.Event {
 	r.log.Warn("payload exited", "slot", x.Slot, "reason", x.Words(), "log", x.Log)
 	r.exit.Store(&x)
@@ -52,9 +53,9 @@ func (r *Runner) exited(x install.Exit) update.Event {
 	return update.PayloadExited{Slot: x.Slot, Reason: x.Text(), Again: x.Again}
 }
 
-// answered takes in what the probes say. A payload that somebody is just stopping may have
-// closed its port long before it ends: that is asked where an answer could end a trial, or
-// take back the time that the payload was well.
+// onProbe converts a probe result into an event. A program that is being stopped may close its port
+// long before it exits. So if a failure could end a trial or reset the healthy time, onProbe first
+// checks for a stop in progress and then ignores the failure.
 func (r *Runner) answered(ctx context.Context, p update.Probe) update.Event {
 	d, ok := r.cfg.Installer.(install.Attended)
 	if s := r.Status(); p.OK || !ok || (s.Phase != member.Trial && s.Healthy == 0) {

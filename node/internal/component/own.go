@@ -11,9 +11,11 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Own is what the component says of itself; it changes nothing. The pieces are those of the image that it
-// fetches, else of rolling, which may be zero, if a slot has that, else of the release that it had to do with last.
-// version names a release for people; why says that the failures of probes may be told in their words.
+// Own returns the component's details for the member view. It has no side effects.
+//
+// The pieces describe the first available of these images: the one being downloaded, that of
+// rolling (which may be zero), and that of the latest release. version formats a release for
+// display. If why is set, the result includes probe failure messages.
 func (r *Runner) Own(rolling manifest.Ref, version func(manifest.Ref) string, why bool) own.Program {
 	s := r.now.Load()
 	p := own.Program{Component: r.cfg.Name, Running: version(s.Running), Phase: s.Phase}
@@ -46,7 +48,7 @@ func (r *Runner) Own(rolling manifest.Ref, version func(manifest.Ref) string, wh
 	return p
 }
 
-// imageOf is the image of a release in a slot, whole or not; nil is none.
+// imageOf returns the image of a release if a slot holds it, even partially, or nil.
 func (r *Runner) imageOf(s *Standing, release manifest.Ref) *store.Image {
 	for i := range s.record.Slots {
 		slot, img := &s.record.Slots[i], r.images.At(update.Slot(i))

@@ -14,23 +14,24 @@ import (
 )
 
 const (
-	// patchShare of the progress, in per mille, is the fetch of the pack; the rest is
-	// applying it.
+	// patchShare is the share of the progress, in per mille, for downloading the pack. The rest is
+	// for applying it.
 	patchShare = 900
-	// packStill is how many calls' time may pass without a piece of a pack before the
-	// chunks are fetched instead: nobody may have it any more.
+	// packStallCalls is how long a pack download may stall, in multiples of Env.Call. After that
+	// the chunks are downloaded instead, because the pack may be unavailable.
 	packStill = 12
-	// seedsTold is how many members are told of an image that did not come from any:
-	// operators' nodes, which come first, wait for that before they say that they may leave.
+	// announceFanOut is how many members are notified of an image that was obtained locally.
+	// Operators' nodes come first, because they wait for the notification before they report that
+	// they may go offline.
 	seedsTold = 2
 )
 
-// errStill says that no piece of a pack has come for a long time.
+// errStalled means that no piece of a pack has arrived for a long time.
 var errStill = errors.New("node: nobody sends the pack")
 
-// patch makes what it can of img from the installed image and a pack, if the operator
-// has signed one for these two. It is only a short cut: whatever goes wrong is logged,
-// and what is missing afterwards is fetched. later says that a pack may still be made.
+// patch builds as much of img as possible from the installed image and a delta pack, if the
+// operator has signed a pack for the two. It is only an optimization: errors are logged, and the
+// caller downloads what is still missing. later reports whether a pack may become available.
 func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update.Slot, img *store.Image, progress func(permille int)) (later bool) {
 	old := r.images.At(into.Other())
 	_, missing := img.Missing()
@@ -73,8 +74,8 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 	return false
 }
 
-// awaitPack returns when a pack was made that saves some of what is missing; false is that
-// none came, or that it saves nothing any more.
+// awaitPack waits for a new delta pack and reports whether it would shorten the remaining download.
+// It returns false if no pack appears.
 func (r *Runner) awaitPack(ctx context.Context, into update.Slot, img *store.Image) bool {
 	old := r.images.At(into.Other())
 	if old == nil {
@@ -82,13 +83,13 @@ func (r *Runner) awaitPack(ctx context.Context, into update.Slot, img *store.Ima
 	}
 	x, err := r.node.NewNotice(ctx, old.Digest(), img.Digest())
 	if err != nil {
-		return false // the fetch has ended
+		return false // the download has ended
 	}
 	_, missing := img.Missing()
 	return missing >= images.PackWorth && x.Worth(missing)
 }
 
-// applyPack applies a pack that is here.
+// applyPack applies a downloaded pack.
 func applyPack(ctx context.Context, x *delta.Notice, pack, old, img *store.Image, progress func(done, total int64)) (delta.Applied, error) {
 	p, err := delta.Open(delta.NewReader(pack), int64(x.Bytes))
 	if err != nil {
@@ -98,12 +99,12 @@ func applyPack(ctx context.Context, x *delta.Notice, pack, old, img *store.Image
 	if err != nil {
 		return a, err
 	}
-	_, _, err = img.CopyFrom(img) // chunks that stand at several places are made once
+	_, _, err = img.CopyFrom(img) // the pack produces each repeated chunk only once
 	return a, err
 }
 
-// fetchPack brings the pack that a notice names, and gives up when no piece of it has
-// come for as long as patience. What came stays for the next try, and is served.
+// fetchPack downloads the pack that a notice names. It fails if no piece arrives for stallTimeout.
+// Downloaded pieces are kept for the next attempt and served to other members.
 func (r *Runner) fetchPack(ctx context.Context, release manifest.Digest, x *delta.Notice, img *store.Image, patience time.Duration, progress func(permille int)) (*store.Image, error) {
 	m, err := r.node.Manifest(ctx, x.Pack)
 	if err != nil {
@@ -123,7 +124,7 @@ func (r *Runner) fetchPack(ctx context.Context, release manifest.Digest, x *delt
 	return pack, r.underConditions(ctx, release, func(ctx context.Context) error { return r.fetchPatiently(ctx, pack, patience, progress) })
 }
 
-// fetchPatiently is Fetch, but gives up when no piece has come for as long as patience.
+// fetchUnlessStalled is like Node.Fetch, but fails if no piece arrives for stallTimeout.
 func (r *Runner) fetchPatiently(ctx context.Context, pack *store.Image, patience time.Duration, progress func(permille int)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -14,17 +14,18 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// stopLook is how often a program that is being stopped is looked at.
+// stopPollInterval is how often Stop checks whether the program has exited.
 const stopLook = 20 * time.Millisecond
 
-// Stop stops the program until Start, or until the machine is booted. only says that this robot
-// has no other component. It returns when nothing of the program runs.
+// Stop stops the program until Start is called or the machine reboots. It returns when the program
+// has fully exited. only means that the robot has no other component, which shortens the hint in
+// the status.
 func (r *Runner) Stop(ctx context.Context, only bool) error {
 	reason := install.ByHand + ": starling program start"
 	if !only {
 		reason += " " + r.cfg.Name
 	}
-	unsaved := statedir.SaveVital(r.restPath(), rest{Boot: statedir.BootID(), Reason: reason}) // no reason to let it run
+	unsaved := statedir.SaveVital(r.restPath(), rest{Boot: statedir.BootID(), Reason: reason}) // stop the program even if this fails
 	if err := r.Act(ctx, update.StopAsked{Reason: text.Clip(reason, member.MaxReason)}); err != nil {
 		return err
 	}
@@ -47,7 +48,7 @@ func (r *Runner) Stop(ctx context.Context, only bool) error {
 	return nil
 }
 
-// Start starts a program again that was stopped.
+// Start restarts a program that was stopped.
 func (r *Runner) Start(ctx context.Context) error {
 	if err := statedir.Remove(r.restPath()); err != nil {
 		return err
@@ -60,8 +61,8 @@ func (r *Runner) Start(ctx context.Context) error {
 	return r.Act(ctx, update.StartAsked{})
 }
 
-// Act hands an event to the machine, and returns when that has acted on it: only then does it
-// take the second one.
+// Act sends an event to the state machine and waits until it is processed. It sends a Tick after
+// the event, which the event loop accepts only after handling the first.
 func (r *Runner) Act(ctx context.Context, e update.Event) error {
 	for _, e := range []update.Event{e, update.Tick{}} {
 		select {
@@ -73,8 +74,8 @@ func (r *Runner) Act(ctx context.Context, e update.Event) error {
 	return nil
 }
 
-// A rest is a person's word that a program is to stay stopped. It counts in this boot only, as
-// systemctl stop does: a robot that is switched on goes to work.
+// A stopMarker records that a user has stopped the program. Like systemctl stop, it applies to the
+// current boot only, so a robot that is switched on starts working.
 type rest struct {
 	Boot   string `json:"boot"`
 	Reason string `json:"reason"`
@@ -82,8 +83,8 @@ type rest struct {
 
 func (r *Runner) restPath() string { return filepath.Join(r.env.Dir, "stopped") }
 
-// rests adds to what the driver found that a person has stopped the program through us. Who
-// has started it meanwhile has taken that back.
+// applyStopMarker adds a recorded manual stop to the driver's findings. It removes the marker if
+// the program has been started since.
 func (r *Runner) rests(found install.Found) install.Found {
 	w, ok, err := statedir.Load[rest](r.restPath())
 	if err == nil && ok && !found.Running && found.Stopped == "" && w.Boot == statedir.BootID() {

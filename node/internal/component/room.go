@@ -2,8 +2,8 @@ package component
 
 import "github.com/starling-swarm/starling/artifacts/manifest"
 
-// Admit is nil if an image of so many bytes could be fetched now, and a *store.SpaceError if there is no
-// room for it. bring judges by the same.
+// Admit returns nil if the disk has space for an image of the given size, and a *store.SpaceError
+// otherwise. Downloads use the same check.
 func (r *Runner) Admit(image manifest.Digest, bytes int64) error {
 	rec := &r.now.Load().record
 	if rec.Runs(image) {

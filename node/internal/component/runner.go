@@ -18,8 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A Runner drives a component: it owns the update machine, executes what that
-// wants, and brings it what happens.
+// A Runner runs the updates of one component. It owns the update state machine, feeds it events and
+// executes its actions.
 type Runner struct {
 	node   Node
 	env    Env
@@ -30,55 +30,56 @@ type Runner struct {
 	images *images.Slots
 	lost   bool
 	now    atomic.Pointer[Standing]
-	exit   atomic.Pointer[install.Exit] // the last that nobody had asked for; nil before
-	ill    atomic.Pointer[illness]      // of the payload that runs; nil if its probes are well
-	marred atomic.Pointer[string]       // what the program has changed of its own image; nil or empty is nothing
-	waits  atomic.Pointer[string]       // which conditions of a fetch do not hold; nil or empty is none
-	fails  atomic.Int32                 // how often in a row the payload did not start, or ended soon; for mend
-	since  atomic.Int64                 // when it was last started, in nanoseconds since 1970
-	looked time.Time                    // when mend last read the payload's files; of the start under way
-	// unstopped is why the payload still runs though it was to be stopped; nil if it does not.
+	exit   atomic.Pointer[install.Exit] // the last unexpected exit, or nil
+	ill    atomic.Pointer[illness]      // nil while the running program passes its probes
+	marred atomic.Pointer[string]       // describes modifications of the image; nil or empty if none
+	waits  atomic.Pointer[string]       // why the download is blocked; nil or empty if it is not
+	fails  atomic.Int32                 // consecutive failed starts or early exits
+	since  atomic.Int64                 // time of the last start, in Unix nanoseconds
+	looked time.Time                    // when repair last verified the image; owned by the start in progress
+	// stopErr is the error of the last attempt to stop the program, or nil if it succeeded.
 	unstopped atomic.Pointer[error]
-	// events come from operations, the judge and the API; unbuffered, given up
-	// when the sender's context ends.
+	// events receives from running actions, reconcile and the API. It is unbuffered, and senders
+	// give up when their context ends.
 	events chan update.Event
-	judged chan struct{} // of depth 1: what runs here or beside it has changed, judge again
-	kept   chan struct{} // of depth 1: another release is committed
-	bye    chan struct{} // closed by Leave: this process is being ended in good order
-	runs   chan struct{} // closed by own, which takes events
-	began  chan struct{} // closed when the first start of the program was tried, or there is none
+	judged chan struct{} // capacity 1; wakes reconcile after this or another component changed
+	kept   chan struct{} // capacity 1; signals that another release was committed
+	bye    chan struct{} // closed by Leave at a clean shutdown
+	runs   chan struct{} // closed when the event loop starts to accept events
+	began  chan struct{} // closed after the first start attempt, or if no program is installed
 
-	last update.Wanted // of the newest order that wanted anything; belongs to judge
+	last update.Wanted // the latest Wanted event; owned by reconcile
 
-	// The fields below belong to run.
+	// The fields below are owned by the event loop.
 	u     *update.Updater
-	busy  bool               // the program is being started, or stopped
-	fetch context.CancelFunc // of the fetch under way
-	// probing ends the probes that run; nil if none do.
+	busy  bool               // the program is being started or stopped
+	fetch context.CancelFunc // cancels the download in progress
+	// cancelProbes stops the running probes. It is nil if none are running.
 	probing context.CancelFunc
-	// gathers ends the waiting for others that switch together with this robot; nil before the first.
+	// cancelGather cancels the wait for robots that switch together with this one. It is nil before
+	// the first wait.
 	gathers context.CancelFunc
-	phase   update.Phase  // last told to the fail points; at first the record's
-	told    update.Status // to the swarm
+	phase   update.Phase  // the last phase passed to the fail points; initially the recorded phase
+	told    update.Status // the last status reported to the swarm
 	toldAt  time.Time
 
-	unstarted string // why the payload was not started last time; of the one start or switch under way
+	unstarted string // the last start error; owned by the start or switch in progress
 }
 
-// Standing is what others may know of a component.
+// Standing is a snapshot of a component's state for other goroutines.
 type Standing struct {
 	update.Status
-	Committed manifest.Ref // of the slot that is always allowed to run
-	Filled    [2]bool      // slots that hold something, whole or not
+	Committed manifest.Ref // the release in the committed slot, which may always run
+	Filled    [2]bool      // whether each slot holds an image, complete or not
 	Gate      install.GateState
 
 	record update.Record
 }
 
-// Close ends the serving of its images. The program goes on.
+// Close stops serving the component's images. The program keeps running.
 func (r *Runner) Close() error { return r.images.Close() }
 
-// publish lets others see how the component stands.
+// publish stores a new snapshot of the component's state and signals the changes.
 func (r *Runner) publish() {
 	rec := r.u.Record()
 	s := &Standing{Status: r.u.Status(), Gate: r.cfg.Gate.State(), record: rec}
@@ -88,12 +89,12 @@ func (r *Runner) publish() {
 	if rec.HasCommitted {
 		s.Committed = rec.Slots[rec.Committed].Release
 	}
-	if s.Phase != member.Armed && r.gathers != nil { // it is not ready any more, or on its way
+	if s.Phase != member.Armed && r.gathers != nil { // the robot is not ready any more, or is already switching
 		r.gathers()
 	}
 	old := r.now.Swap(s)
 	if old != nil && old.Phase != s.Phase && s.Phase == member.Reverted {
-		r.Rejudge() // it may be this robot's turn for another release
+		r.Rejudge() // the robot may be due for another release
 	}
 	if old != nil && old.Healthy < s.Healthy {
 		r.node.Healthy(s.Committed, old.Healthy, s.Healthy)
@@ -108,7 +109,8 @@ func (r *Runner) publish() {
 	}
 }
 
-// Rejudge has the component ask anew what is wanted of it: what runs on the machine has changed.
+// Rejudge makes the component recompute its desired state. Call it when the software running on the
+// machine has changed.
 func (r *Runner) Rejudge() {
 	select {
 	case r.judged <- struct{}{}:
@@ -121,7 +123,7 @@ func (r *Runner) note(kind, text string) {
 	r.node.Note(r.cfg.Name, kind, text)
 }
 
-// Health is the robot's report, but for what only the node knows.
+// Health returns the component's health report. The node fills in the remaining fields.
 func (r *Runner) Health() *member.Health {
 	s := r.Status()
 	if w := r.Waiting(); w != "" {
@@ -138,8 +140,7 @@ func (r *Runner) Health() *member.Health {
 	}
 }
 
-// Run brings the component from release to release until ctx ends. The payload
-// goes on when it does.
+// Run updates the component until ctx ends. The program keeps running after Run returns.
 func (r *Runner) Run(ctx context.Context) error {
 	found, err := r.cfg.Installer.Find(ctx)
 	if err != nil {
@@ -153,11 +154,11 @@ func (r *Runner) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// own is the goroutine of the machine.
+// eventLoop runs the state machine.
 func (r *Runner) own(ctx context.Context, g *errgroup.Group, found install.Found) error {
 	kept, began := r.node.Joined(), r.began
 	had := found.Marked || found.Linked || found.Running
-	if !had && blank(r.u.Record()) { // the swarm says what comes first
+	if !had && blank(r.u.Record()) { // nothing is installed, so wait for the swarm to name the first release
 		close(began)
 		began = nil
 		select {
@@ -214,13 +215,13 @@ func (r *Runner) own(ctx context.Context, g *errgroup.Group, found install.Found
 	}
 }
 
-// blank reports whether a record says that nothing was ever installed. If the driver knows of
-// something all the same, the record was deleted.
+// isBlank reports whether a record shows that nothing was ever installed. If the driver still finds
+// an installation, the record was deleted.
 func blank(rec update.Record) bool {
 	return !rec.HasCommitted && rec.Slots[update.A].State == update.Empty && rec.Slots[update.B].State == update.Empty
 }
 
-// sleep is how long nothing needs to be done.
+// nextWakeup returns the time until the next deadline.
 func (r *Runner) sleep() time.Duration {
 	at := r.u.Deadline()
 	if next := r.cfg.Gate.State().Next; !next.IsZero() && (at.IsZero() || next.Before(at)) {
@@ -232,8 +233,8 @@ func (r *Runner) sleep() time.Duration {
 	return max(time.Until(at), time.Millisecond)
 }
 
-// step hands an event to the machine and executes what it wants, in order; a Save
-// comes first and is on disk before the next action begins.
+// step feeds an event to the state machine and executes the resulting actions in order. A Save
+// action comes first, and reaches the disk before the next action starts.
 func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 	switch e.(type) {
 	case update.Activated, update.ActivateFailed, update.Stopped:
@@ -256,7 +257,7 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 		}
 		r.failPoints()
 		if len(actions) > 0 || len(queue) > 0 {
-			r.publish() // hooks say how things stand
+			r.publish() // hooks read the published status
 		}
 		for _, a := range actions {
 			r.execute(ctx, g, a)
@@ -265,9 +266,9 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 	r.publish()
 }
 
-// failPoints names the phase that the last step led to, and before it those on the
-// way to armed that the step passed through. What is worth a write is on disk, and
-// nothing of what the phase wants has begun.
+// failPoints triggers the fail point of the new phase, preceded by those of any preparation phases
+// that the step passed through. At this point the record is on disk, and no action of the new phase
+// has started.
 func (r *Runner) failPoints() {
 	to := r.u.Status().Phase
 	if to == r.phase {
@@ -284,12 +285,12 @@ func (r *Runner) failPoints() {
 	}
 }
 
-// failPoint stops the process at a step if a test asks for it.
+// failPoint terminates the process at a step if a test has requested it.
 func (r *Runner) failPoint(step string) {
 	r.node.FailPoint(r.cfg.Name + "/" + step)
 }
 
-// send hands an event to the machine's goroutine.
+// send passes an event to the event loop.
 func (r *Runner) send(ctx context.Context, e update.Event) {
 	select {
 	case r.events <- e:

@@ -1,22 +1,23 @@
-// Package electorate judges who votes: which seat is to be given away, to whom, and whether a
-// voter endorses that. It does no I/O, and package node asks around for it.
+// Package electorate decides changes to the set of voters: which voter to replace, which member to
+// add, and whether a voter endorses a proposed change. It does no I/O; package node sends the
+// requests.
 //
-// A seat changes hands like this:
+// A change has these steps:
 //
-//	ask        each voter asks each other again and again whether its seat is there (Liveness)
-//	decide     the leader finds a seat to give away, and who is to have it
-//	invite     that member starts a replica without a vote
-//	prepare    raft brings it up to date (consensus.PrepareVoter)
-//	endorse    a quorum of the voters sign, each by what it saw itself
-//	propose    the decision; then raft lets go of the old seat
+//	probe      each voter periodically checks that the other voters' replicas are running (Liveness)
+//	decide     the leader selects the voter to remove and the member to add
+//	invite     that member starts a non-voting replica
+//	prepare    raft brings the replica up to date (consensus.PrepareVoter)
+//	endorse    a quorum of voters sign the change, each based on its own observations
+//	propose    the change is committed, and raft removes the old voter
 //
-// Every step may be repeated, and the next leader begins again at the first: it
-// decides the same, and what is done already takes no time.
+// Every step is idempotent. A new leader restarts at the first step, reaches the same decision, and
+// passes quickly through the completed steps.
 //
-// A leader is not believed. A seat goes away only by the word of a quorum who do not
-// hear it themselves, or read in the roster that it is revoked. Who gets it follows
-// from a hash that changes with each electorate, so that a captured leader cannot
-// call its friends in: Objection lets it pass over two members, not more.
+// The leader is not trusted. A voter is removed only if a quorum of voters cannot reach it
+// themselves, or find it revoked in the roster. Candidates are ranked by a hash that changes with
+// each voter set, so a compromised leader cannot add its accomplices. Objection lets the leader
+// skip at most two candidates.
 package electorate
 
 import (
@@ -32,33 +33,35 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// FoundingVoters is how many voters a generation starts with: 4 tolerate a
-// hostile one, and a fifth would not tolerate more.
+// FoundingVoters is the number of voters that a generation starts with. Four voters tolerate one
+// malicious voter, and five would tolerate no more.
 const FoundingVoters = 4
 
 const (
-	// goodbyeFactor is how much longer a leader waits for a voter that said goodbye: it
-	// was switched off by somebody, who will mostly switch it on again.
+	// cleanShutdownFactor multiplies the timeout for a voter that announced its shutdown. A robot
+	// that was switched off deliberately is usually switched on again.
 	goodbyeFactor = 6
-	// maxPassed is how many members that come first, are within a voter's reach and
-	// ready may be passed over: links differ, so a leader may know better.
+	// maxSkipped is how many higher-ranked candidates the leader may skip although the endorsing
+	// voter finds them reachable and ready. Links differ, so the leader may have better
+	// information.
 	maxPassed = 2
-	// maxAsked bounds whom a voter asks about that.
+	// maxCandidateQueries limits how many higher-ranked candidates a voter queries.
 	maxAsked = 8
-	// spareChanges of consensus.MaxChain are kept for seats that are revoked or lost.
+	// reservedChanges is how many of the consensus.MaxChain changes are reserved for voters that
+	// are revoked or have lost their log.
 	spareChanges = 32
 )
 
-// A cause is why a seat changes hands; the lower the more urgent.
+// A Cause is the reason for a change of voters. Lower values are more urgent.
 type Cause uint8
 
 const (
-	becauseRevoked  Cause = 1 // its key counts for nothing any more
-	becauseLost     Cause = 2 // it says itself that its log is gone
-	becauseDead     Cause = 3 // nobody hears it
-	becauseTooFew   Cause = 4 // one or two voters: none may fail
-	becauseOperator Cause = 5 // the operator's node, and a robot can take over
-	becauseFew      Cause = 6 // fewer than FoundingVoters
+	becauseRevoked  Cause = 1 // the voter's key is revoked
+	becauseLost     Cause = 2 // the voter reports that it has lost its log
+	becauseDead     Cause = 3 // the voter is unreachable
+	becauseTooFew   Cause = 4 // there are only one or two voters, so none may fail
+	becauseOperator Cause = 5 // the voter is an operator's node, and a robot can take over
+	becauseFew      Cause = 6 // there are fewer than FoundingVoters voters
 )
 
 func (c Cause) String() string {
@@ -77,45 +80,45 @@ func (c Cause) String() string {
 	return fmt.Sprintf("cause %d", uint8(c))
 }
 
-// Patience are how patient voters are.
+// Patience holds the timeouts for replacing voters.
 type Patience struct {
-	Dead time.Duration // a seat not heard for so long may be given to another
-	Up   time.Duration // who takes one has been there for so long
+	Dead time.Duration // how long a voter must be unreachable to be replaced
+	Up   time.Duration // how long a candidate must have been online
 }
 
-// Status is what one voter knows of a member; zero of one never heard.
+// Status is what one voter knows about a member. It is zero for a member that was never seen.
 type Status struct {
-	Unheard time.Duration // since its seat last answered; seats only
-	Lost    bool          // it says that the log of its seat is gone
-	Left    bool          // it said goodbye, as gossip has it
-	Up      time.Duration // since when gossip holds it alive; 0 is not
+	Unheard time.Duration // time since its replica last responded; voters only
+	Lost    bool          // it reports that it has lost its log
+	Left    bool          // it announced its shutdown through gossip
+	Up      time.Duration // how long gossip has reported it alive; 0 if it is not alive
 }
 
-// Snapshot is what one voter judges a change of seats by. Its methods are pure.
+// Snapshot is the input from which one voter evaluates a change of voters. Its methods are pure.
 type Snapshot struct {
 	State    *rollout.State
-	Roster   *member.Roster // that state names
-	Newest   *member.Roster // that this node has verified; may be the same
+	Roster   *member.Roster // the roster that State refers to
+	Newest   *member.Roster // the newest roster that this node has verified; may equal Roster
 	Members  map[member.Index]Status
 	Patience Patience
-	Shunned  map[member.Index]bool // could not take a seat lately
-	Changes  int                   // how many more this generation can take
+	Shunned  map[member.Index]bool // members that recently failed to become voters
+	Changes  int                   // how many more changes this generation allows
 }
 
-// Change is one change of seats, and why.
+// Change is one change of the voter set, with its cause.
 type Change struct {
-	remove *member.Index // nil adds a seat
+	remove *member.Index // nil adds a voter without removing one
 	Add    order.Voter
 	why    Cause
 }
 
-// SetVoters is the decision that makes it.
+// SetVoters returns the decision that applies the change.
 func (c *Change) SetVoters() *rollout.SetVoters {
 	return &rollout.SetVoters{Remove: c.remove, Add: &c.Add}
 }
 
-// Decide is what a leader wants to change now, if anything. One seat changes at a
-// time, and their number never falls.
+// Decide returns the change that the leader should make now, if any. A change affects one seat, and
+// never reduces the number of voters.
 func (s *Snapshot) Decide() (Change, bool) {
 	type wish struct {
 		remove *member.Index
@@ -137,12 +140,12 @@ func (s *Snapshot) Decide() (Change, bool) {
 		}
 		takers := s.takers(w.remove, w.why)
 		if w.remove == nil && len(s.State.Electorate.Voters) == 1 && len(takers) < 2 {
-			continue // of two voters none may fail: one alone is better
+			continue // two voters tolerate no failure, so a single voter is more available
 		}
 		if len(takers) > 0 {
 			m := takers[0]
 			if m.Role == member.Operator && !s.State.Electorate.Has(m.Index) && s.robotComes(w.remove, w.why) {
-				continue // the laptop goes home in the evening, and the robot stays
+				continue // wait for the robot, because a laptop is often offline
 			}
 			return Change{w.remove, s.voter(m), w.why}, true
 		}
@@ -150,7 +153,8 @@ func (s *Snapshot) Decide() (Change, bool) {
 	return Change{}, false
 }
 
-// robotComes reports whether a robot that is on will be among the takers once it has been on for long enough.
+// robotEligibleSoon reports whether an online robot will become a candidate once it has been online
+// long enough.
 func (s *Snapshot) robotComes(remove *member.Index, why Cause) bool {
 	t := *s
 	t.Patience.Up = 0
@@ -158,8 +162,8 @@ func (s *Snapshot) robotComes(remove *member.Index, why Cause) bool {
 	return len(soon) > 0 && soon[0].Role != member.Operator
 }
 
-// cause is why the seat of remove may be given away now; of nil, why there should be
-// one more. The error says why not.
+// cause returns why the voter remove may be replaced now or, if remove is nil, why a voter should
+// be added. The error explains why the change is not allowed.
 func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 	seats := s.State.Electorate.Voters
 	if remove == nil {
@@ -179,7 +183,7 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 	}
 	at := s.Members[*remove]
 	patience := s.Patience.Dead
-	if m := s.Roster.At(*remove); at.Left && (m == nil || m.Role != member.Operator) { // a laptop has gone home
+	if m := s.Roster.At(*remove); at.Left && (m == nil || m.Role != member.Operator) { // a laptop that shut down is not expected back soon
 		patience *= goodbyeFactor
 	}
 	switch {
@@ -197,10 +201,10 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 	return becauseOperator, nil
 }
 
-// live reports whether a rollout is under way.
+// rolloutActive reports whether a rollout is in progress.
 func (s *Snapshot) live() bool { return s.State.Rollout != nil && !s.State.Rollout.Status.Final() }
 
-// revoked reports whether a roster says that the seat's key counts for nothing.
+// revoked reports whether either roster has revoked or replaced the voter's key.
 func (s *Snapshot) revoked(v order.Voter) bool {
 	for _, r := range []*member.Roster{s.Roster, s.Newest} {
 		if m := r.At(v.Member); m == nil || m.Key != v.Key {
@@ -210,9 +214,10 @@ func (s *Snapshot) revoked(v order.Voter) bool {
 	return false
 }
 
-// voter is the seat that m would have in the next electorate. The server id is new
-// each time, so that no seat ever answers for an earlier one. Seats outlast a renewal and
-// versions do not, so a computer that had this name before may sit under that very id.
+// voter returns the entry that m would have in the next voter set. The server ID is always new, so
+// that a replica cannot be mistaken for an earlier one. The ID may collide with an existing voter
+// of the same name, because a renewal keeps the voters but resets the version. It then gets a
+// suffix.
 func (s *Snapshot) voter(m *member.Member) order.Voter {
 	e := &s.State.Electorate
 	id := fmt.Sprintf("%s-v%d", m.ID, e.Version+1)
@@ -222,14 +227,14 @@ func (s *Snapshot) voter(m *member.Member) order.Voter {
 	return order.Voter{Member: m.Index, Key: m.Key, Server: id}
 }
 
-// takers are the members that may take the seat and are up to it, best first.
+// candidates returns the eligible and available members for the seat, best first.
 func (s *Snapshot) takers(remove *member.Index, why Cause) []*member.Member {
 	var out []*member.Member
 	for i := range s.Roster.Members {
 		m := &s.Roster.Members[i]
 		up, least := s.Members[m.Index].Up, s.Patience.Up
 		if why == becauseLost && m.Index == *remove {
-			least = 1 // it was there all the time
+			least = 1 // it has been online all along, so any uptime is enough
 		}
 		if up >= least && up > 0 && !s.Shunned[m.Index] && s.unfit(s.voter(m), remove, why) == nil {
 			out = append(out, m)
@@ -238,7 +243,7 @@ func (s *Snapshot) takers(remove *member.Index, why Cause) []*member.Member {
 	slices.SortStableFunc(out, func(a, b *member.Member) int {
 		switch {
 		case why == becauseLost && a.Index == *remove:
-			return -1 // back to its own seat
+			return -1 // prefer the member that held the seat
 		case why == becauseLost && b.Index == *remove:
 			return 1
 		}
@@ -247,8 +252,8 @@ func (s *Snapshot) takers(remove *member.Index, why Cause) []*member.Member {
 	return out
 }
 
-// compare orders members by who should rather have a seat: base nodes, robots, the
-// operator's node, and among equals by a hash that is another with each electorate.
+// compare orders candidates by preference: base stations, then robots, then operators' nodes. Ties
+// are broken by a hash that changes with each voter set.
 func (s *Snapshot) compare(a, b *member.Member) int {
 	class := func(m *member.Member) int {
 		switch m.Role {

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// unfit is why in may not take the seat of remove, however well it is; nil if it may.
+// checkEligible returns an error if in may not replace remove, regardless of its availability.
 func (s *Snapshot) unfit(in order.Voter, remove *member.Index, why Cause) error {
 	m, n := s.Roster.At(in.Member), s.Newest.At(in.Member)
 	switch {
@@ -29,9 +29,8 @@ func (s *Snapshot) unfit(in order.Voter, remove *member.Index, why Cause) error 
 	return (&rollout.SetVoters{Remove: remove, Add: &in}).Endorsable(s.State)
 }
 
-// operatorMay reports whether an operator's node may fill the seat. It goes home in
-// the evening, so it may not raise how many voters it takes, and sits only
-// beside fewer than FoundingVoters robots.
+// operatorEligible reports whether an operator's node may take the seat. A laptop is often offline,
+// so it must not raise the quorum, and it votes only while fewer than FoundingVoters robots do.
 func (s *Snapshot) operatorMay(in member.Index, remove *member.Index, why Cause) bool {
 	seats := s.State.Electorate.Voters
 	switch {
@@ -51,9 +50,8 @@ func (s *Snapshot) operatorMay(in member.Index, remove *member.Index, why Cause)
 	return others < FoundingVoters
 }
 
-// Objection is why this voter does not endorse the change, nil if it does. answers
-// are what members said when they were asked just now: those of Ahead, and the one
-// that is to enter.
+// Objection returns why this voter does not endorse the change, or nil if it does. answers holds
+// fresh responses from the new voter and from the members that Ahead returns.
 func (s *Snapshot) Objection(c *rollout.SetVoters, answers map[member.Index]Answer) error {
 	if c.Add == nil {
 		return errors.New("a seat goes away only if another takes it")
@@ -80,10 +78,12 @@ func (s *Snapshot) Objection(c *rollout.SetVoters, answers map[member.Index]Answ
 	return nil
 }
 
-// Ahead are the members that should rather have the seat, best first, maxAsked at
-// most. They have been there for twice as long as it takes, for voters do not see
-// everybody at the same moment. Who is there is gossip's word: a lie that somebody is
-// dead lets a leader choose more freely, among those who may vote by the roster.
+// Ahead returns the candidates that rank above the proposed voter, best first and at most
+// maxCandidateQueries. They must have been online for twice the required time, because voters see a
+// member come online at different times.
+//
+// Online status comes from gossip. A false report that a member is dead gives the leader more
+// choice, but only among members that the roster allows to vote.
 func (s *Snapshot) Ahead(c *rollout.SetVoters) []*member.Member {
 	if c.Add == nil {
 		return nil
@@ -100,7 +100,7 @@ func (s *Snapshot) Ahead(c *rollout.SetVoters) []*member.Member {
 	return all[:min(len(all), maxAsked)]
 }
 
-// Describe is a change in words, for people.
+// Describe returns a human-readable description of a change.
 func (s *Snapshot) Describe(c *Change) string {
 	in := s.Roster.Members[c.Add.Member].ID
 	if c.remove == nil {

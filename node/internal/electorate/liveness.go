@@ -8,15 +8,15 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// AskShare is how often in the time after which a voter counts as dead each of the
-// others asks it.
+// AskShare is how many times each voter probes another within the timeout after which a voter
+// counts as dead.
 const AskShare = 10
 
-// Liveness is what one voter has heard of the other seats, from their holders'
-// own keys: gossip, which anybody in the swarm can fake, does not count. A node that
-// answers while its replica does not run is as good as dead.
+// Liveness tracks when one voter last reached each of the other voters. It uses only authenticated
+// responses and ignores gossip, which any member can forge. A node that responds while its replica
+// is not running counts as unreachable.
 type Liveness struct {
-	Every time.Duration // between two questions
+	Every time.Duration // interval between probes
 
 	mu    sync.Mutex // guards seats; never held across I/O
 	seats map[envelope.Key]seat
@@ -24,25 +24,24 @@ type Liveness struct {
 
 type seat struct {
 	server string
-	heard  time.Time // when the seat last answered, or was first looked for
-	missed int       // questions without an answer since
+	heard  time.Time // time of the last response, or of the start of tracking
+	missed int       // failed probes since then
 	lost   bool
 }
 
-// NewLiveness knows nothing yet; every is the time between two questions.
+// NewLiveness returns an empty Liveness. every is the interval between probes.
 func NewLiveness(every time.Duration) *Liveness {
 	return &Liveness{Every: every, seats: map[envelope.Key]seat{}}
 }
 
-// Reset forgets everything: what was heard by an earlier seat says nothing of the time since.
+// Reset discards all observations. Those from an earlier period as a voter are stale.
 func (r *Liveness) Reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.seats)
 }
 
-// Watch makes e the seats that are looked for; the time runs from now for those
-// that are new.
+// Watch sets the voters to track. The timeout of newly tracked voters starts at now.
 func (r *Liveness) Watch(e *order.Electorate, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -57,7 +56,7 @@ func (r *Liveness) Watch(e *order.Electorate, now time.Time) {
 	r.seats = next
 }
 
-// Note takes what the holder of a seat said of itself; the zero answer is silence.
+// Note records a voter's response to a probe. The zero Answer means that it did not respond.
 func (r *Liveness) Note(k envelope.Key, a Answer, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -73,9 +72,9 @@ func (r *Liveness) Note(k envelope.Key, a Answer, now time.Time) {
 	r.seats[k] = e
 }
 
-// Of is how a seat stands; zero for one that is not looked for. Time in which this
-// voter did not ask, for it was itself asleep, is no silence: each question counts for
-// one interval at most.
+// Of returns how long a voter has been unreachable and whether it has lost its log. Both are zero
+// for an untracked voter. Each failed probe counts for at most one interval, so time during which
+// this node was suspended does not count.
 func (r *Liveness) Of(k envelope.Key, now time.Time) (unheard time.Duration, lost bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

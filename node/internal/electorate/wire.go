@@ -5,37 +5,37 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// Format is that of a Request and an Answer.
+// Format is the wire format version of Request and Answer.
 const Format = 1
 
-// A Kind says what a Request asks.
+// A Kind is the type of a Request.
 type Kind uint8
 
 const (
-	Inquire Kind = 1 // is your seat there, and would you take one?
-	Invite  Kind = 2 // run a replica under Server, so that you can be given a seat
-	Endorse Kind = 3 // do you endorse Change?
+	Inquire Kind = 1 // report the replica's state and the readiness to become a voter
+	Invite  Kind = 2 // start a non-voting replica with the ID in Server
+	Endorse Kind = 3 // sign Change if it is acceptable
 )
 
-// Request is what voters ask each other and whom they want among them.
+// Request is sent by a voter to other voters and to candidates.
 type Request struct {
 	Format     uint               `cbor:"0,keyasint"`
 	Kind       Kind               `cbor:"1,keyasint"`
 	Generation uint32             `cbor:"2,keyasint"`
-	Version    uint32             `cbor:"3,keyasint"` // of the electorate before the change; zero in an inquiry
-	Server     string             `cbor:"4,keyasint"` // of an invitation
-	Change     *rollout.SetVoters `cbor:"5,keyasint"` // to endorse; without endorsements
+	Version    uint32             `cbor:"3,keyasint"` // version of the voter set before the change; zero for Inquire
+	Server     string             `cbor:"4,keyasint"` // for Invite
+	Change     *rollout.SetVoters `cbor:"5,keyasint"` // for Endorse; carries no endorsements
 }
 
-// Answer is what a member says of itself; the connection proves who it is.
+// Answer is a member's response to a Request. The connection authenticates the sender.
 type Answer struct {
 	Format uint `cbor:"0,keyasint"`
-	// Server is the seat whose replica runs here, Lost the one whose log is gone;
-	// both empty for none.
+	// Server is the server ID of the running replica. Lost is the server ID of a replica whose log
+	// is lost. Each is empty if there is no such replica.
 	Server string `cbor:"1,keyasint"`
 	Lost   string `cbor:"2,keyasint"`
-	// Ready says that the member would take a seat.
+	// Ready is true if the member is ready to become a voter.
 	Ready       bool                `cbor:"3,keyasint"`
-	Refusal     string              `cbor:"4,keyasint"` // of an invitation or a change, for people
+	Refusal     string              `cbor:"4,keyasint"` // human-readable reason for rejecting Invite or Endorse
 	Endorsement *envelope.Signature `cbor:"5,keyasint"`
 }

@@ -17,22 +17,23 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// A datagram is a word and its sender's signature, under AES-256-GCM. That key comes from the swarm's name
-// and root of trust, so that a robot whose node has long been dead still has it. It only keeps strangers from
-// reading along and from getting answers; what counts is signed.
+// A datagram is a message and its sender's signature, encrypted with AES-256-GCM. The key is
+// derived from the swarm's name and root of trust, so it stays valid on a robot whose node has been
+// down for a long time. Encryption only keeps outsiders from reading datagrams and from getting
+// responses. Authority comes from the signatures.
 const (
 	protocol    = "/starling/freeze/1"
 	wordFormat  = 1
 	maxDatagram = 2 << 10
 )
 
-// A word says which token its sender has. It stays true, so it may be heard twice.
+// A message states which halt token its sender has. Replaying it is harmless.
 type word struct {
 	Format  uint         `cbor:"0,keyasint"`
 	From    envelope.Key `cbor:"1,keyasint"`
 	Counter uint64       `cbor:"2,keyasint"`
-	Token   []byte       `cbor:"3,keyasint"` // sealed; empty where the other has it
-	Asks    bool         `cbor:"4,keyasint"` // for an answer
+	Token   []byte       `cbor:"3,keyasint"` // the signed token; empty if the receiver already has it
+	Asks    bool         `cbor:"4,keyasint"` // the sender requests a response
 }
 
 func cipherOf(m statedir.Membership) (cipher.AEAD, error) {
@@ -44,7 +45,7 @@ func cipherOf(m statedir.Membership) (cipher.AEAD, error) {
 	return cipher.NewGCMWithRandomNonce(block)
 }
 
-// signed is what a signature on a word covers.
+// signedBytes returns the bytes that a message's signature covers.
 func signed(body []byte) []byte { return append([]byte(protocol+"\x00"), body...) }
 
 func (s *Swarm) seal(w word) []byte {
@@ -53,7 +54,8 @@ func (s *Swarm) seal(w word) []byte {
 	return s.aead.Seal(nil, nil, append(ed25519.Sign(s.key, signed(body)), body...), nil)
 }
 
-// unseal is nil for what is no word of this swarm.
+// unseal decrypts and verifies a datagram. It returns nil unless the datagram is a valid message of
+// this swarm.
 func (s *Swarm) unseal(datagram []byte) *word {
 	plain, err := s.aead.Open(nil, nil, datagram, nil)
 	if err != nil || len(plain) < ed25519.SignatureSize {
@@ -66,7 +68,8 @@ func (s *Swarm) unseal(datagram []byte) *word {
 	return w
 }
 
-// sendWithin bounds the wait for room in a socket, which datagrams to absent neighbours fill.
+// sendTimeout limits the wait for socket buffer space, which datagrams to absent neighbours can
+// fill.
 const sendWithin = 10 * time.Millisecond
 
 func send(conn *net.UDPConn, datagram []byte, to netip.AddrPort) error {
@@ -77,7 +80,7 @@ func send(conn *net.UDPConn, datagram []byte, to netip.AddrPort) error {
 	return err
 }
 
-// listen hands on the words that come for a while.
+// listen passes the messages that arrive within the given duration to hear.
 func (s *Swarm) listen(conn *net.UDPConn, buf []byte, while time.Duration, hear func(*word, netip.AddrPort)) error {
 	if err := conn.SetReadDeadline(time.Now().Add(while)); err != nil {
 		return err

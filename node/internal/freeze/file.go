@@ -15,19 +15,21 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// The file holds the newest token twice, each in a block of its own: SHA-256 of the rest of the block, two bytes
-// of length, the sealed token, zeros. It has its room from the start and is overwritten in place, one block after
-// the other, so that a full disk takes it and a power cut leaves one whole.
+// The file holds two copies of the newest token, in separate blocks. A block consists of the
+// SHA-256 of the rest of the block, a two-byte length, the signed token, and zero padding.
+//
+// The file is preallocated and overwritten in place, one block at a time. Writes therefore succeed
+// on a full disk, and a power cut leaves one block intact.
 const (
 	fileName   = "freeze"
 	blockBytes = 4096
 	sumBytes   = len(manifest.Digest{})
 )
 
-// A file is locked while it is open: see Served.
+// A file is the token file. It is locked while it is open; see Served.
 type file struct {
 	path string
-	f    *os.File // nil while it cannot be opened
+	f    *os.File // nil while the file cannot be opened
 }
 
 func block(sealed []byte) []byte {
@@ -59,7 +61,7 @@ func (f *file) write(sealed []byte) error {
 		return err
 	}
 	was, next := make([]byte, 2*blockBytes), block(sealed)
-	_, _ = f.f.ReadAt(was, 0) // what cannot be read counts as torn
+	_, _ = f.f.ReadAt(was, 0) // an unreadable block is treated as torn
 	for _, at := range toWrite(was, next) {
 		if _, err := f.f.WriteAt(next, int64(at)); err != nil {
 			return err
@@ -71,7 +73,8 @@ func (f *file) write(sealed []byte) error {
 	return nil
 }
 
-// toWrite are the offsets of the blocks that are not next yet. The one that a reader goes by comes last where the two differ.
+// toWrite returns the offsets of the blocks that differ from next, in write order. If the two
+// blocks differ from each other, the one that readers use is written last.
 func toWrite(was, next []byte) []int {
 	order := []int{0, blockBytes}
 	if _, whole := tokenIn(was); whole && !bytes.Equal(was[:blockBytes], was[blockBytes:]) {
@@ -80,7 +83,7 @@ func toWrite(was, next []byte) []int {
 	return slices.DeleteFunc(order, func(at int) bool { return bytes.Equal(was[at:at+blockBytes], next) })
 }
 
-// tokenIn reads the block that data begins with.
+// parseBlock returns the token in the first block of data, and whether the block is intact.
 func tokenIn(data []byte) (sealed []byte, whole bool) {
 	body := data[sumBytes:blockBytes]
 	n := int(binary.BigEndian.Uint16(body))
@@ -97,7 +100,8 @@ func (f *file) close() (err error) {
 	return err
 }
 
-// Kept is the newest token that a Service has written into a node's directory, not verified; nil is none.
+// Kept returns the newest token that a Service has stored in a node's directory, or nil if there is
+// none. It does not verify the token.
 func Kept(d statedir.Dir) ([]byte, error) {
 	data, err := statedir.ReadOptional(d.Path(fileName))
 	if err != nil || data == nil {
@@ -111,7 +115,7 @@ func Kept(d statedir.Dir) ([]byte, error) {
 	return nil, fmt.Errorf("%s is damaged", d.Path(fileName))
 }
 
-// Served reports whether a Service runs for a node's directory.
+// Served reports whether a Service is running for a node's directory.
 func Served(d statedir.Dir) bool {
 	f, err := os.Open(d.Path(fileName))
 	if err != nil {

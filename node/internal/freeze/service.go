@@ -1,9 +1,11 @@
-// Package freeze carries halt tokens apart from the node: a process of its own hears them on a UDP
-// socket, keeps the newest in a file of its own, and passes it on. It reads the node's directory, and
-// never waits for the node, which may be stopped, killed or out of disk.
+// Package freeze distributes halt tokens, which freeze updates, independently of the node. A
+// separate process receives tokens on a UDP socket, stores the newest in its own file and forwards
+// it. It reads the node's directory but never waits for the node, which may be stopped, killed or
+// out of disk space.
 //
-// The two meet only in files. The Service takes what the node has written down; the node reads Kept at
-// its start, each second, and before it switches. Tell is the other end: whoever gives a token out.
+// The two processes communicate only through files. The Service reads the node's files. The node
+// calls Kept at startup, every second, and before each switch. Swarm.Tell is the client that sends
+// a new token.
 package freeze
 
 import (
@@ -23,35 +25,38 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// ErrMoved is returned by Run when the node has become another member, or has another port: open anew.
+// ErrMoved is returned by Run when the node's identity or port has changed. Open a new Service.
 var ErrMoved = errors.New("freeze: the node has another port or identity")
 
 const (
-	// round is how often the directory is looked at, and unanswered news are sent again.
+	// roundInterval is how often the directory is checked and unacknowledged tokens are resent.
 	round = 500 * time.Millisecond
-	// fanOut members are told in a round, until as many have answered: as nodes do it.
+	// fanOut is how many members are notified per round, until that many have acknowledged. Nodes
+	// use the same fan-out.
 	fanOut = 8
-	// tries is how often a member that does not answer is told.
+	// maxAttempts is how often a token is sent to a member that does not respond.
 	tries = 4
-	// askEvery is how often one member is asked whether there is news, which brings it to who was out of
-	// reach; askHalted is the same during a halt.
+	// syncInterval is how often tokens are compared with one random member, which updates members
+	// that were unreachable. frozenSyncInterval applies instead while updates are frozen.
 	askEvery, askHalted = time.Minute, 5 * time.Second
 )
 
-// Config is what a Service is made of.
+// Config configures a Service.
 type Config struct {
-	// Dir is the node's.
+	// Dir is the node's state directory.
 	Dir statedir.Dir
-	// Host is the address to listen at; empty is all. The port has the number of the node's control port.
+	// Host is the listen address; empty means all addresses. The UDP port has the same number as
+	// the node's control port.
 	Host string
-	// Changed is called with each newer token, and at the start with the one that counts. It must not wait.
+	// Changed is called with the current token at startup, and with each newer token. It must not
+	// block.
 	Changed func(halt.Token)
-	// Alive is called in each round.
+	// Alive is called once per round, as a heartbeat.
 	Alive func()
 	Log   *slog.Logger
 }
 
-// A Service is one machine's ear for halt tokens. One goroutine owns it.
+// A Service receives and forwards halt tokens on one machine. It is not safe for concurrent use.
 type Service struct {
 	cfg   Config
 	swarm *Swarm
@@ -59,16 +64,16 @@ type Service struct {
 	file  *file
 
 	token   halt.Token
-	sealed  []byte // of token; nil before the first
+	sealed  []byte // the signed form of token; nil before the first
 	unsaved bool
-	stamps  map[string]os.FileInfo // of the node's files, when they were last read
+	stamps  map[string]os.FileInfo // the state of the node's files when they were last read
 
-	have   map[envelope.Key]bool // members that have said so of token
-	untold []peer                // each up to tries times, in the order in which they are told
+	have   map[envelope.Key]bool // members that have acknowledged token
+	untold []peer                // the send queue, with each member up to maxAttempts times
 	asked  time.Time
 }
 
-// Open reads the directory, and opens the socket and the file.
+// Open reads the node's directory and opens the socket and the token file.
 func Open(cfg Config) (s *Service, err error) {
 	s = &Service{cfg: cfg, file: &file{path: cfg.Dir.Path(fileName)}, stamps: map[string]os.FileInfo{}}
 	s.changed(swarmFiles...)
@@ -88,12 +93,12 @@ func Open(cfg Config) (s *Service, err error) {
 	return s, nil
 }
 
-// Close frees what Open has opened.
+// Close closes the socket and the token file.
 func (s *Service) Close() error { return errors.Join(s.conn.Close(), s.file.close()) }
 
 // Run serves until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
-	s.spread() // others may know more
+	s.spread() // other members may have a newer token
 	s.recall()
 	buf := make([]byte, maxDatagram)
 	for ctx.Err() == nil {
@@ -109,7 +114,8 @@ func (s *Service) Run(ctx context.Context) error {
 	return nil
 }
 
-// recall takes the newer of our token and the node's: an older halt must not run hooks.
+// loadToken loads the stored token unless the node's token is at least as new. An outdated freeze
+// must not trigger hooks.
 func (s *Service) recall() {
 	sealed, err := Kept(s.cfg.Dir)
 	if err == nil && sealed != nil {
@@ -123,7 +129,7 @@ func (s *Service) recall() {
 	}
 }
 
-// changed reports whether one of the node's files is another than at the last call.
+// changed reports whether any of the named files was replaced or modified since the last call.
 func (s *Service) changed(names ...string) (some bool) {
 	for _, name := range names {
 		now, err := os.Stat(s.cfg.Dir.Path(name))
@@ -134,7 +140,7 @@ func (s *Service) changed(names ...string) (some bool) {
 	return some
 }
 
-// look takes what the node has learnt.
+// reload reads the node's files if they have changed.
 func (s *Service) look() error {
 	if s.changed(swarmFiles...) {
 		switch now, err := Read(s.cfg.Dir); {
@@ -147,22 +153,22 @@ func (s *Service) look() error {
 			if t, sealed := now.lowered(s.token, s.sealed); t != s.token {
 				s.token, s.sealed, s.unsaved = t, sealed, true
 			}
-			delete(s.stamps, "halt") // by these keys the node's may be the newer
+			delete(s.stamps, "halt") // reread it: under the new keys the node's token may be the newer one
 		}
 	}
 	if s.changed("halt") {
-		f := halt.Load(s.cfg.Dir.Path("halt")) // one that cannot be read has no counter
+		f := halt.Load(s.cfg.Dir.Path("halt")) // an unreadable file has counter 0
 		t := halt.Token{Counter: f.Counter()}
 		t.Halted, t.Reason = f.Halted()
 		s.take(s.swarm.lowered(t, f.Sealed()))
 	}
 	if s.unsaved {
-		s.unsaved = s.file.write(s.sealed) != nil // take has said why
+		s.unsaved = s.file.write(s.sealed) != nil // accept has already logged the error
 	}
 	return nil
 }
 
-// take keeps a verified token if it is newer.
+// accept stores and forwards a verified token if it is newer than the current one.
 func (s *Service) take(t halt.Token, sealed []byte) {
 	if t.Counter <= s.token.Counter {
 		return
@@ -170,18 +176,18 @@ func (s *Service) take(t halt.Token, sealed []byte) {
 	s.token, s.sealed = t, sealed
 	s.cfg.Changed(t)
 	s.spread()
-	s.tell() // before the disk, which may be slow
+	s.tell() // send first, because the disk may be slow
 	err := s.file.write(sealed)
 	if s.unsaved = err != nil; !s.unsaved {
 		return
 	}
 	if nodes := s.cfg.Dir.Path("halt"); t.Halted && halt.Load(nodes).Counter() < t.Counter {
-		err = errors.Join(err, statedir.Remove(nodes)) // a node that starts without it is halted
+		err = errors.Join(err, statedir.Remove(nodes)) // a node that starts without this file is frozen
 	}
 	s.cfg.Log.Error("whether updates are frozen is not written down; it is tried again", "err", err)
 }
 
-// hear takes one datagram. A token counts whoever brings it.
+// handle processes one message. A validly signed token is accepted from any sender.
 func (s *Service) hear(w *word, from netip.AddrPort) {
 	if w.Counter > s.token.Counter && len(w.Token) > 0 {
 		if t, err := s.swarm.Open(w.Token); err != nil {
@@ -202,7 +208,7 @@ func (s *Service) hear(w *word, from netip.AddrPort) {
 	}
 }
 
-// spread begins to tell others of the token.
+// startBroadcast queues the current token for all peers, in random order.
 func (s *Service) spread() {
 	if s.swarm.alone != nil {
 		s.cfg.Log.Warn("nobody is known to pass a freeze on to", "err", s.swarm.alone)
@@ -212,7 +218,8 @@ func (s *Service) spread() {
 	s.have, s.untold = map[envelope.Key]bool{}, slices.Repeat(peers, tries)
 }
 
-// tell is one round of it.
+// sendRound sends the token to the next peers in the queue, and to a random peer when a sync is
+// due.
 func (s *Service) tell() {
 	if len(s.have) >= fanOut {
 		s.untold = nil

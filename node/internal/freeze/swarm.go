@@ -19,19 +19,20 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// swarmFiles are what Read reads of a node's directory.
+// swarmFiles lists the files of a node's directory that Read uses.
 var swarmFiles = []string{"membership", "key", "trust", "roster", "peers", "ports"}
 
-// A Swarm is what a node has written down of who may halt, and who is to hear it. It is immutable.
+// A Swarm is an immutable snapshot of a node's files: the keys that may freeze updates, and the
+// members to notify.
 type Swarm struct {
 	name  string
-	key   ed25519.PrivateKey // this member's
+	key   ed25519.PrivateKey // this member's private key
 	port  uint16
 	trust *trust.Set
 	aead  cipher.AEAD
-	names map[envelope.Key]string // of members that are not revoked, but for spare nodes, which were never heard
-	peers []peer                  // the others among them whose address is known
-	alone error                   // why some of these are not known: one still hears and answers
+	names map[envelope.Key]string // names of unrevoked members, except non-robots without a known address
+	peers []peer                  // the other members whose address is known
+	alone error                   // why names or peers are incomplete; receiving and responding still work
 }
 
 type peer struct {
@@ -39,7 +40,7 @@ type peer struct {
 	at  netip.AddrPort
 }
 
-// Read reads a node's directory, and changes nothing in it.
+// Read loads a Swarm from a node's directory without modifying the directory.
 func Read(d statedir.Dir) (*Swarm, error) {
 	m, err := d.Membership()
 	if err != nil {
@@ -105,7 +106,8 @@ func (s *Swarm) Open(sealed []byte) (*halt.Token, error) {
 	return halt.Open(sealed, s.name, s.trust.Roles())
 }
 
-// lowered is a token that was verified once, as it counts today: see halt.Ceiling.
+// clampToken limits the counter of a previously verified token under the current keys; see
+// halt.Ceiling.
 func (s *Swarm) lowered(t halt.Token, sealed []byte) (halt.Token, []byte) {
 	if ceiling := halt.Ceiling(sealed, s.name, s.trust); t.Counter > ceiling {
 		t.Counter, sealed = ceiling, nil
@@ -113,8 +115,8 @@ func (s *Swarm) lowered(t halt.Token, sealed []byte) (halt.Token, []byte) {
 	return t, sealed
 }
 
-// Members are the names of all, sorted.
+// Members returns the sorted names of all members.
 func (s *Swarm) Members() []string { return slices.Sorted(maps.Values(s.names)) }
 
-// Self is the name of this member.
+// Self returns the name of this member.
 func (s *Swarm) Self() string { return s.names[envelope.KeyOf(s.key)] }

@@ -10,12 +10,14 @@ import (
 	"github.com/starling-swarm/starling/node/halt"
 )
 
-// burst is how many members are told before answers are read, which else overflow the socket.
+// burst is how many datagrams are sent before responses are read. More would overflow the socket's
+// receive buffer.
 const burst = 32
 
-// Tell gives a token to the services of all members, and again to those that do not answer, until ctx ends. That
-// of this machine is at host, as in Config. heard is called once with the name of each that has it. If one proves
-// a newer token, the error wraps halt.ErrOld and names its counter.
+// Tell sends a token to the freeze services of all members, and resends it to those that do not
+// respond, until ctx ends. The local service listens on host, as in Config. heard is called once
+// with the name of each member that acknowledges the token. If a member presents a newer valid
+// token, the error wraps halt.ErrOld and includes its counter.
 func (s *Swarm) Tell(ctx context.Context, host string, sealed []byte, heard func(name string)) error {
 	t, err := s.Open(sealed)
 	if err != nil {
@@ -45,7 +47,7 @@ func (s *Swarm) Tell(ctx context.Context, host string, sealed []byte, heard func
 	news, buf := s.seal(word{Asks: true, Counter: t.Counter, Token: sealed}), make([]byte, maxDatagram)
 	for i := 0; known == t.Counter; i = (i + 1) % len(all) {
 		if !have[all[i].key] {
-			_ = send(conn, news, all[i].at) // who is out of reach is not heard of
+			_ = send(conn, news, all[i].at) // an unreachable member simply never acknowledges
 		}
 		switch {
 		case i == len(all)-1:

@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// RoomFor is how many bytes of room the images of a bundle need, as far as they are not
-// here, together with all its packs.
+// RoomFor returns the disk space in bytes that importing a bundle needs: the missing parts of its
+// images, plus all its packs.
 func (s *Cache) RoomFor(b *bundle.Bundle) (need int64, err error) {
 	for _, p := range b.Packs() {
 		need += p.Bytes()
@@ -30,12 +30,12 @@ func (s *Cache) RoomFor(b *bundle.Bundle) (need int64, err error) {
 	return need, nil
 }
 
-// TakePacks takes the packs of a bundle that lead to its release and serves them, as if
-// they had come from a member: what counts is the operator's signature under what this
-// node knows. It returns how many of them are here now, and why others are not; a pack
-// is only ever a short cut, so nothing else comes of that. Whoever calls it has the lock.
+// TakePacks imports and serves the bundle's delta packs that lead to its release. As with packs
+// from a member, each needs an operator's signature that is valid under this node's trust metadata.
+// It returns the number of packs that are available, and errors for the others. These errors are
+// not fatal, because packs are only an optimization. The caller must hold the lock.
 func (s *Cache) TakePacks(ctx context.Context, v *verified.View, b *bundle.Bundle) (here int, not []error) {
-	taken := map[manifest.Digest]bool{} // twice the same is one
+	taken := map[manifest.Digest]bool{} // count duplicates once
 	for i, p := range b.Packs() {
 		d, err := s.takePack(ctx, v, b.Release(), p)
 		if err != nil {
@@ -47,7 +47,8 @@ func (s *Cache) TakePacks(ctx context.Context, v *verified.View, b *bundle.Bundl
 	return len(taken), not
 }
 
-// takePack takes a pack unless one between the same images is here, and returns which is.
+// importPack imports a pack unless the cache has one between the same images. It returns the digest
+// of the pack in the cache.
 func (s *Cache) takePack(ctx context.Context, v *verified.View, rel *manifest.Release, p *bundle.Pack) (d manifest.Digest, err error) {
 	if v.Trust == nil {
 		return d, errNoTrust
@@ -74,11 +75,11 @@ func (s *Cache) takePack(ctx context.Context, v *verified.View, rel *manifest.Re
 	return x.Pack, s.docs.Replace(join.DeltaDocument, p.Notice())
 }
 
-// removeHalf removes what there is of an image that could not be imported.
+// removePartial removes the remains of a failed import.
 func (s *Cache) removeHalf(d manifest.Digest) error {
 	dir, _ := s.Paths(d)
 	if _, err := os.Stat(dir); err != nil {
-		return nil // nothing
+		return nil // nothing to remove
 	}
 	return s.Remove(d)
 }

@@ -1,6 +1,7 @@
-// Package images keeps the images of this machine: those in the slots of its components, and
-// beside them what was imported here, and packs. All are served to other members until they are
-// removed. It says which of them are still needed, reads them for an export, and makes packs.
+// Package images manages the images on this machine: those in the components' slots, and a cache of
+// imported images and delta packs. All of them are served to other members until they are removed.
+// The package also determines which images are still needed, opens them for export, and builds
+// delta packs.
 package images
 
 import (
@@ -24,45 +25,47 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// ErrNone is returned for an image that is not served here: import its .star file.
+// ErrNone is returned for an image that this node does not have. Import its .star file.
 var ErrNone = errors.New("node: image not here")
 
-// Cache is the images beside the slots, and knows of those in them. It is safe for concurrent
-// use; whoever adds or removes some takes Lock first.
+// Cache holds the images outside the slots and has references to the slots. It is safe for
+// concurrent use. Callers must hold Lock to add or remove images.
 type Cache struct {
 	dir     string
 	docs    verified.Documents
-	reserve int64 // bytes of the disk that images leave free
+	reserve int64 // disk space in bytes that images must leave free
 	log     *slog.Logger
-	// Hold serves an image to other members until release is called; it is set before use.
+	// Hold serves an image to other members until release is called. It must be set before the
+	// Cache is used.
 	Hold func(artifacts.Store) (release func())
-	// want asks other members for a document, without waiting; false is not now.
+	// want requests a document from other members in the background. It returns false if it cannot
+	// do so now.
 	want  func(join.DocumentKind, manifest.Digest) bool
-	slots []*Slots // of all components
+	slots []*Slots // one per component
 
-	locked chan struct{} // holds one token, taken by whoever adds or removes images
-	Added  chan struct{} // of depth 1: an image was added
-	Refs   References    // who reads an image by itself
+	locked chan struct{} // semaphore for Lock
+	Added  chan struct{} // capacity 1; signals that an image was added
+	Refs   References    // counts readers that have opened an image separately
 
-	mu    sync.Mutex // guards all below; not held across I/O
+	mu    sync.Mutex // guards the fields below; never held across I/O
 	all   map[manifest.Digest]held
-	waits []*watcher // fetches, in the order in which they began
+	waits []*watcher // waiting downloads, oldest first
 }
 
-// A watcher is told when an image is served here.
+// A watcher is notified when an image is added to the cache.
 type watcher struct {
 	image manifest.Digest
-	tell  func() // does not block
+	tell  func() // must not block
 }
 
-// A held image is served until release is called.
+// A servedImage is served to other members until release is called.
 type held struct {
 	img      *store.Image
 	release  func()
 	readOnly bool
 }
 
-// New keeps images in dir, their manifests among docs.
+// New returns a Cache that stores images in dir and their manifests in docs.
 func New(dir string, docs verified.Documents, reserve int64, want func(join.DocumentKind, manifest.Digest) bool, log *slog.Logger) *Cache {
 	return &Cache{
 		dir: dir, docs: docs, reserve: reserve, want: want, log: log,
@@ -70,7 +73,7 @@ func New(dir string, docs verified.Documents, reserve int64, want func(join.Docu
 	}
 }
 
-// Lock waits for the turn to add or remove images, and returns what gives it back.
+// Lock waits for exclusive permission to add or remove images, and returns the unlock function.
 func (s *Cache) Lock(ctx context.Context) (done func(), err error) {
 	select {
 	case s.locked <- struct{}{}:
@@ -93,7 +96,7 @@ func (s *Cache) Watch(d manifest.Digest, tell func()) (done func()) {
 	}
 }
 
-// tell calls those who watch for an image.
+// notify calls the watchers of an image.
 func (s *Cache) tell(d manifest.Digest) {
 	s.mu.Lock()
 	all := slices.Clone(s.waits)
@@ -105,15 +108,14 @@ func (s *Cache) tell(d manifest.Digest) {
 	}
 }
 
-// At is the image with this digest, or nil if none is served.
+// At returns the cached image with this digest, or nil.
 func (s *Cache) At(d manifest.Digest) *store.Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.all[d].img
 }
 
-// swap puts an image in place of the one with its digest, which is served no longer; a
-// zero one only ends that.
+// swap stops serving the image with digest d and replaces it with next, unless next is zero.
 func (s *Cache) swap(d manifest.Digest, next held) error {
 	s.mu.Lock()
 	old := s.all[d]
@@ -129,7 +131,7 @@ func (s *Cache) swap(d manifest.Digest, next held) error {
 	return old.img.Close()
 }
 
-// Close ends the serving of all.
+// Close stops serving all images.
 func (s *Cache) Close() error {
 	s.mu.Lock()
 	var all []manifest.Digest
@@ -144,12 +146,12 @@ func (s *Cache) Close() error {
 	return errors.Join(errs...)
 }
 
-// Paths are where an image lies, and its journal.
+// Paths returns the directory and the journal file of a cached image.
 func (s *Cache) Paths(d manifest.Digest) (dir, journal string) {
 	return filepath.Join(s.dir, d.String()), filepath.Join(s.dir, d.String()+".journal")
 }
 
-// Serve serves an image beside the slots until it is removed, or the node closed.
+// Serve serves a cached image until it is removed or the Cache is closed.
 func (s *Cache) Serve(d manifest.Digest) error {
 	img, err := s.Open(d)
 	if err != nil {
@@ -166,7 +168,7 @@ func (s *Cache) Serve(d manifest.Digest) error {
 	return nil
 }
 
-// Open opens an image beside the slots for reading.
+// Open opens a cached image for reading.
 func (s *Cache) Open(d manifest.Digest) (*store.Image, error) {
 	dir, journal := s.Paths(d)
 	data, err := s.docs.Get(join.ManifestDocument, d)
@@ -183,7 +185,8 @@ func (s *Cache) Open(d manifest.Digest) (*store.Image, error) {
 	return store.Open(store.Config{Dir: dir, Journal: journal, Manifest: m, ReadOnly: true, Log: s.log})
 }
 
-// List lists the images beside the slots, served or not, by digest.
+// List returns the digests of all cached images, served or not, in sorted order. It also returns
+// the paths of temporary directories.
 func (s *Cache) List() (images []manifest.Digest, unfinished []string, err error) {
 	entries, err := os.ReadDir(s.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -195,7 +198,7 @@ func (s *Cache) List() (images []manifest.Digest, unfinished []string, err error
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), Unfinished) {
 			unfinished = append(unfinished, filepath.Join(s.dir, e.Name()))
-		} else if d, err := manifest.ParseDigest(e.Name()); err == nil && e.IsDir() { // else a journal
+		} else if d, err := manifest.ParseDigest(e.Name()); err == nil && e.IsDir() { // other entries are journals
 			images = append(images, d)
 		}
 	}
@@ -203,15 +206,15 @@ func (s *Cache) List() (images []manifest.Digest, unfinished []string, err error
 	return images, unfinished, nil
 }
 
-// Resume serves what was here before.
+// Resume serves the cached images after a restart and removes temporary directories.
 func (s *Cache) Resume(ctx context.Context) error {
 	done, err := s.Lock(ctx)
 	if err != nil {
-		return nil // the node ends
+		return nil // the node is shutting down
 	}
 	defer done()
 	images, unfinished, err := s.List()
-	if err != nil { // the node does without them
+	if err != nil { // the node can run without the cache
 		s.log.Warn("the folder of images cannot be read", "err", err)
 	}
 	for _, dir := range unfinished {
@@ -227,14 +230,13 @@ func (s *Cache) Resume(ctx context.Context) error {
 	return nil
 }
 
-// Remove ends the serving of an image beside the slots, and deletes it. Whoever
-// calls it has the lock.
+// Remove stops serving a cached image and deletes it. The caller must hold the lock.
 func (s *Cache) Remove(d manifest.Digest) error {
 	dir, journal := s.Paths(d)
 	if err := errors.Join(s.swap(d, held{}), statedir.Remove(journal)); err != nil {
 		return err
 	}
-	// The tree goes in one step: half of one would be served as the whole after a crash.
+	// Rename the tree first. After a crash, a partly deleted tree would be served as complete.
 	gone := filepath.Join(s.dir, Unfinished+d.String())
 	if err := errors.Join(store.Remove(gone), os.Rename(dir, gone), durable.SyncDir(s.dir)); err != nil {
 		return err
@@ -242,6 +244,6 @@ func (s *Cache) Remove(d manifest.Digest) error {
 	return store.Remove(gone)
 }
 
-// Unfinished begins the names of folders beside images in which packs are made, and of
-// images that are being removed: the next start removes what is left of both.
+// Unfinished is the name prefix of temporary directories in the cache: packs being built and images
+// being removed. Leftovers are deleted at the next start.
 const Unfinished = "pack-"

@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Import writes an image that came in a file, or what is missing of it, and serves it. progress is
-// told how many of its bytes are here. Whoever calls it has the lock.
+// Import copies the missing chunks of an image from a bundle into the cache, and serves the image.
+// progress receives the number of bytes that are present. The caller must hold the lock.
 func (s *Cache) Import(ctx context.Context, from bundle.Held, progress func(done int64)) error {
 	m := from.Manifest()
 	d := m.Digest()
@@ -26,14 +26,14 @@ func (s *Cache) Import(ctx context.Context, from bundle.Held, progress func(done
 	}
 	dir, journal := s.Paths(d)
 	_, err := os.Stat(dir)
-	if errors.Is(err, fs.ErrNotExist) { // deleted by hand perhaps: what is said of it is not true
+	if errors.Is(err, fs.ErrNotExist) { // it may have been deleted manually, so discard the stale journal
 		err = errors.Join(s.swap(d, held{}), statedir.Remove(journal))
 	}
 	if err != nil {
 		return err
 	}
 	if held := s.At(d); held != nil && held.Sealed() {
-		return nil // it is served; a chunk found damaged would have broken the seal
+		return nil // already served; a damaged chunk would have cleared the seal
 	}
 	img, err := store.Open(store.Config{Dir: dir, Journal: journal, Manifest: m, Log: s.log})
 	if err != nil {
@@ -42,7 +42,7 @@ func (s *Cache) Import(ctx context.Context, from bundle.Held, progress func(done
 	if err := fill(ctx, dir, img, m, from, s.reserve, progress); err != nil {
 		_, missing := img.Missing()
 		err = errors.Join(err, img.Close())
-		if missing == m.Bytes() && missing > 0 { // refused before the first byte: an empty one would be called damaged
+		if missing == m.Bytes() && missing > 0 { // nothing was written, and an empty image would be reported as damaged
 			err = errors.Join(err, s.Remove(d))
 		}
 		return err
@@ -53,7 +53,7 @@ func (s *Cache) Import(ctx context.Context, from bundle.Held, progress func(done
 	return s.Serve(d)
 }
 
-// fill writes the chunks that are missing.
+// fill writes the missing chunks of img and seals it.
 func fill(ctx context.Context, dir string, img *store.Image, m *manifest.Manifest, from bundle.Held, reserve int64, progress func(done int64)) error {
 	if img.Sealed() {
 		return nil
@@ -83,8 +83,8 @@ func fill(ctx context.Context, dir string, img *store.Image, m *manifest.Manifes
 	return img.Seal(ctx)
 }
 
-// CopyTo takes what was imported of an image that is on its way into a slot;
-// whatever goes wrong there is fetched instead.
+// CopyTo copies chunks from the cached copy of an image, if there is one, into a slot. Errors are
+// only logged, because the caller downloads what is still missing.
 func (s *Cache) CopyTo(into *store.Image) {
 	from := s.At(into.Digest())
 	if from == nil {

@@ -17,23 +17,23 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// PackWorth is how much of an image must be missing before a pack is made or fetched: less is
-// as soon fetched.
+// PackWorth is the minimum number of missing bytes for which a delta pack is built or downloaded.
+// Below it, downloading the chunks is just as fast.
 const PackWorth = 64 << 10
 
-// A Pack says what robots of one variant save by it.
+// A Pack describes the savings of a delta pack for one variant.
 type Pack struct {
 	Variant string
 	Image   int64
-	Missing int64 // of the image, which the older one does not have
-	Wire    int64 // what those bytes take on the wire as chunks
-	Fetch   int64 // what a robot fetches instead: the pack, and chunks that are not in it
+	Missing int64 // bytes of the new image that the old image lacks
+	Wire    int64 // transfer size of those bytes as chunks
+	Fetch   int64 // transfer size with the pack, including chunks that it does not cover
 	Text    string
 }
 
-// MakePacks makes, signs and serves the packs that lead from one release to another, for each
-// variant of the newer one. It takes the lock only to keep what is made. One call at a time. progress is told of each
-// variant by itself.
+// MakePacks builds, signs and serves the delta packs from one release to another, one for each
+// variant of the newer release. It holds the lock only while it stores a finished pack. Calls must
+// not overlap. progress is reported separately for each variant.
 func (s *Cache) MakePacks(ctx context.Context, v *verified.View, key ed25519.PrivateKey, from, to *manifest.Release, progress func(done, total int64)) ([]Pack, error) {
 	var out []Pack
 	for i := range to.Variants {
@@ -52,8 +52,8 @@ func (s *Cache) MakePacks(ctx context.Context, v *verified.View, key ed25519.Pri
 	return out, nil
 }
 
-// variantBefore is what the robots of variant v had in the older release: the variant
-// of that name, or the only one.
+// variantBefore returns the variant of the old release that corresponds to v: the one with the same
+// name, or the only one.
 func variantBefore(old *manifest.Release, v *manifest.Variant) *manifest.Variant {
 	for i := range old.Variants {
 		if old.Variants[i].Name == v.Name || len(old.Variants) == 1 {
@@ -63,7 +63,7 @@ func variantBefore(old *manifest.Release, v *manifest.Variant) *manifest.Variant
 	return nil
 }
 
-// makePack makes one pack, unless it does not pay.
+// makePack builds one pack and stores it, unless it saves too little.
 func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.PrivateKey, from, to manifest.Digest, progress func(done, total int64)) (*Pack, error) {
 	if x, err := s.Notice(v, from, to); err == nil && s.servesPack(x.Pack) {
 		return &Pack{Missing: int64(x.Covers), Wire: int64(x.Wire), Fetch: int64(x.Bytes), Text: "the pack is here already"}, nil
@@ -103,8 +103,7 @@ func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.Priv
 	return p, s.KeepPack(ctx, v, key, dir, delta.Notice{From: from, To: to, Bytes: uint64(b.Pack), Covers: uint64(b.Covered), Wire: uint64(b.Saved)})
 }
 
-// servesPack reports whether a pack is served here, beside the slots or by a component that
-// used it.
+// servesPack reports whether a pack is served from the cache or by a component that used it.
 func (s *Cache) servesPack(d manifest.Digest) bool {
 	for _, r := range s.slots {
 		if r.usedPack(d) != nil {
@@ -126,8 +125,8 @@ func buildPack(ctx context.Context, old, fresh delta.Image, path string, progres
 	return s, errors.Join(err, f.Close())
 }
 
-// KeepPack makes the pack in dir an image that is served, and signs the notice of it. Whoever
-// calls it has the lock.
+// KeepPack moves the pack in dir into the cache, serves it, and signs its notice. The caller must
+// hold the lock.
 func (s *Cache) KeepPack(ctx context.Context, v *verified.View, key ed25519.PrivateKey, dir string, notice delta.Notice) error {
 	m, err := bundle.BuildImage(ctx, dir, nil)
 	if err != nil {
@@ -156,7 +155,7 @@ func (s *Cache) KeepPack(ctx context.Context, v *verified.View, key ed25519.Priv
 	return s.docs.Replace(join.DeltaDocument, sealed)
 }
 
-// Notice is the notice of a pack between two images that lies here, verified.
+// Notice returns the verified, locally stored notice of the pack between two images.
 func (s *Cache) Notice(v *verified.View, from, to manifest.Digest) (*delta.Notice, error) {
 	data, err := s.docs.Get(join.DeltaDocument, delta.Name(from, to))
 	if err != nil {
@@ -165,7 +164,7 @@ func (s *Cache) Notice(v *verified.View, from, to manifest.Digest) (*delta.Notic
 	return OpenNotice(v, data, from, to)
 }
 
-// OpenNotice verifies a notice of a pack between two images.
+// OpenNotice verifies the notice of a pack between two images.
 func OpenNotice(v *verified.View, data []byte, from, to manifest.Digest) (*delta.Notice, error) {
 	if v.Trust == nil {
 		return nil, errNoTrust

@@ -14,18 +14,17 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A Reading is a release whose images are read by themselves, for an export: nobody removes
-// them before Close.
+// A Reading holds the open images of a release for an export. They cannot be removed before Close.
 type Reading struct {
 	Images map[manifest.Digest]bundle.Held
 	Packs  []bundle.Carried
 
 	opened []*store.Image
-	lent   []func() // give the images back
+	lent   []func() // release the references to the images
 }
 
-// Read opens all images of a release, in slots or beside them; without one of them it returns
-// ErrNone. With packs, those that lead to the release and are whole here come along.
+// Read opens all images of a release, from the slots or the cache. It returns ErrNone if any is
+// missing. If packs is set, it also opens the complete delta packs that lead to the release.
 func (s *Cache) Read(ctx context.Context, v *verified.View, rel *manifest.Release, packs bool) (*Reading, error) {
 	r := &Reading{Images: map[manifest.Digest]bundle.Held{}}
 	var without []string
@@ -53,8 +52,8 @@ func (s *Cache) Read(ctx context.Context, v *verified.View, rel *manifest.Releas
 	return r, nil
 }
 
-// readable opens a whole image, in a slot or beside them, for reading by itself: what is
-// done with the slot meanwhile does not pull it away, but is found.
+// openComplete opens a separate read-only handle on a complete image in the cache or a slot.
+// Reusing the slot does not close the handle, and reads detect the changed data.
 func (s *Cache) readable(d manifest.Digest) (*store.Image, error) {
 	if img := s.At(d); img != nil && img.Complete() {
 		return s.Open(d)
@@ -66,13 +65,13 @@ func (s *Cache) readable(d manifest.Digest) (*store.Image, error) {
 	return s.again(img)
 }
 
-// again opens an image that is served once more, for reading.
+// reopen opens a second, read-only handle on a served image.
 func (s *Cache) again(img *store.Image) (*store.Image, error) {
 	return store.Open(store.Config{Dir: img.Dir(), Manifest: img.Manifest(), ReadOnly: true, Log: s.log})
 }
 
-// readPacks adds the packs that lead to the release. One that cannot be read is left out:
-// whoever takes the bundle fetches chunks instead.
+// readPacks adds the packs that lead to the release. It skips unreadable packs, because the
+// bundle's recipient can download chunks instead.
 func (s *Cache) readPacks(ctx context.Context, v *verified.View, rel *manifest.Release, r *Reading) error {
 	all, err := s.docs.All(join.DeltaDocument)
 	if err != nil {
@@ -81,11 +80,11 @@ func (s *Cache) readPacks(ctx context.Context, v *verified.View, rel *manifest.R
 	for _, d := range all {
 		data, err := s.docs.Get(join.DeltaDocument, d)
 		if err != nil || len(r.Packs) == bundle.MaxPacks {
-			continue // it was trimmed meanwhile, or damaged
+			continue // evicted or damaged, or the bundle is full
 		}
 		x, err := delta.OpenNoticeOf(data, v.Root, v.Trust.Roles().Plan, rel)
 		if err != nil {
-			continue // of another release, or signed by who may do so no longer
+			continue // for another release, or signed with a key that is not valid any more
 		}
 		done := s.Refs.Hold(x.Pack)
 		img, err := s.readablePack(ctx, x.Pack)
@@ -100,8 +99,7 @@ func (s *Cache) readPacks(ctx context.Context, v *verified.View, rel *manifest.R
 	return ctx.Err()
 }
 
-// readablePack opens a whole pack, beside the slots or one that a component used last,
-// and has read all of it.
+// openPack opens a complete pack from the cache or from a component, and verifies all its chunks.
 func (s *Cache) readablePack(ctx context.Context, d manifest.Digest) (*store.Image, error) {
 	img, err := s.readable(d)
 	for _, r := range s.slots {
@@ -121,7 +119,7 @@ func (s *Cache) readablePack(ctx context.Context, d manifest.Digest) (*store.Ima
 	return img, nil
 }
 
-// Close frees the images. It may be called twice.
+// Close releases the images. It is idempotent.
 func (r *Reading) Close() error {
 	var errs []error
 	for _, img := range r.opened {

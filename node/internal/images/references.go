@@ -6,14 +6,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// References counts who reads an image beside the slots by itself: for as long nobody removes
-// it. Its zero value is ready, and it is safe for concurrent use.
+// References counts the readers of cached images, so that an image is not removed while it is read.
+// The zero value is ready to use. It is safe for concurrent use.
 type References struct {
-	mu sync.Mutex // guards of
+	mu sync.Mutex // guards counts
 	of map[manifest.Digest]int
 }
 
-// Hold keeps an image until done is called, which may be once.
+// Hold protects an image from removal until done is called. done must be called only once.
 func (l *References) Hold(d manifest.Digest) (done func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -30,8 +30,8 @@ func (l *References) Hold(d manifest.Digest) (done func()) {
 	}
 }
 
-// Unless calls remove if nobody reads an image, and lets nobody begin to before that
-// returns. ok says that it was called.
+// Unless calls remove if the image has no readers, and blocks new readers until remove returns. ok
+// reports whether remove was called.
 func (l *References) Unless(d manifest.Digest, remove func() error) (ok bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -41,7 +41,7 @@ func (l *References) Unless(d manifest.Digest, remove func() error) (ok bool, er
 	return true, remove()
 }
 
-// InUse reports whether anybody reads an image.
+// InUse reports whether an image has readers.
 func (l *References) InUse(d manifest.Digest) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

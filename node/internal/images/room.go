@@ -6,9 +6,9 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Admit is nil if the disk of a slot has room for an image of so many bytes, and a *store.SpaceError if
-// not. What Open and DropPack remove for the image counts as free: the answer is the same before and
-// after them, so that whoever asks early hears what the robot will find.
+// Admit returns nil if the slot's disk has space for an image of the given size, and a
+// *store.SpaceError otherwise. Data that Open and DropPack would remove counts as free space. An
+// early check therefore gives the same result as the check before the download.
 func (s *Slots) Admit(slot update.Slot, image manifest.Digest, bytes int64) error {
 	s.mu.Lock()
 	img, pack := s.held[slot].img, s.pack.img != nil && s.into != image

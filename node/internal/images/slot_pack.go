@@ -9,13 +9,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// packDir is where the pack of a component lies, and its journal.
+// packDir returns the directory and the journal file of the component's pack.
 func (s *Slots) packDir() (dir, journal string) {
 	return filepath.Join(s.state, "pack"), filepath.Join(s.state, "pack.journal")
 }
 
-// OpenPack makes the pack's place that of the pack with manifest m, which makes the
-// image into. What is there of it already is kept, anything else goes.
+// OpenPack opens the component's pack directory for the pack with manifest m, which produces the
+// image into. It keeps existing data of that pack and removes anything else.
 func (s *Slots) OpenPack(m *manifest.Manifest, into manifest.Digest) (*store.Image, error) {
 	s.mu.Lock()
 	old := s.pack.img
@@ -38,7 +38,7 @@ func (s *Slots) OpenPack(m *manifest.Manifest, into manifest.Digest) (*store.Ima
 	return img, nil
 }
 
-// AdmitPack is nil if the disk has room for a pack and the image that it makes.
+// AdmitPack returns nil if the disk has space for both a pack and the image that it produces.
 func (s *Slots) AdmitPack(pack, into *store.Image) error {
 	return store.Admit(s.state, store.Need(pack.Manifest(), pack)+store.Need(into.Manifest(), into), s.cache.reserve)
 }
@@ -56,7 +56,7 @@ func (s *Slots) releasePack() error {
 	return h.img.Close()
 }
 
-// DropPack removes the pack, unless it makes the image except.
+// DropPack removes the pack, unless it produces the image except.
 func (s *Slots) DropPack(except manifest.Digest) error {
 	s.mu.Lock()
 	keep := s.pack.img != nil && s.into == except
@@ -73,7 +73,7 @@ func (s *Slots) removePack() error {
 	return errors.Join(store.Remove(dir), os.RemoveAll(journal))
 }
 
-// DropBadPack removes the pack for good.
+// DropBadPack removes the pack and marks it as bad, so that it is not downloaded again.
 func (s *Slots) DropBadPack(pack manifest.Digest) error {
 	s.mu.Lock()
 	s.bad = pack
@@ -81,21 +81,21 @@ func (s *Slots) DropBadPack(pack manifest.Digest) error {
 	return s.DropPack(manifest.Digest{})
 }
 
-// IsBadPack reports whether a pack did not make what it should.
+// IsBadPack reports whether a pack was marked as bad.
 func (s *Slots) IsBadPack(pack manifest.Digest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.bad == pack
 }
 
-// SweepPack removes what is left of a pack that nothing needs after a start.
+// SweepPack removes a leftover pack at startup.
 func (s *Slots) SweepPack() {
 	if err := s.removePack(); err != nil {
 		s.cache.log.Warn("pack not removed", "err", err)
 	}
 }
 
-// usedPack is the pack that was used last if it is this one, else nil.
+// usedPack returns the component's most recent pack if it has digest d, or nil.
 func (s *Slots) usedPack(d manifest.Digest) *store.Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +105,7 @@ func (s *Slots) usedPack(d manifest.Digest) *store.Image {
 	return s.pack.img
 }
 
-// PackFor is the pack that makes an image, whole or not; nil if none is here.
+// PackFor returns the pack that produces an image, complete or not, or nil.
 func (s *Slots) PackFor(image manifest.Digest) *store.Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,29 +12,30 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Slots are the images in a component's two slots, and the pack that it used last. What is
-// there is served to other members for as long as it lies there.
+// Slots holds the images in a component's two slots and its most recent delta pack. They are served
+// to other members while they are on disk.
 type Slots struct {
 	cache *Cache
-	dir   func(update.Slot) string // where the driver has a slot
-	state string                   // the component's folder, for journals and the pack
+	dir   func(update.Slot) string // returns the driver's directory for a slot
+	state string                   // the component's state directory, for journals and the pack
 
 	mu   sync.Mutex // guards the fields below; never held across I/O
 	held [2]held
-	pack held            // the pack that was used last, served for others
-	into manifest.Digest // the image that it makes
-	bad  manifest.Digest // a pack that did not make what it should; not fetched again before a restart
+	pack held            // the most recent pack, served to other members
+	into manifest.Digest // the image that pack produces
+	bad  manifest.Digest // a pack that produced wrong data; not downloaded again until a restart
 }
 
-// Slots adds those of a component, before anything is served.
+// Slots registers and returns the slots of a component. It must be called before any image is
+// served.
 func (s *Cache) Slots(dir func(update.Slot) string, state string) *Slots {
 	out := &Slots{cache: s, dir: dir, state: state}
 	s.slots = append(s.slots, out)
 	return out
 }
 
-// Open makes the slot the place of image m: what it held before is no longer
-// served, and what it holds of m is kept.
+// Open opens the slot for writing image m. It stops serving the slot's previous image, and keeps
+// any data of m that is already there.
 func (s *Slots) Open(slot update.Slot, m *manifest.Manifest) (*store.Image, error) {
 	s.mu.Lock()
 	h := s.held[slot]
@@ -45,8 +46,8 @@ func (s *Slots) Open(slot update.Slot, m *manifest.Manifest) (*store.Image, erro
 	return s.Take(slot, m, false)
 }
 
-// Take opens the slot and serves it. readOnly is for what may be running: nothing
-// is ever written there.
+// Take reopens the slot and serves it. Set readOnly if the slot's program may be running, so that
+// nothing is written to the slot.
 func (s *Slots) Take(slot update.Slot, m *manifest.Manifest, readOnly bool) (*store.Image, error) {
 	if err := s.drop(slot); err != nil {
 		return nil, err
@@ -65,7 +66,7 @@ func (s *Slots) Take(slot update.Slot, m *manifest.Manifest, readOnly bool) (*st
 	return img, nil
 }
 
-// drop stops serving what is in the slot.
+// drop stops serving the image in the slot.
 func (s *Slots) drop(slot update.Slot) error {
 	s.mu.Lock()
 	h := s.held[slot]
@@ -78,15 +79,15 @@ func (s *Slots) drop(slot update.Slot) error {
 	return h.img.Close()
 }
 
-// At is the image in a slot, whole or not; nil if none is served.
+// At returns the image in a slot, complete or not, or nil if the slot is not served.
 func (s *Slots) At(slot update.Slot) *store.Image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.held[slot].img
 }
 
-// CopyFrom takes chunks that the installed image in slot has too; whatever goes wrong there is
-// fetched instead.
+// CopyFrom copies the chunks that into shares with the image in slot. Errors are only logged,
+// because the caller downloads what is still missing.
 func (s *Slots) CopyFrom(slot update.Slot, into *store.Image) {
 	old := s.At(slot)
 	if old == nil {
@@ -101,12 +102,12 @@ func (s *Slots) CopyFrom(slot update.Slot, into *store.Image) {
 	}
 }
 
-// Resume serves what the record says is whole, after a start. It reports whether it could;
-// what a document is missing for is asked of others, so that a later try may.
+// Resume serves the slots that the record marks as complete, after a restart. If a manifest is
+// missing, Resume requests it from other members and returns false, and the caller should retry.
 func (s *Slots) Resume(rec update.Record) (all bool) {
 	all = true
 	for slot, c := range rec.Slots {
-		if c.State != update.Whole || c.Manifest.IsZero() || s.At(update.Slot(slot)) != nil { // no manifest: it was adopted
+		if c.State != update.Whole || c.Manifest.IsZero() || s.At(update.Slot(slot)) != nil { // adopted software has no manifest
 			continue
 		}
 		data, err := s.cache.docs.Get(join.ManifestDocument, c.Manifest)
@@ -127,7 +128,7 @@ func (s *Slots) Resume(rec update.Record) (all bool) {
 	return all
 }
 
-// Altered are files of the image in a slot that somebody has changed since the last look.
+// Altered returns the files of the slot's image that were modified since the last check.
 func (s *Slots) Altered(ctx context.Context, slot update.Slot) ([]string, error) {
 	img := s.At(slot)
 	if img == nil {
@@ -136,7 +137,7 @@ func (s *Slots) Altered(ctx context.Context, slot update.Slot) ([]string, error)
 	return img.Altered(ctx)
 }
 
-// Added are files in a slot that are not the image's.
+// Added returns the files in a slot that do not belong to its image.
 func (s *Slots) Added(ctx context.Context, slot update.Slot) ([]string, error) {
 	img := s.At(slot)
 	if img == nil {
@@ -145,12 +146,12 @@ func (s *Slots) Added(ctx context.Context, slot update.Slot) ([]string, error) {
 	return img.Added(ctx)
 }
 
-// Close ends the serving of all.
+// Close stops serving all images.
 func (s *Slots) Close() error {
 	return errors.Join(s.releasePack(), s.drop(update.A), s.drop(update.B))
 }
 
-// inSlot is the whole image with this digest in a slot of this robot, or nil.
+// inSlot returns the complete image with this digest from any slot, or nil.
 func (s *Cache) inSlot(d manifest.Digest) *store.Image {
 	for _, r := range s.slots {
 		for _, slot := range []update.Slot{update.A, update.B} {
@@ -162,6 +163,5 @@ func (s *Cache) inSlot(d manifest.Digest) *store.Image {
 	return nil
 }
 
-// InSlot reports whether a slot of this robot has the whole image: it is served from
-// there.
+// InSlot reports whether any slot holds and serves the complete image.
 func (s *Cache) InSlot(d manifest.Digest) bool { return s.inSlot(d) != nil }

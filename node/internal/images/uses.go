@@ -10,25 +10,25 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A Use is what an image is, and why it is kept beside the slots.
+// A Use describes a cached image and why it is kept.
 type Use struct {
-	Names []string // "app 1.2 mk1" for each variant that it is, or "pack …"
+	Names []string // "app 1.2 mk1" for each variant that uses the image, or "pack …"
 	Pack  bool
 	Need
 }
 
-// A Need is why an image is kept; its zero value is that nobody needs it.
+// A Need is the reason for keeping an image. The zero value means that the image is not needed.
 type Need struct {
 	Why string
-	// Must is set for what the swarm runs, goes to or goes back to; the rest may be removed
-	// by hand.
+	// Must is set for the swarm's active release, rollout target and rollback target. Other images
+	// may be removed manually.
 	Must bool
 }
 
-// Uses are those of images, by their digest.
+// Uses maps image digests to their uses.
 type Uses map[manifest.Digest]*Use
 
-// Names are what an image is called, none if no release that is here has it.
+// Names returns the display names of an image. The list is empty if no known release uses it.
 func (u Uses) Names(d manifest.Digest) []string {
 	if u[d] == nil {
 		return []string{}
@@ -36,8 +36,8 @@ func (u Uses) Names(d manifest.Digest) []string {
 	return u[d].Names
 }
 
-// Uses says of each image what it is, and whether it is needed, as far as the releases that are
-// here tell.
+// Uses returns the names of each image and whether it is needed, based on the locally known
+// releases.
 func (s *Cache) Uses(v *verified.View, known *verified.Releases) Uses {
 	uses := Uses{}
 	use := func(d manifest.Digest) *Use {
@@ -65,8 +65,8 @@ func (s *Cache) Uses(v *verified.View, known *verified.Releases) Uses {
 	return uses
 }
 
-// packUses adds the packs from one release to another: they are needed like what they
-// make, but can be made again.
+// packUses adds the packs from one release to another. A pack is needed if its target release is,
+// but is never required, because it can be rebuilt.
 func (s *Cache) packUses(v *verified.View, known *verified.Releases, from, to *manifest.Release, use func(manifest.Digest) *Use) {
 	if from.Component != to.Component || from.Counter == to.Counter {
 		return
@@ -89,7 +89,7 @@ func (s *Cache) packUses(v *verified.View, known *verified.Releases, from, to *m
 	}
 }
 
-// NeedOf says who needs a release, as far as the order tells.
+// NeedOf returns why the current order needs a release.
 func (s *Cache) NeedOf(v *verified.View, known *verified.Releases, rel *manifest.Release) Need {
 	o, d := v.Order, rel.Digest()
 	if o == nil {
@@ -121,15 +121,16 @@ func (s *Cache) NeedOf(v *verified.View, known *verified.Releases, rel *manifest
 	return Need{}
 }
 
-// mayGoBack reports whether d is a fallback of a release; of one whose document is not
-// here everything is.
+// isFallback reports whether d is a fallback of the release from. If that release's document is
+// missing, it assumes that d is.
 func mayGoBack(known *verified.Releases, from manifest.Ref, d manifest.Digest) bool {
 	rel := known.Get(from.Digest)
 	return rel == nil || slices.ContainsFunc(rel.Fallbacks, func(f manifest.Ref) bool { return f.Digest == d })
 }
 
-// Unknown says which release of the order has no document here, empty if all have: then
-// nobody here can tell whether an image is of that release. It is asked for.
+// Unknown describes a release in the order whose document is missing, or returns "" if none is.
+// While a document is missing, any image might belong to that release. Unknown also requests the
+// missing documents.
 func (s *Cache) Unknown(o *order.Order) (why string) {
 	if o == nil {
 		return ""
@@ -150,5 +151,5 @@ func (s *Cache) Unknown(o *order.Order) (why string) {
 	return why
 }
 
-// called is what people call a release: "app 1.2".
+// displayName returns the name of a release, such as "app 1.2".
 func called(r *manifest.Release) string { return r.Component + " " + r.Version }

@@ -10,21 +10,22 @@ import (
 )
 
 const (
-	// MaxLineBytes bounds a line as it is shown.
+	// MaxLineBytes limits the length of a displayed line.
 	MaxLineBytes = 2 << 10
-	// rawLineBytes is how much of a line is looked at: colours take room, and are not shown.
+	// rawLineBytes is how much of a raw line is read. It exceeds MaxLineBytes because colour codes
+	// are removed.
 	rawLineBytes = 4 * MaxLineBytes
-	// cutMark ends a line that was longer.
+	// cutMark ends a truncated line.
 	cutMark = " [cut]"
 )
 
-// Clean is a line that no terminal obeys, of at most MaxLineBytes. Colours are left out. Whatever else is
-// no visible character, space or tab is spelled out as Go does, \x1b or \u202e: whoever looks for a fault
-// must see that it was there. Clean changes nothing of what it has returned.
+// Clean makes a line safe for terminals and truncates it to MaxLineBytes. It removes colour codes.
+// Other unprintable characters, except tabs, are escaped in Go syntax (\x1b, \u202e) so that they
+// stay visible for debugging. Clean is idempotent.
 func Clean(s string) string {
 	s = strings.TrimRight(s, "\r")
 	var out []byte
-	fits := 0 // length of out at the last character that leaves room for cutMark
+	fits := 0 // the last length of out that leaves space for cutMark
 	for len(s) > 0 {
 		r, n := utf8.DecodeRuneInString(s)
 		switch colour := colourAt(s); {
@@ -44,7 +45,7 @@ func Clean(s string) string {
 	return string(out)
 }
 
-// colourAt is the length of the sequence that sets colours (ECMA-48 SGR) at the start of s; 0 is none.
+// colourAt returns the length of the colour sequence (ECMA-48 SGR) at the start of s, or 0.
 func colourAt(s string) int {
 	if rest, ok := strings.CutPrefix(s, "\x1b["); ok {
 		if rest = strings.TrimLeft(rest, "0123456789;:"); strings.HasPrefix(rest, "m") {
@@ -54,15 +55,15 @@ func colourAt(s string) int {
 	return 0
 }
 
-// errEnough ends a copy into a splitter that wants no more.
+// errEnough aborts a copy into a splitter that accepts no more lines.
 var errEnough = errors.New("enough lines")
 
-// A splitter cuts what is written to it into lines, and holds no more of one than max bytes.
+// A splitter is a writer that splits its input into lines and buffers at most max bytes of each.
 type splitter struct {
 	max  int
-	each func() bool // is called at the end of each line; false is that it was not taken, nor will others be
-	head []byte      // of the line at hand, without its end
-	size int64       // of all of it so far, with its end
+	each func() bool // called at the end of each line; false rejects this line and all later ones
+	head []byte      // the start of the current line, without the newline
+	size int64       // full length of the current line so far, including the newline
 	done bool
 }
 
@@ -82,7 +83,7 @@ func (s *splitter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// text is the line at hand, as far as it is held.
+// text returns the buffered part of the current line, marked if it was truncated.
 func (s *splitter) text() string {
 	if s.size > int64(s.max)+1 {
 		return string(s.head) + cutMark

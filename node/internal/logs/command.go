@@ -15,15 +15,18 @@ import (
 )
 
 const (
-	// entryBytes bounds an entry as journalctl prints it: a message of 4 KiB, each byte of it as a number.
+	// entryBytes limits one JSON entry from journalctl. It fits a 4 KiB message that is encoded as
+	// an array of numbers.
 	entryBytes = 32 << 10
-	// keptEntries bounds what Keep takes of a journal, which may hold gigabytes.
+	// maxExportedEntries limits the entries that are exported from a journal, which may hold
+	// gigabytes.
 	keptEntries = 1_000_000
-	// atStart is the cursor of a journal or a container that has printed nothing yet.
+	// atStart is the cursor of a journal or container that has no output yet.
 	atStart = "start"
 )
 
-// lines runs a log's program until it ends or s has enough. With mixed, s gets its standard error too.
+// runLogCommand feeds the output of a log command to s, until the command exits or s rejects a
+// line. If mixed is set, s also receives standard error.
 func lines(ctx context.Context, l install.Log, s *splitter, mixed bool, args ...string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -46,7 +49,7 @@ func lines(ctx context.Context, l install.Log, s *splitter, mixed bool, args ...
 	return failure(l, said, err)
 }
 
-// lastLine is a writer that keeps that.
+// lastLine returns a writer that stores its last line in *into.
 func lastLine(into *string) *splitter {
 	s := &splitter{max: MaxLineBytes / 8}
 	s.each = func() bool { *into = s.text(); return true }
@@ -60,13 +63,13 @@ func failure(l install.Log, said string, err error) error {
 	return fmt.Errorf("%s: %w", strings.TrimSpace(filepath.Base(l.Program)+" "+said), err)
 }
 
-// A journal is what systemd keeps of a unit. Its cursors are systemd's.
+// A journal is the systemd journal of a unit. It uses systemd's cursors.
 type journal struct{ install.Log }
 
-// Where is the command.
+// Where returns the command that shows the log.
 func (j journal) Where() string { return "journalctl -u " + human.ShellQuote(j.Unit) }
 
-// Keep hands over the journal as text, with times in UTC.
+// Keep exports the journal as text, with times in UTC.
 func (j journal) Keep(ctx context.Context, file func(string, func(io.Writer) error)) {
 	file("journal", func(w io.Writer) error {
 		n, said := 0, ""
@@ -87,7 +90,7 @@ func (j journal) read(ctx context.Context, p *page, cursor string, last int) (st
 	case "":
 		next, args = atStart, append(args, "--lines="+strconv.Itoa(max(last, 1)))
 	case atStart:
-	default: // from the entry that was shown last: if another comes first, that one is gone
+	default: // start at the last entry shown; if another entry comes first, that one was deleted
 		seeks, args = true, append(args, "--cursor="+cursor)
 	}
 	s := &splitter{max: entryBytes}
@@ -98,7 +101,7 @@ func (j journal) read(ctx context.Context, p *page, cursor string, last int) (st
 			Message any    `json:"MESSAGE"`
 		}
 		if json.Unmarshal(s.head, &e) != nil || e.Cursor == "" {
-			return true // journalctl's own words
+			return true // a message from journalctl itself
 		}
 		if seeks {
 			if seeks = false; e.Cursor == cursor {
@@ -118,8 +121,8 @@ func (j journal) read(ctx context.Context, p *page, cursor string, last int) (st
 	return next, err
 }
 
-// message is the text of a field, which journalctl(1) prints as a string, as numbers if it is no text,
-// and as null if it is long.
+// message returns the text of a journal field. journalctl(1) prints a field as a string, as an
+// array of numbers if it is binary, or as null if it is long.
 func message(field any) string {
 	switch m := field.(type) {
 	case string:

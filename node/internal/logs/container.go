@@ -13,23 +13,23 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// A stamp is a cursor in a container's output: its last line. Lines that were read from the program at once
-// may have one time.
+// A containerCursor identifies the last line read from a container's output. The time alone is not
+// enough, because lines that the engine read together may share it.
 type stamp struct {
 	nanos int64
-	sum   uint64 // of the text
-	nth   int    // among those with this time and text, from 1; 0 is no line
+	sum   uint64 // hash of the text
+	nth   int    // 1-based index among lines with this time and text; 0 means no line
 }
 
 const stampFormat = "%d %x %d"
 
-// A container's output is with its engine.
+// A container is the output of a container, as stored by its engine.
 type container struct{ install.Log }
 
-// Where is the command.
+// Where returns the command that shows the log.
 func (c container) Where() string { return filepath.Base(c.Program) + " logs " + c.Container }
 
-// Keep hands over what the engine has, with its times.
+// Keep exports the engine's log with timestamps.
 func (c container) Keep(ctx context.Context, file func(string, func(io.Writer) error)) {
 	file("container", func(w io.Writer) error {
 		return failure(c.Log, "", c.Run(ctx, w, w, "logs", "--timestamps", c.Container))
@@ -47,16 +47,17 @@ func (c container) read(ctx context.Context, p *page, cursor string, last int) (
 		if _, err := fmt.Sscanf(cursor, stampFormat, &from.nanos, &from.sum, &from.nth); err != nil {
 			return "", errCursor
 		}
-		// Engines differ in whether that moment itself counts, and in how they round it.
+		// Start slightly earlier, because engines differ in how they round --since and whether it
+		// is inclusive.
 		args = append(args, "--since", time.Unix(0, from.nanos).Add(-time.Millisecond).UTC().Format(time.RFC3339Nano))
 	}
 	next, seeks, said := from, from.nth > 0, ""
-	at, seen := stamp{}, map[uint64]int{} // the line at hand, and those of its time
+	at, seen := stamp{}, map[uint64]int{} // the current line, and the counts of lines with its timestamp
 	s := &splitter{max: rawLineBytes}
 	s.each = func() bool {
 		when, _, _ := bytes.Cut(s.head, []byte{' '})
 		t, err := time.Parse(time.RFC3339Nano, string(when))
-		if err != nil { // the engine's own words
+		if err != nil { // a message from the engine itself
 			said = s.text()
 			return true
 		}

@@ -12,40 +12,41 @@ import (
 )
 
 const (
-	// reach bounds what is read of a file for one page: how far back last lines are looked for, and how
-	// far a follower may fall behind before it jumps to the end.
+	// maxScanBytes limits how much of a file is read for one page. It bounds both the backward
+	// search for the last lines and how far a follower may lag before it skips to the end.
 	reach = 4 << 20
-	// window is how many bytes before a cursor it knows by their sum.
+	// hashWindow is how many bytes before its position a cursor's hash covers.
 	window = 1 << 10
-	// settled is how long a line must have been without an end to be shown as it is.
+	// partialLineDelay is how long an unterminated line must be idle before it is shown.
 	settled = time.Second
-	// tries is how often a file is read that is rotated meanwhile.
+	// maxReadAttempts limits the attempts to read a file that is rotated during the read.
 	tries = 3
 )
 
-// A file is a log as install keeps it: appended to, and at its limit copied to path.1 and emptied.
-// Nothing in it says how often that was, so a cursor knows its place by what stands before it.
+// A file is a log file written by package install. At its size limit it is copied to path.1 and
+// truncated. The file does not record its rotations, so a cursor finds its position by a hash of
+// the preceding bytes.
 type file string
 
-// What a cursor in a file knows of the line in which it stands.
+// How much of the line at a cursor's position has been shown.
 const (
-	between = iota // none
-	begun          // its beginning was shown
-	cut            // as much was shown as ever will be
+	between = iota // nothing; the cursor is at the start of a line
+	begun          // its beginning
+	cut            // all that will be shown, because the line is too long
 )
 
-// A place is a cursor in a file.
+// A fileCursor is a position in a log file.
 type place struct {
-	old  bool   // in path.1
-	turn int64  // when that was written: another is a rotation
-	at   int64  // offset
-	sum  uint64 // of the window before it
+	old  bool   // the position is in path.1
+	turn int64  // modification time of path.1; a change indicates a rotation
+	at   int64  // byte offset
+	sum  uint64 // hash of the hashWindow bytes before the offset
 	line int
 }
 
 const placeFormat = "%t %d %d %x %d"
 
-// A half is one of the two files; without a File it is empty.
+// A logFile is the current or the rotated file. It is empty if File is nil.
 type half struct {
 	*os.File
 	size    int64
@@ -53,7 +54,7 @@ type half struct {
 }
 
 func openHalf(path string) (half, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // opening a named pipe would block
 	if errors.Is(err, fs.ErrNotExist) {
 		return half{written: time.Unix(0, 0)}, nil
 	}
@@ -72,11 +73,11 @@ func openHalf(path string) (half, error) {
 
 func (h half) close() {
 	if h.File != nil {
-		h.Close() // open for reading only
+		h.Close() // read-only, so the error does not matter
 	}
 }
 
-// bytes are those from from to to; fewer if it has shrunk.
+// bytes returns the range [from, to). The result is shorter if the file has shrunk.
 func (h half) bytes(from, to int64) ([]byte, error) {
 	if from = max(from, 0); from >= to {
 		return nil, nil
@@ -89,7 +90,7 @@ func (h half) bytes(from, to int64) ([]byte, error) {
 	return data[:n], err
 }
 
-// halves are both as one stream, in which positions count from the start of the older.
+// A filePair treats both files as one stream. Positions count from the start of the rotated file.
 type halves struct{ old, now half }
 
 func (f file) open() (h halves, err error) {
@@ -105,13 +106,13 @@ func (h halves) close()      { h.old.close(); h.now.close() }
 func (h halves) size() int64 { return h.old.size + h.now.size }
 func (h halves) turn() int64 { return h.old.written.UnixNano() }
 
-// from reads from a position to the end.
+// from returns a reader from pos to the end.
 func (h halves) from(pos int64) io.Reader {
 	in := min(pos, h.old.size)
 	return io.MultiReader(io.NewSectionReader(h.old, in, h.old.size-in), io.NewSectionReader(h.now, pos-in, h.now.size-(pos-in)))
 }
 
-// rotated reports whether the files are others than they were when h was opened.
+// rotated reports whether the log was rotated or truncated since h was opened.
 func (f file) rotated(h halves) bool {
 	again, err := f.open()
 	if err != nil {
@@ -121,10 +122,10 @@ func (f file) rotated(h halves) bool {
 	return again.turn() != h.turn() || again.now.size < h.now.size
 }
 
-// Where is the path.
+// Where returns the file's path.
 func (f file) Where() string { return string(f) }
 
-// Keep hands over log, which tells most, and then log.1.
+// Keep exports log first, because it is the most useful, and then log.1.
 func (f file) Keep(_ context.Context, file func(string, func(io.Writer) error)) {
 	h, err := f.open()
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"io"
 )
 
-// start is the position at which a page begins, and what was shown of the line there.
+// start returns the position at which a page begins, and how much of the line there has been shown.
 func (h halves) start(p *page, cursor string, last int) (pos int64, line int, err error) {
 	if cursor == "" {
 		pos, err = h.lastLines(p, last)
@@ -32,18 +32,18 @@ func (h halves) start(p *page, cursor string, last int) (pos int64, line int, er
 	return end, between, err
 }
 
-// lastLines is the position of the nth line from the end.
+// lastLines returns the position of the nth line from the end.
 func (h halves) lastLines(p *page, n int) (int64, error) {
 	if n == 0 {
 		return h.size(), nil
 	}
 	least := max(0, h.size()-reach)
 	block := make([]byte, 32<<10)
-	for to := h.size() - 1; to > least; { // the last byte begins no line, whatever it is
+	for to := h.size() - 1; to > least; { // skip the last byte: a newline there starts no line
 		from := max(least, to-int64(len(block)))
 		data := block[:to-from]
 		if _, err := io.ReadFull(h.from(from), data); err == io.EOF || err == io.ErrUnexpectedEOF {
-			return from, nil // it was rotated, and is read again
+			return from, nil // the file was rotated, and the caller reads it again
 		} else if err != nil {
 			return 0, err
 		}
@@ -60,13 +60,13 @@ func (h halves) lastLines(p *page, n int) (int64, error) {
 	return least, nil
 }
 
-// What is said where a cursor's place is gone, or not sure.
+// Gap messages for a cursor whose position is lost or uncertain.
 const (
 	skipped = "lines were skipped: the log was rotated or emptied before they were fetched"
 	unsure  = "the log was rotated; lines may have been skipped"
 )
 
-// find is the position of a cursor today, and what must be said of lines that are lost.
+// find returns the current position of a cursor, and a gap message if lines may be lost.
 func (h halves) find(c place) (pos int64, lost string, err error) {
 	turned := c.turn != h.turn()
 	switch {
@@ -80,17 +80,18 @@ func (h halves) find(c place) (pos int64, lost string, err error) {
 	if c.at <= h.now.size {
 		before, err := h.now.bytes(c.at-window, c.at)
 		if err != nil || sum(before) == c.sum {
-			if turned { // it is being copied just now, or the program repeats itself
+			if turned { // a rotation is in progress, or the program repeats its output
 				lost = unsure
 			}
 			return h.old.size + c.at, lost, err
 		}
 	}
-	full := c.at >= h.old.size && h.old.size > 0 // so it may have been copied before the cursor was made
+	full := c.at >= h.old.size && h.old.size > 0 // the file may have been copied before the cursor was created
 	if !turned && !full {
 		return h.old.size, skipped, nil
 	}
-	// The copy lacks the beginning of what was copied, so the place has moved towards its start.
+	// The rotated copy may lack the beginning of the original, so search backwards from the old
+	// offset.
 	to := min(c.at, h.old.size)
 	from := max(0, to-reach)
 	data, err := h.old.bytes(from, to)
@@ -105,7 +106,7 @@ func (h halves) find(c place) (pos int64, lost string, err error) {
 	return 0, skipped, err
 }
 
-// base is that of the polynomial sums, which roll (Karp and Rabin): FNV's prime.
+// hashBase is the base of the Rabin-Karp rolling hash. It is the 64-bit FNV prime.
 const base = 1099511628211
 
 func sum(data []byte) (s uint64) {
@@ -115,7 +116,8 @@ func sum(data []byte) (s uint64) {
 	return s
 }
 
-// search says how often n bytes with this sum stand in data, and where the last of them end.
+// search counts the n-byte windows of data that have the hash want, and returns the end of the last
+// one.
 func search(data []byte, n int, want uint64) (end, times int) {
 	leaving := uint64(1)
 	for range n {

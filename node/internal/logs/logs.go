@@ -1,10 +1,11 @@
-// Package logs reads what a machine's programs and its daemon have printed, a bounded page at a time.
+// Package logs reads the output of a machine's programs and its daemon in pages of bounded size.
 //
-//	a := logs.Read(ctx, &logs.Request{Lines: 50}, streams) // the last lines, or the first page of them
-//	a = logs.Read(ctx, &logs.Request{Cursors: a.Cursors()}, streams) // what has come since
+//	a := logs.Read(ctx, &logs.Request{Lines: 50}, streams) // the last lines, or their first page
+//	a = logs.Read(ctx, &logs.Request{Cursors: a.Cursors()}, streams) // the lines added since
 //
-// Whoever asks keeps the cursors, and the machine keeps nothing: a link may break and a robot may
-// restart between two pages. Where lines are lost, a gap says so. All text is harmless in a terminal.
+// The client keeps the cursors and the server is stateless, so a link may break or a robot may
+// restart between two pages. A gap line marks lost lines. All returned text is safe to print in a
+// terminal.
 package logs
 
 import (
@@ -20,42 +21,46 @@ import (
 )
 
 const (
-	// Format is that of Request and Answer between members.
+	// Format is the wire format version of Request and Answer.
 	Format = 1
-	// Daemon names the daemon's own lines; no component can be called so.
+	// Daemon is the name of the daemon's own log. It is not a valid component name.
 	Daemon = "Starling"
-	// MaxLines bounds the last lines that may be asked for.
+	// MaxLines is the largest value of Request.Lines.
 	MaxLines = 10_000
-	// MinPageBytes and MaxPageBytes bound the text of an answer; each log may exceed its share by a line.
+	// MinPageBytes and MaxPageBytes bound the text in a response. Each log may exceed its share by
+	// one line.
 	MinPageBytes, MaxPageBytes = 2 << 10, 48 << 10
-	// MaxRequestBytes and MaxAnswerBytes bound the messages.
+	// MaxRequestBytes and MaxAnswerBytes limit the encoded messages.
 	MaxRequestBytes, MaxAnswerBytes = 16 << 10, 256 << 10
-	// maxLogs bounds the logs of an answer, and maxCursor the bytes of a cursor.
+	// maxLogs limits the logs in a response, and maxCursor the length of a cursor in bytes.
 	maxLogs, maxCursor = 16, 512
-	// lineOverhead is what a line costs beside its text.
+	// lineOverhead is the size in bytes charged for a line in addition to its text.
 	lineOverhead = 16
-	// linesAtMove is how many last lines are shown of a place to which the output has moved.
+	// linesAfterJump is how many trailing lines are shown after the output has moved to another
+	// source or a follower has skipped ahead.
 	linesAtMove = 20
 )
 
-// A Request asks a machine for lines.
+// A Request requests log lines from a machine.
 type Request struct {
 	Format uint `cbor:"0,keyasint" json:"-"`
-	// Node is whom to ask; empty is this machine.
+	// Node is the member to query; empty means this machine.
 	Node string `cbor:"-" json:"node,omitempty"`
-	// Component names one program; Program is all of them, Daemon the daemon. None of the three is everything.
+	// Component selects one program, Program selects all programs, and Daemon selects the daemon.
+	// If none is set, all logs are selected.
 	Component string `cbor:"1,keyasint" json:"component,omitempty"`
 	Program   bool   `cbor:"2,keyasint" json:"program,omitempty"`
 	Daemon    bool   `cbor:"3,keyasint" json:"daemon,omitempty"`
-	// Lines is how far before its end a log begins for which there is no cursor.
+	// Lines is how many trailing lines to return from a log that has no cursor.
 	Lines int `cbor:"4,keyasint" json:"lines"`
-	// Cursors are those of the answer before, by the log's name.
+	// Cursors holds the cursors of the previous response, by log name.
 	Cursors map[string]string `cbor:"5,keyasint" json:"cursors,omitempty"`
-	// PageBytes is about how much text the answer may have; zero is the most. Slow links need less.
+	// PageBytes is the approximate limit for the text in the response; zero means the maximum. Use
+	// a smaller value on slow links.
 	PageBytes int `cbor:"6,keyasint" json:"page_bytes,omitempty"`
 }
 
-// Check says why q cannot be answered.
+// Check returns an error if q is invalid.
 func (q *Request) Check() error {
 	switch {
 	case q.Lines < 0 || q.Lines > MaxLines:
@@ -73,40 +78,42 @@ func (q *Request) Check() error {
 	return nil
 }
 
-// An Answer is a page of each log that was asked for.
+// An Answer holds one page of each requested log.
 type Answer struct {
 	Format uint   `cbor:"0,keyasint" json:"-"`
 	Schema string `cbor:"-" json:"schema"`
 	Node   string `cbor:"-" json:"node"`
 	Logs   []Log  `cbor:"1,keyasint" json:"logs"`
-	// Refusal is why the machine gives none.
+	// Refusal is the reason why the machine rejected the request.
 	Refusal string `cbor:"2,keyasint" json:"-"`
-	// PauseMillis is how long whoever follows should wait before the next request, on this swarm's links.
+	// PauseMillis is how long a follower should wait before its next request. It depends on the
+	// swarm's network profile.
 	PauseMillis int64 `cbor:"-" json:"pause_ms"`
 }
 
-// A Log is a page of what one program has printed.
+// A Log is one page of a program's output.
 type Log struct {
-	Name  string `cbor:"0,keyasint" json:"name"`            // of the component, or Daemon
-	Where string `cbor:"1,keyasint" json:"where,omitempty"` // a file, or the command that shows it there
+	Name  string `cbor:"0,keyasint" json:"name"`            // the component's name, or Daemon
+	Where string `cbor:"1,keyasint" json:"where,omitempty"` // the log's path, or the command that shows it on that machine
 	Lines []Line `cbor:"2,keyasint" json:"lines"`
-	// Cursor is where the next page begins; More says that one is there already.
+	// Cursor is the start of the next page. More is true if that page already has lines.
 	Cursor string `cbor:"3,keyasint" json:"cursor,omitempty"`
 	More   bool   `cbor:"4,keyasint" json:"more,omitempty"`
-	// Unread is why there are no lines; Failed says that there should be some.
+	// Unread explains why there are no lines. Failed is true if the cause is an error.
 	Unread string `cbor:"5,keyasint" json:"unread,omitempty"`
 	Failed bool   `cbor:"6,keyasint" json:"failed,omitempty"`
 }
 
-// A Line is one that was printed, or with Gap what Starling says of lines that are missing here.
+// A Line is one line of output. If Gap is set, it is instead a note from Starling about missing
+// lines.
 type Line struct {
 	_          struct{} `cbor:",toarray"`
 	Text       string   `json:"text"`
-	UnixMillis int64    `json:"unix_ms,omitempty"` // by the machine's clock; 0 where nobody notes it
+	UnixMillis int64    `json:"unix_ms,omitempty"` // by the machine's clock; 0 if the source has no timestamps
 	Gap        bool     `json:"gap,omitempty"`
 }
 
-// Cursors are those for the request after a.
+// Cursors returns the cursors for the next request.
 func (a *Answer) Cursors() map[string]string {
 	out := map[string]string{}
 	for _, l := range a.Logs {
@@ -115,7 +122,7 @@ func (a *Answer) Cursors() map[string]string {
 	return out
 }
 
-// Tidy makes the answer of another machine as harmless as one that was made here.
+// Tidy validates a response from another machine and makes its text safe for terminals.
 func (a *Answer) Tidy() error {
 	if len(a.Logs) > maxLogs {
 		return fmt.Errorf("%d logs are more than a machine has", len(a.Logs))
@@ -134,17 +141,19 @@ func (a *Answer) Tidy() error {
 	return nil
 }
 
-// A Source is a place that keeps lines. It is safe for concurrent use.
+// A Source is a store of log lines. It is safe for concurrent use.
 type Source interface {
-	// Where is its path, or the command that shows it.
+	// Where returns the source's path, or the command that shows it.
 	Where() string
-	// Keep hands all that is there, as it is, to file: each part under a name of its own.
+	// Keep exports the whole log unmodified. It calls file once for each part, with a distinct
+	// name.
 	Keep(ctx context.Context, file func(name string, fill func(io.Writer) error))
-	// read fills p from the cursor on, or without one from the last lines on, and returns the next cursor.
+	// read fills p starting at cursor, or with the last lines if cursor is empty. It returns the
+	// next cursor.
 	read(ctx context.Context, p *page, cursor string, last int) (string, error)
 }
 
-// Of is the Source at a place that a driver has named.
+// Of returns the Source for a log location that a driver has reported.
 func Of(l install.Log) Source {
 	switch {
 	case l.Unit != "":
@@ -155,14 +164,15 @@ func Of(l install.Log) Source {
 	return file(l.File)
 }
 
-// A Stream is the output of one program: in a Source, or else Elsewhere, which is a sentence.
+// A Stream is the output of one program. If it has no Source, Elsewhere is a sentence that explains
+// where the output goes.
 type Stream struct {
 	Name      string
 	Source    Source
 	Elsewhere string
 }
 
-// Read answers a request that Check has found good.
+// Read returns the response to q, which must have passed Check.
 func Read(ctx context.Context, q *Request, streams []Stream) *Answer {
 	a := &Answer{Format: Format, Logs: []Log{}}
 	room := MaxPageBytes
@@ -179,8 +189,8 @@ func Read(ctx context.Context, q *Request, streams []Stream) *Answer {
 	return a
 }
 
-// fill reads a page. A cursor begins with a mark of its source, for a program's output moves: to a
-// container, and to another.
+// fill reads one page. Each cursor starts with a hash of its source, because a program's output can
+// move, for example from a file to a container or between containers.
 func (l *Log) fill(ctx context.Context, s Source, p *page, cursor string, last int) {
 	l.Where = Clean(s.Where())
 	mark := manifest.Sum([]byte(l.Where)).Short() + " "
@@ -197,17 +207,18 @@ func (l *Log) fill(ctx context.Context, s Source, p *page, cursor string, last i
 	l.Cursor, l.Lines, l.More = mark+next, append(l.Lines, p.lines...), p.more
 }
 
-// errCursor is returned for a cursor that is none.
+// errCursor is returned for a malformed cursor.
 var errCursor = errors.New("the cursor is none that this machine has given")
 
-// A page takes lines until it is full.
+// A page collects lines until it is full.
 type page struct {
 	lines []Line
-	room  int  // bytes; the line that uses them up is the last
-	more  bool // a line was not taken
+	room  int  // remaining bytes; the last line may exceed them
+	more  bool // a line was rejected because the page is full
 }
 
-// add takes a line, or reports that the page is full. The zero time is none.
+// add appends a line, or returns false if the page is full. A zero time means that the line has no
+// timestamp.
 func (p *page) add(at time.Time, text string) bool {
 	if p.more = p.room <= 0; p.more {
 		return false

@@ -11,29 +11,30 @@ import (
 	"time"
 )
 
-// RingBytes bounds the daemon's last lines in memory: some 2,000. The oldest go.
+// RingBytes limits the daemon's in-memory log to about 2,000 lines. The oldest lines are dropped.
 const RingBytes = 256 << 10
 
-// A Ring is the Source of the daemon's own last lines. It is safe for concurrent use.
+// A Ring is a ring buffer of the daemon's most recent log lines, and a Source. It is safe for
+// concurrent use.
 type Ring struct {
-	run uint64 // tells this process's cursors from those of another
+	run uint64 // random ID that distinguishes this process's cursors
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	lines []Line
-	first uint64 // number of lines[0]
+	first uint64 // sequence number of lines[0]
 	bytes int
 }
 
-// NewRing is an empty one.
+// NewRing returns an empty Ring.
 func NewRing() *Ring { return &Ring{run: rand.Uint64()} }
 
-// A Handler is a log handler that writes to a Ring too, and says to which.
+// A Handler is a log handler that also writes to a Ring, and exposes that Ring.
 type Handler struct {
 	slog.Handler
 	Ring *Ring
 }
 
-// Add keeps a line that is printed now.
+// Add appends a line with the current time.
 func (r *Ring) Add(text string) {
 	l := Line{Text: Clean(text), UnixMillis: time.Now().UnixMilli()}
 	r.mu.Lock()
@@ -52,10 +53,10 @@ func (r *Ring) all() (lines []Line, first uint64) {
 	return slices.Clone(r.lines), r.first
 }
 
-// Where says that it is in no file.
+// Where describes the location, which is not a file.
 func (r *Ring) Where() string { return "the daemon's memory" }
 
-// Keep hands over the lines with their times.
+// Keep exports the lines with their timestamps.
 func (r *Ring) Keep(_ context.Context, file func(string, func(io.Writer) error)) {
 	file("memory", func(w io.Writer) error {
 		lines, _ := r.all()

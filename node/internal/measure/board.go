@@ -1,8 +1,8 @@
-// Package measure is how a machine learns how it fares. It reads what Linux tells and the sources that
-// its configuration and its releases name, puts their values into package series, holds each against
-// the thresholds, and tells all of that to other members in a Report.
+// Package measure collects a machine's metrics. It reads system metrics from Linux, and the sources
+// named in the configuration and in releases. It stores the values with package series, checks them
+// against thresholds, and summarizes them for other members in a Report.
 //
-// Nothing here needs a connection, and nothing runs that was not configured.
+// It needs no network connection and runs only the commands that are configured.
 package measure
 
 import (
@@ -21,44 +21,47 @@ import (
 	"github.com/starling-swarm/starling/node/internal/text"
 )
 
-// DefaultEvery is how often a machine measures: six values a minute for a median, and little work.
+// DefaultEvery is the default sampling interval. Six values per minute are enough for a median and
+// cost little.
 const DefaultEvery = 10 * time.Second
 
-// Config is what a Board works with.
+// Config configures a Board.
 type Config struct {
-	// Machine has the sources and thresholds of the machine itself. Its Every counts for whoever says none;
-	// zero is DefaultEvery.
+	// Machine holds the machine's own sources and thresholds. Its Every is the default interval for
+	// all sources; zero means DefaultEvery.
 	Machine install.Measures
-	// Root is where proc, sys and etc lie; empty has the machine measure nothing of itself.
+	// Root is the directory that contains proc, sys and etc. If it is empty, no system metrics are
+	// collected.
 	Root string
-	// Disk is a folder on the disk that is measured.
+	// Disk is a directory on the file system whose usage is measured.
 	Disk   string
 	Series *series.Store
-	// Note is told when a threshold is breached, and when that is over. component is empty for the machine's.
+	// Note is called when a threshold is breached and when the breach ends. component is empty for
+	// the machine's own thresholds.
 	Note func(component string, over bool, words string)
 	Log  *slog.Logger
 }
 
-// A Board holds what is true now. Its zero value knows of no trouble, and needs Open for all else.
-// It is safe for concurrent use.
+// A Board collects metrics and tracks thresholds and failing sources. The zero value reports no
+// problems; all other use requires Open. It is safe for concurrent use.
 type Board struct {
 	cfg Config
 
-	mu     sync.Mutex // guards what follows; never held over I/O or Note
+	mu     sync.Mutex // guards the fields below; never held across I/O or Config.Note
 	facts  map[string]string
 	scopes map[string]*scope      // by component; "" is the machine
-	exits  map[string][]time.Time // of each component's program, oldest first; at most maxExits
-	told   map[string]time.Time   // when somebody else last gave a value of one of ownNames
+	exits  map[string][]time.Time // exit times by component, oldest first; at most maxExits each
+	told   map[string]time.Time   // when another source last provided each of builtinMetrics
 }
 
-// A scope is what the machine, or the release of one component, has measured and judged.
+// A scope holds the thresholds and source failures of the machine or of one component's release.
 type scope struct {
 	guards []*guard
-	trial  []*guard          // all that fail a trial, with the values since the program's start only
-	faults map[string]*fault // by source
+	trial  []*guard          // thresholds that fail a trial; they see only values since the program's start
+	faults map[string]*fault // by source name
 }
 
-// Open readies b, before anything else is called. It starts nothing.
+// Open initializes b and must be called first. It starts no goroutines.
 func (b *Board) Open(cfg Config) {
 	if cfg.Machine.Every == 0 {
 		cfg.Machine.Every = DefaultEvery
@@ -67,7 +70,7 @@ func (b *Board) Open(cfg Config) {
 	b.scopes = map[string]*scope{"": {guards: newGuards(time.Now(), cfg.Machine.Thresholds, cfg.Machine.Every), faults: map[string]*fault{}}}
 }
 
-// Run measures the machine and reads its sources until ctx ends.
+// Run collects the system metrics and reads the machine's sources until ctx ends.
 func (b *Board) Run(ctx context.Context, components []string) error {
 	var g errgroup.Group
 	if b.cfg.Root != "" {
@@ -80,7 +83,8 @@ func (b *Board) Run(ctx context.Context, components []string) error {
 	return g.Wait()
 }
 
-// Add keeps a value, and holds it against the thresholds. Errors are those of series.Store.Add.
+// Add stores a value and checks it against the thresholds. It returns the errors of
+// series.Store.Add.
 func (b *Board) Add(now time.Time, name string, value float64) error {
 	if slices.Contains(ownNames, name) {
 		b.mu.Lock()
@@ -91,7 +95,7 @@ func (b *Board) Add(now time.Time, name string, value float64) error {
 }
 
 func (b *Board) add(now time.Time, name string, value float64) error {
-	if !math.IsNaN(value) && !math.IsInf(value, 0) { // also one for which the series have no room
+	if !math.IsNaN(value) && !math.IsInf(value, 0) { // check thresholds even if the store rejects the metric
 		b.judge(func(g *guard) string {
 			if g.Metric != name {
 				return ""
@@ -102,7 +106,7 @@ func (b *Board) add(now time.Time, name string, value float64) error {
 	return b.cfg.Series.Add(now, name, value)
 }
 
-// judge takes each guard a step on, and tells what has changed by that.
+// updateMonitors applies step to every threshold monitor and reports the resulting changes.
 func (b *Board) judge(step func(*guard) (news string)) {
 	var notes []func()
 	b.mu.Lock()
@@ -123,8 +127,8 @@ func (b *Board) judge(step func(*guard) (news string)) {
 	}
 }
 
-// Troubles are the thresholds that are breached and the sources that fail, the machine's first. A threshold for
-// whose metric nobody has ever given a value counts among the latter.
+// Troubles returns the breached thresholds and the failing sources, the machine's own first. A
+// threshold whose metric has never had a value counts as a failing source.
 func (b *Board) Troubles(now time.Time) (breaches, faults []Trouble) {
 	trouble := func(to []Trouble, component, name, words string, since time.Time) []Trouble {
 		if component != "" {
@@ -157,7 +161,7 @@ func (b *Board) has(metric string) bool {
 	return slices.ContainsFunc(b.cfg.Series.Latest(), func(r series.Reading) bool { return r.Name == metric })
 }
 
-// Report is what the board and the series say now.
+// Report returns the current facts, values and problems at the requested level of detail.
 func (b *Board) Report(now time.Time, d Detail) *Report {
 	b.mu.Lock()
 	r := &Report{Format: format, Facts: maps.Clone(b.facts)}
@@ -176,7 +180,7 @@ func (b *Board) Report(now time.Time, d Detail) *Report {
 	return r
 }
 
-// each calls f now and again and again, until ctx ends.
+// repeat calls f immediately and then periodically until ctx ends.
 func each(ctx context.Context, every time.Duration, f func(now time.Time)) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()

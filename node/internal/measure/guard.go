@@ -9,22 +9,24 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// leastCalm is how long a breach lasts at least: a probe sees it, and a value that flutters fills no history.
+// minRecovery is the minimum duration of a breach. It ensures that a probe sees the breach and that
+// a flapping value does not flood the history.
 const leastCalm = 2 * time.Second
 
-// A guard follows one threshold. It is breached by a value when all were beyond it since one that came For
-// earlier: time alone breaches nothing. It is over when none has been for as long. It reads no clock.
+// A monitor tracks one threshold. A breach starts when a value arrives and all values have been out
+// of range for the duration For. Elapsed time alone never starts a breach. The breach ends when no
+// value has been out of range for the same duration. A monitor reads no clock.
 type guard struct {
 	manifest.Threshold
 	made  time.Time
-	every time.Duration // how often values are expected
+	every time.Duration // the expected interval between values
 
 	seen     bool
-	value    float64   // the newest
-	outside  float64   // the newest that was beyond
-	beyond   time.Time // since when all values are; zero if the newest is not
-	within   time.Time // likewise
-	breached time.Time // when the values began that breached it; zero while it is not
+	value    float64   // the latest value
+	outside  float64   // the latest out-of-range value
+	beyond   time.Time // start of the current run of out-of-range values, or zero
+	within   time.Time // start of the current run of in-range values, or zero
+	breached time.Time // start of the run that caused the breach; zero if not breached
 }
 
 func newGuards(now time.Time, all []manifest.Threshold, every time.Duration) (out []*guard) {
@@ -34,10 +36,10 @@ func newGuards(now time.Time, all []manifest.Threshold, every time.Duration) (ou
 	return out
 }
 
-// patience is how long its first value may take: a rate needs two readings.
+// firstValueTimeout returns how long the first value may take. A rate needs two readings.
 func (g *guard) patience() time.Duration { return 3 * g.every }
 
-// see takes in a value. It returns words if the threshold is breached by it, or that is over.
+// observe processes a value. It returns a message if a breach starts or ends, and otherwise "".
 func (g *guard) see(now time.Time, value float64) (news string) {
 	g.seen, g.value = true, value
 	if !(g.Above != nil && value > *g.Above || g.Below != nil && value < *g.Below) {
@@ -56,7 +58,8 @@ func (g *guard) see(now time.Time, value float64) (news string) {
 	return g.words()
 }
 
-// calm ends a breach whose values have been good for long enough, and returns words then.
+// checkRecovery ends a breach whose values have been in range long enough, and then returns a
+// message.
 func (g *guard) calm(now time.Time) (news string) {
 	if g.breached.IsZero() || g.within.IsZero() || now.Sub(g.within) < max(g.For, leastCalm) {
 		return ""
@@ -65,7 +68,7 @@ func (g *guard) calm(now time.Time) (news string) {
 	return fmt.Sprintf("%s is over: %s is %s", g, g.Metric, number(g.value))
 }
 
-// words say how a breached threshold is: "motor_celsius is 91, above 80 for 30s".
+// describe describes a breach, such as "motor_celsius is 91, above 80 for 30s".
 func (g *guard) words() string {
 	is, side, bound := "is", "below", g.Below
 	if g.beyond.IsZero() {
@@ -81,13 +84,13 @@ func (g *guard) words() string {
 	return out
 }
 
-// same reports whether two guards judge alike.
+// same reports whether two monitors have the same threshold.
 func (g *guard) same(h *guard) bool {
 	equal := func(a, b *float64) bool { return a == b || a != nil && b != nil && *a == *b }
 	return g.Name == h.Name && g.Metric == h.Metric && g.For == h.For && g.Fails == h.Fails && equal(g.Above, h.Above) && equal(g.Below, h.Below)
 }
 
-// number is x to six digits, and whole if it has more.
+// formatNumber formats x with six significant digits, or as an integer if it is larger.
 func number(x float64) string {
 	if a := math.Abs(x); a >= 1e5 && a < 1e18 {
 		return strconv.FormatFloat(x, 'f', 0, 64)

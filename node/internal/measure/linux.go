@@ -15,17 +15,18 @@ import (
 	"github.com/starling-swarm/starling/node/internal/text"
 )
 
-// maxKernelFile bounds what is read of one: all that is wanted stands at their beginnings.
+// maxKernelFile limits how much of a kernel file is read. All needed data is near the start.
 const maxKernelFile = 8 << 10
 
-// linux reads what the kernel tells (proc(5), and sysfs-class-thermal, -hwmon and -power in its ABI documentation).
-// Machines differ in what they have, so what cannot be read is left out. One goroutine owns it.
+// linux reads system metrics from the kernel; see proc(5) and the kernel's ABI documents
+// sysfs-class-thermal, -hwmon and -power. Machines differ, so unreadable metrics are omitted. It is
+// not safe for concurrent use.
 type linux struct {
 	root       string
-	busy, idle float64 // ticks of all processors, at the reading before
+	busy, idle float64 // ticks of all CPUs at the previous reading
 }
 
-// text is a file's, without what ends it; empty if there is none.
+// text returns the trimmed content of a file, or "" if it cannot be read.
 func (l *linux) text(name ...string) string {
 	f, err := os.Open(filepath.Join(l.root, path.Join(name...)))
 	if err != nil {
@@ -33,7 +34,7 @@ func (l *linux) text(name ...string) string {
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, maxKernelFile))
-	if err != nil { // a sensor that is off
+	if err != nil { // for example, a sensor that is powered off
 		return ""
 	}
 	return strings.Trim(string(data), " \t\n\x00")
@@ -45,18 +46,18 @@ func (l *linux) number(name ...string) (float64, bool) {
 }
 
 func (l *linux) glob(pattern string) []string {
-	found, _ := fs.Glob(os.DirFS(l.root), pattern) // only a bad pattern is an error
+	found, _ := fs.Glob(os.DirFS(l.root), pattern) // fails only for a malformed pattern
 	return found
 }
 
-// after is what follows the beginning of a line.
+// lineAfter returns the rest of the first line that starts with begin.
 func after(text, begin string) string {
 	_, rest, _ := strings.Cut("\n"+text, "\n"+begin)
 	rest, _, _ = strings.Cut(rest, "\n")
 	return strings.TrimSpace(rest)
 }
 
-// numbers are those that text begins with.
+// numbers parses the unsigned integers at the start of text.
 func numbers(text string) (out []float64) {
 	for _, word := range strings.Fields(text) {
 		n, err := strconv.ParseUint(word, 10, 64)
@@ -78,19 +79,19 @@ func (l *linux) values() map[string]float64 {
 	return out
 }
 
-// cpu is the share of all cores since the reading before.
+// cpu returns the utilization of all cores since the previous reading, in percent.
 func (l *linux) cpu() (float64, bool) {
-	t := numbers(after(l.text("proc/stat"), "cpu ")) // user nice system idle iowait irq softirq steal; guests are in user
+	t := numbers(after(l.text("proc/stat"), "cpu ")) // user nice system idle iowait irq softirq steal; user includes guest time
 	if len(t) < 8 {
 		return 0, false
 	}
 	busy, idle := t[0]+t[1]+t[2]+t[5]+t[6]+t[7], t[3]+t[4]
-	worked, rested, first := busy-l.busy, max(0, idle-l.idle), l.busy+l.idle == 0 // iowait may go down
+	worked, rested, first := busy-l.busy, max(0, idle-l.idle), l.busy+l.idle == 0 // iowait can decrease
 	l.busy, l.idle = busy, idle
 	return 100 * worked / (worked + rested), !first && worked >= 0 && worked+rested > 0
 }
 
-// memory is the share that cannot be had without swapping.
+// memory returns the percentage of memory that is not available without swapping.
 func (l *linux) memory() (float64, bool) {
 	info := l.text("proc/meminfo")
 	total, free := numbers(after(info, "MemTotal:")), numbers(after(info, "MemAvailable:"))
@@ -100,12 +101,14 @@ func (l *linux) memory() (float64, bool) {
 	return 100 * (1 - free[0]/total[0]), true
 }
 
-// temperature is the hottest of the thermal zones, or without any of the other sensors.
+// temperature returns the temperature of the hottest thermal zone or, if there is none, of the
+// hottest hwmon sensor.
 func (l *linux) temperature() (float64, bool) {
 	for _, pattern := range []string{"sys/class/thermal/thermal_zone*/temp", "sys/class/hwmon/hwmon*/temp*_input"} {
 		var all []float64
 		for _, file := range l.glob(pattern) {
-			// Sensors that are not connected say what no board survives. A Jetson's PMIC says 100 whatever it is.
+			// Disconnected sensors report implausible values. A Jetson's PMIC always reports 100
+			// °C.
 			if milli, ok := l.number(file); ok && milli > -100_000 && milli < 200_000 && l.text(path.Dir(file), "type") != "PMIC-Die" {
 				all = append(all, milli/1000)
 			}
@@ -117,7 +120,7 @@ func (l *linux) temperature() (float64, bool) {
 	return 0, false
 }
 
-// battery is the mean of those that drive the machine: not that of a gamepad.
+// battery returns the mean charge of the system batteries. It ignores peripherals such as gamepads.
 func (l *linux) battery() (float64, bool) {
 	sum, n := 0.0, 0.0
 	for _, dir := range l.glob("sys/class/power_supply/*") {
@@ -140,7 +143,8 @@ func (l *linux) battery() (float64, bool) {
 	return sum / n, n > 0
 }
 
-// facts are equal on machines that were set up alike: none has a serial number.
+// facts returns the system's versions. They contain no serial numbers, so identical machines have
+// equal facts.
 func (l *linux) facts() map[string]string {
 	const dmi, tree = "sys/class/dmi/id", "sys/firmware/devicetree/base"
 	release := cmp.Or(l.text("etc/os-release"), l.text("usr/lib/os-release"))
@@ -159,7 +163,8 @@ func (l *linux) facts() map[string]string {
 	return out
 }
 
-// drivers are the loaded modules that did not come with the kernel; the others go by its release.
+// drivers lists the loaded out-of-tree and proprietary modules. The kernel release identifies the
+// others.
 func (l *linux) drivers() string {
 	var all []string
 	modules := l.glob("sys/module/*")

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/text"
 )
 
-// What a machine measures of itself.
+// Names of the built-in metrics.
 const (
 	cpuPercent      = "cpu_percent"
 	memoryPercent   = "memory_percent"
@@ -28,18 +28,19 @@ const (
 var ownNames = []string{cpuPercent, memoryPercent, diskPercent, diskFreeBytes, temperature, batteryPercent, programRestarts}
 
 const (
-	// yieldFor is how long the machine says nothing of a metric after somebody else has: a program knows the
-	// battery that drives, Linux perhaps another.
+	// overrideFor is how long a built-in metric is suppressed after another source has provided it.
+	// For example, the program knows the drive battery, while Linux may see a different one.
 	yieldFor = time.Hour
-	// factsEvery is how often facts are read.
+	// factsEvery is how often the system facts are read.
 	factsEvery = 10 * time.Minute
-	// restartsWithin is how far back restarts count. A sum for ever would compare the ages of robots.
+	// restartWindow is the period over which restarts are counted. An all-time total would mostly
+	// reflect a robot's age.
 	restartsWithin = time.Hour
-	// maxExits bounds those that are remembered of one program; the oldest is forgotten.
+	// maxExits limits the recorded exits of one program. The oldest is dropped.
 	maxExits = 4096
 )
 
-// measureOwn measures the machine until ctx ends.
+// collectBuiltin collects the built-in metrics until ctx ends.
 func (b *Board) measureOwn(ctx context.Context, components []string) error {
 	machine, read := &linux{root: b.cfg.Root}, time.Time{}
 	return each(ctx, b.cfg.Machine.Every, func(now time.Time) {
@@ -63,11 +64,11 @@ func (b *Board) measureOwn(ctx context.Context, components []string) error {
 	})
 }
 
-// disk counts as df does: what only root may use is neither free nor used.
+// disk measures disk usage as df does: blocks reserved for root count as neither free nor used.
 func (b *Board) disk(values map[string]float64) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(b.cfg.Disk, &st); err != nil {
-		b.cfg.Log.Debug("disk not measured", "err", err) // status warns of that
+		b.cfg.Log.Debug("disk not measured", "err", err) // the node's status already warns about this
 		return
 	}
 	if used, free := float64(st.Blocks-st.Bfree), float64(st.Bavail); used+free > 0 {
@@ -75,7 +76,7 @@ func (b *Board) disk(values map[string]float64) {
 	}
 }
 
-// Exited counts that a component's program has ended by itself.
+// Exited records an unexpected exit of a component's program.
 func (b *Board) Exited(now time.Time, component string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -85,10 +86,10 @@ func (b *Board) Exited(now time.Time, component string) {
 	}
 }
 
-// restarts counts those of the last hour, as far as they are of the releases that run now.
+// restarts counts the exits of the currently running releases within restartWindow.
 func (b *Board) restarts(now time.Time, components []string, values map[string]float64) {
 	for _, c := range components {
-		since := b.cfg.Series.Since(now, c).Add(-time.Second) // which is the second after the switch
+		since := b.cfg.Series.Since(now, c).Add(-time.Second) // Since returns the second after the switch
 		b.mu.Lock()
 		b.exits[c] = slices.DeleteFunc(b.exits[c], func(at time.Time) bool { return now.Sub(at) > restartsWithin || at.Before(since) })
 		n := float64(len(b.exits[c]))
@@ -99,7 +100,8 @@ func (b *Board) restarts(now time.Time, components []string, values map[string]f
 	}
 }
 
-// shortened is a fact within maxFactBytes; what does not fit still tells two machines apart.
+// truncateFact limits a fact to maxFactBytes. A truncated fact ends in a hash, so that different
+// facts stay distinct.
 func shortened(fact string) string {
 	if len(fact) <= maxFactBytes {
 		return fact

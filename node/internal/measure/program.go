@@ -11,12 +11,13 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// askEvery is how often a trial looks at its thresholds; less than leastCalm.
+// trialProbeInterval is how often a trial checks its thresholds. It must be shorter than
+// minRecovery.
 const askEvery = time.Second
 
-// Program is called at each start of a component's program, with a ctx that ends when the program does. From now
-// on the thresholds of its release count. It returns the probes that thresholds are, and what reads the release's
-// sources until ctx ends.
+// Program activates the thresholds of a component's release. Call it at each start of the program,
+// with a ctx that ends when the program stops. It returns probes for the thresholds that fail a
+// trial, and a function that reads the release's sources until ctx ends.
 func (b *Board) Program(ctx context.Context, component string, d install.Driver) (probes []install.Watch, read func() error) {
 	var m install.Measures
 	var err error
@@ -34,18 +35,18 @@ func (b *Board) Program(ctx context.Context, component string, d install.Driver)
 	for _, g := range b.replace(ctx, component, s) {
 		b.cfg.Note(component, true, g.String()+" is over: the release that runs now has no such threshold")
 	}
-	if err != nil || len(s.trial) > 0 { // a program is not well because its thresholds are lost
+	if err != nil || len(s.trial) > 0 { // a program must not pass because its thresholds are unreadable
 		probes = []install.Watch{{Name: "threshold", Prober: &trial{b: b, guards: s.trial, lost: err}, Every: askEvery, FailAfter: 1}}
 	}
 	return probes, func() error { return b.follow(ctx, component, s, m) }
 }
 
-// replace makes s the scope of a component. Guards that the one before had too go on as they are; it returns
-// those that are breached and do not.
+// replace makes s the scope of a component. Unchanged thresholds keep their state. It returns the
+// monitors of breached thresholds that s no longer has.
 func (b *Board) replace(ctx context.Context, component string, s *scope) (ended []*guard) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if ctx.Err() != nil { // another start may have overtaken this one
+	if ctx.Err() != nil { // a later start may have replaced the scope already
 		return nil
 	}
 	if old := b.scopes[component]; old != nil {
@@ -61,16 +62,17 @@ func (b *Board) replace(ctx context.Context, component string, s *scope) (ended 
 	return ended
 }
 
-// A trial is the thresholds that fail one, as a probe of one start of a program.
+// A trialProbe checks the thresholds that fail a trial, during one run of a program.
 type trial struct {
 	b      *Board
 	guards []*guard // guarded by b.mu
-	lost   error    // why those of the release are not known
-	well   bool     // it has said so once; belongs to Probe
+	lost   error    // why the release's thresholds could not be read
+	well   bool     // the probe has passed at least once; owned by Probe
 }
 
-// Probe fails while a threshold is breached. At first the program is not well either until each metric has had
-// a good value, or the time for that is over: a trial would else be passed before anything was measured.
+// Probe fails while a threshold is breached. At the start it returns install.ErrNotYet until each
+// metric has had an in-range value or has timed out. Otherwise a trial could pass before anything
+// was measured.
 func (t *trial) Probe(context.Context) error {
 	if t.lost != nil {
 		return t.lost

@@ -13,27 +13,27 @@ import (
 )
 
 const (
-	// Protocol asks a member for a Report.
+	// Protocol is the protocol for requesting a member's Report.
 	Protocol = "/starling/metrics/1"
 	format   = 1
-	// MaxQuestionBytes and MaxReportBytes bound what is said in it.
+	// MaxQuestionBytes and MaxReportBytes limit the encoded request and response.
 	MaxQuestionBytes = 16
 	MaxReportBytes   = 96 << 10
 
-	// Hours is into how many parts a Day is cut.
+	// Hours is the number of hourly buckets in a Day.
 	Hours = 24
-	// maxFacts, maxFactBytes, maxTroubles and maxWords bound a Report: more is left out by who makes it,
-	// and refused by who reads it.
+	// maxFacts, maxFactBytes, maxTroubles and maxProblemText limit a Report. The sender truncates
+	// to them, and the receiver enforces them.
 	maxFacts     = 16
 	maxFactBytes = 160
 	maxTroubles  = 64
 	maxWords     = 320
 )
 
-// Detail is how much is asked for; each has all of the one before.
+// Detail is the requested level of detail. Each level includes the previous ones.
 type Detail uint
 
-// The details.
+// Levels of detail.
 const (
 	Facts Detail = iota
 	Now
@@ -45,43 +45,44 @@ type question struct {
 	Detail Detail `cbor:"1,keyasint"`
 }
 
-// Question is the request for a Report.
+// Question returns the encoded request for a Report.
 func Question(d Detail) []byte { return canonical.Encode(question{format, d}) }
 
-// ParseQuestion reads one. Errors are those of canonical.DecodeFormat.
+// ParseQuestion decodes a request. It returns the errors of canonical.DecodeFormat.
 func ParseQuestion(data []byte) (Detail, error) {
 	var q question
 	err := canonical.DecodeFormat(data, MaxQuestionBytes, "metrics", format, &q)
 	return q.Detail, err
 }
 
-// A Report is what a machine says of itself. It has ages in seconds and no times: robots' clocks differ.
+// A Report holds a machine's facts, metrics and problems. It uses ages in seconds instead of
+// timestamps, because robots' clocks differ.
 type Report struct {
 	Format   uint              `cbor:"0,keyasint"`
 	Facts    map[string]string `cbor:"1,keyasint,omitempty"`
-	Values   []Value           `cbor:"2,keyasint,omitempty"` // by name
-	Breaches []Trouble         `cbor:"3,keyasint,omitempty"` // of thresholds
-	Faults   []Trouble         `cbor:"4,keyasint,omitempty"` // of sources
+	Values   []Value           `cbor:"2,keyasint,omitempty"` // sorted by name
+	Breaches []Trouble         `cbor:"3,keyasint,omitempty"` // breached thresholds
+	Faults   []Trouble         `cbor:"4,keyasint,omitempty"` // failing sources
 }
 
-// A Value is the newest of one metric.
+// A Value is the latest value of one metric.
 type Value struct {
 	_     struct{} `cbor:",toarray"`
 	Name  string
 	Value float64
 	Age   uint32
-	Day   *Day // nil unless it was asked for and there were values
+	Day   *Day // nil unless requested and the last day has values
 }
 
-// A Day is the last 24 hours of a metric.
+// A Day summarizes the last 24 hours of a metric.
 type Day struct {
 	_                struct{} `cbor:",toarray"`
 	Count            uint32
 	Min, Median, Max float32
-	Hours            [Hours]*float32 // medians, oldest first; nil where there was no value
+	Hours            [Hours]*float32 // hourly medians, oldest first; nil for hours without values
 }
 
-// A Trouble is a threshold that is breached, or a source that fails.
+// A Trouble is a breached threshold or a failing source.
 type Trouble struct {
 	_     struct{} `cbor:",toarray"`
 	Name  string
@@ -89,10 +90,11 @@ type Trouble struct {
 	Age   uint32
 }
 
-// Encode is r as it is sent.
+// Encode returns the wire form of r.
 func (r *Report) Encode() []byte { return canonical.Encode(r) }
 
-// ParseReport reads what another member has sent. Its text is then harmless in a terminal, its numbers finite.
+// ParseReport decodes another member's report. It makes the text safe for terminals and rejects
+// numbers that are not finite.
 func ParseReport(data []byte) (*Report, error) {
 	var r Report
 	if err := canonical.DecodeFormat(data, MaxReportBytes, "metrics", format, &r); err != nil {
@@ -135,12 +137,12 @@ func (v Value) check() error {
 	return rollout.CheckMetricName(v.Name)
 }
 
-// age is the seconds from then to now; what lies ahead has just happened.
+// age returns the seconds from then to now, or 0 if then is in the future.
 func age(now, then time.Time) uint32 {
 	return uint32(min(max(0, now.Sub(then)/time.Second), math.MaxUint32))
 }
 
-// dayOf sums up the day before now; nil if it has no values.
+// dayOf summarizes the 24 hours before now. It returns nil if they have no values.
 func dayOf(s *series.Store, name string, now time.Time) *Day {
 	points := s.Between(name, now.Add(-Hours*time.Hour), now)
 	if len(points) == 0 {

@@ -17,21 +17,23 @@ import (
 )
 
 const (
-	// failAfter failures in a row are told: a program takes a moment to come up, and a file to be written.
-	// Until then a source is read again after retry at most.
+	// A source is reported as failing after failAfter consecutive failures, because a program needs
+	// time to start and to write its file. Until then, the delay between reads is at most
+	// retryDelay.
 	failAfter = 3
 	retry     = 2 * time.Second
-	// defaultMaxAge is how long a file may stay as it is before that is told.
+	// defaultMaxAge is how long a file may stay unchanged before it is reported as stale.
 	defaultMaxAge = 5 * time.Minute
 )
 
-// A fault is why a source gives no values, or not all.
+// A fault describes why a source provides no values, or only some.
 type fault struct {
 	words string
 	since time.Time
 }
 
-// follow reads sources, and ends breaches that are over, until ctx ends. Then the sources fail no longer.
+// runSources reads the sources and ends recovered breaches until ctx ends. It then clears the
+// sources' faults.
 func (b *Board) follow(ctx context.Context, component string, s *scope, m install.Measures) error {
 	var g errgroup.Group
 	for _, x := range m.Sources {
@@ -50,7 +52,7 @@ func (b *Board) follow(ctx context.Context, component string, s *scope, m instal
 	return g.Wait()
 }
 
-// setFault says how a source is; nil is well.
+// setFault records the fault of a source. A nil fault clears it.
 func (b *Board) setFault(component string, s *scope, name string, f *fault) {
 	b.mu.Lock()
 	_, known := s.faults[name]
@@ -63,15 +65,15 @@ func (b *Board) setFault(component string, s *scope, name string, f *fault) {
 	}
 }
 
-// A source is one that is being read. One goroutine owns it.
+// A source is the state of a metric source that is being read. One goroutine owns it.
 type source struct {
 	install.Source
 	b     *Board
 	began time.Time
 
-	written time.Time // of the file when it was last read; zero before
-	changed time.Time // when that was new
-	verdict error     // on what it held
+	written time.Time // the file's modification time at the last read; zero before the first
+	changed time.Time // when the modification time last changed
+	verdict error     // the error from processing the file's current content
 }
 
 func (s *source) run(ctx context.Context, tell func(*fault)) {
@@ -109,14 +111,14 @@ func (s *source) run(ctx context.Context, tell func(*fault)) {
 	}
 }
 
-// read takes the values that the source has now, if they are new.
+// read reads the source and stores its values if they are new.
 func (s *source) read(ctx context.Context, picker *pick.Picker) error {
 	timed, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	data, written, err := s.Read(timed)
 	now := time.Now()
 	switch {
-	case ctx.Err() != nil: // what it says may be another release's
+	case ctx.Err() != nil: // the data may belong to another release
 		return ctx.Err()
 	case err != nil && timed.Err() != nil:
 		return fmt.Errorf("no answer within %v", s.Timeout)
@@ -135,14 +137,14 @@ func (s *source) read(ctx context.Context, picker *pick.Picker) error {
 		err = errors.Join(err, s.b.Add(now, name, values[name]))
 	}
 	if s.verdict = err; len(data) == 0 {
-		s.written = time.Unix(0, 0) // it may be filled within the same tick of the file system's clock
+		s.written = time.Unix(0, 0) // read again: the file may be filled within the same timestamp tick
 	}
 	return err
 }
 
-// isNew reports whether a file has been written since it was last read. What it held at first is from before,
-// perhaps from the release before, unless it was written in the meantime. Any other time than the last is news,
-// for clocks go back too.
+// isNew reports whether a file was written since it was last read. The initial content may be from
+// the previous release, so it counts only if it was written after the source started. Any change of
+// the modification time counts, because clocks can go backwards.
 func (s *source) isNew(now, written time.Time) bool {
 	first, last := s.written.IsZero(), s.written
 	s.written = written

@@ -14,17 +14,16 @@ import (
 )
 
 const (
-	// patience is how long the first answer is waited for, and late after it the others:
-	// members on a busy radio are slow.
+	// firstResponseTimeout limits the wait for the first response. extraResponseWait is how long to
+	// wait for more after it, because members on a busy radio respond slowly.
 	patience = 2 * time.Second
 	late     = 500 * time.Millisecond
-	// maxFound bounds what anybody can make us remember.
+	// maxFound limits the results per link, because any host can respond.
 	maxFound = 64
 )
 
-// Find asks every local network who is there of the swarm, and returns who answered
-// soon. Each network is asked from an address of its own, so that it works
-// without a default route.
+// Find queries every local network for members of the swarm and returns those that respond in time.
+// Each query is sent from that network's local address, so no default route is needed.
 func Find(ctx context.Context, swarm string) ([]Neighbour, error) {
 	all, err := links()
 	if err != nil {
@@ -40,7 +39,7 @@ func Find(ctx context.Context, swarm string) ([]Neighbour, error) {
 			return nil
 		})
 	}
-	_ = g.Wait() // its functions return nil: one network that fails is no reason to forget the others
+	_ = g.Wait() // always nil: a failure on one network must not discard the other results
 	out := slices.Concat(found...)
 	if len(out) > 0 {
 		return out, nil
@@ -48,7 +47,7 @@ func Find(ctx context.Context, swarm string) ([]Neighbour, error) {
 	return nil, errors.Join(errs...)
 }
 
-// ask sends one question, from a port of its own: then the answers come to it alone.
+// query sends one mDNS query from an ephemeral port, so that the responses arrive by unicast.
 func (l link) ask(ctx context.Context, swarm string) ([]Neighbour, error) {
 	question := new(dns.Msg)
 	question.SetQuestion(service+"."+domain, dns.TypePTR)
@@ -74,7 +73,7 @@ func (l link) ask(ctx context.Context, swarm string) ([]Neighbour, error) {
 	for buf := make([]byte, 9000); len(out) < maxFound; { // RFC 6762 §17
 		size, from, err := c.ReadFromUDPAddrPort(buf)
 		if err != nil {
-			break // the time is over
+			break // the deadline has passed
 		}
 		n, err := parse(buf[:size], from.Addr())
 		if err != nil || n.Swarm != swarm || slices.Contains(out, n) {

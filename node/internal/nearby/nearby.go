@@ -1,8 +1,8 @@
-// Package nearby finds members of a swarm on the local network though no address is
-// known: by multicast DNS service discovery (RFC 6762, RFC 6763), as printers are found.
-// "avahi-browse -r _starling._tcp" lists them, too.
+// Package nearby discovers members of a swarm on the local network with multicast DNS service
+// discovery (RFC 6762, RFC 6763). "avahi-browse -r _starling._tcp" lists them too.
 //
-// What it finds is a hint. Anybody can answer; whoever does must still prove a key.
+// The results are only hints. Any host can respond, so a member must still authenticate with its
+// key.
 package nearby
 
 import (
@@ -24,9 +24,9 @@ const (
 	port    = 5353
 )
 
-var groups = map[bool]netip.Addr{true: netip.MustParseAddr("224.0.0.251"), false: netip.MustParseAddr("ff02::fb")} // by whether it is IPv4
+var groups = map[bool]netip.Addr{true: netip.MustParseAddr("224.0.0.251"), false: netip.MustParseAddr("ff02::fb")} // multicast groups; the key is true for IPv4
 
-// A Neighbour is a member as it shows itself on the local network.
+// A Neighbour is a member as advertised on the local network.
 type Neighbour struct {
 	Swarm        string
 	Member       member.Index
@@ -34,16 +34,16 @@ type Neighbour struct {
 	Bulk, Gossip uint16 // ports
 }
 
-// text is the TXT record: what SRV and A do not hold.
+// txtRecord returns the TXT record, which holds the fields that the SRV and A records lack.
 func (n Neighbour) text() []string {
 	return []string{"swarm=" + n.Swarm, "member=" + strconv.Itoa(int(n.Member)), "gossip=" + strconv.Itoa(int(n.Gossip))}
 }
 
-// errForeign is an answer that is not about our service.
+// errForeign is returned for a response about another service.
 var errForeign = errors.New("nearby: an answer about something else")
 
-// parse reads an answer that came from an address. That address counts more than those
-// which the answer names: it is the one that leads here.
+// parse decodes a response. It prefers the sender's address to the addresses in the records,
+// because that address is known to work.
 func parse(data []byte, from netip.Addr) (Neighbour, error) {
 	var m dns.Msg
 	if err := m.Unpack(data); err != nil {
@@ -75,7 +75,7 @@ func parse(data []byte, from netip.Addr) (Neighbour, error) {
 	return n, nil
 }
 
-// read takes in what text wrote. Keys that it does not know are a later version's.
+// parseTXT decodes a TXT record. It ignores unknown keys, which later versions may add.
 func (n *Neighbour) read(txt []string) error {
 	for _, t := range txt {
 		k, v, _ := strings.Cut(t, "=")
@@ -97,13 +97,13 @@ func (n *Neighbour) read(txt []string) error {
 	return nil
 }
 
-// A link is one way to the local network: an interface with an address of this machine.
+// A link is a network interface with one of its local addresses.
 type link struct {
 	iface *net.Interface
 	at    netip.Addr
 }
 
-// links are the interfaces that carry multicast, with one address of each kind.
+// links returns the multicast interfaces, with at most one IPv4 and one IPv6 address each.
 func links() ([]link, error) {
 	all, err := net.Interfaces()
 	if err != nil {
@@ -117,7 +117,7 @@ func links() ([]link, error) {
 		}
 		list, err := i.Addrs()
 		if err != nil {
-			continue // it has gone meanwhile
+			continue // the interface has disappeared
 		}
 		have := map[bool]bool{}
 		for _, a := range list {

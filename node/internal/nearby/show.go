@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/mdns"
 )
 
-// Show answers whoever looks for the swarm on a local network, until ctx ends. name must
-// be one that nobody else has there. changed says that interfaces may have come or gone.
+// Show advertises this member on the local networks until ctx ends. name must be unique there. A
+// value on changed signals that the interfaces may have changed.
 func Show(ctx context.Context, name string, n Neighbour, changed <-chan struct{}, log *slog.Logger) {
 	for ctx.Err() == nil {
 		servers, err := serve(name, n)
@@ -27,12 +27,12 @@ func Show(ctx context.Context, name string, n Neighbour, changed <-chan struct{}
 		case <-changed:
 		}
 		for _, s := range servers {
-			_ = s.Shutdown() // its error is always nil
+			_ = s.Shutdown() // always returns nil
 		}
 	}
 }
 
-// serve answers on each interface.
+// serve starts an mDNS responder on each interface.
 func serve(name string, n Neighbour) ([]*mdns.Server, error) {
 	all, err := links()
 	if err != nil {

@@ -1,5 +1,6 @@
-// Package netif tells at which addresses others may reach this machine, and when those
-// change: a lease ends, a cable is pulled, a card comes up long after the daemon.
+// Package netif lists the addresses at which other machines can reach this one, and reports changes
+// to them. Addresses change when a DHCP lease ends, a cable is unplugged, or an interface comes up
+// after the daemon.
 package netif
 
 import (
@@ -11,15 +12,15 @@ import (
 	"time"
 )
 
-// An Address is one of this machine's.
+// An Address is a local IP address and its interface.
 type Address struct {
 	IP        netip.Addr // without a zone
 	Interface string
 }
 
-// Addresses lists those at which others may reach this machine, the likeliest first: no
-// loopback, no IPv6 address that needs a zone, none of an interface without a link. A
-// machine without any gets an empty list.
+// Addresses returns the addresses at which other machines may reach this one, the most likely
+// first. It excludes loopback addresses, link-local IPv6 addresses and interfaces without a
+// carrier. The list may be empty.
 func Addresses() ([]Address, error) {
 	all, err := net.Interfaces()
 	if err != nil {
@@ -32,7 +33,7 @@ func Addresses() ([]Address, error) {
 		}
 		list, err := i.Addrs()
 		if err != nil {
-			continue // it has gone meanwhile
+			continue // the interface has disappeared
 		}
 		for _, a := range list {
 			if p, err := netip.ParsePrefix(a.String()); err == nil && usable(p.Addr().Unmap()) {
@@ -48,9 +49,9 @@ func usable(a netip.Addr) bool {
 	return a.IsValid() && !a.IsUnspecified() && !a.IsLoopback() && !a.IsMulticast() && !(a.Is6() && a.IsLinkLocalUnicast())
 }
 
-// order puts first what others will rather reach: an interface that leads to a gateway,
-// a real one before those of containers and virtual machines, a lease before an address
-// that the machine gave itself, IPv4 before IPv6.
+// sortByReachability sorts addresses by these preferences, strongest first: physical interfaces
+// over those of containers and virtual machines, interfaces with a default route, assigned over
+// link-local addresses, and IPv4 over IPv6.
 func order(list []Address, gateways []string) {
 	rank := func(a Address) int {
 		r := 0
@@ -71,22 +72,22 @@ func order(list []Address, gateways []string) {
 	slices.SortStableFunc(list, func(a, b Address) int { return rank(a) - rank(b) })
 }
 
-// inner reports whether an interface, by its usual name, leads only to containers or
-// virtual machines on this computer.
+// isVirtual reports whether an interface's name suggests that it connects only local containers or
+// virtual machines.
 func inner(name string) bool {
 	return slices.ContainsFunc([]string{"docker", "br-", "veth", "virbr", "vnet", "lxc", "lxdbr", "podman", "cni", "flannel", "cali"}, func(p string) bool {
 		return strings.HasPrefix(name, p)
 	})
 }
 
-// pollEvery is how often addresses are compared where the system does not tell of changes.
+// pollEvery is the polling interval on systems without change notifications.
 const pollEvery = 5 * time.Second
 
-// poll calls changed whenever Addresses says something else, until ctx ends.
+// poll calls changed whenever the result of Addresses changes, until ctx ends.
 func poll(ctx context.Context, changed func()) {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
-	last, _ := Addresses() // what cannot be listed now is a change when it can
+	last, _ := Addresses() // after an error, the first successful listing counts as a change
 	for {
 		select {
 		case <-ctx.Done():

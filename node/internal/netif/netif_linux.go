@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Watch calls changed whenever links or addresses may have changed, until ctx ends. It asks the kernel to be told (rtnetlink(7)), or compares now and then where that
-// is not allowed.
+// Watch calls changed whenever links or addresses may have changed, until ctx ends. It subscribes
+// to kernel notifications (rtnetlink(7)), and falls back to polling if that is not permitted.
 func Watch(ctx context.Context, changed func()) {
 	f, err := subscribe()
 	if err != nil {
@@ -24,13 +24,13 @@ func Watch(ctx context.Context, changed func()) {
 func listen(ctx context.Context, f *os.File, changed func()) {
 	defer f.Close()
 	defer context.AfterFunc(ctx, func() { _ = f.SetReadDeadline(time.Unix(1, 0)) })()
-	buf := make([]byte, 16<<10) // what it says does not matter: that it speaks does
+	buf := make([]byte, 16<<10) // the content is ignored; any message signals a change
 	for {
 		_, err := f.Read(buf)
 		if ctx.Err() != nil {
 			return
 		}
-		if err != nil && !errors.Is(err, unix.ENOBUFS) { // that: more has changed than fits
+		if err != nil && !errors.Is(err, unix.ENOBUFS) { // ENOBUFS only means that notifications were dropped
 			poll(ctx, changed)
 			return
 		}
@@ -51,13 +51,13 @@ func subscribe() (*os.File, error) {
 	return os.NewFile(uintptr(fd), "rtnetlink"), nil
 }
 
-// gateways are the interfaces that a default route leaves by, as /proc lists them.
+// gateways returns the interfaces that have a default route, according to /proc.
 func gateways() []string {
 	var out []string
 	for path, column := range map[string]struct{ dest, iface int }{"/proc/net/route": {1, 0}, "/proc/net/ipv6_route": {0, 9}} {
 		data, err := os.ReadFile(path)
 		if err != nil {
-			continue // no such protocol here
+			continue // this IP version is disabled
 		}
 		for _, line := range strings.Split(string(data), "\n") {
 			f := strings.Fields(line)

@@ -4,8 +4,8 @@ package netif
 
 import "context"
 
-// Watch calls changed whenever Addresses says something else, until ctx ends.
+// Watch calls changed whenever the result of Addresses changes, until ctx ends.
 func Watch(ctx context.Context, changed func()) { poll(ctx, changed) }
 
-// gateways are not known here: interfaces stay in the system's order.
+// gateways returns nil on this platform, so interfaces keep the system's order.
 func gateways() []string { return nil }

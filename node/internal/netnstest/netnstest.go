@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package netnstest runs a test in a network namespace of its own, where it may give
-// itself interfaces and addresses, and where nothing it sends reaches a real network.
+// Package netnstest runs a test in its own network namespace. The test can create interfaces and
+// addresses there, and its traffic cannot reach a real network.
 package netnstest
 
 import (
@@ -13,9 +13,9 @@ import (
 
 const mark = "STARLING_TEST_IN_NETNS"
 
-// Inside returns true in a process that has a namespace with a loopback interface and no
-// other. Elsewhere it starts such a process for the test t alone, passes its verdict on,
-// and returns false. Without root, or without the command ip, it skips.
+// Inside returns true if the test is running in its own namespace, which has only a loopback
+// interface. Otherwise it reruns t in such a child process, fails t if the child fails, and returns
+// false. It skips the test without root or the ip command.
 func Inside(t *testing.T) bool {
 	t.Helper()
 	if os.Getenv(mark) == t.Name() {
@@ -41,7 +41,7 @@ func Inside(t *testing.T) bool {
 	return false
 }
 
-// IP runs the command ip.
+// IP runs the ip command and fails the test on error.
 func IP(t *testing.T, args ...string) {
 	t.Helper()
 	if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil {

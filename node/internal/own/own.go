@@ -1,5 +1,6 @@
-// Package own is what a member says of itself when somebody looks at the swarm: whom it hears, which pieces
-// it has, how its probes go. Nothing is decided by it.
+// Package own defines the details that a member reports about itself on request: its links, its
+// downloaded pieces and its probe results. They are for display only, and no decision depends on
+// them.
 package own
 
 import (
@@ -16,26 +17,29 @@ import (
 )
 
 const (
-	// Protocol asks a member for a View.
+	// Protocol is the protocol for requesting a member's View.
 	Protocol = "/starling/own/1"
 	format   = 1
-	// MaxQuestionBytes and MaxBytes bound what is said in it. Most answers have less than a kilobyte.
+	// MaxQuestionBytes and MaxBytes limit the encoded request and response. Most responses are
+	// under a kilobyte.
 	MaxQuestionBytes = 16
 	MaxBytes         = 32 << 10
 
-	// These bound a View. Bound leaves out what is more.
+	// Limits of a View. Bound drops the excess.
 	MaxLinks    = 12
 	MaxParts    = 64
-	maxPrograms = member.MaxComponents + 1 // and starlingd itself
-	maxProbes   = 12                       // of one program
+	maxPrograms = member.MaxComponents + 1 // plus starlingd itself
+	maxProbes   = 12                       // per program
 	maxMetrics  = 64
 	maxName     = 64
 	maxText     = 120
-	// most is more bytes, or bytes per second, than any machine has, and exact in every reader of JSON.
+	// maxCount caps sizes and rates. It exceeds any real value, and every JSON parser represents it
+	// exactly.
 	most = 1 << 53
 )
 
-// A View is what a member says of itself. It has ages and no times: robots' clocks differ.
+// A View holds the details that a member reports about itself. It uses ages instead of timestamps,
+// because robots' clocks differ.
 type View struct {
 	Format   uint      `cbor:"0,keyasint"`
 	Links    []Link    `cbor:"1,keyasint,omitempty"`
@@ -46,7 +50,8 @@ type View struct {
 	Metrics  []Metric  `cbor:"6,keyasint,omitempty"`
 }
 
-// A Link is the way to another member. Up and Down are bytes of images per second.
+// A Link describes the connection to another member. Up and Down are image transfer rates in bytes
+// per second.
 type Link struct {
 	_               struct{} `cbor:",toarray"`
 	Member          member.Index
@@ -54,20 +59,20 @@ type Link struct {
 	Up, Down        uint64
 }
 
-// A Program is one component.
+// A Program describes one component.
 type Program struct {
 	_                  struct{} `cbor:",toarray"`
 	Component, Running string
 	Phase              member.Phase
 	Lock               string
 	Probes             []Probe
-	// Version is that of the image of which it has Parts; Pieces is 0 if there is none.
+	// Version is the release whose download progress Parts shows. Pieces is 0 if there is no image.
 	Version string
 	Pieces  uint16
 	Parts   string
 }
 
-// A Probe is how one went last.
+// A Probe is the latest result of a health probe.
 type Probe struct {
 	_      struct{} `cbor:",toarray"`
 	Name   string
@@ -76,20 +81,20 @@ type Probe struct {
 	Age    uint32 // seconds
 }
 
-// A Result is what a probe has said.
+// A Result is the outcome of a probe.
 type Result uint8
 
-// The results, the gravest first.
+// Probe results, the most severe first.
 const (
 	Fails Result = iota
 	NotRun
 	Passes
 )
 
-// String is the word for people.
+// String returns the result's display text.
 func (r Result) String() string { return [...]string{"fails", "not run", "passes"}[r] }
 
-// A Metric is the newest value of one.
+// A Metric is the latest value of a metric.
 type Metric struct {
 	_     struct{} `cbor:",toarray"`
 	Name  string
@@ -101,18 +106,18 @@ type question struct {
 	Format uint `cbor:"0,keyasint"`
 }
 
-// Question is the request for a View.
+// Question returns the encoded request for a View.
 func Question() []byte { return canonical.Encode(question{format}) }
 
-// CheckQuestion reads one. Errors are those of canonical.DecodeFormat.
+// CheckQuestion validates an encoded request. It returns the errors of canonical.DecodeFormat.
 func CheckQuestion(data []byte) error {
 	return canonical.DecodeFormat(data, MaxQuestionBytes, "question", format, &question{})
 }
 
-// Encode is v, which Bound has seen, as it is sent.
+// Encode returns the wire form of v. Call Bound first.
 func (v *View) Encode() []byte { return canonical.Encode(v) }
 
-// Parse reads what another member has sent, and bounds it.
+// Parse decodes and bounds another member's response.
 func Parse(data []byte) (*View, error) {
 	var v View
 	if err := canonical.DecodeFormat(data, MaxBytes, "own view", format, &v); err != nil {
@@ -132,7 +137,8 @@ func Parse(data []byte) (*View, error) {
 	return &v, nil
 }
 
-// Bound keeps what matters most of each list, makes text harmless in a terminal, and numbers finite.
+// Bound truncates each list to its most important entries, makes text safe for terminals, and drops
+// metrics that are not finite.
 func (v *View) Bound() {
 	v.Format, v.Hears = format, min(v.Hears, member.MaxMembers)
 	v.Disk = min(v.Disk, most)
@@ -151,7 +157,7 @@ func (v *View) Bound() {
 	v.Metrics = metrics
 }
 
-// boundLinks keeps the busiest, then the nearest, and each member once.
+// boundLinks keeps at most one link per member, preferring high traffic and then low latency.
 func (v *View) boundLinks() {
 	for i := range v.Links {
 		l := &v.Links[i]
@@ -175,7 +181,7 @@ func (p *Program) bound() {
 		*name = text.Plain(*name, maxName)
 	}
 	p.Lock = text.Plain(p.Lock, maxText)
-	if len(p.Probes) > maxProbes { // those that fail stay
+	if len(p.Probes) > maxProbes { // keep the failing probes
 		slices.SortStableFunc(p.Probes, func(a, b Probe) int { return int(a.Result) - int(b.Result) })
 		p.Probes = p.Probes[:maxProbes]
 	}

@@ -2,13 +2,14 @@ package own
 
 import "github.com/starling-swarm/starling/artifacts/manifest"
 
-// Held is which of the pieces of an image, or of a pack, are verified.
+// Held is the set of verified pieces of an image or a pack.
 type Held struct {
 	Have   manifest.Bitmap
 	Pieces int
 }
 
-// share is how many pieces are held of stretch i of n, and how many it has: at least one.
+// share splits the pieces into n ranges. For range i it returns the number of held pieces and the
+// size, which is at least one.
 func (h Held) share(i, n int) (have, of int) {
 	from := i * h.Pieces / n
 	to := max((i+1)*h.Pieces/n, from+1)
@@ -20,8 +21,9 @@ func (h Held) share(i, n int) (have, of int) {
 	return have, to - from
 }
 
-// Parts has a digit for each of at most MaxParts equal stretches of an image: 0 is nothing, 9 all of it.
-// What is here of a pack, which may be zero, counts for what the image lacks, but never makes a 9.
+// Parts encodes download progress as one digit for each of at most MaxParts equal ranges of an
+// image. 0 means empty and 9 means complete. Downloaded pieces of pack, which may be zero, count
+// toward the missing part but never yield a 9.
 func Parts(image, pack Held) string {
 	out := make([]byte, min(image.Pieces, MaxParts))
 	for i := range out {

@@ -10,17 +10,17 @@ import (
 	"strings"
 )
 
-// An expression is a term, perhaps divided by another or by a number.
+// An expression is a term, optionally divided by another term or by a constant.
 type expression struct {
 	of  term
-	per *term   // nil is none
-	by  float64 // never 0
+	per *term   // the divisor term, or nil
+	by  float64 // the constant divisor; never 0
 }
 
-// A term is series, perhaps their rates, perhaps folded into one: sum(rate(name{label="value"})).
+// A term selects series, with an optional rate and aggregation: sum(rate(name{label="value"})).
 type term struct {
-	text   string // as it was written
-	fold   string // one of folds, or empty
+	text   string // the source text
+	fold   string // one of aggregations, or empty
 	rate   bool
 	name   *regexp.Regexp
 	labels []matcher
@@ -33,7 +33,7 @@ type matcher struct {
 
 var folds = []string{"sum", "avg", "min", "max"}
 
-// parse reads what is picked.
+// parse parses an expression.
 func parse(text string) (*expression, error) {
 	e := &expression{by: 1}
 	rest, err := e.of.parse(text)
@@ -56,7 +56,7 @@ func parse(text string) (*expression, error) {
 	return e, nil
 }
 
-// parse reads a term from the start of text, and returns what follows it.
+// parse parses a term at the start of text and returns the remaining text.
 func (t *term) parse(text string) (rest string, err error) {
 	name, rest := word(text)
 	open := 0
@@ -94,7 +94,7 @@ func (t *term) parse(text string) (rest string, err error) {
 	return rest, nil
 }
 
-// word splits a name from what follows it; spaces around both are left out.
+// cutName splits text into a leading name and the rest, and trims spaces from both.
 func word(text string) (name, rest string) {
 	text = strings.TrimSpace(text)
 	end := strings.IndexAny(text, " \t(){}[]/=!,\"")
@@ -104,7 +104,7 @@ func word(text string) (name, rest string) {
 	return text[:end], strings.TrimSpace(text[end:])
 }
 
-// labels reads {a="b",c!="d"}, if text begins with a brace.
+// parseLabels parses {a="b",c!="d"} if text starts with a brace.
 func labels(text string) (all []matcher, rest string, err error) {
 	rest, braced := strings.CutPrefix(text, "{")
 	for braced {
@@ -128,7 +128,7 @@ func labels(text string) (all []matcher, rest string, err error) {
 	return nil, rest, nil
 }
 
-// matches reports whether t means s. A label that s lacks is empty, as in Prometheus.
+// matches reports whether t selects s. A missing label counts as empty, as in Prometheus.
 func (t *term) matches(s *sample) bool {
 	for _, m := range t.labels {
 		value := ""

@@ -1,4 +1,5 @@
-// Package pick makes named values of what a source of metrics says: Prometheus text, a JSON object, or one number.
+// Package pick extracts named values from the output of a metric source: Prometheus text, a JSON
+// object, or a single number.
 //
 //	p, err := pick.New("nav", map[string]string{"replans": `sum(rate(replans_total{planner="local"}))`})
 //	values, err := p.Read(time.Now(), text)
@@ -19,23 +20,25 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// A Picker reads one source again and again. It is not safe for concurrent use.
+// A Picker extracts values from successive readings of one source. It is not safe for concurrent
+// use.
 type Picker struct {
-	own   string                 // what one number without a name is called
-	picks map[string]*expression // by metric; none takes all
+	own   string                 // the metric name for a bare number
+	picks map[string]*expression // by metric name; if empty, all values are extracted
 
-	// For rates: the series of the reading before, by id, and when that was.
+	// The previous reading's values by series ID, and its time. They are used to compute rates.
 	before map[string]float64
 	at     time.Time
 }
 
-// Check says why a metric cannot be picked so.
+// Check returns an error if the metric name or the expression is invalid.
 func Check(metric, what string) error {
 	_, err := New("", map[string]string{metric: what})
 	return err
 }
 
-// New is a Picker for the source of this name. Without picks it takes every number under its own name.
+// New returns a Picker for the named source. Without picks, it extracts every number under its
+// original name.
 func New(source string, picks map[string]string) (*Picker, error) {
 	p := &Picker{own: MetricName(source), picks: map[string]*expression{}}
 	for _, metric := range slices.Sorted(maps.Keys(picks)) {
@@ -50,7 +53,7 @@ func New(source string, picks map[string]string) (*Picker, error) {
 	return p, nil
 }
 
-// MetricName is name with _ for what no metric has in its own.
+// MetricName converts name into a metric name by replacing invalid characters with underscores.
 func MetricName(name string) string {
 	if name != "" && name[0] >= '0' && name[0] <= '9' {
 		name = "_" + name
@@ -63,8 +66,9 @@ func MetricName(name string) string {
 	}, name)
 }
 
-// Read returns the values in what the source said at some time: those that are good, beside an error for the
-// others. A rate has no value at first, nor a quotient while its divisor is zero, nor NaN; that is no error.
+// Read extracts the values from data, the source's output at time at. It returns the valid values
+// together with an error for the others. It silently omits NaN values, rates at the first reading,
+// and quotients with a zero divisor.
 func (p *Picker) Read(at time.Time, data []byte) (map[string]float64, error) {
 	all, err := samples(data, p.own, p.wants)
 	if err != nil {
@@ -73,7 +77,7 @@ func (p *Picker) Read(at time.Time, data []byte) (map[string]float64, error) {
 	r := reading{all, p.before, at.Sub(p.at).Seconds()}
 	p.before, p.at = make(map[string]float64, len(all)), at
 	for _, s := range all {
-		p.before[strings.Clone(s.id)] = s.value // not the whole text with it
+		p.before[strings.Clone(s.id)] = s.value // clone, so that the key does not retain the whole input
 	}
 	values := map[string]float64{}
 	if len(p.picks) == 0 {
@@ -97,14 +101,15 @@ func (p *Picker) wants(name string) bool {
 	return len(p.picks) == 0
 }
 
-// A reading is samples, and what they were some seconds before.
+// A reading holds the current samples, their previous values and the seconds between the two.
 type reading struct {
 	all     []sample
 	before  map[string]float64
 	seconds float64
 }
 
-// value is that of s, or its growth in a second; NaN if that is not known yet, or the counter has begun anew.
+// value returns the value of s, or its increase per second for rates and counters. The rate is NaN
+// at the first reading and after a counter reset.
 func (r reading) value(s *sample, rate bool) float64 {
 	if !rate && !s.counter {
 		return s.value
@@ -144,7 +149,7 @@ func (r reading) evaluate(e *expression) (float64, error) {
 	return x / per, err
 }
 
-// term is NaN with an error, and if one of its series has no value.
+// term evaluates t. The result is NaN on error, or if any selected series has no value.
 func (r reading) term(t *term) (float64, error) {
 	var ids []string
 	sum, least, most := 0.0, math.Inf(1), math.Inf(-1)

@@ -15,24 +15,24 @@ import (
 )
 
 const (
-	// maxSamples bounds what is kept of one reading: the series that are wanted.
+	// maxSamples limits the selected series of one reading.
 	maxSamples = 4096
-	// maxJSONBytes and maxDepth bound a JSON document, which is held in memory whole.
+	// maxJSONBytes and maxDepth limit a JSON document, which is parsed entirely in memory.
 	maxJSONBytes = 256 << 10
 	maxDepth     = 16
 )
 
 // A sample is one series of one reading.
 type sample struct {
-	name    string    // in JSON the keys that lead to it, with points between them
-	labels  []matcher // none has not
-	id      string    // name and labels, as written
-	value   float64   // NaN is none
+	name    string    // for JSON, the path of keys joined by dots
+	labels  []matcher // never negated
+	id      string    // name and labels as they appear in the input
+	value   float64   // NaN means no value
 	counter bool
 }
 
-// samples reads a JSON object, one number that is then called own, or Prometheus text. Only series whose names
-// are wanted are kept.
+// parseSamples parses a JSON object, Prometheus text, or a bare number, which gets the name own. It
+// keeps only the series whose names are wanted.
 func samples(data []byte, own string, wanted func(string) bool) (all []sample, err error) {
 	text := strings.TrimSpace(string(human.Text(data)))
 	keep := func(s sample) {
@@ -56,7 +56,8 @@ func samples(data []byte, own string, wanted func(string) bool) (all []sample, e
 	return all, err
 }
 
-// readLines reads the text formats of Prometheus (0.0.4) and OpenMetrics. Timestamps and exemplars are passed by.
+// readLines parses the Prometheus (0.0.4) and OpenMetrics text formats. It ignores timestamps and
+// exemplars.
 func readLines(text string, wanted func(string) bool, keep func(sample)) error {
 	family, kind, number := "", "", 0
 	for line := range strings.Lines(text) {
@@ -68,7 +69,7 @@ func readLines(text string, wanted func(string) bool, keep func(sample)) error {
 			continue
 		}
 		name, rest := word(line)
-		if name != "" && name[0] != '<' && !wanted(name) { // a web page is said to be one
+		if name != "" && name[0] != '<' && !wanted(name) { // do not skip HTML, so that it causes an error
 			continue
 		}
 		s := sample{name: name, counter: counts(name, family, kind)}
@@ -85,7 +86,7 @@ func readLines(text string, wanted func(string) bool, keep func(sample)) error {
 	return nil
 }
 
-// counts reports whether a series only grows, by the TYPE line above it.
+// isCounter reports whether a series is monotonic, according to the preceding TYPE line.
 func counts(name, family, kind string) bool {
 	suffix, belongs := strings.CutPrefix(name, family)
 	switch kind {
@@ -97,7 +98,8 @@ func counts(name, family, kind string) bool {
 	return false
 }
 
-// noNumber finds what Python writes for numbers that JSON does not have; and strings, in which it does not count.
+// nonFinite matches the NaN and Infinity literals that Python writes into JSON. It also matches
+// strings, so that their content is skipped.
 var noNumber = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|-?Infinity|NaN`)
 
 func readJSON(text string, wanted func(string) bool, keep func(sample)) error {
@@ -122,7 +124,7 @@ func readJSON(text string, wanted func(string) bool, keep func(sample)) error {
 	return nil
 }
 
-// flatten makes a sample of each value within v, whose own name is path.
+// flatten emits a sample for each scalar within v. path is the name of v.
 func flatten(v any, path string, depth int, keep func(sample)) {
 	within := func(key string, v any) {
 		if depth < maxDepth {

@@ -8,7 +8,8 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// Answer returns a page of the audit, or one that says why not. A first page reaches up to now if the node records.
+// Answer returns the requested page of the audit log, or a page with the reason for the failure. If
+// the node is recording, a first page includes all events up to now.
 func (r *Recorder) Answer(ctx context.Context, q *audit.Request) *audit.Page {
 	p := &audit.Page{Format: audit.Format}
 	var err error

@@ -16,14 +16,15 @@ import (
 )
 
 const (
-	// rosterPause is waited for each byte of a roster before the next is noted, two minutes with 1,000 robots:
-	// while they join there is one for every few.
+	// rosterDelayPerByte rate-limits roster records in proportion to the roster's size, to one per
+	// two minutes for 1,000 robots. While robots join, a new roster appears for every few of them.
 	rosterPause = time.Millisecond
-	// maxReleases bounds those whose documents are carried on: the swarm's first, then what robots run.
+	// maxReleases limits the releases whose documents are copied into a new segment. Those in the
+	// order come first, then those that robots run.
 	maxReleases = 64
 )
 
-// see notes what is new in a view.
+// recordView records the documents that are new in a view.
 func (r *Recorder) see(at time.Time, v *verified.View) {
 	was := r.seen
 	if was == nil || was.Trust != v.Trust {
@@ -52,16 +53,17 @@ func (r *Recorder) see(at time.Time, v *verified.View) {
 	}
 }
 
-// sameBytes need not read a large roster for each report.
+// sameBytes compares the slices' addresses first, to avoid reading a large roster for every report.
 func sameBytes(a, b []byte) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || string(a) == string(b))
 }
 
 func proof(p order.Proven) []byte { return canonical.Encode(verified.EncodeProofs(p)[0]) }
 
-// decision notes one that carries evidence or a signed word, once: a voter applies its log anew at each start.
+// recordDecision records a decision that carries evidence or a signed command. It skips duplicates,
+// because a voter replays its log at each start.
 func (r *Recorder) decision(e event) {
-	if r.decided.Generation == e.decision.Generation && !r.decided.Before(e.decision) { // a thief's may have been a later one
+	if r.decided.Generation == e.decision.Generation && !r.decided.Before(e.decision) { // a stolen key may have started a higher generation, so compare within one only
 		return
 	}
 	d, err := rollout.DecodeDecision(e.data)
@@ -77,7 +79,7 @@ func (r *Recorder) decision(e event) {
 	}
 }
 
-// releases are those that the swarm names or robots run, if the owner has signed them.
+// releases returns the owner-signed releases that the order names or that robots run.
 func (s *state) releases(v *verified.View) (all []manifest.Digest) {
 	listed := map[manifest.Digest]bool{}
 	for _, l := range v.Trust.Releases() {
@@ -106,7 +108,7 @@ func (s *state) releases(v *verified.View) (all []manifest.Digest) {
 	return all
 }
 
-// documents notes what there is to know of those releases, as far as it has come here.
+// recordDocuments records the locally available documents of the relevant releases.
 func (r *Recorder) documents(now time.Time, v *verified.View) {
 	if r.looked && len(r.batch) == 0 {
 		return
@@ -119,10 +121,10 @@ func (r *Recorder) documents(now time.Time, v *verified.View) {
 		}
 		rel, err := manifest.DecodeRelease(r.holds[subject{audit.Release, name}].Data)
 		if err != nil {
-			continue // it is not here yet
+			continue // not downloaded yet
 		}
 		if !r.has(audit.Builder, name) {
-			if data, err := r.cfg.Docs.Get(join.ProvenanceDocument, rel.Provenance); err == nil { // where it was imported
+			if data, err := r.cfg.Docs.Get(join.ProvenanceDocument, rel.Provenance); err == nil { // present on the node that imported the release
 				r.note(audit.Builder, now, name, data)
 			}
 		}
@@ -140,7 +142,8 @@ func (r *Recorder) documents(now time.Time, v *verified.View) {
 	}
 }
 
-// document is nil if it is not here; other members are asked once.
+// document returns a stored document. If it is missing, document returns nil and requests it from
+// other members once.
 func (r *Recorder) document(k join.DocumentKind, d manifest.Digest) []byte {
 	data, err := r.cfg.Docs.Get(k, d)
 	if err != nil && !r.asked[d] {
@@ -149,7 +152,8 @@ func (r *Recorder) document(k join.DocumentKind, d manifest.Digest) []byte {
 	return data
 }
 
-// settingsOf reads them from chunks, whose digests are checked; nil if those are not here.
+// settingsOf reads a release's settings file from verified chunks. It returns nil if the chunks are
+// missing.
 func settingsOf(img *store.Image) (data []byte) {
 	if img == nil {
 		return nil

@@ -1,9 +1,9 @@
-// Package recorder keeps a node's audit, in the form of package audit: on voters, base nodes and operators'
-// nodes. On other robots it has no timer and touches no file, unless it is asked for what it wrote while the
-// robot had a seat.
+// Package recorder writes a node's audit log, in the format of package audit. It records on voters,
+// base stations and operators' nodes. On other robots it runs no timers and accesses no files,
+// except to serve records from a period when the robot was a voter.
 //
-// What it is told waits in a queue for Config.Batch, and is then written with one sync. A disk that refuses
-// stops nothing else: the audit says afterwards that something is missing.
+// Events are queued for Config.Batch and then written with one sync. A write error does not affect
+// the node. The log later records that events are missing.
 package recorder
 
 import (
@@ -23,29 +23,29 @@ import (
 )
 
 const (
-	// maxQueued bounds the bytes that wait to be written; what comes beyond is dropped, and that is recorded.
+	// maxQueued limits the queued bytes. Further events are dropped, and the loss is recorded.
 	maxQueued = 4 << 20
-	// beatEvery is how often a recorder that has nothing else to write says that it listens.
+	// heartbeatInterval is how often an idle recorder writes a heartbeat record.
 	beatEvery = 5 * time.Minute
 )
 
-// Config is what a Recorder needs of its node.
+// Config configures a Recorder.
 type Config struct {
-	Dir  string // of the segments
+	Dir  string // the directory of the segment files
 	Key  ed25519.PrivateKey
 	View func() *verified.View
 	Docs verified.Documents
-	// Want asks other members for a document, and Image returns one that is here, or nil.
+	// Want requests a document from other members. Image returns a local image, or nil.
 	Want  func(join.DocumentKind, manifest.Digest) bool
 	Image func(manifest.Digest) *store.Image
-	// Batch is how long records wait for others: what a power cut costs.
+	// Batch is how long records are buffered. It bounds the loss in a power cut.
 	Batch time.Duration
-	// Silence is how long a robot must not be heard to count as silent.
+	// Silence is how long a robot must send no report to be recorded as silent.
 	Silence time.Duration
 	Log     *slog.Logger
 }
 
-// An event is a view, a report or a decision, with when it came.
+// An event is a view, a health report or a decision, with its arrival time.
 type event struct {
 	at       time.Time
 	view     *verified.View
@@ -54,41 +54,43 @@ type event struct {
 	data     []byte
 }
 
-// A Recorder may be told by several goroutines. A nil one hears nothing.
+// A Recorder writes the audit log. It accepts events from several goroutines. A nil Recorder
+// ignores them.
 type Recorder struct {
 	cfg  Config
-	wake chan struct{} // of depth 1: the queue has something
-	asks chan func()   // unbuffered; from Answer to Run
+	wake chan struct{} // capacity 1; signals that the queue is not empty
+	asks chan func()   // unbuffered; functions that Answer runs on Run's goroutine
 
-	mu      sync.Mutex // guards the next three
+	mu      sync.Mutex // guards queue, queued and dropped
 	queue   []event
 	queued  int
 	dropped bool
 
-	// The rest belongs to Run.
+	// The fields below are owned by Run.
 	shelf   shelf
-	state             // what the audit says so far
-	on      bool      // it records
-	resumed bool      // state is that of the files
-	failing bool      // the last write was refused
-	wrote   time.Time // when the last one was not
+	state             // the current content of the log
+	on      bool      // this node is recording
+	resumed bool      // state has been loaded from disk
+	failing bool      // the last write failed
+	wrote   time.Time // time of the last write attempt
 }
 
-// New touches no file.
+// New returns a Recorder. It does not access the disk.
 func New(cfg Config) *Recorder {
 	return &Recorder{cfg: cfg, wake: make(chan struct{}, 1), asks: make(chan func()), shelf: shelf{dir: cfg.Dir, most: audit.MaxBytes, least: leastGrowth}}
 }
 
-// keeps reports whether the node of a view keeps an audit.
+// shouldRecord reports whether the node with this view keeps an audit log.
 func keeps(v *verified.View) bool {
 	m := v.Me()
 	return m != nil && v.Trust != nil && (m.Role != member.Robot || v.Votes())
 }
 
-// Heard takes a verified report that is newer than those before. It keeps both arguments, and does not block.
+// Heard queues a verified health report that is newer than the robot's earlier ones. It retains
+// both arguments and does not block.
 func (r *Recorder) Heard(h *member.Health, sealed []byte) { r.tell(event{health: h, data: sealed}) }
 
-// Applied takes an entry of the log that held. It keeps it, and does not block.
+// Applied queues a log entry that was applied successfully. It retains decision and does not block.
 func (r *Recorder) Applied(generation uint32, index uint64, decision []byte) {
 	r.tell(event{decision: order.Pointer{Generation: generation, Index: index}, data: decision})
 }
@@ -151,7 +153,8 @@ func (r *Recorder) Run(ctx context.Context) error {
 	}
 }
 
-// write empties the queue. With beat the audit then reaches up to now, though nothing has happened.
+// write drains the queue to disk. If beat is set, it adds a heartbeat so that the log extends to
+// the current time.
 func (r *Recorder) write(beat bool) {
 	r.mu.Lock()
 	queue, dropped := r.queue, r.dropped
@@ -187,12 +190,12 @@ func (r *Recorder) take(e event) {
 		r.report(e)
 	case e.data != nil:
 		r.decision(e)
-	default: // only Run tells of views, so they come in their order
+	default: // only Run queues views, so they arrive in order
 		r.see(e.at, e.view)
 	}
 }
 
-// start reads what was written before this run, and says that the recorder listens again.
+// start loads the existing log on first use and records that recording has started.
 func (r *Recorder) start(now time.Time, v *verified.View) {
 	if !r.resumed {
 		r.resumed, r.state = true, newState()
@@ -213,7 +216,7 @@ func (r *Recorder) start(now time.Time, v *verified.View) {
 	}
 }
 
-// flush writes the batch, and begins the next segment if this one is full or broken.
+// flush writes the batch, and starts a new segment if the current one is full or damaged.
 func (r *Recorder) flush(now time.Time, v *verified.View) {
 	if len(r.batch) == 0 && !r.failing {
 		return
@@ -221,7 +224,7 @@ func (r *Recorder) flush(now time.Time, v *verified.View) {
 	var err error
 	if r.shelf.room > 0 && len(r.batch) > 0 {
 		err = r.shelf.add(r.batch)
-		if err == nil && r.shelf.room <= 0 { // it reaches up to the next
+		if err == nil && r.shelf.room <= 0 { // a heartbeat extends the segment to the start of the next
 			err = r.shelf.add([]audit.Record{{Kind: audit.Beat, Time: now}})
 		}
 	}

@@ -11,17 +11,17 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// A robot has reportBurst records at once, and then one for each reportEvery: a stolen one, or one whose
-// program crashes all day, does not wash the others out of the audit.
+// Each robot's records are rate-limited to a burst of reportBurst and then one per reportEvery. A
+// stolen or crash-looping robot therefore cannot push the other robots' records out of the log.
 const reportBurst, reportEvery = 128, 5 * time.Minute
 
-// A robot is what the audit says of one.
+// A robot is the recorded state of one robot.
 type robot struct {
-	boot    uint64 // of its newest report
+	boot    uint64 // boot number of its latest report
 	key     envelope.Key
-	said    []member.Health // the newest in the audit, of each component
-	heard   time.Time       // last; zero while it is silent
-	paid    time.Time       // when it has all of its burst again
+	said    []member.Health // the latest recorded report for each component
+	heard   time.Time       // time of its last report; zero while it is silent
+	paid    time.Time       // when its rate limit allows a full burst again
 	thinned bool
 }
 
@@ -34,7 +34,7 @@ func (s *state) robot(i member.Index) *robot {
 	return s.robots[i]
 }
 
-// robotOf is robot, and forgets one that had the place before.
+// robotOf is like robot, but resets the state if another key has taken over the roster index.
 func (s *state) robotOf(i member.Index, v *verified.View) *robot {
 	b := s.robot(i)
 	if key := v.KeyOf(i); key != b.key {
@@ -48,8 +48,8 @@ func (s *state) robotOf(i member.Index, v *verified.View) *robot {
 	return b
 }
 
-// last is its newest report on a component; of a new one that has only the name, and nil beyond as many as
-// a robot can have.
+// last returns the robot's latest report for a component. For a new component, it adds a report
+// with only the name set. It returns nil if the robot has too many components.
 func (b *robot) last(component string) *member.Health {
 	for i := range b.said {
 		if b.said[i].Component == component {
@@ -63,12 +63,12 @@ func (b *robot) last(component string) *member.Health {
 	return &b.said[len(b.said)-1]
 }
 
-// recall takes a report of the audit, which was verified before it got there.
+// restoreReport loads a report from the log. The report was verified before it was recorded.
 func (s *state) recall(sealed []byte) {
 	var h member.Health
 	e, err := envelope.Decode(sealed, envelope.Health)
 	if err != nil || e.Open(member.HealthFormat, &h) != nil {
-		return // the robot's next one is news then
+		return // the robot's next report is then recorded as new
 	}
 	b := s.robot(h.Robot)
 	if key, _ := e.Signer(); key != b.key {
@@ -79,7 +79,8 @@ func (s *state) recall(sealed []byte) {
 	}
 }
 
-// differs reports whether a report says what the one before did not. The steps before a switch are one.
+// differs reports whether two reports differ enough to be recorded. The phases before a switch
+// count as one.
 func differs(a, b *member.Health) bool {
 	prepares := func(p member.Phase) bool { return p >= member.Fetching && p <= member.Armed }
 	return a.Running != b.Running || a.Release != b.Release || a.Result != b.Result || a.Boot != b.Boot || a.Crashes != b.Crashes ||
@@ -90,10 +91,10 @@ func (s *state) contact(at time.Time, i member.Index, c audit.Contact) {
 	s.note(audit.Presence, at, strconv.Itoa(int(i)), canonical.Encode(c))
 }
 
-// pay reports whether the robot may have another record.
+// allow reports whether the rate limit permits another record, and counts the record if so.
 func (b *robot) pay(now time.Time) bool {
 	switch owed := b.paid.Sub(now); {
-	case owed < 0 || owed > 2*reportBurst*reportEvery: // the latter: the clock was set back
+	case owed < 0 || owed > 2*reportBurst*reportEvery: // the second case means that the clock was set back
 		b.paid = now
 	case owed > (reportBurst-1)*reportEvery:
 		return false
@@ -109,7 +110,7 @@ func (s *state) report(e event) {
 	if last == nil || h.Sequence <= last.Sequence {
 		return
 	}
-	if h.Boot != b.boot && !b.heard.IsZero() && b.pay(e.at) { // it was off, however briefly
+	if h.Boot != b.boot && !b.heard.IsZero() && b.pay(e.at) { // the robot has restarted, so record the outage however short
 		s.contact(e.at, h.Robot, audit.Contact{Silent: true, Last: b.heard.UnixMilli(), Thinned: b.thinned})
 		b.heard = time.Time{}
 	}
@@ -133,7 +134,7 @@ func (s *state) report(e event) {
 	b.heard, b.thinned = e.at, thinned
 }
 
-// silences notes who has fallen silent.
+// recordSilences records the robots that have stopped reporting.
 func (r *Recorder) silences(now time.Time) {
 	for i, b := range r.robots {
 		if !b.heard.IsZero() && now.Sub(b.heard) > r.cfg.Silence {

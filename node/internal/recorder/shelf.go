@@ -16,19 +16,20 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// A segment is left when it has grown by three times what was carried into it, so that copies take a quarter of the
-// space; but by leastGrowth at least and mostGrowth at most, for it is fetched whole.
+// A segment is closed when it has grown by three times the size of the records copied into it, so
+// that copies take a quarter of the space. The growth is at least minGrowth. It is at most
+// maxGrowth, because clients download whole segments.
 const leastGrowth, mostGrowth = 256 << 10, 4 << 20
 
-// A shelf is the files of the segments. No byte of them is ever changed: one whose end cannot be read, after
-// a power cut or a full disk, stays as it is, and the next one begins.
+// A segmentStore manages the segment files, which are append-only. If a power cut or a full disk
+// leaves a segment's end unreadable, that segment is kept unchanged and a new one is started.
 type shelf struct {
 	dir         string
-	most, least int64 // bytes of all, and of a segment's growth
+	most, least int64 // the limit for all segments, and the minimum growth of one
 
-	number uint64          // of the newest segment
-	last   manifest.Digest // of its last whole record
-	room   int64           // by how much it may grow; nothing is appended unless this is above 0
+	number uint64          // number of the newest segment
+	last   manifest.Digest // digest of its last complete record
+	room   int64           // bytes by which it may still grow; appends need a positive value
 }
 
 type segment struct {
@@ -38,7 +39,7 @@ type segment struct {
 
 func (s *shelf) path(number uint64) string { return filepath.Join(s.dir, fmt.Sprintf("%010d", number)) }
 
-// list has the oldest first.
+// list returns the segments, oldest first.
 func (s *shelf) list() (all []segment, err error) {
 	entries, err := os.ReadDir(s.dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -63,13 +64,13 @@ func (s *shelf) read(number uint64, offset, n int64) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(f, offset, n))
 }
 
-// opening is that of a segment's records, if they have one that is of this swarm.
+// parseOpening returns a segment's opening record, if it has one that belongs to this swarm.
 func opening(all []audit.Record, root manifest.Digest) (o audit.Opening, ok bool) {
 	ok = len(all) > 0 && all[0].Kind == audit.Opened && canonical.DecodeFormat(all[0].Data, audit.MaxOpeningBytes, "audit", audit.Format, &o) == nil
 	return o, ok && o.Root == root
 }
 
-// resume returns the records of the newest segment, and how many of its bytes are none.
+// resume returns the records of the newest segment and the number of unreadable bytes at its end.
 func (s *shelf) resume(root manifest.Digest) (all []audit.Record, unreadable int, err error) {
 	there, err := s.list()
 	if len(there) == 0 {
@@ -98,7 +99,7 @@ func encode(last manifest.Digest, all []audit.Record) (data []byte, _ manifest.D
 	return data, last
 }
 
-// add appends records to the newest segment, and returns when they are on the disk.
+// add appends records to the newest segment and syncs it.
 func (s *shelf) add(all []audit.Record) error {
 	data, last := encode(s.last, all)
 	f, err := os.OpenFile(s.path(s.number), os.O_WRONLY|os.O_APPEND, 0)
@@ -114,7 +115,7 @@ func (s *shelf) add(all []audit.Record) error {
 	return s.trim()
 }
 
-// begin starts the next segment, whole or not at all.
+// begin atomically creates the next segment.
 func (s *shelf) begin(now time.Time, o audit.Opening, carried []audit.Record) error {
 	o.Format, o.Number, o.Previous, o.Carried = audit.Format, s.number+1, s.last, uint(len(carried))
 	data, last := encode(manifest.Digest{}, append([]audit.Record{{Kind: audit.Opened, Time: now, Data: canonical.Encode(o)}}, carried...))
@@ -128,7 +129,7 @@ func (s *shelf) begin(now time.Time, o audit.Opening, carried []audit.Record) er
 	return s.trim()
 }
 
-// trim removes the oldest segments of too many.
+// trim removes the oldest segments while the size or count limit is exceeded.
 func (s *shelf) trim() error {
 	all, err := s.list()
 	var sum int64
@@ -141,7 +142,8 @@ func (s *shelf) trim() error {
 	return err
 }
 
-// covering is the last segment of the swarm that was opened by a time, or else its oldest; 0 is none.
+// covering returns this swarm's last segment that was opened no later than at, or else its oldest
+// segment. It returns 0 if there is none.
 func (s *shelf) covering(root manifest.Digest, at time.Time) (number uint64, err error) {
 	all, err := s.list()
 	for i := len(all) - 1; i >= 0 && err == nil; i-- {

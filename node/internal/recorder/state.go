@@ -14,21 +14,22 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// maxTrusts bounds the sets of keys whose trust metadata is carried on, for what they have signed.
+// maxTrusts limits the key sets whose trust metadata is copied into a new segment. Old key sets are
+// needed to verify what they signed.
 const maxTrusts = 4
 
-// state is what the audit says so far: the records that no later one has ended.
+// state is the current content of the audit log: the records that no later record has superseded.
 type state struct {
 	holds   map[subject]held
-	count   uint64 // of records so far
+	count   uint64 // number of records so far
 	decided order.Pointer
-	robots  []*robot       // by index
-	batch   []audit.Record // not written yet
+	robots  []*robot       // by roster index
+	batch   []audit.Record // records not yet written
 
-	seen     *verified.View           // the last that was compared with holds
-	rosterAt time.Time                // when the last roster was noted
-	looked   bool                     // for documents, a moment ago
-	asked    map[manifest.Digest]bool // documents for which other members were asked during this segment
+	seen     *verified.View           // the last view that was recorded
+	rosterAt time.Time                // when the last roster was recorded
+	looked   bool                     // recordDocuments has run since the last change
+	asked    map[manifest.Digest]bool // documents requested from other members during this segment
 }
 
 type subject struct {
@@ -43,14 +44,14 @@ type held struct {
 
 func newState() state { return state{holds: map[subject]held{}, asked: map[manifest.Digest]bool{}} }
 
-// note adds a record to the audit.
+// record adds a record to the batch.
 func (s *state) note(k audit.Kind, at time.Time, name string, data []byte) {
 	rec := audit.Record{Kind: k, Time: at, Name: name, Data: data}
 	s.batch = append(s.batch, rec)
 	s.hold(rec)
 }
 
-// news notes a document unless the audit has it.
+// recordIfChanged records a document unless the log already has the same data.
 func (s *state) news(k audit.Kind, at time.Time, name string, data []byte) {
 	if len(data) > 0 && string(s.holds[subject{k, name}].Data) != string(data) {
 		s.note(k, at, name, data)
@@ -76,12 +77,12 @@ func (s *state) hold(rec audit.Record) {
 	s.holds[subject{rec.Kind, rec.Name}] = held{rec, s.count}
 }
 
-// replay takes the records of the newest segment.
+// replay rebuilds the state from the records of the newest segment.
 func (s *state) replay(all []audit.Record, root manifest.Digest) {
 	o, _ := opening(all, root)
 	s.decided = o.Decided
 	for _, rec := range all {
-		rec.Data = append([]byte(nil), rec.Data...) // or the whole segment stays in memory
+		rec.Data = append([]byte(nil), rec.Data...) // copy, so that the record does not retain the whole segment
 		s.hold(rec)
 		switch rec.Kind {
 		case audit.Switch, audit.Report:
@@ -95,8 +96,8 @@ func (s *state) replay(all []audit.Record, root manifest.Digest) {
 	}
 }
 
-// carried are the records that the next segment begins with: trust metadata, then the others as they came.
-// What is of releases that nobody runs, and of robots that are members no more, is forgotten here.
+// carryOver returns the records that start the next segment: trust metadata first, then the rest in
+// their original order. It drops the records of unused releases and of former members.
 func (s *state) carried(v *verified.View) (out []audit.Record) {
 	for i := range s.robots {
 		s.robotOf(member.Index(i), v)

@@ -16,11 +16,11 @@ import (
 
 const (
 	format = 1
-	// MaxFileBytes bounds the file: the contents, and their digest behind them.
+	// MaxFileBytes limits the file, which holds the encoded contents followed by their digest.
 	MaxFileBytes = 2 << 20
 )
 
-// Open reads what Save has written. It returns a Store also with an error: that one is empty.
+// Open loads the file that Save wrote. On error it still returns a usable, empty Store.
 func Open(path string) (*Store, error) {
 	s := &Store{path: path, kept: contents{Format: format, Series: map[string]*series{}, Runs: map[string]run{}}}
 	data, err := os.ReadFile(path)
@@ -59,7 +59,8 @@ func decode(data []byte) (c contents, err error) {
 	return c, nil
 }
 
-// Save writes the series down, if they have changed. One goroutine calls it.
+// Save writes the series to disk if they have changed. It must not be called concurrently with
+// itself.
 func (s *Store) Save(now time.Time) error {
 	s.mu.Lock()
 	if !s.dirty {

@@ -6,11 +6,11 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// Measure is what a rollout compares of a metric: its median in the last span, and in the week before.
-// since is when the release began that runs now. If that is the one on trial, the week ends there.
+// Measure returns the two medians that a rollout compares: over the last span, and over the week
+// before it. since is when the running release started. If onTrial is set, the week ends at since.
 //
-// A metric that comes seldom, once for each trip say, may have no value in the span: then those
-// since the release began count, of a day at most.
+// An infrequent metric, such as one value per trip, may have no value in the span. Measure then
+// uses the values since the release started, going back at most a day.
 func (s *Store) Measure(name string, now, since time.Time, span time.Duration, onTrial bool) rollout.Measure {
 	median := func(from, to time.Time) *rollout.Value {
 		if m, ok := Median(s.Between(name, from, to)); ok {

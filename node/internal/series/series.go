@@ -1,14 +1,15 @@
-// Package series keeps what a machine has measured of itself: each metric for a fortnight, the
-// older the coarser, in a bounded room.
+// Package series stores a machine's metrics as time series. It keeps two weeks of each metric in
+// bounded space by downsampling older values.
 //
 //	s, err := series.Open(path)
 //	err = s.Add(time.Now(), "path_error_m", 0.12)
 //	median, ok := series.Median(s.Between("path_error_m", from, to))
 //
-// It also knows since when each component has run what it runs, and never merges points across
-// that moment: what was before a release stays apart from what came with it.
+// It also records when each component's running release started, and never merges points across
+// that time. Values from before and after an update therefore stay separate.
 //
-// Robots' clocks jump. When this one does, all that is kept moves with it, so that ages stay true.
+// Robots' clocks can jump. The store then shifts all timestamps by the same amount, so that ages
+// stay correct.
 package series
 
 import (
@@ -25,19 +26,19 @@ import (
 )
 
 const (
-	// MaxSeries bounds the metrics of a machine. One more takes the place of one that has been
-	// silent for a day, or is refused.
+	// MaxSeries limits the metrics of a machine. A further metric replaces one that has had no
+	// value for a day, or is rejected.
 	MaxSeries = 64
-	// Kept is how far back a series goes: a week of watching, and the week before it.
+	// Kept is the retention period: up to a week of soak time, plus the week before it.
 	Kept = 14 * 24 * time.Hour
-	// leastStep is the least by which a clock must jump to count as set, not as corrected.
+	// minClockJump is the smallest clock change that counts as a jump rather than a correction.
 	leastStep = time.Minute
 )
 
-// ErrRefused is wrapped by the reason why a value is not kept.
+// ErrRefused is wrapped by the error for a value that is not stored.
 var ErrRefused = errors.New("metric not kept")
 
-// A Point stands for Count values from At on.
+// A Point summarizes Count values, the first of which arrived at time At.
 type Point struct {
 	_                struct{} `cbor:",toarray"`
 	At               int64    // Unix seconds
@@ -45,24 +46,24 @@ type Point struct {
 	Min, Median, Max float32
 }
 
-// A Reading is the newest value of a metric, exactly.
+// A Reading is the latest value of a metric, at full precision.
 type Reading struct {
 	Name  string
 	Value float64
 	At    time.Time
 }
 
-// A Store is the series of one machine. It is safe for concurrent use.
+// A Store holds the time series of one machine. It is safe for concurrent use.
 type Store struct {
 	path string
 
-	mu    sync.Mutex // guards what follows; never held over I/O
+	mu    sync.Mutex // guards the fields below; never held across I/O
 	kept  contents
-	last  time.Time // of the newest call that brought a time; without a monotonic reading after Open
+	last  time.Time // the time passed to the latest call; has no monotonic reading right after Open
 	dirty bool
 }
 
-// contents is what the file holds.
+// contents is the persisted part of a Store.
 type contents struct {
 	Format uint               `cbor:"0,keyasint"`
 	Series map[string]*series `cbor:"1,keyasint"`
@@ -72,18 +73,18 @@ type contents struct {
 type series struct {
 	_      struct{} `cbor:",toarray"`
 	Points []Point  // oldest first; at least one
-	Value  float64  // the newest, and
-	At     int64    // when it came
+	Value  float64  // the latest value
+	At     int64    // time of the latest value, in Unix seconds
 }
 
-// A run is a release that a component runs.
+// A run records which release a component runs, and since when.
 type run struct {
 	_       struct{} `cbor:",toarray"`
 	Release manifest.Digest
 	Since   int64 // Unix seconds
 }
 
-// Add keeps a value. Errors wrap ErrRefused.
+// Add stores a value. Its errors wrap ErrRefused.
 func (s *Store) Add(now time.Time, name string, value float64) error {
 	if err := rollout.CheckMetricName(name); err != nil {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
@@ -111,7 +112,8 @@ func (s *Store) Add(now time.Time, name string, value float64) error {
 	return nil
 }
 
-// dropSilent forgets the metric that has been silent for longest, if that is a day.
+// evictStale removes the least recently updated metric if it is at least a day old, and reports
+// whether it did.
 func (s *Store) dropSilent(now int64) bool {
 	oldest := ""
 	for _, name := range slices.Sorted(maps.Keys(s.kept.Series)) {
@@ -126,7 +128,7 @@ func (s *Store) dropSilent(now int64) bool {
 	return true
 }
 
-// cuts are the moments across which nothing is merged.
+// boundaries returns the release start times, across which points are never merged.
 func (s *Store) cuts() (at []int64) {
 	for _, r := range s.kept.Runs {
 		at = append(at, r.Since)
@@ -134,8 +136,8 @@ func (s *Store) cuts() (at []int64) {
 	return at
 }
 
-// follow returns now in seconds, after it has moved what is kept by as much as the clock has
-// jumped. Over a restart only a jump back can be seen. mu is held.
+// adjustClock shifts all timestamps if the clock has jumped, and returns now in Unix seconds.
+// Across a restart it can detect only backward jumps. The caller must hold mu.
 func (s *Store) follow(now time.Time) int64 {
 	wall := now.Round(0).Sub(s.last.Round(0))
 	step := wall - max(0, now.Sub(s.last))
@@ -156,7 +158,7 @@ func (s *Store) follow(now time.Time) int64 {
 	return now.Unix()
 }
 
-// Latest is the newest value of each metric, by name.
+// Latest returns the latest value of each metric, sorted by name.
 func (s *Store) Latest() []Reading {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +170,7 @@ func (s *Store) Latest() []Reading {
 	return out
 }
 
-// Between is a copy of the points of a metric that begin from from on and not after to, oldest first.
+// Between returns a copy of a metric's points that start in [from, to], oldest first.
 func (s *Store) Between(name string, from, to time.Time) []Point {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -179,7 +181,7 @@ func (s *Store) Between(name string, from, to time.Time) []Point {
 	return slices.DeleteFunc(slices.Clone(x.Points), func(p Point) bool { return p.At < from.Unix() || p.At > to.Unix() })
 }
 
-// Runs notes what a component runs now, and reports whether that is news.
+// Runs records the release that a component runs, and reports whether it has changed.
 func (s *Store) Runs(now time.Time, component string, release manifest.Digest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,12 +189,13 @@ func (s *Store) Runs(now time.Time, component string, release manifest.Digest) b
 	if r, ok := s.kept.Runs[component]; ok && r.Release == release {
 		return false
 	}
-	s.kept.Runs[component] = run{Release: release, Since: at + 1} // what this second has brought is the old one's
+	s.kept.Runs[component] = run{Release: release, Since: at + 1} // values from the current second belong to the old release
 	s.dirty = s.dirty || len(s.kept.Series) > 0
 	return true
 }
 
-// Since is from when on the component has run what Runs was told last; zero if it never was.
+// Since returns when the component's recorded release started, or the zero time if none is
+// recorded.
 func (s *Store) Since(now time.Time, component string) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()

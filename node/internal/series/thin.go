@@ -10,11 +10,11 @@ const (
 	minute = 60
 	hour   = 60 * minute
 	day    = 24 * hour
-	// maxPoints bounds a series: what thin leaves of a fortnight, and room for new ones.
+	// maxPoints limits a series. It fits two downsampled weeks plus new values.
 	maxPoints = 1024
 )
 
-// span is how many seconds one point stands for at an age.
+// resolution returns how many seconds one point covers at the given age.
 func span(age int64) int64 {
 	switch {
 	case age < 2*minute:
@@ -27,14 +27,14 @@ func span(age int64) int64 {
 	return hour
 }
 
-// thin merges the points that fall into one span at their age, but not across a cut, and drops
-// those that are too old. It reuses the slice.
+// downsample merges the points within each interval of the resolution for their age, but never
+// across one of cuts. It drops expired points and reuses the slice.
 func thin(points []Point, now int64, cuts []int64) []Point {
 	out := points[:0]
 	for len(points) > 0 {
 		first := points[0].At
 		width := span(now - first)
-		for width > 1 && span(now-first/width*width-width) < width { // its end is not as old yet
+		for width > 1 && span(now-first/width*width-width) < width { // the end of the interval is still too recent for this resolution
 			width = span(now - first/width*width - width)
 		}
 		end := first - (first%width+width)%width + width
@@ -55,7 +55,7 @@ func thin(points []Point, now int64, cuts []int64) []Point {
 	return out
 }
 
-// Merge is one point for several, of which there are some, oldest first.
+// Merge combines points into one. points must be non-empty and sorted oldest first.
 func Merge(points []Point) Point {
 	all := points[0]
 	for _, p := range points[1:] {
@@ -66,7 +66,8 @@ func Merge(points []Point) Point {
 	return all
 }
 
-// Median is that of the points' medians, each as often as it has values; false of none.
+// Median returns the median of the points' medians, weighted by their counts. It returns false if
+// there are no points.
 func Median(points []Point) (float64, bool) {
 	if len(points) == 0 {
 		return 0, false

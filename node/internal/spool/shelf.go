@@ -9,55 +9,63 @@ import (
 )
 
 const (
-	// maxSpools are held at once; for one more the oldest goes.
+	// maxSpools limits the spools held at once. A further spool evicts the oldest.
 	maxSpools = 2
-	// kept is how long one is held that nobody asks for.
+	// idleTimeout is how long a spool is kept without requests.
 	kept = 30 * time.Minute
-	// patience is how long a request waits for a spool that is being filled.
+	// fillWait is how long a request waits for a spool that is still being filled.
 	patience = time.Second
-	// fillTime bounds the commands that fill one.
+	// fillTimeout limits the commands that fill a spool.
 	fillTime = 10 * time.Minute
-	// MinPieceBytes and MaxPieceBytes bound a piece, but for the last.
+	// MinPieceBytes and MaxPieceBytes bound the requested size of a piece. The last piece may be
+	// shorter.
 	MinPieceBytes, MaxPieceBytes = 1 << 10, 256 << 10
-	// Format is that of Request and Piece between members.
+	// Format is the wire format version of Request and Piece.
 	Format = 1
 )
 
-// A Request asks for a piece of a machine's evidence. The first, with Offset 0, has it gathered.
+// A Request requests a piece of a machine's evidence archive. The first request, with Offset 0,
+// starts the collection.
 type Request struct {
 	Format uint `cbor:"0,keyasint" json:"-"`
-	// Node is whom to ask; empty is this machine.
+	// Node is the member to query; empty means this machine.
 	Node string `cbor:"-" json:"node,omitempty"`
-	// Of asks this machine for what it knows of another member, in place of its own logs and metrics.
+	// Of requests this machine's information about the named member, instead of its own logs and
+	// metrics.
 	Of string `cbor:"-" json:"of,omitempty"`
-	// Seal, in place of all else, has this machine sign the list with this digest as evidence.Collected.
+	// Seal requests only a signature: this machine signs the file list with this digest as
+	// evidence.Collected.
 	Seal string `cbor:"-" json:"seal,omitempty"`
-	// ID is a random word, the same for all pieces.
+	// ID is a random string that is the same for all pieces of one archive.
 	ID string `cbor:"1,keyasint" json:"id"`
-	// Offset and Bytes say which piece. Asking for the one at the end frees the machine of all.
+	// Offset and Bytes select the piece. A request for the offset at the end frees the archive on
+	// the machine.
 	Offset int64 `cbor:"2,keyasint" json:"offset"`
 	Bytes  int64 `cbor:"3,keyasint" json:"bytes"`
 }
 
-// A Piece is a part of the stream that package evidence reads.
+// A Piece is a part of the stream that package evidence decodes.
 type Piece struct {
 	Format uint   `cbor:"0,keyasint" json:"-"`
 	Schema string `cbor:"-" json:"schema"`
 	Data   []byte `cbor:"1,keyasint" json:"data"`
-	// Total is the length of the stream; 0 while it is gathered: ask again.
+	// Total is the length of the stream. It is 0 while collection is in progress, and the client
+	// should then retry.
 	Total int64 `cbor:"2,keyasint" json:"total"`
-	// Gone says that the machine no longer has it, for it was started anew: begin again.
+	// Gone is true if the machine has discarded the archive, for example in a restart. The client
+	// must start again.
 	Gone bool `cbor:"3,keyasint" json:"gone,omitempty"`
-	// Refusal is why the machine gives none.
+	// Refusal is the reason why the machine rejected the request.
 	Refusal string `cbor:"4,keyasint" json:"-"`
 }
 
-// A Fill writes a stream to put, which is that of evidence.NewWriter.
+// A Fill writes a stream through put, which is suitable for evidence.NewWriter.
 type Fill func(ctx context.Context, put func(frame []byte, vital bool) error) error
 
-// A Shelf holds the spools of a node. Its zero value is ready and costs nothing; it is safe for concurrent use.
+// A Shelf holds the spools of a node. The zero value is ready to use and holds no resources. It is
+// safe for concurrent use.
 type Shelf struct {
-	mu      sync.Mutex // guards held and closed; never held over I/O
+	mu      sync.Mutex // guards entries and closed; never held across I/O
 	held    []*held    // oldest first
 	closed  bool
 	keepers sync.WaitGroup
@@ -67,12 +75,13 @@ type held struct {
 	spool
 	id     string
 	drop   context.CancelFunc
-	filled chan struct{} // closed when spool and err may be read
+	filled chan struct{} // closed once spool and err may be read
 	err    error
-	used   chan struct{} // of depth 1: somebody has asked for it
+	used   chan struct{} // capacity 1; signals a request, which resets the idle timer
 }
 
-// Piece answers a request. What is not held yet is made by fill, beside it, with a file in dir if need be.
+// Piece returns the requested piece. For a new archive it runs fill in the background, with a
+// temporary file in dir if necessary.
 func (s *Shelf) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*Piece, error) {
 	if len(q.ID) < 8 || len(q.ID) > 64 {
 		return nil, errors.New("want an id of 8 to 64 random characters")
@@ -105,7 +114,8 @@ func (s *Shelf) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*
 	return p, err
 }
 
-// find is the spool of a request, a new one if it is the first; else nil.
+// findOrStart returns the spool for a request, and starts a new one for a first request. It returns
+// nil for any other unknown ID.
 func (s *Shelf) find(q *Request, dir string, fill Fill) *held {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,14 +129,14 @@ func (s *Shelf) find(q *Request, dir string, fill Fill) *held {
 		s.held[0].drop()
 		s.held = slices.Delete(s.held, 0, 1)
 	}
-	ctx, drop := context.WithCancel(context.Background()) // it outlives the request; Close ends it
+	ctx, drop := context.WithCancel(context.Background()) // outlives the request; Close cancels it
 	h := &held{spool: spool{dir: dir}, id: q.ID, drop: drop, filled: make(chan struct{}), used: make(chan struct{}, 1)}
 	s.held = append(s.held, h)
 	s.keepers.Go(func() { s.keep(ctx, h, fill) })
 	return h
 }
 
-// keep fills a spool, and frees it when it is dropped or forgotten.
+// run fills a spool and frees it when it is dropped or has been idle for idleTimeout.
 func (s *Shelf) keep(ctx context.Context, h *held, fill Fill) {
 	defer h.close()
 	defer s.remove(h)
@@ -157,7 +167,7 @@ func (s *Shelf) remove(h *held) {
 	s.held = slices.DeleteFunc(s.held, func(other *held) bool { return other == h })
 }
 
-// Close frees all, and takes no more.
+// Close frees all spools and rejects new ones.
 func (s *Shelf) Close() {
 	s.mu.Lock()
 	s.closed = true

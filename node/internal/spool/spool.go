@@ -1,8 +1,9 @@
-// Package spool holds still what a machine gives up after an accident, while it is fetched: logs go on
-// growing and rotating, and a bad link takes its time.
+// Package spool buffers a snapshot of a machine's evidence, such as logs after an accident, while a
+// client downloads it. The snapshot is needed because logs keep growing and rotating during a slow
+// transfer.
 //
-// A spool is in memory, and what does not fit there in a file without a name, of which a power cut leaves
-// nothing. On a disk that takes none, memory is all there is.
+// A spool is kept in memory and overflows into an unlinked temporary file, so a power cut leaves
+// nothing behind. If the file cannot be written, the spool is limited to memory.
 package spool
 
 import (
@@ -16,23 +17,24 @@ import (
 )
 
 const (
-	// memoryBytes of a spool are in memory: some 30 MiB of text.
+	// memoryBytes is the in-memory part of a spool. It holds about 30 MiB of text after
+	// compression.
 	memoryBytes = 4 << 20
-	// vitalBytes are kept free for names, list and signature.
+	// vitalBytes is reserved for the file names, the file list and the signature.
 	vitalBytes = 1 << 20
 )
 
-// A spool is written by one goroutine, and then read by any.
+// A spool is written by one goroutine. Afterwards any goroutine may read it.
 type spool struct {
 	dir        string
-	head, tail []byte   // before and after the file
-	file       *os.File // nil while head has room
-	filed      int64    // bytes in it
-	room       int64    // that it may have
-	full       error    // why it takes no more; then vital frames go to tail
+	head, tail []byte   // the data before and after the file's part
+	file       *os.File // nil until head is full
+	filed      int64    // bytes in the file
+	room       int64    // size limit of the file
+	full       error    // why the file accepts no more data; vital frames then go to tail
 }
 
-// put is for evidence.NewWriter.
+// put appends a frame. It is the callback for evidence.NewWriter.
 func (s *spool) put(frame []byte, vital bool) error {
 	if s.file == nil && s.full == nil {
 		if len(s.head)+len(frame) <= memoryBytes {
@@ -57,14 +59,15 @@ func (s *spool) put(frame []byte, vital bool) error {
 	return nil
 }
 
-// open makes the file, which takes half of the free space at most: the robot's program needs some too.
+// open creates the temporary file. It may use at most half of the free space, because the robot's
+// program needs space too.
 func (s *spool) open() error {
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(s.dir, &disk); err != nil {
 		return fmt.Errorf("look at the disk of %s: %w", s.dir, err)
 	}
 	s.room = int64(min(uint64(disk.Bavail)*uint64(disk.Bsize)/2, evidence.MaxStreamBytes-memoryBytes-vitalBytes))
-	f, err := os.CreateTemp(s.dir, ".spool.*") // a name that durable.Sweep knows
+	f, err := os.CreateTemp(s.dir, ".spool.*") // durable.Sweep removes leftovers with this pattern
 	if err != nil {
 		return err
 	}
@@ -74,7 +77,7 @@ func (s *spool) open() error {
 
 func (s *spool) size() int64 { return int64(len(s.head)+len(s.tail)) + s.filed }
 
-// read returns at most n bytes from an offset on; none at the end.
+// read returns at most n bytes starting at offset at. It returns no bytes at the end.
 func (s *spool) read(at, n int64) ([]byte, error) {
 	head := int64(len(s.head))
 	switch {
@@ -93,6 +96,6 @@ func (s *spool) read(at, n int64) ([]byte, error) {
 
 func (s *spool) close() {
 	if s.file != nil {
-		s.file.Close() // it has no name: nothing is lost
+		s.file.Close() // the file is unlinked, so the error does not matter
 	}
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 )
 
-// copySuffix ends the names of copies.
+// copySuffix is the suffix of backup copies.
 const copySuffix = ".copy"
 
-// A vitalFile is one that this node cannot do without and nobody else has. It has a copy.
+// A vitalFile is an essential file that no other member can provide. It has a backup copy.
 type vitalFile struct {
 	name  string
-	other string // whose copy vouches for this one's
+	other string // the file whose backup must be current for this file's backup to be used
 	check func([]byte) error
 }
 
@@ -24,8 +24,8 @@ var vitalFiles = []vitalFile{
 	{"membership", "key", func(data []byte) error { _, err := openMembership(data); return err }},
 }
 
-// vital reads a file that has a copy, or else the copy. Errors wrap fs.ErrNotExist if the
-// machine has no such file yet.
+// vital reads a vital file, and falls back to its backup. The error wraps fs.ErrNotExist if the
+// file has not been created yet.
 func (d Dir) vital(name string) ([]byte, error) {
 	for _, f := range vitalFiles {
 		if f.name == name {
@@ -43,7 +43,8 @@ func (d Dir) readVital(f vitalFile) ([]byte, error) {
 	if err == nil || errors.Is(err, canonical.ErrFuture) {
 		return data, err
 	}
-	// Copies count together: those that an earlier membership has left are nobody's.
+	// Use a backup only if the other file matches its own. Otherwise it may be left over from an
+	// earlier membership.
 	if !d.same(f.other) {
 		return nil, err
 	}
@@ -57,17 +58,17 @@ func (d Dir) readVital(f vitalFile) ([]byte, error) {
 	return copied, nil
 }
 
-// same reports whether a file and its copy have the same contents.
+// matchesBackup reports whether a file and its backup have the same contents.
 func (d Dir) same(name string) bool {
 	a, err := os.ReadFile(d.Path(name))
 	b, bad := os.ReadFile(d.Path(name + copySuffix))
 	return err == nil && bad == nil && bytes.Equal(a, b)
 }
 
-// Mend puts copies in the place of what the disk has damaged, and copies what has none. It
-// returns what was damaged, and what could not be written.
+// Mend restores damaged vital files from their backups and creates missing backups. It returns the
+// names of the damaged files and any write errors.
 func (d Dir) Mend() (damaged []string, err error) {
-	var found [][]byte // by vitalFiles; nil is none, and whoever needs it says so
+	var found [][]byte // parallel to vitalFiles; nil if unreadable, which the file's user reports
 	for _, f := range vitalFiles {
 		data, bad := d.readVital(f)
 		if bad != nil {

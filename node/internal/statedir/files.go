@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 )
 
-// Load reads a JSON file that Save wrote; ok is false if there is none.
+// Load reads a JSON file that Save wrote. ok is false if the file does not exist.
 func Load[T any](path string) (v T, ok bool, err error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -25,10 +25,10 @@ func Load[T any](path string) (v T, ok bool, err error) {
 	return v, true, nil
 }
 
-// Save writes v as JSON.
+// Save atomically writes v as JSON.
 func Save(path string, v any) error { return saveBy(durable.WriteFile, path, v) }
 
-// SaveVital is Save for what must be written on a full disk too.
+// SaveVital is like Save, but uses the reserved space if the disk is full.
 func SaveVital(path string, v any) error { return saveBy(durable.WriteVital, path, v) }
 
 func saveBy(write func(string, []byte, fs.FileMode) error, path string, v any) error {
@@ -39,7 +39,7 @@ func saveBy(write func(string, []byte, fs.FileMode) error, path string, v any) e
 	return write(path, append(data, '\n'), 0o600)
 }
 
-// ReadOptional reads a file that may not be there.
+// ReadOptional reads a file, and returns nil without an error if it does not exist.
 func ReadOptional(path string) ([]byte, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -48,7 +48,8 @@ func ReadOptional(path string) ([]byte, error) {
 	return data, err
 }
 
-// Remove removes a file if it is there. A disk that is read-only refuses what is not there, too.
+// Remove removes a file if it exists. It checks first, because removing a missing file fails on a
+// read-only file system.
 func Remove(path string) error {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -7,10 +7,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// How a generation began is kept twice. An operator's laptop that had lost it while the robots
-// are off would begin the same generation again, and every robot would hold still.
+// The genesis has a backup. An operator's laptop that lost it while the robots were offline would
+// bootstrap the same generation again, and every robot would suspend updates.
 
-// SaveGenesis writes it down, and then its copy.
+// SaveGenesis writes the genesis and then its backup.
 func (d Dir) SaveGenesis(data []byte) error {
 	if err := durable.WriteVital(d.Path("genesis"), data, 0o600); err != nil {
 		return err
@@ -18,8 +18,8 @@ func (d Dir) SaveGenesis(data []byte) error {
 	return durable.WriteVital(d.Path("genesis"+copySuffix), data, 0o600)
 }
 
-// Genesis reads it, or else its copy; nil if there is none. It puts right
-// what is missing of the two, or was not written yet when power was lost.
+// Genesis returns the stored genesis or its backup, or nil if there is none. It repairs a copy that
+// is missing, damaged or outdated after a power cut.
 func (d Dir) Genesis() ([]byte, error) {
 	read := func(name string) ([]byte, error) {
 		data, err := ReadOptional(d.Path(name))

@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Key reads the robot's key, or makes it at the first start.
+// Key returns the robot's private key, and generates it at the first start.
 func (d Dir) Key() (ed25519.PrivateKey, error) {
 	data, err := d.vital("key")
 	if err == nil {
@@ -32,7 +32,7 @@ func (d Dir) Key() (ed25519.PrivateKey, error) {
 	return key, d.SaveKey(key)
 }
 
-// ReadKey is Key for others than the node: it makes none.
+// ReadKey is like Key, but never generates a key. It is for processes other than the node.
 func (d Dir) ReadKey() (ed25519.PrivateKey, error) {
 	data, err := d.vital("key")
 	if err != nil {
@@ -46,7 +46,7 @@ func openKey(data []byte) (ed25519.PrivateKey, error) {
 	return key, err
 }
 
-// SaveKey writes it down, and then its copy.
+// SaveKey writes the key and then its backup.
 func (d Dir) SaveKey(key ed25519.PrivateKey) error {
 	data, err := trust.SealKey(key, "robot", nil)
 	if err != nil {
@@ -58,21 +58,21 @@ func (d Dir) SaveKey(key ed25519.PrivateKey) error {
 	return durable.WriteFile(d.Path("key")+copySuffix, data, 0o600)
 }
 
-// Membership is what joining taught.
+// Membership holds the data that the node received when it joined.
 type Membership struct {
 	Format   uint            `json:"format"`
 	Swarm    string          `json:"swarm"`
 	Root     manifest.Digest `json:"trust_root"`
 	Index    member.Index    `json:"index"`
 	ID       member.ID       `json:"id"`
-	Operator envelope.Key    `json:"operator"` // who let us in: the first to ask
+	Operator envelope.Key    `json:"operator"` // the operator's node that admitted this member, and its first contact
 	Addrs    []string        `json:"operator_addresses"`
-	// GossipKeys are newest first; the first has number GossipKey.
+	// GossipKeys is sorted newest first. GossipKey is the number of the first key.
 	GossipKeys [][]byte `json:"gossip_keys"`
 	GossipKey  uint32   `json:"gossip_key"`
 }
 
-// Membership reads which swarm this is and who we are in it.
+// Membership reads the stored membership.
 func (d Dir) Membership() (Membership, error) {
 	data, err := d.vital("membership")
 	switch {
@@ -99,7 +99,7 @@ func openMembership(data []byte) (m Membership, err error) {
 	return m, nil
 }
 
-// SaveMembership writes it down, and then its copy.
+// SaveMembership writes the membership and then its backup.
 func (d Dir) SaveMembership(m Membership) error {
 	if err := SaveVital(d.Path("membership"), m); err != nil {
 		return err

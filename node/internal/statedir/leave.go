@@ -13,22 +13,22 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 )
 
-// identity is what makes a machine the member that it is. The rest of its state directory
-// belongs to the machine: releases and their records, a halt, an alarm, its history.
+// identityFiles lists the files that make up the machine's membership. The other files stay with
+// the machine: releases, update records, the halt token, the alarm and the history.
 var identity = []string{"membership", "raft", "orders", "genesis", "roster", "trust", "trust-base", "peers", "absences", "key", "membership" + copySuffix, "key" + copySuffix, "genesis" + copySuffix}
 
-// leaving is the file that names the folder into which identity moves, while it does.
+// leavingFile exists while identityFiles are being moved, and names the target directory.
 const leaving = "leaving"
 
-// former begins the names of such folders; the time is behind it.
+// formerPrefix, followed by a timestamp, names the directory of an archived identity.
 const former = "former-"
 
-// keptFormer is how many folders former-<time> stay: each holds a key, and a voter's log.
+// maxFormer limits the archived identities. Each holds a key and possibly a voter's log.
 const keptFormer = 8
 
-// Leave has a state directory belong to no swarm any more, so that the machine can join as
-// a new member: a cloned card, or one that was revoked. It goes on running what it runs.
-// What made it a member moves into the folder that is returned.
+// Leave detaches a state directory from its swarm, so that a cloned or revoked machine can join as
+// a new member. Installed programs are not affected. Leave moves the identity into an archive
+// directory and returns its path.
 func Leave(path string) (kept string, err error) {
 	d := Dir(path)
 	l, err := d.Lock()
@@ -36,7 +36,7 @@ func Leave(path string) (kept string, err error) {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, l.Unlock()) }()
-	if err := d.FinishLeaving(); err != nil { // an earlier try
+	if err := d.FinishLeaving(); err != nil { // complete an interrupted earlier attempt
 		return "", err
 	}
 	into := newFormer()
@@ -49,17 +49,17 @@ func Leave(path string) (kept string, err error) {
 	return d.Path(into), d.forget(into)
 }
 
-// newFormer names a new folder for an identity.
+// newFormer returns a name for a new archive directory.
 func newFormer() string { return former + time.Now().UTC().Format("20060102T150405.000") }
 
-// FinishLeaving does what the file leaving says, also after a power cut in the midst of it: a half
-// of an identity is none.
+// FinishLeaving completes a Leave that is in progress or was interrupted by a power cut. A partial
+// identity is unusable.
 func (d Dir) FinishLeaving() error {
 	into, ok, err := Load[string](d.Path(leaving))
 	if err == nil && !ok {
 		return nil
 	}
-	if err != nil || !filepath.IsLocal(into) { // damaged, and half of an identity may have moved already
+	if err != nil || !filepath.IsLocal(into) { // the marker is damaged, but some files may have moved already
 		into = newFormer()
 	}
 	if err := os.MkdirAll(d.Path(into), 0o700); err != nil {
@@ -76,14 +76,14 @@ func (d Dir) FinishLeaving() error {
 	return Remove(d.Path(leaving))
 }
 
-// forget removes the oldest folders of those that this machine once was. The one that has just
-// been made stays, whatever the clock said.
+// pruneFormer removes the oldest archived identities beyond maxFormer. It always keeps newest, even
+// if the clock was wrong.
 func (d Dir) forget(newest string) error {
 	entries, err := os.ReadDir(string(d))
 	if err != nil {
 		return fmt.Errorf("remove the oldest former memberships: %w", err)
 	}
-	var all []string // by time, for so they are called
+	var all []string // the names sort chronologically
 	for _, e := range entries {
 		if e.IsDir() && strings.HasPrefix(e.Name(), former) && e.Name() != newest {
 			all = append(all, e.Name())

@@ -1,4 +1,4 @@
-// Package text makes what members, programs and people write fit for reports, files and terminals.
+// Package text sanitizes and truncates untrusted text for reports, files and terminals.
 package text
 
 import (
@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// Clip shortens s to at most n bytes, at a rune.
+// Clip truncates s to at most n bytes, at a rune boundary.
 func Clip(s string, n int) string {
 	if len(s) <= n {
 		return s

@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// ErrClock is returned by an operator's node that does not sign with a clock which cannot be right:
-// set the clock, or say with a renewal of the trust metadata that it is.
+// ErrClock is returned when an operator's node refuses to sign because its clock is implausible.
+// Set the clock, or confirm the date by renewing the trust metadata.
 var ErrClock = errors.New("node: this machine's clock cannot be right")
 
-// LongestRest is how long a swarm may have rested when it wakes up: what a clock says beyond that
-// needs a person's word.
+// LongestRest is the longest time that a swarm is assumed to be idle. A clock that is further ahead
+// of the last signed time needs a user's confirmation.
 const LongestRest = 366 * 24 * time.Hour
 
-// CheckClock is an error if this machine's is too far past all that was ever signed. Robots, whose own
-// clocks may know nothing, would believe it.
+// CheckClock returns an error if the local clock is too far ahead of the latest signed time. Robots
+// without a reliable clock would adopt a wrong time from a signed document.
 func (v *View) CheckClock() error {
 	now, known := time.Now(), v.Floor()
 	if known.IsZero() || now.Sub(known) <= LongestRest {

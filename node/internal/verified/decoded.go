@@ -7,26 +7,26 @@ import (
 	"github.com/starling-swarm/starling/artifacts/onlooker"
 )
 
-// maxDecoded bounds the documents of a kind that are kept decoded.
+// maxDecoded limits the entries of one cache of decoded documents.
 const maxDecoded = 64
 
-// Decoded keeps documents that were read and verified, by their digest, so that those who
-// look at the node again and again do not read the disk each time. A document never
-// changes under its digest. At maxDecoded entries it starts anew. Its zero value is ready, and
-// it is safe for concurrent use.
+// Decoded caches decoded and verified documents by digest, so that repeated status requests do not
+// read the disk. Entries never go stale, because documents are content-addressed. The cache is
+// cleared when it reaches maxDecoded entries. The zero value is ready to use. It is safe for
+// concurrent use.
 type Decoded[T any] struct {
 	mu  sync.Mutex // guards all; never held across I/O
 	all map[manifest.Digest]*T
 }
 
-// Get returns what was kept, or nil.
+// Get returns the cached document, or nil.
 func (c *Decoded[T]) Get(g manifest.Digest) *T {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.all[g]
 }
 
-// Keep keeps a document that was read.
+// Keep adds a document to the cache.
 func (c *Decoded[T]) Keep(g manifest.Digest, x *T) {
 	if onlooker.Looks() {
 		return

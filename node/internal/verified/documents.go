@@ -14,20 +14,22 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// ErrNoDocument is returned for a document that is not here. Ask another member.
+// ErrNoDocument is returned for a document that is not stored locally. Request it from another
+// member.
 var ErrNoDocument = errors.New("node: document not here")
 
 const (
-	// docGrace keeps a document that was just put from being the oldest; as many as docCrowd times
-	// the bound at most, for a thousand robots that join in a minute make some hundred rosters.
+	// evictionGrace protects a new document from eviction, until a kind has graceOverflow times its
+	// limit. A thousand robots that join within a minute produce several hundred rosters.
 	docGrace = time.Minute
 	docCrowd = 8
-	// docUse is how long the use of a document need not be noted again.
+	// touchInterval is the minimum time between updates of a document's last-use time.
 	docUse = 24 * time.Hour
 )
 
-// maxDocs bounds the documents kept of one kind; those go first that were used longest ago. Releases and
-// manifests are those that images here and intermediate releases need.
+// maxDocs returns the limit for stored documents of one kind. The least recently used are evicted
+// first. The limit is high for releases and manifests, which local images and intermediate releases
+// need.
 func maxDocs(k join.DocumentKind) int {
 	switch k {
 	case join.ReleaseDocument, join.ManifestDocument, join.ProvenanceDocument:
@@ -38,22 +40,22 @@ func maxDocs(k join.DocumentKind) int {
 	return 64
 }
 
-// Documents keeps small documents by digest, for this node and for others who ask: a
-// file each, in a folder per kind. They prove themselves, so nothing is trusted
-// for lying here; whoever uses one verifies it.
+// Documents is a content-addressed store of small documents, for this node and for other members.
+// It has one directory per kind and one file per document. Being stored does not make a document
+// trusted: every user must verify it.
 type Documents struct {
 	dir     string
 	lineage *lineage
 }
 
-// DocumentsIn are those below a folder.
+// DocumentsIn returns the store in dir.
 func DocumentsIn(dir string) Documents { return Documents{dir, &lineage{}} }
 
 func (d Documents) file(k join.DocumentKind, g manifest.Digest) string {
 	return filepath.Join(d.dir, string(k), g.String())
 }
 
-// Put keeps a document and returns its digest.
+// Put stores a document and returns its digest.
 func (d Documents) Put(k join.DocumentKind, data []byte) (manifest.Digest, error) {
 	g, err := k.Digest(data)
 	if err != nil {
@@ -75,14 +77,14 @@ func (d Documents) Put(k join.DocumentKind, data []byte) (manifest.Digest, error
 	return g, errors.Join(date(path), d.trim(k))
 }
 
-// date notes when a document was used last, by this node's clock.
+// touch sets a document's last-use time from this node's clock.
 func date(path string) error {
 	now := time.Now()
 	return os.Chtimes(path, now, now)
 }
 
-// Replace keeps a document in place of another that goes by the same digest: a notice
-// goes by what it is about.
+// Replace stores a document in place of any other with the same digest. It is needed for pack
+// notices, whose digest identifies the pair of images and not the content.
 func (d Documents) Replace(k join.DocumentKind, data []byte) error {
 	g, err := k.Digest(data)
 	if err != nil {
@@ -95,7 +97,8 @@ func (d Documents) Replace(k join.DocumentKind, data []byte) error {
 	return err
 }
 
-// Get returns a document, whose digest is checked again: a disk may lie.
+// Get returns a document. It checks the digest to detect disk corruption, and removes a damaged
+// file.
 func (d Documents) Get(k join.DocumentKind, g manifest.Digest) ([]byte, error) {
 	data, err := os.ReadFile(d.file(k, g))
 	if err != nil {
@@ -117,21 +120,21 @@ func (d Documents) Get(k join.DocumentKind, g manifest.Digest) ([]byte, error) {
 func (d Documents) All(k join.DocumentKind) ([]manifest.Digest, error) {
 	entries, err := os.ReadDir(filepath.Join(d.dir, string(k)))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // none was ever put
+		return nil, nil // no document of this kind was ever stored
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list each %s: %w", k, err)
 	}
 	var out []manifest.Digest
 	for _, e := range entries {
-		if g, err := manifest.ParseDigest(e.Name()); err == nil { // else a file half written
+		if g, err := manifest.ParseDigest(e.Name()); err == nil { // other names are incomplete temporary files
 			out = append(out, g)
 		}
 	}
 	return out, nil
 }
 
-// trim drops documents of a kind above its bound.
+// trim evicts the documents of a kind that exceed its limit.
 func (d Documents) trim(k join.DocumentKind) error {
 	entries, err := os.ReadDir(filepath.Join(d.dir, string(k)))
 	if err != nil || len(entries) <= maxDocs(k) {
@@ -148,7 +151,7 @@ func (d Documents) trim(k join.DocumentKind) error {
 			continue
 		}
 		at := info.ModTime()
-		if time.Since(at) < -docGrace { // of a day on which the clock was ahead: the oldest
+		if time.Since(at) < -docGrace { // written while the clock was ahead, so treat it as the oldest
 			at = at.AddDate(-1000, 0, 0)
 		}
 		all = append(all, aged{filepath.Join(d.dir, string(k), e.Name()), at})

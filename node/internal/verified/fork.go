@@ -14,22 +14,23 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Forked reports whether the roster r, which ref names, was certainly not made from the
-// one that from names: the chain of what it was made from leads to another of the same epoch. It
-// is false too if documents of that chain are not here.
+// Forked reports whether roster r, identified by ref, is known not to descend from the roster from.
+// That is the case if r's ancestor at from's epoch is a different roster. It returns false if
+// rosters in the chain are missing.
 func (d Documents) Forked(r *member.Roster, ref, from order.RosterRef) bool {
 	at, ok := d.ancestor(r, ref, from.Epoch)
 	return ok && at.Epoch == from.Epoch && at.Digest != from.Digest
 }
 
-// MadeFrom reports whether the roster r, which ref names, is newer than the one that from names, and
-// certainly made from it: the whole chain between them is here.
+// MadeFrom reports whether roster r, identified by ref, is known to descend from the older roster
+// from. The whole chain between them must be available.
 func (d Documents) MadeFrom(r *member.Roster, ref, from order.RosterRef) bool {
 	at, ok := d.ancestor(r, ref, from.Epoch)
 	return ok && ref != from && at == from
 }
 
-// ancestor follows the chain of what r was made from back to an epoch; ok is false if a link is not here.
+// ancestor returns r's ancestor at the given epoch. ok is false if a roster in the chain is
+// missing.
 func (d Documents) ancestor(r *member.Roster, ref order.RosterRef, epoch uint64) (_ order.RosterRef, ok bool) {
 	for ref.Epoch > epoch {
 		previous, ok := manifest.Digest{}, false
@@ -47,13 +48,14 @@ func (d Documents) ancestor(r *member.Roster, ref order.RosterRef, epoch uint64)
 	return ref, true
 }
 
-// readPrevious is what the roster that ref names was made from; ok is false if it is not here.
+// readPrevious returns the digest of the parent of the roster ref. ok is false if that roster is
+// not stored.
 func (d Documents) readPrevious(ref order.RosterRef) (previous manifest.Digest, ok bool) {
 	data, err := d.Get(join.RosterDocument, ref.Digest)
 	if err != nil {
 		return previous, false
 	}
-	// Not verified: a roster that was names it by its digest.
+	// The signature need not be checked, because a verified roster refers to this one by digest.
 	var r member.Roster
 	e, err := envelope.Decode(data, envelope.Roster)
 	if err != nil || e.Open(member.RosterFormat, &r) != nil || r.Epoch != ref.Epoch {
@@ -63,12 +65,12 @@ func (d Documents) readPrevious(ref order.RosterRef) (previous manifest.Digest, 
 	return r.Previous, true
 }
 
-// maxLineage bounds what is remembered of rosters: that of a swarm in which all have joined
-// since the last decision.
+// maxLineage limits the cached roster parents. It is enough for a swarm whose members have all
+// joined since the last decision.
 const maxLineage = 2 * member.MaxMembers
 
-// A lineage remembers what each roster was made from. When hundreds join one after the other, the
-// way back to the one that the voters know is as long, and each step would read and parse a
+// A lineage caches the parent of each roster. When hundreds of robots join in sequence, the chain
+// back to the voters' roster is equally long, and each step would otherwise read and parse a
 // document. It is safe for concurrent use.
 type lineage struct {
 	mu       sync.Mutex // guards previous
@@ -79,7 +81,7 @@ func (l *lineage) add(ref order.RosterRef, previous manifest.Digest) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.previous == nil || len(l.previous) >= maxLineage {
-		l.previous = map[order.RosterRef]manifest.Digest{} // it is read again
+		l.previous = map[order.RosterRef]manifest.Digest{} // entries are reloaded on demand
 	}
 	l.previous[ref] = previous
 }
@@ -91,7 +93,7 @@ func (l *lineage) of(ref order.RosterRef) (previous manifest.Digest, ok bool) {
 	return previous, ok
 }
 
-// lostRoster says what a roster that was signed here has and the swarm's has not.
+// lostRoster describes the changes in a locally signed roster that the swarm's roster lacks.
 func lostRoster(ours, swarms *member.Roster) string {
 	var names []string
 	for _, m := range ours.Members {
@@ -103,7 +105,7 @@ func lostRoster(ours, swarms *member.Roster) string {
 	}
 	what := "a list of members that was signed here"
 	if len(names) > 0 {
-		const more = 4 // a line for people
+		const more = 4 // keep the message to one line
 		if n := len(names); n > more {
 			names = append(names[:more], fmt.Sprintf("%d more", n-more))
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// Found makes a directory the first node of a new swarm: the operator's. The
-// trust bundle is that of trust.Init, signed already.
+// Found initializes a directory as the first node of a new swarm, which is the operator's node. b
+// is the signed result of trust.Init.
 func Found(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
 	d := statedir.Dir(path)
 	l, err := d.Lock()
@@ -62,7 +62,7 @@ func Found(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25
 	})
 }
 
-// writeNew writes a file that is not there yet.
+// writeNew creates a file, and fails if it already exists.
 func writeNew(path string, data []byte) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {

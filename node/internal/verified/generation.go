@@ -2,8 +2,8 @@ package verified
 
 import "github.com/starling-swarm/starling/consensus/order"
 
-// NextGenesis is the start of the generation after that of v.Order. The number of
-// rollouts rises by one, so that no word of an operator on an earlier one counts again.
+// NextGenesis returns the genesis of the generation after that of v.Order. It increments the
+// rollout count, so that operator commands for earlier rollouts cannot be replayed.
 func (v *View) NextGenesis(voters []order.Voter, reason string) *order.Genesis {
 	o := v.Order
 	return &order.Genesis{

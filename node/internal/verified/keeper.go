@@ -1,7 +1,7 @@
-// Package verified is what a machine knows of its swarm, and has checked: who its members are,
-// which releases the owner has signed, what was decided last, whether updates are frozen. A
-// Keeper is the only way in, for documents of members and of this machine's own disk alike;
-// what it has taken is there after a restart.
+// Package verified holds a machine's verified knowledge of its swarm: the members, the signed
+// releases, the latest decision, and whether updates are frozen. All documents enter through a
+// Keeper, whether they come from other members or from the local disk. Accepted documents survive a
+// restart.
 package verified
 
 import (
@@ -25,50 +25,50 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Keeper owns what this node has verified: trust metadata, roster, genesis, the
-// chain of orders, the halt token. Whatever arrives, from whomever, is offered
-// to it; it verifies, writes down, and publishes a new View. Run is the
-// only goroutine that changes anything.
+// Keeper owns this node's verified state: trust metadata, roster, genesis, the chain of orders and
+// the halt token. It verifies each offered document, persists it and publishes a new View. Only the
+// goroutine of Run modifies the state.
 type Keeper struct {
 	dir  statedir.Dir
 	docs Documents
 	log  *slog.Logger
-	// Lost is told what was signed here and will not be the swarm's; nil on robots. It is
-	// set before Run.
+	// Lost is called when a locally signed change is superseded and will not take effect. It is nil
+	// on robots, and must be set before Run.
 	Lost   func(as member.ID, what string)
-	offers chan offer // unbuffered; from any goroutine to run
+	offers chan offer // unbuffered; from any goroutine to Run
 	view   atomic.Pointer[View]
 
-	// The fields below belong to Run (and to Open, before it).
+	// The fields below are owned by Run, and by Open before that.
 	now    View
 	bundle *trust.Bundle
 	ledger *order.Ledger
 	halt   *halt.File
-	own    bool // what is taken was made here
-	// haltKeys are those that halt was last held against.
+	own    bool // the offer being processed was created locally
+	// haltKeys is the trust metadata against which halt was last checked.
 	haltKeys *trust.Set
-	// undecided says that no order has named bundle yet; base is then the newest
-	// that one has named, or nil.
+	// undecided is true if no order refers to bundle yet. base is then the newest bundle that an
+	// order has referred to, or nil.
 	undecided bool
 	base      *trust.Bundle
-	ownRoster bool // the roster was made here since the start
+	ownRoster bool // this process created the current roster
 	turn      keyTurn
-	saved     order.Pointer // of the newest order that is on disk
+	saved     order.Pointer // the newest order on disk
 }
 
 type offer struct {
 	reply *join.MetaReply
-	own   bool       // made or imported here, not heard from a peer
-	done  chan error // of depth 1
+	own   bool       // created or imported locally, not received from a peer
+	done  chan error // capacity 1
 }
 
-// alarm is the file "alarm": why this robot holds still, and since which generation.
+// alarm is the content of the file "alarm": why this robot has suspended updates, and in which
+// generation.
 type alarm struct {
 	Generation uint32 `json:"generation"`
 	Text       string `json:"text"`
 }
 
-// Open reads back what was verified before, and verifies it again.
+// Open loads the stored documents and verifies them again.
 func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Logger) (*Keeper, error) {
 	k := &Keeper{dir: d, docs: DocumentsIn(d.Path("docs")), log: log, offers: make(chan offer), halt: halt.Load(d.Path("halt"))}
 	k.now = View{Swarm: m.Swarm, Root: m.Root, Self: m.Index, ID: m.ID, Key: key, GossipKeys: m.GossipKeys, GossipKey: m.GossipKey, Learnt: time.Now()}
@@ -100,7 +100,7 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	}
 	a, _, err := statedir.Load[alarm](d.Path("alarm"))
 	if err != nil {
-		a.Text = err.Error() // what cannot be read holds still
+		a.Text = err.Error() // an unreadable alarm file also suspends updates
 	}
 	k.now.Alarm = a.Text
 	k.loadBase(reply.Trust)
@@ -126,7 +126,7 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	return k, nil
 }
 
-// Run takes offers until ctx ends.
+// Run processes offers and gossip key rotations until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
 	k.turn.begin(time.Now(), k.now.GossipKeys)
 	for {
@@ -149,14 +149,14 @@ func (k *Keeper) Run(ctx context.Context) error {
 	}
 }
 
-// Offer verifies and keeps what is new in r. An error says what was refused; the
-// parts before it were kept.
+// Offer verifies and stores the new documents in r. The error describes the rejected documents.
+// Valid documents are stored even if others are rejected.
 func (k *Keeper) Offer(ctx context.Context, r *join.MetaReply) error {
 	return k.put(ctx, offer{r, false, make(chan error, 1)})
 }
 
-// OfferOwn is offer for what this node's operator made, which comes before the
-// swarm has decided on it.
+// OfferOwn is like Offer, for documents that this node's operator has created. They are accepted
+// before the swarm has decided on them.
 func (k *Keeper) OfferOwn(ctx context.Context, r *join.MetaReply) error {
 	return k.put(ctx, offer{r, true, make(chan error, 1)})
 }
@@ -175,13 +175,13 @@ func (k *Keeper) put(ctx context.Context, o offer) error {
 	}
 }
 
-// View is the newest view.
+// View returns the latest view.
 func (k *Keeper) View() *View { return k.view.Load() }
 
-// publish makes a new view if anything changed.
+// publish stores a new view if the state has changed.
 func (k *Keeper) publish() {
 	v := k.now
-	if v.Roster != nil { // an operator may have renamed it since it joined
+	if v.Roster != nil { // an operator may have renamed this member since it joined
 		if m := v.Roster.At(v.Self); m != nil && m.Key == v.Key {
 			v.ID = m.ID
 		}
@@ -202,12 +202,12 @@ func (k *Keeper) publish() {
 		return
 	}
 	if v.Learnt = time.Now(); old != nil && v.Floor().Equal(old.Floor()) {
-		v.Learnt = old.Learnt // or now would go back
+		v.Learnt = old.Learnt // otherwise View.Now would go backwards
 	}
 	k.Show(v)
 }
 
-// Show makes v the newest view, and wakes those who wait for one after the last.
+// Show makes v the latest view and closes the previous view's Superseded channel.
 func (k *Keeper) Show(v View) {
 	v.Superseded = make(chan struct{})
 	if old := k.view.Load(); old != nil && old.Roster == v.Roster {
@@ -220,15 +220,15 @@ func (k *Keeper) Show(v View) {
 	}
 }
 
-// same reports whether nothing that others wait for differs.
+// same reports whether two views are equal in all fields that subscribers react to.
 func (v *View) same(w *View) bool {
 	return v.Trust == w.Trust && v.undecided == w.undecided && v.base == w.base && v.RosterRef == w.RosterRef && v.GenesisRef == w.GenesisRef && v.Pointer() == w.Pointer() &&
 		v.Halted == w.Halted && v.HaltCounter == w.HaltCounter && v.Alarm == w.Alarm && v.GossipKey == w.GossipKey && slices.EqualFunc(v.KeysInUse, w.KeysInUse, bytes.Equal) && len(v.Chain) == len(w.Chain)
 }
 
-// Take goes through the parts in the order in which they vouch for each other;
-// trust metadata twice, for a newer order may be what names it.
-// keep writes what is new to disk before it counts.
+// Take verifies and applies the documents in r, in the order in which they authenticate each other.
+// It processes the trust metadata twice, because a newer order may refer to it. If keep is set, new
+// documents are written to disk before they take effect.
 func (k *Keeper) Take(r *join.MetaReply, keep bool) error {
 	if !keep {
 		return k.takeParts(r, false)
@@ -269,7 +269,7 @@ func (k *Keeper) takeHalt(r *join.MetaReply, _ bool) error {
 		return fmt.Errorf("halt token refused: %w", err)
 	}
 	if !k.own && k.halt.Stale(t) {
-		return nil // nobody knows which halt was lost: who ends it must have done so since
+		return nil // the stored token was lost, so only a token issued since then may lift the freeze
 	}
 	if err := k.halt.Accept(t, r.Halt); err != nil && !errors.Is(err, halt.ErrOld) {
 		return err

@@ -5,10 +5,10 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A keyIndex finds a member without reading the whole roster: each stream asks whether its peer is one.
+// A keyIndex speeds up finding a member by key, which every incoming stream requires.
 type keyIndex struct {
 	roster *member.Roster
-	first  []byte // of each member's key
+	first  []byte // the first byte of each member's key
 }
 
 func indexKeys(r *member.Roster) keyIndex {
@@ -22,7 +22,7 @@ func indexKeys(r *member.Roster) keyIndex {
 	return x
 }
 
-// find is the roster's ByKey.
+// find is equivalent to the roster's ByKey.
 func (x keyIndex) find(k envelope.Key) *member.Member {
 	for i, first := range x.first {
 		if m := &x.roster.Members[i]; first == k[0] && m.Key == k && !m.Revoked {

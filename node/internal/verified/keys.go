@@ -10,32 +10,36 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A new gossip key goes round before anybody sends with it: who does not have it hears nobody
-// who does, and takes them for dead. A node hears with a key as soon as it has it, sends with
-// it when all have had the time to ask for what they missed, and after twice as long again it
-// forgets the one before, with which whoever was revoked can still speak.
+// A new gossip key must reach all members before any of them encrypts with it. A member without the
+// key cannot decrypt such messages and declares their senders dead. A node therefore rotates in
+// three steps:
+//   - It decrypts with a new key as soon as it has the key.
+//   - It encrypts with the key after the propagation time, in which all members can fetch it.
+//   - After twice that time again, it drops the previous key, which a revoked member can still use.
 //
-// Each further key puts the turn off, for a member gets only the newest one and may have missed any
-// before it: a turn after a fixed time would be to a key that others never get. Members do not put it off
-// alike when keys come about as far apart as one goes round. Then they may send with more keys than
-// gossip.MaxKeys, and hear each other again when the last one has gone round; Node.Revoke says so.
+// Each further key postpones the switch. A member receives only the newest key and may have missed
+// earlier ones, so a switch after a fixed time could select a key that others never get.
+//
+// If keys arrive about one propagation time apart, members postpone differently. They may then
+// encrypt with more than gossip.MaxKeys different keys, and lose contact until the last key has
+// propagated. Node.Revoke warns about this.
 const (
-	// SpreadPulls is how many times a member asks others in the time that a key goes round.
+	// SpreadPulls is the propagation time of a gossip key, in pull intervals.
 	SpreadPulls = 3
-	// hearFor is how long the key before is heard after the turn, in times of one key going
-	// round: members turn as late as they got it.
+	// oldKeyPeriods is how long the previous key is accepted after the switch, in propagation
+	// times. Members that received the new key late also switch late.
 	hearFor = 2
 )
 
-// keyTurn is which of the gossip keys a node sends with, and when that changes.
+// keyRotation tracks which gossip key a node encrypts with, and when that changes.
 type keyTurn struct {
-	sends  []byte        // encrypts; nil before the first key
-	spread time.Duration // how long a key goes round
-	since  time.Time     // a newer key than sends goes round; zero if none does
-	due    time.Time     // the next step; zero is none
+	sends  []byte        // the encryption key; nil before the first key
+	spread time.Duration // the propagation time of a key
+	since  time.Time     // since when a newer key has been propagating, or zero
+	due    time.Time     // time of the next step, or zero
 }
 
-// ring is what gossip shall use: the first encrypts, all decrypt.
+// ring returns the keyring for gossip. The first key encrypts, and all keys decrypt.
 func (t *keyTurn) ring(keys [][]byte) [][]byte {
 	if t.sends == nil {
 		return keys
@@ -49,8 +53,8 @@ func (t *keyTurn) ring(keys [][]byte) [][]byte {
 	return out
 }
 
-// begin is called when a node starts: it was away, and those who are there have gone on. It
-// sends with the newest key that it has.
+// useNewest switches to the newest key and schedules the removal of the older ones. A node also
+// calls it at startup, because the other members have probably switched while it was offline.
 func (t *keyTurn) begin(now time.Time, keys [][]byte) {
 	if t.since, t.due = (time.Time{}), (time.Time{}); len(keys) > 1 {
 		t.due = now.Add(hearFor * t.spread)
@@ -60,8 +64,8 @@ func (t *keyTurn) begin(now time.Time, keys [][]byte) {
 	}
 }
 
-// learn takes note of a newer key at the front of keys. It is in use if whoever gave it has
-// turned to it already.
+// learn registers a new key at the front of keys. used means that the sender already encrypts with
+// it.
 func (t *keyTurn) learn(now time.Time, keys [][]byte, used bool) {
 	if used || t.sends == nil {
 		t.begin(now, keys)
@@ -73,8 +77,9 @@ func (t *keyTurn) learn(now time.Time, keys [][]byte, used bool) {
 	t.due = now.Add(t.spread)
 }
 
-// dropOne makes room among keys. The last to come goes if it has not been here for long: nobody sends with
-// it yet. Else the oldest goes, unless this node sends with that.
+// dropOne removes one key to make space for another. It removes the newest key if that arrived so
+// recently that no member encrypts with it yet. Otherwise it removes the oldest key that this node
+// does not encrypt with.
 func (t *keyTurn) dropOne(now time.Time, keys [][]byte) [][]byte {
 	if !t.since.IsZero() && t.due.Sub(now) > t.spread*2/3 {
 		return keys[1:]
@@ -86,7 +91,7 @@ func (t *keyTurn) dropOne(now time.Time, keys [][]byte) [][]byte {
 	return keys[:last]
 }
 
-// step makes the change that is due, and returns the keys that are still needed.
+// step performs the rotation step that is due, and returns the keys that are still needed.
 func (t *keyTurn) step(now time.Time, keys [][]byte) [][]byte {
 	if t.due.IsZero() || now.Before(t.due) {
 		return keys
@@ -99,9 +104,9 @@ func (t *keyTurn) step(now time.Time, keys [][]byte) [][]byte {
 	return keys
 }
 
-// KeysFor are the gossip keys for a member that knows those up to the number known. The newest
-// alone says that the swarm sends with it already, and that whoever is late shall, too. Who joins
-// needs them all, to hear those who have not turned yet.
+// KeysFor returns the gossip keys to send to a member that has the keys up to number known. A
+// single key signals that the swarm already encrypts with it, so the member should switch at once.
+// A joining member gets all keys, to decrypt messages from members that have not switched yet.
 func (v *View) KeysFor(known uint32) [][]byte {
 	if known > 0 && bytes.Equal(v.KeysInUse[0], v.GossipKeys[0]) {
 		return v.GossipKeys[:1]
@@ -109,13 +114,13 @@ func (v *View) KeysFor(known uint32) [][]byte {
 	return v.GossipKeys
 }
 
-// takeNamedKeys takes the gossip key of the roster that is known.
+// acceptRosterKey accepts the gossip key that the current roster specifies.
 func (k *Keeper) takeNamedKeys(r *join.MetaReply, keep bool) error {
 	return k.takeKeys(r, k.now.Roster, keep)
 }
 
-// takeKeys takes the gossip key that roster vouches for, beside those that are in use. Who
-// has none yet hears with the others that came, too: the swarm may still send with them.
+// acceptKeys adds the gossip key that roster authenticates to the keys in use. A node without any
+// key also accepts the older keys in r, because the swarm may still encrypt with them.
 func (k *Keeper) takeKeys(r *join.MetaReply, roster *member.Roster, keep bool) error {
 	if len(r.GossipKeys) == 0 || roster == nil || r.GossipKey <= k.now.GossipKey || r.GossipKey != roster.GossipKey ||
 		len(r.GossipKeys[0]) != gossip.KeyBytes || manifest.Sum(r.GossipKeys[0]) != roster.GossipProof {
@@ -144,7 +149,8 @@ func (k *Keeper) takeKeys(r *join.MetaReply, roster *member.Roster, keep bool) e
 	return nil
 }
 
-// SpreadKeys says how often members ask others, and so how long a new gossip key goes round.
+// SpreadKeys sets the interval at which members pull updates. It determines the propagation time of
+// a gossip key.
 func (k *Keeper) SpreadKeys(every time.Duration) { k.turn.spread = SpreadPulls * every }
 
 func (k *Keeper) saveKeys(keys [][]byte, newest uint32) error {
@@ -156,7 +162,7 @@ func (k *Keeper) saveKeys(keys [][]byte, newest uint32) error {
 	return k.dir.SaveMembership(m)
 }
 
-// turnKeys does what is due with the gossip keys.
+// rotateKeys performs the due step of the gossip key rotation and persists the result.
 func (k *Keeper) turnKeys() {
 	keys := k.turn.step(time.Now(), k.now.GossipKeys)
 	if len(keys) == len(k.now.GossipKeys) {
@@ -168,17 +174,17 @@ func (k *Keeper) turnKeys() {
 	k.now.GossipKeys = keys
 }
 
-// unproven drops the newest gossip key if the roster does not vouch for it: power was lost
-// before that was written down, or the roster that did gave way to another.
+// dropUnprovenKey drops the newest gossip key if the roster does not authenticate it. That happens
+// if power was lost before the roster was written, or if another roster superseded it.
 func (k *Keeper) unproven() {
 	r := k.now.Roster
 	if r == nil || r.GossipKey > k.now.GossipKey || len(k.now.GossipKeys) == 0 || manifest.Sum(k.now.GossipKeys[0]) == r.GossipProof {
 		return
 	}
-	if k.now.GossipKey--; len(k.now.GossipKeys) > 1 { // else there is no better one until the right one comes
+	if k.now.GossipKey--; len(k.now.GossipKeys) > 1 { // keep a sole key until the right one arrives
 		k.now.GossipKeys = k.now.GossipKeys[1:]
 	}
-	if k.now.GossipKey >= r.GossipKey { // however far the roster that gave way had counted
+	if k.now.GossipKey >= r.GossipKey { // the superseded roster may have been several keys ahead
 		if k.now.GossipKey = r.GossipKey; r.GossipKey > 0 && manifest.Sum(k.now.GossipKeys[0]) != r.GossipProof {
 			k.now.GossipKey--
 		}

@@ -12,14 +12,14 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// storedOrders is the file "orders".
+// storedOrders is the content of the file "orders".
 type storedOrders struct {
 	Format uint         `cbor:"0,keyasint"`
 	Chain  []join.Proof `cbor:"1,keyasint"`
 	Order  []join.Proof `cbor:"2,keyasint"`
 }
 
-// takeGenesis takes the start of a newer generation, which ends an alarm.
+// acceptGenesis accepts the genesis of a newer generation, which also clears an alarm.
 func (k *Keeper) takeGenesis(r *join.MetaReply, keep bool) error {
 	if len(r.Genesis) == 0 || k.now.Trust == nil {
 		return nil
@@ -32,7 +32,7 @@ func (k *Keeper) takeGenesis(r *join.MetaReply, keep bool) error {
 		switch known := k.ledger.Genesis().Order.Generation; {
 		case g.Order.Generation <= known && k.overrules(g):
 			k.log.Warn("a start of the swarm by a key that counts no more is given up", "generation", known)
-			if err := statedir.Remove(k.dir.Path("orders")); err != nil { // they may pass for those of g
+			if err := statedir.Remove(k.dir.Path("orders")); err != nil { // they could be mistaken for orders of g
 				return err
 			}
 			k.saved = order.Pointer{}
@@ -58,8 +58,8 @@ func (k *Keeper) takeGenesis(r *join.MetaReply, keep bool) error {
 	return nil
 }
 
-// takeOrders takes the chain of electorates and the newest order. What is proven before
-// one that is refused counts, and is written down.
+// acceptOrders accepts the chain of voter changes and the newest order. If an order is rejected,
+// the valid orders before it still take effect and are persisted.
 func (k *Keeper) takeOrders(r *join.MetaReply, keep bool) error {
 	if k.ledger == nil || k.overruled(r) {
 		return nil
@@ -69,18 +69,18 @@ func (k *Keeper) takeOrders(r *join.MetaReply, keep bool) error {
 		k.saved = k.ledger.Newest().Order.Pointer()
 	}
 	newest := k.ledger.Newest()
-	if k.saved == newest.Order.Pointer() || newest.Certificate == nil { // the genesis proves its own order
+	if k.saved == newest.Order.Pointer() || newest.Certificate == nil { // the genesis order has no certificate and is stored with the genesis
 		return refused
 	}
 	s := storedOrders{Format: 1, Chain: EncodeProofs(k.ledger.Chain()...), Order: EncodeProofs(newest)}
 	if err := durable.WriteVital(k.dir.Path("orders"), canonical.Encode(s), 0o600); err != nil {
-		return errors.Join(refused, err) // tried again with the next offer
+		return errors.Join(refused, err) // retried with the next offer
 	}
 	k.saved = newest.Order.Pointer()
 	return refused
 }
 
-// accept takes orders up to the first that is refused.
+// acceptProofs adds orders to the ledger, and stops at the first rejected order.
 func (k *Keeper) accept(list []join.Proof) error {
 	for _, p := range list {
 		proven, err := decodeProof(p)
@@ -88,7 +88,7 @@ func (k *Keeper) accept(list []join.Proof) error {
 			return err
 		}
 		if proven.Order.Generation != k.ledger.Genesis().Order.Generation {
-			continue // of another generation: its genesis decides
+			continue // orders of another generation need that generation's genesis
 		}
 		if err := k.ledger.Accept(proven); err != nil && !errors.Is(err, order.ErrOld) {
 			return fmt.Errorf("order refused: %w", err)
@@ -97,7 +97,7 @@ func (k *Keeper) accept(list []join.Proof) error {
 	return nil
 }
 
-// EncodeProofs is how orders are sent, and written down.
+// EncodeProofs converts certified orders into their wire and storage form.
 func EncodeProofs(of ...order.Proven) (out []join.Proof) {
 	for _, p := range of {
 		out = append(out, join.Proof{Order: p.Order.Encode(), Certificate: p.Certificate.Encode()})

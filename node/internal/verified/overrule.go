@@ -7,11 +7,13 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Numbers only rise while the key that signed them counts. Who has stolen one can sign the highest that there is,
-// and show it to some robots only: so each node lets go of it by itself when the owners take that key out.
+// Counters must increase only while the key that signed them is valid. A thief can sign the highest
+// possible number and send it to only some robots. Each node therefore discards such a number
+// itself when the owners revoke the key.
 
-// overrules reports whether g takes the place of the genesis here whatever their numbers: that one's key was
-// taken out, and g was signed since. An earlier start of a key that still counts is no way back.
+// overrules reports whether g replaces the current genesis regardless of their generation numbers.
+// It does if the current genesis's key was revoked and g was signed after that. An older genesis
+// cannot be replayed, even if its key is still valid.
 func (k *Keeper) overrules(g *order.Genesis) bool {
 	e, err := envelope.Decode(k.now.SealedGenesis, envelope.Genesis)
 	if err != nil || k.genesisCounts() {
@@ -21,8 +23,8 @@ func (k *Keeper) overrules(g *order.Genesis) bool {
 	return g.Order.Trust.Root >= root
 }
 
-// overruled reports whether the orders in r go on from a genesis that does not count. Its number may be
-// that of the one here, and they are no second truth for that.
+// overruled reports whether the orders in r follow a genesis without a valid signature. That
+// genesis may have the current generation number, and its orders must not be mistaken for a fork.
 func (k *Keeper) overruled(r *join.MetaReply) bool {
 	if len(r.Genesis) == 0 {
 		return false
@@ -31,7 +33,7 @@ func (k *Keeper) overruled(r *join.MetaReply) bool {
 	return err != nil
 }
 
-// lowerHalt holds the halt token against keys that are new here: see halt.Ceiling.
+// clampHalt limits the halt token's counter after the trust metadata has changed; see halt.Ceiling.
 func (k *Keeper) lowerHalt(*join.MetaReply, bool) error {
 	if k.haltKeys == k.now.Trust {
 		return nil

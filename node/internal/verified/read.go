@@ -11,8 +11,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Read verifies documents by each other and by the first root alone, and keeps nothing. The view has trust
-// metadata, a roster, and orders if there is a genesis; its halt and gossip keys are not verified.
+// Read verifies the documents in r against each other and the initial root, and stores nothing. The
+// view has trust metadata, a roster and, if r has a genesis, orders. Its halt token and gossip keys
+// are not verified.
 func Read(swarm string, root manifest.Digest, r *join.MetaReply) (*View, error) {
 	v := &View{Swarm: swarm, Root: root, SealedRoster: r.Roster, SealedHalt: r.Halt, GossipKeys: r.GossipKeys, GossipKey: r.GossipKey}
 	b, err := trust.DecodeBundle(r.Trust)

@@ -8,9 +8,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// recall finds trust metadata and a roster among the documents, where the disk has lost the ones
-// that counted: there may be nobody to ask, as for a laptop before its first robot. r is what
-// else was stored.
+// recoverFromStore restores lost trust metadata and a lost roster from the document store. No other
+// member may exist to provide them, as on a laptop before the first robot joins. r holds the other
+// stored documents.
 func (k *Keeper) recall(r *join.MetaReply) error {
 	if k.now.Trust == nil {
 		r.Trust = newestOf(k.docs, join.TrustDocument, func(data []byte) uint64 {
@@ -38,11 +38,12 @@ func (k *Keeper) recall(r *join.MetaReply) error {
 	return nil
 }
 
-// newestOf is the document of a kind with the highest version; 0 is of one that does not count.
+// newestOf returns the stored document of a kind with the highest version. version returns 0 for an
+// invalid document.
 func newestOf(d Documents, kind join.DocumentKind, version func([]byte) uint64) (best []byte) {
 	all, err := d.All(kind)
 	if err != nil {
-		return nil // then others are asked
+		return nil // the node then requests the document from other members
 	}
 	var newest uint64
 	for _, g := range all {

@@ -8,16 +8,16 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Releases are those whose documents are here, signed or not.
+// Releases provides the releases whose documents are stored locally, signed or not.
 type Releases struct {
 	docs    Documents
 	decoded Decoded[manifest.Release]
 }
 
-// ReleasesIn are those among documents.
+// ReleasesIn returns the releases in a document store.
 func ReleasesIn(docs Documents) *Releases { return &Releases{docs: docs} }
 
-// Get returns the release with this digest if its document is here, else nil.
+// Get returns the release with this digest, or nil if its document is not stored.
 func (r *Releases) Get(g manifest.Digest) *manifest.Release {
 	if rel := r.decoded.Get(g); rel != nil {
 		return rel
@@ -34,11 +34,11 @@ func (r *Releases) Get(g manifest.Digest) *manifest.Release {
 	return rel
 }
 
-// All lists them by component and counter.
+// All returns the stored releases, sorted by component and counter.
 func (r *Releases) All() []*manifest.Release {
 	all, err := r.docs.All(join.ReleaseDocument)
 	if err != nil {
-		return nil // a folder that cannot be read has none for us
+		return nil // treat an unreadable directory as empty
 	}
 	var out []*manifest.Release
 	for _, g := range all {
@@ -52,8 +52,8 @@ func (r *Releases) All() []*manifest.Release {
 	return out
 }
 
-// Named finds a release by its name: the one that v's owner has signed, else the newest of
-// that name; nil if none is here.
+// Named returns the release with this component and version. It prefers the release that the owner
+// has signed, and otherwise returns the newest match, or nil.
 func (r *Releases) Named(v *View, component, version string) *manifest.Release {
 	if v != nil && v.Trust != nil {
 		if l, ok := v.Trust.Release(component, version); ok {
@@ -71,11 +71,11 @@ func (r *Releases) Named(v *View, component, version string) *manifest.Release {
 	return found
 }
 
-// MaxIntermediate bounds the steps from what a robot runs to what the swarm runs.
+// MaxIntermediate limits the upgrade steps from a robot's release to the swarm's active release.
 const MaxIntermediate = 8
 
-// Intermediate reports whether the release with digest d is a step towards active, as
-// far as the releases that are here tell; others are asked for by want.
+// Intermediate reports whether release d is on an upgrade path to active, according to the stored
+// releases. It requests missing release documents through want.
 func (r *Releases) Intermediate(v *View, active manifest.Ref, d manifest.Digest, want func(join.DocumentKind, manifest.Digest) bool) bool {
 	if v.Trust == nil {
 		return false

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// takeRoster takes a newer roster, with the gossip key that it vouches for.
+// acceptRoster accepts a newer roster and the gossip key that it authenticates.
 func (k *Keeper) takeRoster(r *join.MetaReply, keep bool) error {
 	if len(r.Roster) == 0 || k.now.Trust == nil {
 		return nil
@@ -23,7 +23,8 @@ func (k *Keeper) takeRoster(r *join.MetaReply, keep bool) error {
 		return nil
 	}
 	if keep {
-		// The key before the roster that names it: it may be here only.
+		// Store the key before the roster that refers to it, because this node may have the only
+		// copy.
 		if err := k.takeKeys(r, roster, keep); err != nil {
 			return err
 		}
@@ -38,7 +39,7 @@ func (k *Keeper) takeRoster(r *join.MetaReply, keep bool) error {
 	forked := was.Roster != nil && (ref.Epoch < was.RosterRef.Epoch || k.docs.Forked(roster, ref, was.RosterRef))
 	k.now.Roster, k.now.RosterRef, k.now.SealedRoster, k.ownRoster = roster, ref, r.Roster, k.own
 	if forked && roster.GossipKey == k.now.GossipKey || roster.GossipKey < k.now.GossipKey {
-		k.unproven() // a key that only the roster that gave way vouched for
+		k.unproven() // only the superseded roster may have authenticated the newest key
 	}
 	if forked && own && k.Lost != nil {
 		k.Lost(k.now.ID, lostRoster(was.Roster, roster))
@@ -46,11 +47,12 @@ func (k *Keeper) takeRoster(r *join.MetaReply, keep bool) error {
 	return nil
 }
 
-// wantsRoster reports whether a roster replaces the one that is here. The one that
-// the order names does, also when the one here has a higher epoch and was made from
-// another: two laptops signed at once. What was made from another than the order
-// names is not taken. It may be that the documents in between are not here; then the
-// higher epoch counts, and the order after it sorts it out.
+// wantsRoster reports whether a roster replaces the current one.
+//
+// The roster that the order refers to wins, even over a higher epoch on another branch. Branches
+// arise when two laptops sign at the same time. A roster on a different branch than the order's is
+// rejected. If rosters in between are missing, the higher epoch wins, and the next order resolves
+// the conflict.
 func (k *Keeper) wantsRoster(roster *member.Roster, ref order.RosterRef) bool {
 	known := k.now.RosterRef
 	switch {

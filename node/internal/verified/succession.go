@@ -13,24 +13,27 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A succession is a newer root of the owners' that comes with a genesis and a roster of its own, for the
-// keys that signed those here count no more, or those that signed the new ones did not count yet. It is the
-// one way in for trust metadata that no known order names: whoever was away could not verify that order,
-// and whoever has stolen an operator's key must not be able to keep it from being decided.
+// A succession is a key rotation: a newer TUF root that comes with its own genesis and roster.
+// These are needed because the keys that signed the current documents are revoked, or the keys that
+// signed the new ones were not valid before.
 //
-// Each of the three documents is of no use without the others. So all are written into one file before any is
-// taken, and a node that loses its power in between takes them again when it starts. So it is with a genesis and
-// its roster that were made here under the same keys: nobody else has these yet.
+// It is the only way to accept trust metadata that no known order refers to. A node that was
+// offline could not verify such an order, and the thief of an operator's key must not be able to
+// block the rotation.
+//
+// The three documents are only useful together. They are therefore written to successionFile before
+// any is applied, and are applied again at startup after a power cut. The same holds for a locally
+// created genesis and roster under unchanged keys, which no other member has yet.
 const successionFile = "succession"
 
-// succeeds returns the trust metadata in r if that is a succession.
+// successionTrust returns the trust metadata in r if r is a succession, or nil.
 func (k *Keeper) succeeds(r *join.MetaReply) *trust.Bundle {
 	if len(r.Trust) == 0 || k.bundle == nil {
 		return nil
 	}
 	b, err := trust.DecodeBundle(r.Trust)
 	if err != nil || len(b.Roots) <= len(k.bundle.Roots) {
-		return nil // takeTrust says what is wrong with it
+		return nil // acceptTrust reports any error
 	}
 	s, err := trust.Open(k.now.Root, b, nil, k.now.Floor())
 	if err != nil {
@@ -50,7 +53,8 @@ func (k *Keeper) succeeds(r *join.MetaReply) *trust.Bundle {
 	return b
 }
 
-// takeWhole is Take for documents that count only together. b is the trust metadata of a succession, or nil.
+// acceptAtomically applies documents that are only valid together. b is the trust metadata of a
+// succession, or nil.
 func (k *Keeper) takeWhole(r *join.MetaReply, b *trust.Bundle) error {
 	path := k.dir.Path(successionFile)
 	if err := durable.WriteFile(path, canonical.Encode(r), 0o600); err != nil {
@@ -58,19 +62,19 @@ func (k *Keeper) takeWhole(r *join.MetaReply, b *trust.Bundle) error {
 	}
 	var err error
 	bundle, ledger := k.bundle, k.ledger
-	if b != nil && k.ledger != nil { // else any newer metadata is taken
+	if b != nil && k.ledger != nil { // without a ledger, any newer metadata is accepted anyway
 		err = k.takeNamedTrust(b, true)
 	}
 	if err == nil {
 		err = k.takeParts(r, true)
 	}
 	if err != nil && (k.bundle != bundle || k.ledger != ledger) {
-		return err // taken in part: the disk may take the rest after the next start
+		return err // partly applied: keep the file, so that the next start applies the rest
 	}
 	return errors.Join(err, statedir.Remove(path))
 }
 
-// resumeSuccession takes again what was being taken when the node ended.
+// resumeSuccession completes a succession that a shutdown interrupted.
 func (k *Keeper) resumeSuccession() error {
 	path := k.dir.Path(successionFile)
 	data, err := statedir.ReadOptional(path)
@@ -87,13 +91,13 @@ func (k *Keeper) resumeSuccession() error {
 	return errors.Join(err, statedir.Remove(path))
 }
 
-// genesisCounts reports whether the genesis here is signed by a key that still may.
+// genesisValid reports whether the current genesis is signed by a key that is still authorized.
 func (k *Keeper) genesisCounts() bool {
 	_, _, err := order.OpenGenesis(k.now.SealedGenesis, k.now.Swarm, k.now.Trust.Roles().Genesis)
 	return err == nil
 }
 
-// rosterCounts reports whether the roster here is signed by a key that still may.
+// rosterValid reports whether the current roster is signed by a key that is still authorized.
 func (k *Keeper) rosterCounts() bool {
 	_, _, err := member.OpenRoster(k.now.SealedRoster, k.now.Swarm, k.now.Trust.Roles().Roster)
 	return err == nil

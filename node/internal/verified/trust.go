@@ -15,23 +15,24 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// ErrOvertaken is returned for what was signed here against trust metadata or a roster
-// that another laptop replaced first. Sign it again: it is then made from what is
-// current.
+// ErrOvertaken is returned when a locally signed change is based on trust metadata or a roster that
+// another laptop has replaced. Sign the change again, so that it is based on the current version.
 var ErrOvertaken = errors.New("node: another laptop was first")
 
-// storedBase is the file "trust-base": it says that the metadata with this digest was
-// taken before any order named it, and what the swarm went by then. Of other
-// metadata in the file "trust" it says nothing.
+// storedBase is the content of the file "trust-base". It records that the metadata with digest
+// Undecided was accepted before any order referred to it, and which metadata was decided at that
+// time. It is ignored if the file "trust" holds different metadata.
 type storedBase struct {
 	Format    uint            `cbor:"0,keyasint"`
 	Undecided manifest.Digest `cbor:"1,keyasint"`
-	Base      []byte          `cbor:"2,keyasint"` // encoded bundle; empty if none was decided before
+	Base      []byte          `cbor:"2,keyasint"` // encoded bundle; empty if none had been decided
 }
 
-// takeTrust takes trust metadata that the newest order names, or that was made here,
-// or any before there are orders. Publishing is compare-and-swap: of two operators who
-// publish at once the order names one, and the other's metadata gives way, here too.
+// acceptTrust accepts trust metadata that the newest order refers to or that was created locally.
+// Before the first order it accepts any valid metadata.
+//
+// Publishing is a compare-and-swap. If two operators publish at once, the order refers to one
+// version, which also replaces the other on the losing operator's node.
 func (k *Keeper) takeTrust(r *join.MetaReply, keep bool) error {
 	if len(r.Trust) == 0 || (k.bundle != nil && manifest.Sum(r.Trust) == k.bundle.Digest()) {
 		return nil
@@ -45,7 +46,7 @@ func (k *Keeper) takeTrust(r *join.MetaReply, keep bool) error {
 		case k.ledger.Newest().Order.Trust.Digest == b.Digest():
 			return k.takeNamedTrust(b, keep)
 		case !k.own:
-			// Not decided (yet). Kept, so that a voter can look at it.
+			// No order refers to it yet. Store it so that a voter can check it.
 			if _, err := trust.Open(k.now.Root, b, nil, k.now.Floor()); err != nil {
 				return fmt.Errorf("trust metadata refused: %w", err)
 			}
@@ -57,7 +58,7 @@ func (k *Keeper) takeTrust(r *join.MetaReply, keep bool) error {
 	if err != nil {
 		return fmt.Errorf("trust metadata refused: %w", err)
 	}
-	if !keep { // read back, and loadBase knows whether it is decided
+	if !keep { // loaded from disk; loadBase has determined whether it is decided
 		k.bundle, k.now.Trust = b, s
 		return nil
 	}
@@ -75,12 +76,12 @@ func (k *Keeper) takeTrust(r *join.MetaReply, keep bool) error {
 	return nil
 }
 
-// takeNamedTrust takes what the newest order names. It must go on from what was
-// decided before, not from what was only signed here; the latter stays if it goes on
-// from b, and else is lost.
+// acceptDecidedTrust accepts b, the metadata that the newest order refers to. b must extend the
+// previously decided metadata, not undecided local metadata. Local metadata is kept if it extends
+// b, and is discarded otherwise.
 func (k *Keeper) takeNamedTrust(b *trust.Bundle, keep bool) error {
 	if k.undecided && k.base != nil && k.base.Digest() == b.Digest() {
-		return nil // what is here was made from it, and waits to be decided
+		return nil // the local metadata is based on b and awaits a decision
 	}
 	before := k.bundle
 	if k.undecided {
@@ -116,7 +117,7 @@ func (k *Keeper) takeNamedTrust(b *trust.Bundle, keep bool) error {
 	return k.decided()
 }
 
-// settleTrust notes that an order names the metadata that is here.
+// settleTrust marks the current metadata as decided once an order refers to it.
 func (k *Keeper) settleTrust(*join.MetaReply, bool) error {
 	if !k.undecided || k.ledger == nil || k.ledger.Newest().Order.Trust.Digest != k.bundle.Digest() {
 		return nil
@@ -124,7 +125,7 @@ func (k *Keeper) settleTrust(*join.MetaReply, bool) error {
 	return k.decided()
 }
 
-// decided ends the time in which the metadata here was ours alone.
+// markDecided records that the current metadata is decided.
 func (k *Keeper) decided() error {
 	k.undecided, k.base = false, nil
 	return statedir.Remove(k.dir.Path("trust-base"))
@@ -137,8 +138,8 @@ func (k *Keeper) saveTrust(b *trust.Bundle) error {
 	return durable.WriteFile(k.dir.Path("trust"), b.Encode(), 0o600)
 }
 
-// saveBase is called before saveTrust: without power in between, it names metadata
-// that is not there, and says nothing.
+// saveBase must be called before saveTrust. After a power cut between the two, the file refers to
+// metadata that was not stored, and is ignored.
 func (k *Keeper) saveBase(undecided, base *trust.Bundle) error {
 	s := storedBase{Format: 1, Undecided: undecided.Digest(), Base: []byte{}}
 	if base != nil {
@@ -147,8 +148,8 @@ func (k *Keeper) saveBase(undecided, base *trust.Bundle) error {
 	return durable.WriteFile(k.dir.Path("trust-base"), canonical.Encode(s), 0o600)
 }
 
-// loadBase reads what saveBase wrote about the metadata in stored. What cannot be read
-// makes that count as decided, which protects best from going back.
+// loadBase reads what saveBase recorded about the metadata in stored. If the file is unreadable,
+// the metadata counts as decided, which best protects against rollback attacks.
 func (k *Keeper) loadBase(stored []byte) {
 	data, err := statedir.ReadOptional(k.dir.Path("trust-base"))
 	if err == nil && len(data) == 0 {
@@ -174,7 +175,7 @@ func (k *Keeper) loadBase(stored []byte) {
 	}
 }
 
-// baseSet is base as a set, or nil.
+// baseSet returns k.base as a verified set, or nil.
 func (k *Keeper) baseSet() *trust.Set {
 	if k.base == nil {
 		return nil
@@ -187,9 +188,9 @@ func (k *Keeper) baseSet() *trust.Set {
 	return s
 }
 
-// GoesOn reports whether next takes up all that prev says: its versions go on from
-// prev's, it lists every release that prev lists, and the roles are those of prev
-// unless prev left them as they were in base. Without base (nil) they must be equal.
+// GoesOn reports whether next extends prev without losing anything. Its versions must follow
+// prev's, and it must list every release that prev lists. Its roles must equal prev's, unless prev
+// left the roles of base unchanged. base may be nil.
 func GoesOn(prev, next, base *trust.Set) bool {
 	_, err := trust.Open(prev.Root(), next.Bundle(), prev.Bundle(), prev.SignedAt())
 	return err == nil && len(unlisted(prev, next)) == 0 && (sameRoles(prev, next) || (base != nil && sameRoles(prev, base)))
@@ -199,19 +200,19 @@ func sameRoles(a, b *trust.Set) bool {
 	return slices.Equal(canonical.Encode(a.Roles()), canonical.Encode(b.Roles()))
 }
 
-// unlisted are the releases that in lists and from does not.
+// unlisted returns the releases that are listed in the set in but not in the set from.
 func unlisted(in, from *trust.Set) []trust.Listed {
 	there := from.Releases()
 	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool { return slices.Contains(there, l) })
 }
 
-// LostTrust says what of ours the swarm's metadata does not have, and what to do.
+// LostTrust describes the local changes that the swarm's metadata lacks, and how to publish them.
 func LostTrust(ours, swarms *trust.Set) string {
 	var names []string
 	for _, l := range unlisted(ours, swarms) {
 		names = append(names, l.Ref.Version+" of "+l.Component)
 	}
-	const more = 4 // a line for people
+	const more = 4 // keep the message to one line
 	switch n := len(names); {
 	case n == 0 && !sameRoles(ours, swarms):
 		names = []string{"a change of roles"}

@@ -13,10 +13,10 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// View is what a node has verified of its swarm at one moment. It is immutable.
+// View is an immutable snapshot of a node's verified knowledge of its swarm.
 type View struct {
 	Swarm string
-	Root  manifest.Digest // of the first TUF root
+	Root  manifest.Digest // digest of the initial TUF root
 	Self  member.Index
 	ID    member.ID
 	// Trust and Roster are nil until the first of each has been verified.
@@ -28,33 +28,33 @@ type View struct {
 	GenesisRef manifest.Digest
 	Order      *order.Order
 	Electorate *order.Electorate
-	// Halted says that a halt lies over the swarm, or that the halt file cannot be
-	// read. Alarm is why this robot holds still by itself: conflicting certified orders.
+	// Halted is true if updates are frozen or the halt file is unreadable. Alarm is set if this
+	// robot has suspended updates itself, because it saw conflicting certified orders.
 	Halted     bool
 	HaltReason string
 	Alarm      string
 
-	Key           envelope.Key // this node's
+	Key           envelope.Key // this node's public key
 	Proven        order.Proven
 	Chain         []order.Proven
-	SealedRoster  []byte // sealed
-	SealedGenesis []byte // sealed
-	SealedHalt    []byte // sealed; nil before the first
-	// undecided says that no order has named Trust yet; base is then the one that it
-	// would replace, or zero if none was decided before.
+	SealedRoster  []byte // the signed encoding
+	SealedGenesis []byte // the signed encoding
+	SealedHalt    []byte // the signed encoding; nil before the first token
+	// undecided is true if no order refers to Trust yet. base is then the digest of the metadata
+	// that Trust would replace, or zero if none was decided.
 	undecided bool
 	base      manifest.Digest
 	byKey     keyIndex
 
 	HaltCounter uint64
-	GossipKeys  [][]byte // of gossip, newest first
+	GossipKeys  [][]byte // newest first
 	GossipKey   uint32
-	KeysInUse   [][]byte      // the same keys as gossip uses them: the first encrypts
-	Superseded  chan struct{} // closed when a newer view is there
+	KeysInUse   [][]byte      // the same keys in keyring order; the first encrypts
+	Superseded  chan struct{} // closed when a newer view is published
 	Learnt      time.Time
 }
 
-// Pointer is where the newest verified order stands; zero before the first.
+// Pointer returns the position of the newest verified order, or zero if there is none.
 func (v *View) Pointer() order.Pointer {
 	if v.Order == nil {
 		return order.Pointer{}
@@ -62,7 +62,7 @@ func (v *View) Pointer() order.Pointer {
 	return v.Order.Pointer()
 }
 
-// Me is this node's entry in the roster, or nil if it has none (any more).
+// Me returns this node's roster entry, or nil if it is not a member.
 func (v *View) Me() *member.Member {
 	if v.Roster == nil {
 		return nil
@@ -96,7 +96,7 @@ func (v *View) KeyOf(i member.Index) envelope.Key {
 	return m.Key
 }
 
-// NameOf is a member's name for people.
+// NameOf returns a member's display name.
 func (v *View) NameOf(i member.Index) string {
 	if v.Roster != nil && int(i) < len(v.Roster.Members) {
 		return string(v.Roster.Members[i].ID)
@@ -107,17 +107,17 @@ func (v *View) NameOf(i member.Index) string {
 // Votes reports whether this node is a voter.
 func (v *View) Votes() bool { return v.Electorate != nil && v.Electorate.Seat(v.Key) >= 0 }
 
-// Frozen reports whether this robot starts nothing, for a halt or an alarm.
+// Frozen reports whether a halt token or an alarm keeps this robot from starting updates.
 func (v *View) Frozen() bool { return (v.Halted && !planted.Is("ignore-halt")) || v.Alarm != "" }
 
-// Withdrawn reports whether the newest order takes the release back that a robot runs of a
-// component. A halt freezes what is new; this a robot leaves under a halt as well, for whoever has
-// stopped everything wants to be rid of it. An alarm leaves nothing to go by.
+// Withdrawn reports whether the newest order rolls back the release that a robot runs for a
+// component. A rollback also proceeds while updates are frozen, because the user who froze them
+// wants to get rid of the release. During an alarm no order is trusted, so Withdrawn returns false.
 func (v *View) Withdrawn(robot member.Index, component string, runs manifest.Digest) bool {
 	return v.Order != nil && v.Alarm == "" && !runs.IsZero() && rollout.TargetOf(v.Order, robot, component, runs).Cause == rollout.GoingBack
 }
 
-// Roles are the keys that count, none before the first trust metadata.
+// Roles returns the authorized keys. It is empty before the first trust metadata.
 func (v *View) Roles() order.Roles {
 	if v.Trust == nil {
 		return order.Roles{}
@@ -125,7 +125,8 @@ func (v *View) Roles() order.Roles {
 	return v.Trust.Roles()
 }
 
-// Floor is a time that has surely passed: a clock below it is wrong.
+// Floor returns a lower bound for the current time, taken from signed documents. A clock that is
+// earlier is wrong.
 func (v *View) Floor() time.Time {
 	var t time.Time
 	if v.Trust != nil {
@@ -139,8 +140,9 @@ func (v *View) Floor() time.Time {
 	return t
 }
 
-// today is what an operator's node dates a new generation with: its clock, unless the trust
-// metadata is later. A wrong date of the orders before is not handed on.
+// genesisTime returns the timestamp for a new generation: the local time, or the signing time of
+// the trust metadata if that is later. It ignores earlier orders, so that a wrong date in them is
+// not inherited.
 func (v *View) today() time.Time {
 	if at := v.Trust.SignedAt(); time.Now().Before(at) {
 		return at
@@ -148,8 +150,8 @@ func (v *View) today() time.Time {
 	return time.Now()
 }
 
-// Now is this node's best idea of the time: its clock, unless that is surely
-// wrong, and then the floor moved forward by the monotonic clock.
+// Now returns the best estimate of the current time. It is the local time, or Floor plus the
+// monotonic time elapsed since Floor was learnt if that is later.
 func (v *View) Now() time.Time {
 	if at := v.Floor().Add(time.Since(v.Learnt)); time.Now().Before(at) {
 		return at
@@ -157,7 +159,7 @@ func (v *View) Now() time.Time {
 	return time.Now()
 }
 
-// Generation is that of the newest genesis, zero before the first.
+// Generation returns the generation of the newest genesis, or zero if there is none.
 func (v *View) Generation() uint32 {
 	if v.Genesis == nil {
 		return 0
@@ -165,8 +167,8 @@ func (v *View) Generation() uint32 {
 	return v.Genesis.Order.Generation
 }
 
-// MayPropose reports whether the trust metadata here is what the order names, or was
-// made from it. Else it is older, or another laptop published first.
+// MayPropose reports whether the local trust metadata is the version that the order refers to, or
+// is based on it. Otherwise it is outdated, or another laptop has published first.
 func (v *View) MayPropose() bool {
 	return v.Trust.Ref() == v.Order.Trust || (v.undecided && v.base == v.Order.Trust.Digest)
 }
