@@ -106,18 +106,18 @@ func noAlerts() error {
 // Alerts returns the node's active alerts.
 func (c *Client) Alerts(ctx context.Context) (*Alerts, error) {
 	a, err := get[Alerts](ctx, c, "/v1/alerts")
-	return a, beforeAlerts(err)
+	return a, explainAlertsUnsupported(err)
 }
 
 // TestAlerts makes the node send a test message through each alert channel.
 func (c *Client) TestAlerts(ctx context.Context) (*AlertTest, error) {
 	t, err := post[AlertTest](ctx, c, "/v1/alerts/test", struct{}{})
-	return t, beforeAlerts(err)
+	return t, explainAlertsUnsupported(err)
 }
 
 // explainAlertsUnsupported replaces the "not found" error of an older node, which lacks the alert
 // routes, with an explanation.
-func beforeAlerts(err error) error {
+func explainAlertsUnsupported(err error) error {
 	var p *Problem
 	if errors.As(err, &p) && p.status == http.StatusNotFound {
 		return &Problem{Schema: ProblemSchema, Code: Refused, Reason: "the node runs an older Starling, which has no alerts", Next: "update it, and start it again"}

@@ -11,7 +11,7 @@ import (
 // settings in an audit log may contain secrets.
 func (s *Server) postAudit(r *http.Request) (any, error) {
 	var q audit.Request
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	return s.n.Audit(r.Context(), &q)
@@ -19,5 +19,5 @@ func (s *Server) postAudit(r *http.Request) (any, error) {
 
 // Audit returns a page of a member's audit log.
 func (c *Client) Audit(ctx context.Context, q *audit.Request) (*audit.Page, error) {
-	return parse[audit.Page](c.peek(ctx, "/v1/audit", q))
+	return parse[audit.Page](c.postReadOnly(ctx, "/v1/audit", q))
 }

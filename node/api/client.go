@@ -26,7 +26,7 @@ import (
 
 // maxResponseBytes limits a response body. The largest are a manifest and the list of a thousand
 // members with their reports.
-const maxAnswer = 64 << 20
+const maxResponseBytes = 64 << 20
 
 // A Client sends requests to the node behind one socket. It is safe for concurrent use. Every error
 // that its methods return is a *Problem.
@@ -287,9 +287,9 @@ func (c *Client) do(ctx context.Context, method, path, kind string, in []byte) (
 		return nil, err
 	}
 	defer resp.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	data, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
-		return nil, c.lost(ctx, err)
+		return nil, c.connectionProblem(ctx, err)
 	}
 	if method == http.MethodPost {
 		c.changed.Store(true)
@@ -311,17 +311,17 @@ func (c *Client) open(ctx context.Context, method, path, kind string, in []byte,
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, c.lost(ctx, err)
+		return nil, c.connectionProblem(ctx, err)
 	}
 	if resp.StatusCode == http.StatusOK || strings.HasPrefix(path, "/v1/health") {
 		return resp, nil
 	}
 	defer resp.Body.Close()
-	return nil, problemIn(resp)
+	return nil, readProblem(resp)
 }
 
 // readProblem decodes the Problem in an error response.
-func problemIn(resp *http.Response) error {
+func readProblem(resp *http.Response) error {
 	data, err := io.ReadAll(io.LimitReader(resp.Body, maxJSON))
 	p := &Problem{}
 	if err == nil {
@@ -335,7 +335,7 @@ func problemIn(resp *http.Response) error {
 }
 
 // connectionProblem converts a connection error into a Problem.
-func (c *Client) lost(ctx context.Context, err error) error {
+func (c *Client) connectionProblem(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ProblemOf(ctx.Err())
 	}

@@ -31,11 +31,11 @@ const (
 	// maxJSON limits a JSON request body.
 	maxJSON = 64 << 10
 	// decisionTimeout limits the wait for a decision to be applied.
-	decideTime = time.Minute
+	decisionTimeout = time.Minute
 	// publishTimeout limits the wait for new trust metadata to reach the voters.
-	publishTime = 10 * time.Second
+	publishTimeout = 10 * time.Second
 	// pingTimeout limits the node's internal health check.
-	pingTime = 2 * time.Second
+	pingTimeout = 2 * time.Second
 )
 
 // DoneSchema is the schema of an Outcome.
@@ -72,7 +72,7 @@ func readBody(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	rc := http.NewResponseController(w)
-	if err := rc.SetReadDeadline(time.Now().Add(bodyTime)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+	if err := rc.SetReadDeadline(time.Now().Add(bodyTimeout)); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return err
 	}
 	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
@@ -87,7 +87,7 @@ func readBody(w http.ResponseWriter, r *http.Request) error {
 }
 
 // bodyBytes returns the request body, or an error if it is longer than limit.
-func body(r *http.Request, limit int64) ([]byte, error) {
+func bodyBytes(r *http.Request, limit int64) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r.Body, limit+1))
 	if err == nil && int64(len(data)) > limit {
 		return nil, &http.MaxBytesError{Limit: limit}
@@ -96,8 +96,8 @@ func body(r *http.Request, limit int64) ([]byte, error) {
 }
 
 // decodeJSON decodes the request body into v and rejects unknown fields.
-func input(r *http.Request, v any) error {
-	data, err := body(r, maxJSON)
+func decodeJSON(r *http.Request, v any) error {
+	data, err := bodyBytes(r, maxJSON)
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (s *Server) getDocument(r *http.Request) (any, error) {
 }
 
 func (s *Server) getHealth(r *http.Request) (any, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), pingTime)
+	ctx, cancel := context.WithTimeout(r.Context(), pingTimeout)
 	defer cancel()
 	h := &Health{Schema: "starling.health/v1", OK: true, Joined: s.n.View() != nil, Text: "the node answers"}
 	if err := s.n.Ping(ctx); err != nil {
@@ -156,7 +156,7 @@ func (s *Server) getHealth(r *http.Request) (any, error) {
 
 // postDecision proposes a signed decision and responds when it is applied.
 func (s *Server) postDecision(r *http.Request) (any, error) {
-	data, err := body(r, rollout.MaxDecisionBytes)
+	data, err := bodyBytes(r, rollout.MaxDecisionBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +164,7 @@ func (s *Server) postDecision(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), decideTime)
+	ctx, cancel := context.WithTimeout(r.Context(), decisionTimeout)
 	defer cancel()
 	if err := s.n.Propose(ctx, d); err != nil {
 		return nil, err
@@ -176,10 +176,10 @@ func (s *Server) postDecision(r *http.Request) (any, error) {
 // owner may send it.
 func (s *Server) postLevel(r *http.Request) (any, error) {
 	var q levelRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), decideTime)
+	ctx, cancel := context.WithTimeout(r.Context(), decisionTimeout)
 	defer cancel()
 	if err := s.n.RaiseLevel(ctx, q.Level); err != nil {
 		p := ProblemOf(err)
@@ -192,11 +192,11 @@ func (s *Server) postLevel(r *http.Request) (any, error) {
 }
 
 func (s *Server) postTrust(r *http.Request) (any, error) {
-	data, err := body(r, maxBody)
+	data, err := bodyBytes(r, maxBody)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), publishTime)
+	ctx, cancel := context.WithTimeout(r.Context(), publishTimeout)
 	defer cancel()
 	published, err := s.n.TakeTrust(ctx, data)
 	if err != nil {
@@ -211,7 +211,7 @@ func (s *Server) postTrust(r *http.Request) (any, error) {
 
 func (s *Server) postImport(r *http.Request) (any, error) {
 	var q importRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	in, err := s.n.Import(r.Context(), q.Path)
@@ -227,7 +227,7 @@ func (s *Server) postImport(r *http.Request) (any, error) {
 
 func (s *Server) postPack(r *http.Request) (any, error) {
 	var q packRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	if q.Beside {
@@ -246,7 +246,7 @@ type packRequest struct {
 
 func (s *Server) postInvite(r *http.Request) (any, error) {
 	var q node.InviteRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	return s.n.Invite(r.Context(), q)
@@ -254,7 +254,7 @@ func (s *Server) postInvite(r *http.Request) (any, error) {
 
 func (s *Server) postLabels(r *http.Request) (any, error) {
 	var q labelsRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	id := member.ID(r.PathValue("id"))
@@ -287,7 +287,7 @@ func (s *Server) postRevoke(r *http.Request) (any, error) {
 
 func (s *Server) postBegin(r *http.Request) (any, error) {
 	var q beginRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	if q.Renew {
@@ -311,7 +311,7 @@ func (s *Server) postBegin(r *http.Request) (any, error) {
 
 func (s *Server) postReach(r *http.Request) (any, error) {
 	var q reachRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	return s.n.Reach(r.Context(), q.Address)
@@ -319,16 +319,16 @@ func (s *Server) postReach(r *http.Request) (any, error) {
 
 func (s *Server) postGate(r *http.Request) (any, error) {
 	var q node.GateRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
-	q.Owner = s.owned(r, q.Owner)
+	q.Owner = s.leaseOwner(r, q.Owner)
 	return s.n.SetGate(q)
 }
 
 func (s *Server) postConditions(r *http.Request) (any, error) {
 	var q node.ConditionsRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	return s.n.SetConditions(q)
@@ -336,7 +336,7 @@ func (s *Server) postConditions(r *http.Request) (any, error) {
 
 func (s *Server) postRollback(r *http.Request) (any, error) {
 	var q rollbackRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	return s.n.Rollback(r.Context(), q.Component, q.Reason)
@@ -344,14 +344,14 @@ func (s *Server) postRollback(r *http.Request) (any, error) {
 
 func (s *Server) postProgram(r *http.Request) (any, error) {
 	var q node.ProgramRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	return s.n.SetProgram(r.Context(), q)
 }
 
 func (s *Server) postHalt(r *http.Request) (any, error) {
-	data, err := body(r, int64(envelope.MaxBytes(envelope.Halt)))
+	data, err := bodyBytes(r, int64(envelope.MaxBytes(envelope.Halt)))
 	if err != nil {
 		return nil, err
 	}
@@ -369,11 +369,11 @@ func (s *Server) postHandover(r *http.Request) (any, error) {
 }
 
 func (s *Server) postPublish(r *http.Request) (any, error) {
-	data, err := body(r, node.MaxPublicationBytes)
+	data, err := bodyBytes(r, node.MaxPublicationBytes)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), decideTime)
+	ctx, cancel := context.WithTimeout(r.Context(), decisionTimeout)
 	defer cancel()
 	if err := s.n.Publish(ctx, data); err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 // request, and logs may contain secrets.
 func (s *Server) postLogs(r *http.Request) (any, error) {
 	var q node.LogsRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	return s.n.Logs(r.Context(), &q)
@@ -23,7 +23,7 @@ func (s *Server) postLogs(r *http.Request) (any, error) {
 
 func (s *Server) postPreserve(r *http.Request) (any, error) {
 	var q node.EvidenceRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	return s.n.Evidence(r.Context(), &q)
@@ -31,16 +31,16 @@ func (s *Server) postPreserve(r *http.Request) (any, error) {
 
 // Logs returns a page of the output of a machine's programs and its daemon.
 func (c *Client) Logs(ctx context.Context, q *node.LogsRequest) (*node.Logs, error) {
-	return parse[node.Logs](c.peek(ctx, "/v1/logs", q))
+	return parse[node.Logs](c.postReadOnly(ctx, "/v1/logs", q))
 }
 
 // Evidence returns one piece of a machine's evidence archive.
 func (c *Client) Evidence(ctx context.Context, q *node.EvidenceRequest) (*node.EvidencePiece, error) {
-	return parse[node.EvidencePiece](c.peek(ctx, "/v1/preserve", q))
+	return parse[node.EvidencePiece](c.postReadOnly(ctx, "/v1/preserve", q))
 }
 
 // postReadOnly sends a POST request that modifies nothing, and so does not affect Changed.
-func (c *Client) peek(ctx context.Context, path string, q any) ([]byte, error) {
+func (c *Client) postReadOnly(ctx context.Context, path string, q any) ([]byte, error) {
 	data, err := json.Marshal(q)
 	if err != nil {
 		return nil, ProblemOf(err)
@@ -54,8 +54,8 @@ func (c *Client) peek(ctx context.Context, path string, q any) ([]byte, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	if data, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswer)); err != nil {
-		return nil, c.lost(ctx, err)
+	if data, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes)); err != nil {
+		return nil, c.connectionProblem(ctx, err)
 	}
 	return data, nil
 }

@@ -82,7 +82,7 @@ func content(kind string, schema object, more ...entry) object {
 
 func (r route) operation(s *schemas, tag string) object {
 	op := object{{"operationId", r.id}, {"tags", []string{tag}}, {"summary", r.summary}, {"description", r.text}}
-	if path, post := strings.CutPrefix(r.pattern, "POST "); post && slices.Contains(forPrograms, path) {
+	if path, post := strings.CutPrefix(r.pattern, "POST "); post && slices.Contains(groupRoutes, path) {
 		op = append(op, entry{"x-group", true})
 	}
 	var params []object

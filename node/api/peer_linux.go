@@ -6,7 +6,7 @@ import (
 )
 
 // peerUID returns the caller's user ID as reported by the kernel (SO_PEERCRED in unix(7)).
-func userOf(c net.Conn) (uid int, ok bool) {
+func peerUID(c net.Conn) (uid int, ok bool) {
 	u, isUnix := c.(*net.UnixConn)
 	if !isUnix {
 		return 0, false

@@ -5,4 +5,4 @@ package api
 import "net"
 
 // peerUID always fails, because Share is supported on Linux only.
-func userOf(net.Conn) (uid int, ok bool) { return 0, false }
+func peerUID(net.Conn) (uid int, ok bool) { return 0, false }

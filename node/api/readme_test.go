@@ -20,5 +20,5 @@ func TestReadmeHasTheRoutes(t *testing.T) {
 	for _, m := range regexp.MustCompile("`POST (/v1/[^` ]+)` \\+").FindAllStringSubmatch(string(page), -1) {
 		marked = append(marked, m[1])
 	}
-	require.ElementsMatch(t, forPrograms, marked, "what a group may do")
+	require.ElementsMatch(t, groupRoutes, marked, "what a group may do")
 }

@@ -11,7 +11,7 @@ import (
 
 func (s *Server) postReplace(r *http.Request) (any, error) {
 	var q node.ReplaceRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	return s.n.Replace(r.Context(), member.ID(r.PathValue("id")), q)

@@ -41,12 +41,12 @@ import (
 
 const (
 	// headerTimeout and bodyTimeout limit the time to receive a request.
-	headerTime = 5 * time.Second
-	bodyTime   = 30 * time.Second
+	headerTimeout = 5 * time.Second
+	bodyTimeout   = 30 * time.Second
 	// writeTimeout limits the time to write one event.
-	writeTime = 10 * time.Second
+	writeTimeout = 10 * time.Second
 	// shutdownTimeout is how long requests in progress may continue during shutdown.
-	stopTime = 2 * time.Second
+	shutdownTimeout = 2 * time.Second
 )
 
 // Options configures a Server. The zero value is valid.
@@ -84,7 +84,7 @@ func New(n *node.Node, opts Options) *Server {
 // nil. Any other return is an error.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	srv := &http.Server{
-		Handler: s.Handler(), ReadHeaderTimeout: headerTime, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
+		Handler: s.Handler(), ReadHeaderTimeout: headerTimeout, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx }, ConnContext: withCaller,
 		ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
@@ -96,7 +96,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	case <-ctx.Done():
 	}
 	// Give requests in progress a short grace period.
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	err := srv.Shutdown(last)
 	if err != nil {
@@ -112,7 +112,7 @@ func (s *Server) Handler() http.Handler {
 	cross.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		s.fail(w, &Problem{Schema: ProblemSchema, Code: Refused, Reason: "a web page of another origin asked for this", status: http.StatusForbidden})
 	}))
-	return s.checkHost(cross.Handler(s.guard(s.mux)))
+	return s.checkHost(cross.Handler(s.authorize(s.mux)))
 }
 
 // checkHost rejects unknown Host headers, to prevent DNS rebinding attacks from web pages.
@@ -136,8 +136,8 @@ func (s *Server) checkHost(next http.Handler) http.Handler {
 
 // routes registers the routes that the package comment lists.
 func (s *Server) routes() {
-	get := func(path string, f func(r *http.Request) (any, error)) { s.mux.Handle("GET "+path, s.answer(f)) }
-	post := func(path string, f func(r *http.Request) (any, error)) { s.mux.Handle("POST "+path, s.answer(f)) }
+	get := func(path string, f func(r *http.Request) (any, error)) { s.mux.Handle("GET "+path, s.handle(f)) }
+	post := func(path string, f func(r *http.Request) (any, error)) { s.mux.Handle("POST "+path, s.handle(f)) }
 	get("/v1/status", func(*http.Request) (any, error) { return s.n.Status(), nil })
 	get("/v1/nodes", func(*http.Request) (any, error) { return s.n.Nodes(), nil })
 	get("/v1/nodes/{id}", s.getNode)
@@ -209,7 +209,7 @@ func orNotReady(b []byte) (any, error) {
 }
 
 // handle wraps f in a handler that sends f's result or error as the response.
-func (s *Server) answer(f func(r *http.Request) (any, error)) http.Handler {
+func (s *Server) handle(f func(r *http.Request) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := readBody(w, r); err != nil {
 			s.fail(w, err)
@@ -225,7 +225,7 @@ func (s *Server) answer(f func(r *http.Request) (any, error)) http.Handler {
 			s.send(w, b)
 			return
 		}
-		data, err := plainJSON(v)
+		data, err := printableJSON(v)
 		if err != nil {
 			s.fail(w, err)
 			return
@@ -245,7 +245,7 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 	if errors.As(err, &tooBig) {
 		p.Code, p.status = Usage, http.StatusRequestEntityTooLarge
 	}
-	data, err := plainJSON(p)
+	data, err := printableJSON(p)
 	if err != nil {
 		s.log.Error("problem not encoded", "err", err)
 		w.WriteHeader(http.StatusInternalServerError)

@@ -39,12 +39,12 @@ func Share(path, group string) error {
 	if err := errors.Join(os.Chown(path, -1, gid), os.Chmod(path, SocketMode)); err != nil {
 		return fmt.Errorf("%w: %w", ErrGroup, err)
 	}
-	return letThrough(filepath.Dir(path), gid)
+	return allowTraversal(filepath.Dir(path), gid)
 }
 
 // allowTraversal lets the group traverse dir, unless all users already can. The files in dir keep
 // their own modes.
-func letThrough(dir string, gid int) error {
+func allowTraversal(dir string, gid int) error {
 	info, err := os.Stat(dir)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrGroup, err)
@@ -67,7 +67,7 @@ func letThrough(dir string, gid int) error {
 type callerKey struct{}
 
 func withCaller(ctx context.Context, c net.Conn) context.Context {
-	if uid, ok := userOf(c); ok {
+	if uid, ok := peerUID(c); ok {
 		return context.WithValue(ctx, callerKey{}, uid)
 	}
 	return ctx
@@ -82,15 +82,15 @@ func withCaller(ctx context.Context, c net.Conn) context.Context {
 // node. A program is trusted no more than the network. It could otherwise bypass the update lock
 // and roll back to a vulnerable release (rollback), make root read any file (import), or use up
 // disk space and remove images that other robots need (store, packs).
-var forPrograms = []string{"/v1/gate", "/v1/conditions", "/v1/halt", "/v1/decisions", "/v1/room", "/v1/metrics"}
+var groupRoutes = []string{"/v1/gate", "/v1/conditions", "/v1/halt", "/v1/decisions", "/v1/room", "/v1/metrics"}
 
 // authorize rejects requests that members of the socket's group may not send.
-func (s *Server) guard(next http.Handler) http.Handler {
+func (s *Server) authorize(next http.Handler) http.Handler {
 	if !s.opts.Shared {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, owner := callerOf(r); !owner && r.Method != http.MethodGet && !slices.Contains(forPrograms, r.URL.Path) {
+		if _, owner := callerOf(r); !owner && r.Method != http.MethodGet && !slices.Contains(groupRoutes, r.URL.Path) {
 			s.fail(w, &Problem{
 				Schema: ProblemSchema, Code: Refused, Reason: "only this machine's owner may do this; others may look, and use the update lock and the conditions",
 				Next: "the same command with sudo", status: http.StatusForbidden,
@@ -117,7 +117,7 @@ func callerOf(r *http.Request) (name string, owner bool) {
 
 // leaseOwner returns the owner name for a caller's lease on the update lock. Each user in the group
 // has a separate namespace, so that no user can release another user's lease.
-func (s *Server) owned(r *http.Request, name string) string {
+func (s *Server) leaseOwner(r *http.Request, name string) string {
 	caller, owner := callerOf(r)
 	if !s.opts.Shared || owner || name == caller || strings.HasPrefix(name, caller+".") {
 		return name

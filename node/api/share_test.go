@@ -28,7 +28,7 @@ func TestAGroupMayDoWhatAProgramNeeds(t *testing.T) {
 			r = r.WithContext(context.WithValue(r.Context(), callerKey{}, uid))
 		}
 		w := httptest.NewRecorder()
-		s.guard(reached).ServeHTTP(w, r)
+		s.authorize(reached).ServeHTTP(w, r)
 		return w.Code
 	}
 	for _, path := range []string{"/v1/status", "/v1/events"} {
@@ -51,7 +51,7 @@ func TestAHoldBelongsToWhoTookIt(t *testing.T) {
 	s := New(nil, Options{Shared: true})
 	by := func(uid int, name string) string {
 		r := httptest.NewRequest("POST", "/v1/gate", nil)
-		return s.owned(r.WithContext(context.WithValue(r.Context(), callerKey{}, uid)), name)
+		return s.leaseOwner(r.WithContext(context.WithValue(r.Context(), callerKey{}, uid)), name)
 	}
 	require.Equal(t, "uid54321.mission", by(stranger, "mission"))
 	require.Equal(t, "uid54321.mission", by(stranger, "uid54321.mission"))

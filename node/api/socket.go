@@ -37,7 +37,7 @@ func Listen(ctx context.Context, path string) (net.Listener, error) {
 	if len(path) > maxSocketPath {
 		return nil, fmt.Errorf("api: the path of the socket has %d bytes and systems allow %d: set a shorter one under api: (%s)", len(path), maxSocketPath, path)
 	}
-	if err := clear(ctx, path); err != nil {
+	if err := removeStaleSocket(ctx, path); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -55,7 +55,7 @@ func Listen(ctx context.Context, path string) (net.Listener, error) {
 }
 
 // removeStaleSocket removes the socket at path if no process listens on it.
-func clear(ctx context.Context, path string) error {
+func removeStaleSocket(ctx context.Context, path string) error {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -14,7 +14,7 @@ import (
 // postCollect removes unneeded images, or only lists them in a dry run.
 func (s *Server) postCollect(r *http.Request) (any, error) {
 	var q collectRequest
-	if err := input(r, &q); err != nil {
+	if err := decodeJSON(r, &q); err != nil {
 		return nil, err
 	}
 	return s.n.Collect(r.Context(), q.DryRun)
@@ -78,35 +78,35 @@ func (c *Client) Export(ctx context.Context, component, version string, packs bo
 		return err
 	}
 	defer resp.Body.Close()
-	from := &counted{r: resp.Body, total: resp.ContentLength, tell: progress}
+	from := &progressReader{r: resp.Body, total: resp.ContentLength, progress: progress}
 	_, err = io.Copy(w, from)
-	if err != nil && from.broken == nil { // the write to w failed
+	if err != nil && from.readErr == nil { // the write to w failed
 		return ProblemOf(fmt.Errorf("write %s %s: %w", component, version, err))
 	}
 	if err == nil && from.done != from.total {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
-		return c.lost(ctx, err)
+		return c.connectionProblem(ctx, err)
 	}
 	return nil
 }
 
 // A progressReader reports how many bytes have been read.
-type counted struct {
+type progressReader struct {
 	r           io.Reader
 	done, total int64
-	tell        func(done, total int64)
-	broken      error // the read error of r, other than io.EOF
+	progress    func(done, total int64)
+	readErr     error // the read error of r, other than io.EOF
 }
 
-func (c *counted) Read(p []byte) (int, error) {
+func (c *progressReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
-	if c.done += int64(n); c.tell != nil {
-		c.tell(c.done, c.total)
+	if c.done += int64(n); c.progress != nil {
+		c.progress(c.done, c.total)
 	}
 	if err != nil && err != io.EOF {
-		c.broken = err
+		c.readErr = err
 	}
 	return n, err
 }

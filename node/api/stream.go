@@ -12,12 +12,12 @@ import (
 
 const (
 	// keepAliveInterval is the interval between keep-alive comments on an event stream.
-	quiet = 15 * time.Second
+	keepAliveInterval = 15 * time.Second
 	// minWatchInterval is the minimum time between two statuses. Changes within it are coalesced.
-	watchEvery = 250 * time.Millisecond
+	minWatchInterval = 250 * time.Millisecond
 	// maxWatchInterval is the maximum time between two statuses. Ages in a status change even if
 	// nothing else does.
-	watchAtLeast = 10 * time.Second
+	maxWatchInterval = 10 * time.Second
 )
 
 // A Gap reports events that the client has missed, because it fell too far behind or the history
@@ -44,8 +44,8 @@ func newStream(w http.ResponseWriter) (*stream, error) {
 func (s *stream) flush() error { return s.rc.Flush() }
 
 // send writes one event. id and name may be empty.
-func (s *stream) say(id, name string, v any) error {
-	data, err := plainJSON(v)
+func (s *stream) send(id, name string, v any) error {
+	data, err := printableJSON(v)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (s *stream) say(id, name string, v any) error {
 }
 
 func (s *stream) write(text string) error {
-	if err := s.rc.SetWriteDeadline(time.Now().Add(writeTime)); err != nil {
+	if err := s.rc.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err
 	}
 	if _, err := s.w.Write([]byte(text)); err != nil {
@@ -72,7 +72,7 @@ func (s *stream) write(text string) error {
 // events streams past and future events after the number in ?since= or Last-Event-ID. Without
 // either, it starts at the oldest event that the node retains.
 func (s *Server) events(w http.ResponseWriter, r *http.Request) {
-	last, asked, err := position(r)
+	last, asked, err := resumePosition(r)
 	if err != nil {
 		s.fail(w, err)
 		return
@@ -88,7 +88,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 
 // resumePosition returns the number of the last event that the client has seen, and whether the
 // request specified one.
-func position(r *http.Request) (last uint64, asked bool, err error) {
+func resumePosition(r *http.Request) (last uint64, asked bool, err error) {
 	text := r.Header.Get("Last-Event-ID")
 	if text == "" {
 		text = r.FormValue("since")
@@ -106,22 +106,22 @@ func position(r *http.Request) (last uint64, asked bool, err error) {
 func (s *Server) follow(ctx context.Context, out *stream, last uint64, asked bool) error {
 	if all := s.n.Events(0); asked && last > 0 && (len(all) == 0 || all[len(all)-1].Number < last) {
 		// The client is ahead of the node, so the history was reset.
-		if err := out.say("", "gap", Gap{From: last + 1}); err != nil {
+		if err := out.send("", "gap", Gap{From: last + 1}); err != nil {
 			return err
 		}
 		last, asked = 0, false
 	}
-	alive := time.NewTicker(quiet)
+	alive := time.NewTicker(keepAliveInterval)
 	defer alive.Stop()
 	for {
 		changed := s.n.Changed()
 		for _, e := range s.n.Events(last) {
 			if asked && e.Number > last+1 {
-				if err := out.say("", "gap", Gap{From: last + 1, To: e.Number - 1}); err != nil {
+				if err := out.send("", "gap", Gap{From: last + 1, To: e.Number - 1}); err != nil {
 					return err
 				}
 			}
-			if err := out.say(strconv.FormatUint(e.Number, 10), "", e); err != nil {
+			if err := out.send(strconv.FormatUint(e.Number, 10), "", e); err != nil {
 				return err
 			}
 			last, asked = e.Number, true
@@ -152,7 +152,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 func (s *Server) watchStatus(ctx context.Context, out *stream) error {
 	var said string
 	at := time.Time{}
-	pause := time.NewTimer(watchEvery)
+	pause := time.NewTimer(minWatchInterval)
 	defer pause.Stop()
 	for {
 		changed := s.n.Changed()
@@ -161,20 +161,20 @@ func (s *Server) watchStatus(ctx context.Context, out *stream) error {
 		if err != nil {
 			return err
 		}
-		if print != said || time.Since(at) >= watchAtLeast {
-			if err := out.say("", "", now); err != nil {
+		if print != said || time.Since(at) >= maxWatchInterval {
+			if err := out.send("", "", now); err != nil {
 				return err
 			}
 			said, at = print, time.Now()
 		}
-		pause.Reset(watchAtLeast)
+		pause.Reset(maxWatchInterval)
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
 		case <-pause.C:
 		}
-		pause.Reset(watchEvery)
+		pause.Reset(minWatchInterval)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -209,6 +209,6 @@ func fingerprint(s *node.Status) (string, error) {
 	for i := range c.Warnings {
 		c.Warnings[i].Text = "" // the text may contain an age
 	}
-	data, err := plainJSON(&c)
+	data, err := printableJSON(&c)
 	return string(data), err
 }

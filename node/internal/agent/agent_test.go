@@ -78,7 +78,7 @@ func TestAnAgentThatNeverLasts(t *testing.T) {
 		}
 		require.Equal(t, r.Rescue, r.start())
 		require.False(t, r.found().Running)
-		require.ErrorIs(t, r.d.Start(r.ctx, b), errPassedOver)
+		require.ErrorIs(t, r.d.Start(r.ctx, b), errSkipped)
 		require.NoError(t, r.d.Activate(r.ctx, a, true))
 		require.True(t, r.found().Running)
 		require.Equal(t, tries, r.restarts, "who is back already does not restart")
@@ -97,7 +97,7 @@ func TestTheRescueStandsInForACommittedAgent(t *testing.T) {
 	require.Len(t, r.d.Exited(), 1)
 	require.Equal(t, 1, r.restarts, "it would only come here again")
 
-	require.NoError(t, statedir.Save(r.path("starts-b"), starts{99, "another boot"}))
+	require.NoError(t, statedir.Save(r.path("starts-b"), bootCounter{99, "another boot"}))
 	require.Equal(t, next, r.start())
 	require.NoError(t, os.Remove(next))
 	require.Equal(t, r.Rescue, r.start())
@@ -134,11 +134,11 @@ func TestAStartThatLastsIsForgiven(t *testing.T) {
 	require.NoError(t, r.d.Activate(r.ctx, b, false))
 	r.start()
 	synctest.Test(t, func(t *testing.T) {
-		for _, lasts := range []time.Duration{proven - time.Second, proven + time.Second} {
+		for _, lasts := range []time.Duration{stableAfter - time.Second, stableAfter + time.Second} {
 			ctx, cancel := context.WithTimeout(t.Context(), lasts)
 			require.NoError(t, r.d.Run(ctx))
 			cancel()
-			require.Equal(t, lasts < proven, there(r.path("starts-b")))
+			require.Equal(t, lasts < stableAfter, exists(r.path("starts-b")))
 		}
 	})
 }

@@ -24,7 +24,7 @@ const (
 // Supervise combines Boot and New for an application that embeds a node. The application keeps its
 // command-line arguments.
 func Supervise(dir statedir.Dir, component string, restart func(), log *slog.Logger) (d *Driver, err error) {
-	cfg := Config{Home: Home{dir, os.Getenv(supervisedBy), component}, Program: os.Args[0], Fit: supervised, Restart: restart, Log: log}
+	cfg := Config{Home: Home{dir, os.Getenv(supervisedBy), component}, Program: os.Args[0], Fit: checkSupervised, Restart: restart, Log: log}
 	if err := os.Unsetenv(supervisedBy); err != nil { // child processes must not inherit it
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func Supervise(dir statedir.Dir, component string, restart func(), log *slog.Log
 
 // checkSupervised rejects a program that does not call Supervise. Such a program would run but
 // never finish its trial.
-func supervised(program string) error {
+func checkSupervised(program string) error {
 	f, err := os.Open(program)
 	if err != nil {
 		return err

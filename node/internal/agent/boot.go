@@ -31,12 +31,12 @@ const (
 	// installedFile marks a slot that has no program and stands for the rescue binary.
 	installedFile = "installed"
 	// bootCounterFile, followed by a slot's name, is the file that holds the slot's boot counter.
-	startsFile = "starts-"
+	bootCounterFile = "starts-"
 )
 
 // A bootCounter counts the starts of a slot's program since it last ran stably or shut down
 // cleanly.
-type starts struct {
+type bootCounter struct {
 	Count int    `json:"count"`
 	Boot  string `json:"boot"` // the machine's boot ID at the last start
 }
@@ -68,13 +68,13 @@ func (h Home) program(s update.Slot) string {
 	if h.Application != "" {
 		path = h.path(s.String(), applicationProgram)
 	}
-	if !there(path) && there(h.path(s.String(), installedFile)) {
+	if !exists(path) && exists(h.path(s.String(), installedFile)) {
 		return h.Rescue
 	}
 	return path
 }
 
-func there(path string) bool {
+func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
 }
@@ -94,7 +94,7 @@ func (h Home) Boot(become func(program string) error, log *slog.Logger) {
 		if h.program(s) == h.Rescue {
 			return
 		}
-		err := h.count(s, !marked || s != committed, log)
+		err := h.countStart(s, !marked || s != committed, log)
 		if err == nil {
 			if err = become(h.program(s)); err == nil {
 				return
@@ -109,9 +109,9 @@ func (h Home) Boot(become func(program string) error, log *slog.Logger) {
 // Robots lose power regardless of the release that they run. The counter of a committed agent is
 // therefore reset at each boot of the machine, and a committed agent starts even if the counter
 // cannot be written.
-func (h Home) count(s update.Slot, trial bool, log *slog.Logger) error {
-	path, limit := h.path(startsFile+s.String()), update.MaxAttempts
-	was, _, err := statedir.Load[starts](path)
+func (h Home) countStart(s update.Slot, trial bool, log *slog.Logger) error {
+	path, limit := h.path(bootCounterFile+s.String()), update.MaxAttempts
+	was, _, err := statedir.Load[bootCounter](path)
 	if err != nil {
 		log.Warn("starts are counted anew", "err", err)
 	}
@@ -123,7 +123,7 @@ func (h Home) count(s update.Slot, trial bool, log *slog.Logger) error {
 	if was.Count >= limit {
 		return fmt.Errorf("it has ended or hung soon after %d starts", was.Count)
 	}
-	err = statedir.Save(path, starts{was.Count + 1, statedir.BootID()})
+	err = statedir.Save(path, bootCounter{was.Count + 1, statedir.BootID()})
 	if err != nil && !trial {
 		log.Warn("this start is not counted", "err", err)
 		return nil
@@ -134,7 +134,7 @@ func (h Home) count(s update.Slot, trial bool, log *slog.Logger) error {
 // Forgive resets the boot counters of the slots.
 func (h Home) Forgive(slots ...update.Slot) (err error) {
 	for _, s := range slots {
-		err = errors.Join(err, statedir.Remove(h.path(startsFile+s.String())))
+		err = errors.Join(err, statedir.Remove(h.path(bootCounterFile+s.String())))
 	}
 	return err
 }

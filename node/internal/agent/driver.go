@@ -24,13 +24,13 @@ import (
 const (
 	// stableAfter is how long an agent must run before its boot counter is reset. It is longer than
 	// systemd's watchdog timeout.
-	proven = 3 * time.Minute
+	stableAfter = 3 * time.Minute
 	// checkTimeout limits starlingd --check.
-	checkWithin = time.Minute
+	checkTimeout = time.Minute
 )
 
 // errSkipped is reported to the state machine for a slot that Boot has skipped.
-var errPassedOver = errors.New("it ends or hangs at each start; the journal says why")
+var errSkipped = errors.New("it ends or hangs at each start; the journal says why")
 
 // Config configures a Driver.
 type Config struct {
@@ -78,7 +78,7 @@ func New(cfg Config) (*Driver, error) {
 		return nil, err
 	}
 	d := &Driver{links: data, cfg: cfg, exited: make(chan install.Exit, 1)}
-	if there(cfg.path("current")) || there(cfg.path("committed")) {
+	if exists(cfg.path("current")) || exists(cfg.path("committed")) {
 		return d, nil
 	}
 	first := update.Baseline(cfg.component(), update.A, update.SlotRecord{Release: update.Packaged})
@@ -118,7 +118,7 @@ func (d *Driver) Find(ctx context.Context) (install.Found, error) {
 // agent.
 func (d *Driver) Start(_ context.Context, p install.Payload) error {
 	if !d.runs(p.Slot) {
-		return errPassedOver
+		return errSkipped
 	}
 	return nil
 }
@@ -127,11 +127,11 @@ func (d *Driver) Start(_ context.Context, p install.Payload) error {
 // is the target of a rollback.
 func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) error {
 	if !back {
-		if err := d.maySwitch(ctx, p.Slot); err != nil {
+		if err := d.checkSwitch(ctx, p.Slot); err != nil {
 			return err
 		}
 		if err := d.cfg.Forgive(p.Slot); err != nil {
-			return later(err.Error())
+			return deferredError(err.Error())
 		}
 	}
 	was, linked := d.cfg.link("current")
@@ -140,7 +140,7 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 	}
 	if back && linked && was == p.Slot { // Boot already tried this slot; report an exit so that the state machine settles and can accept another release
 		select {
-		case d.exited <- install.Exit{Slot: p.Slot, Code: -1, Reason: errPassedOver.Error()}:
+		case d.exited <- install.Exit{Slot: p.Slot, Code: -1, Reason: errSkipped.Error()}:
 		default:
 		}
 		return nil
@@ -153,33 +153,33 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 
 // checkSwitch verifies that both the old and the new agent accept the configuration and the state.
 // If the old agent rejects them, the update is deferred, because the new agent is not at fault.
-func (d *Driver) maySwitch(ctx context.Context, to update.Slot) error {
+func (d *Driver) checkSwitch(ctx context.Context, to update.Slot) error {
 	if d.cfg.Fit != nil {
 		return d.cfg.Fit(d.cfg.program(to))
 	}
 	if err := d.check(ctx, d.cfg.Program); err != nil {
-		return later("no way back: " + err.Error())
+		return deferredError("no way back: " + err.Error())
 	}
 	switch err := d.check(ctx, d.cfg.program(to)); {
 	case errors.Is(err, fs.ErrPermission):
-		return later("nothing may be executed in " + string(d.cfg.Dir) + " (noexec?)")
+		return deferredError("nothing may be executed in " + string(d.cfg.Dir) + " (noexec?)")
 	case err != nil && ctx.Err() != nil:
-		return later("interrupted before the switch")
+		return deferredError("interrupted before the switch")
 	case err != nil:
 		return fmt.Errorf("its --check says: %w", err)
 	}
 	return nil
 }
 
-type later string
+type deferredError string
 
-func (l later) Error() string { return string(l) }
-func (l later) Unwrap() error { return install.ErrLater }
+func (l deferredError) Error() string { return string(l) }
+func (l deferredError) Unwrap() error { return install.ErrLater }
 
 // check runs the program with --check. It also fails for a starlingd that lacks the StartedBy flag,
 // which would run but never finish its trial.
 func (d *Driver) check(ctx context.Context, program string) error {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, "--config", d.cfg.File, "--"+StartedBy, d.cfg.Rescue, "--check")
 	cmd.WaitDelay = time.Second
@@ -203,7 +203,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-time.After(proven):
+	case <-time.After(stableAfter):
 	}
 	own := slices.DeleteFunc([]update.Slot{update.A, update.B}, func(s update.Slot) bool { return !d.runs(s) })
 	if err := d.cfg.Forgive(own...); err != nil {

@@ -28,7 +28,7 @@ func (k Key) compare(o Key) int {
 }
 
 // A Description is the human-readable text of an alert.
-type Words struct {
+type Description struct {
 	Text string `json:"text"` // the problem
 	Next string `json:"next"` // the suggested next step
 	Over string `json:"over"` // the message when the alert is resolved
@@ -37,24 +37,24 @@ type Words struct {
 // A Condition is a problem that is currently observed.
 type Condition struct {
 	Key
-	Words
+	Description
 	For time.Duration // how long it must hold before it fires
 }
 
 // An Evaluation explains why a condition is not currently observed.
-type Standing int
+type Evaluation int
 
 // Evaluations of an absent condition.
 const (
-	Well      Standing = iota // the condition is known not to hold
-	Unknown                   // the condition cannot be evaluated at present
-	Unwatched                 // the rule is disabled, or the robot has left the swarm
+	Healthy   Evaluation = iota // the condition is known not to hold
+	Unknown                     // the condition cannot be evaluated at present
+	Unwatched                   // the rule is disabled, or the robot has left the swarm
 )
 
 // An Alert is a condition that has held long enough to fire.
 type Alert struct {
 	Key
-	Words
+	Description
 	Since time.Time `json:"since"` // when the condition was first observed
 	// Unknown is true if the condition could not be evaluated in the last step.
 	Unknown bool `json:"-"`
@@ -80,13 +80,13 @@ type Notice struct {
 }
 
 // Timing configures the delays of a Tracker. With the zero value, every change is notified at once.
-type Pace struct {
+type Timing struct {
 	// GroupWait is how long a change waits for others of the same rule and state.
-	Gather time.Duration
+	GroupWait time.Duration
 	// MinInterval is the minimum time between two notices of one rule and state.
-	Apart time.Duration
+	MinInterval time.Duration
 	// ResolveAfter is how long a condition must be absent to be resolved. It doubles each time the
 	// alert fires again within FlapWindow, at most maxFlaps times.
-	Calm   time.Duration
-	Memory time.Duration
+	ResolveAfter time.Duration
+	FlapWindow   time.Duration
 }

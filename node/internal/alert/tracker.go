@@ -12,36 +12,36 @@ const (
 	// alerts.
 	Max = 4096
 	// maxFlaps limits how often Timing.ResolveAfter doubles.
-	maxRelapses = 6
+	maxFlaps = 6
 )
 
 type phase int
 
 const (
-	pending  phase = iota // has not held long enough to fire
-	due                   // has fired but is not notified yet; cannot be resolved before it is
-	on                    // has fired and was notified
-	over                  // is resolved but not notified yet
-	unwanted              // is no longer monitored but not notified yet
+	pending   phase = iota // has not held long enough to fire
+	due                    // has fired but is not notified yet; cannot be resolved before it is
+	firing                 // has fired and was notified
+	resolved               // is resolved but not notified yet
+	unwatched              // is no longer monitored but not notified yet
 )
 
 // noticeState maps each phase that awaits a notification to the state to report.
-var news = map[phase]State{due: Begun, over: Over, unwanted: Dropped}
+var noticeState = map[phase]State{due: Begun, resolved: Over, unwatched: Dropped}
 
 type entry struct {
 	Alert
-	phase    phase
-	holds    bool          // whether the condition held in the last step
-	held     time.Duration // while pending: how long the condition has held
-	well     time.Time     // while firing: since when the condition is known not to hold, or zero
-	waits    time.Time     // since when its notification has been waiting
-	relapses int
+	phase        phase
+	holds        bool          // whether the condition held in the last step
+	held         time.Duration // while pending: how long the condition has held
+	clearSince   time.Time     // while firing: since when the condition is known not to hold, or zero
+	waitingSince time.Time     // since when its notification has been waiting
+	flaps        int
 }
 
 // An ended alert is remembered for Timing.FlapWindow.
 type ended struct {
-	at       time.Time
-	relapses int
+	at    time.Time
+	flaps int
 }
 
 type topic struct {
@@ -52,118 +52,118 @@ type topic struct {
 // A Tracker tracks conditions over time. It is deterministic: it does no I/O and reads no clock. It
 // is not safe for concurrent use.
 type Tracker struct {
-	pace    Pace
-	last    time.Time // time of the last step
-	entries map[Key]*entry
-	ended   map[Key]ended
-	said    map[topic]time.Time
-	leftOut int
+	timing     Timing
+	last       time.Time // time of the last step
+	entries    map[Key]*entry
+	ended      map[Key]ended
+	lastNotice map[topic]time.Time
+	overflow   int
 }
 
 // New returns a Tracker that resumes from told, the result of an earlier Tracker's Notified.
-func New(pace Pace, told []Alert) *Tracker {
-	t := &Tracker{pace: pace, entries: map[Key]*entry{}, ended: map[Key]ended{}, said: map[topic]time.Time{}}
+func New(pace Timing, told []Alert) *Tracker {
+	t := &Tracker{timing: pace, entries: map[Key]*entry{}, ended: map[Key]ended{}, lastNotice: map[topic]time.Time{}}
 	for _, a := range told[:min(len(told), Max)] {
 		a.Unknown = true
-		t.entries[a.Key] = &entry{Alert: a, phase: on}
+		t.entries[a.Key] = &entry{Alert: a, phase: firing}
 	}
 	return t
 }
 
 // Step takes all conditions that currently hold and returns the notices to send. It calls standing
 // for each tracked condition that is not in holding. now must never decrease.
-func (t *Tracker) Step(now time.Time, holding []Condition, standing func(Key) Standing) []Notice {
+func (t *Tracker) Step(now time.Time, holding []Condition, standing func(Key) Evaluation) []Notice {
 	seen := make(map[Key]bool, len(holding))
-	t.leftOut = 0
+	t.overflow = 0
 	for _, c := range holding {
 		if !seen[c.Key] {
 			seen[c.Key] = true
-			t.holds(now, c)
+			t.observe(now, c)
 		}
 	}
 	for k, e := range t.entries {
 		if !seen[k] {
-			t.lacks(now, e, standing(k))
+			t.observeAbsent(now, e, standing(k))
 		}
 	}
 	for k, x := range t.ended {
-		if now.Sub(x.at) > t.pace.Memory {
+		if now.Sub(x.at) > t.timing.FlapWindow {
 			delete(t.ended, k)
 		}
 	}
 	t.last = now
-	return t.tell(now)
+	return t.dueNotices(now)
 }
 
-func (t *Tracker) holds(now time.Time, c Condition) {
+func (t *Tracker) observe(now time.Time, c Condition) {
 	e := t.entries[c.Key]
 	if e == nil {
 		if len(t.entries) >= Max {
-			t.leftOut++
+			t.overflow++
 			return
 		}
 		e = &entry{Alert: Alert{Key: c.Key, Since: now}}
 		if x, back := t.ended[c.Key]; back {
-			e.relapses = min(x.relapses+1, maxRelapses)
+			e.flaps = min(x.flaps+1, maxFlaps)
 		}
 		t.entries[c.Key] = e
 	}
 	if e.holds {
 		e.held += now.Sub(t.last)
 	}
-	e.Words, e.holds, e.Unknown, e.Passed, e.well = c.Words, true, false, false, time.Time{}
+	e.Description, e.holds, e.Unknown, e.Passed, e.clearSince = c.Description, true, false, false, time.Time{}
 	switch {
 	case e.phase == pending && e.held >= c.For:
-		e.phase, e.waits = due, now
-	case e.phase > on: // the resolution was never notified, so the alert simply continues
-		e.phase = on
+		e.phase, e.waitingSince = due, now
+	case e.phase > firing: // the resolution was never notified, so the alert simply continues
+		e.phase = firing
 	}
 }
 
-func (t *Tracker) lacks(now time.Time, e *entry, s Standing) {
-	e.holds, e.Unknown, e.Passed = false, s == Unknown, s == Well
+func (t *Tracker) observeAbsent(now time.Time, e *entry, s Evaluation) {
+	e.holds, e.Unknown, e.Passed = false, s == Unknown, s == Healthy
 	switch {
 	case s == Unknown:
-		e.well = time.Time{}
+		e.clearSince = time.Time{}
 	case e.phase == pending, e.phase == due && s == Unwatched:
 		delete(t.entries, e.Key)
-	case e.phase == on && s == Unwatched:
-		e.phase, e.waits = unwanted, now
-	case e.phase == on:
-		if e.well.IsZero() {
-			e.well = now
+	case e.phase == firing && s == Unwatched:
+		e.phase, e.waitingSince = unwatched, now
+	case e.phase == firing:
+		if e.clearSince.IsZero() {
+			e.clearSince = now
 		}
-		if now.Sub(e.well) >= t.pace.Calm<<e.relapses {
-			e.phase, e.waits = over, now
+		if now.Sub(e.clearSince) >= t.timing.ResolveAfter<<e.flaps {
+			e.phase, e.waitingSince = resolved, now
 		}
 	}
 }
 
 // dueNotices returns a notice for each topic whose delays have elapsed, and marks its alerts as
 // notified.
-func (t *Tracker) tell(now time.Time) (out []Notice) {
+func (t *Tracker) dueNotices(now time.Time) (out []Notice) {
 	ripe := map[topic]bool{}
 	for _, e := range t.entries {
-		about := topic{e.Rule, news[e.phase]}
-		said, before := t.said[about]
-		if about.state != "" && now.Sub(e.waits) >= t.pace.Gather && (!before || now.Sub(said) >= t.pace.Apart) {
+		about := topic{e.Rule, noticeState[e.phase]}
+		said, before := t.lastNotice[about]
+		if about.state != "" && now.Sub(e.waitingSince) >= t.timing.GroupWait && (!before || now.Sub(said) >= t.timing.MinInterval) {
 			ripe[about] = true
 		}
 	}
 	for about := range ripe {
-		n := Notice{about.rule, about.state, t.list(func(e *entry) bool { return topic{e.Rule, news[e.phase]} == about })}
+		n := Notice{about.rule, about.state, t.list(func(e *entry) bool { return topic{e.Rule, noticeState[e.phase]} == about })}
 		for _, a := range n.Alerts {
 			e := t.entries[a.Key]
 			if about.state == Begun {
-				e.phase = on
+				e.phase = firing
 				continue
 			}
 			delete(t.entries, a.Key)
 			if len(t.ended) < Max {
-				t.ended[a.Key] = ended{now, e.relapses}
+				t.ended[a.Key] = ended{now, e.flaps}
 			}
 		}
-		t.said[about] = now
+		t.lastNotice[about] = now
 		out = append(out, n)
 	}
 	slices.SortStableFunc(out, func(a, b Notice) int { return cmp.Or(cmp.Compare(a.Rule, b.Rule), cmp.Compare(a.State, b.State)) })
@@ -182,13 +182,13 @@ func (t *Tracker) list(such func(*entry) bool) (out []Alert) {
 
 // Active returns the alerts that have fired and are not resolved, sorted by key. It includes alerts
 // that are not notified yet.
-func (t *Tracker) On() []Alert {
-	return t.list(func(e *entry) bool { return e.phase == due || e.phase == on })
+func (t *Tracker) Active() []Alert {
+	return t.list(func(e *entry) bool { return e.phase == due || e.phase == firing })
 }
 
 // Notified returns the alerts whose firing was notified and whose end was not. The caller must
 // persist them across restarts. The set changes only when Step returns a notice.
-func (t *Tracker) Told() []Alert { return t.list(func(e *entry) bool { return e.phase >= on }) }
+func (t *Tracker) Notified() []Alert { return t.list(func(e *entry) bool { return e.phase >= firing }) }
 
 // Overflow returns how many conditions of the last step exceeded Max.
-func (t *Tracker) LeftOut() int { return t.leftOut }
+func (t *Tracker) Overflow() int { return t.overflow }

@@ -12,7 +12,7 @@ import (
 
 var (
 	start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	pace  = Pace{Apart: 5 * time.Minute, Calm: time.Minute, Memory: 2 * time.Hour}
+	pace  = Timing{MinInterval: 5 * time.Minute, ResolveAfter: time.Minute, FlapWindow: 2 * time.Hour}
 )
 
 // play steps once a minute through a story of one condition: x holds, . is well, ? is unknown, - is not watched,
@@ -23,13 +23,13 @@ func play(story string, after time.Duration) string {
 		var holding []Condition
 		switch c {
 		case '|':
-			t, told = New(pace, t.Told()), told+" "
+			t, told = New(pace, t.Notified()), told+" "
 			continue
 		case 'x':
 			holding = []Condition{{Key: Key{Rule: "r"}, For: after}}
 		}
 		said := " "
-		for _, n := range t.Step(start.Add(time.Duration(i)*time.Minute), holding, func(Key) Standing { return map[rune]Standing{'?': Unknown, '-': Unwatched}[c] }) {
+		for _, n := range t.Step(start.Add(time.Duration(i)*time.Minute), holding, func(Key) Evaluation { return map[rune]Evaluation{'?': Unknown, '-': Unwatched}[c] }) {
 			said = string(n.State[:1])
 		}
 		told += said
@@ -82,7 +82,7 @@ func TestStories(t *testing.T) {
 }
 
 func TestAHundredRobotsAreFewMessages(t *testing.T) {
-	tr := New(Pace{Gather: 15 * time.Second, Apart: 5 * time.Minute}, nil)
+	tr := New(Timing{GroupWait: 15 * time.Second, MinInterval: 5 * time.Minute}, nil)
 	var holding []Condition
 	var counts []int
 	for step := range 100 { // one more falls silent every five seconds
@@ -99,24 +99,24 @@ func TestAHundredRobotsAreFewMessages(t *testing.T) {
 }
 
 func TestBound(t *testing.T) {
-	tr := New(Pace{}, nil)
+	tr := New(Timing{}, nil)
 	var holding []Condition
 	for i := range Max + 3 {
 		holding = append(holding, Condition{Key: Key{Rule: "r", Name: fmt.Sprint(i)}})
 	}
-	well := func(Key) Standing { return Well }
+	well := func(Key) Evaluation { return Healthy }
 	tr.Step(start, holding, well)
-	require.Len(t, tr.On(), Max)
-	require.Equal(t, 3, tr.LeftOut())
+	require.Len(t, tr.Active(), Max)
+	require.Equal(t, 3, tr.Overflow())
 	tr.Step(start, holding[3:], well)
 	require.Len(t, tr.Step(start, holding[3:], well)[0].Alerts, 3, "they are taken up when there is room")
-	require.Zero(t, tr.LeftOut())
+	require.Zero(t, tr.Overflow())
 }
 
 // Whatever happens, restarts too: beginnings and ends alternate, and at last people know how it stands.
 func TestBeginningsAndEndsAlternate(t *testing.T) {
 	for seed := range uint64(50) {
-		r, pace := rand.New(rand.NewPCG(seed, 0)), Pace{Gather: time.Minute, Apart: 5 * time.Minute, Calm: time.Minute, Memory: time.Hour}
+		r, pace := rand.New(rand.NewPCG(seed, 0)), Timing{GroupWait: time.Minute, MinInterval: 5 * time.Minute, ResolveAfter: time.Minute, FlapWindow: time.Hour}
 		tr, known, state := New(pace, nil), map[Key]bool{}, [6]int{}
 		keyOf := func(i int) Key { return Key{Rule: fmt.Sprint(i % 2), Member: string(rune('0' + i))} }
 		for step := range 600 {
@@ -130,9 +130,9 @@ func TestBeginningsAndEndsAlternate(t *testing.T) {
 				}
 			}
 			if step < 400 && r.IntN(40) == 0 {
-				tr = New(pace, tr.Told())
+				tr = New(pace, tr.Notified())
 			}
-			for _, n := range tr.Step(start.Add(time.Duration(step)*time.Minute), holding, func(k Key) Standing { return Standing(state[k.Member[0]-'0']) }) {
+			for _, n := range tr.Step(start.Add(time.Duration(step)*time.Minute), holding, func(k Key) Evaluation { return Evaluation(state[k.Member[0]-'0']) }) {
 				for _, a := range n.Alerts {
 					require.NotEqual(t, n.State == Begun, known[a.Key], "seed %d, step %d: %v", seed, step, n)
 					known[a.Key] = n.State == Begun

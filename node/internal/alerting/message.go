@@ -21,7 +21,7 @@ const (
 )
 
 // newMessage returns a message that has no alerts yet.
-func heading(now time.Time, s *node.Status, rule, state string) api.AlertMessage {
+func newMessage(now time.Time, s *node.Status, rule, state string) api.AlertMessage {
 	id := sha256.Sum256(fmt.Append(nil, s.Self.Key, now.UnixNano(), rule, state))
 	return api.AlertMessage{
 		Schema: api.AlertMessageSchema, ID: hex.EncodeToString(id[:8]), Time: now.UTC().Truncate(time.Second), Swarm: s.Swarm, From: string(s.Self.ID),
@@ -31,7 +31,7 @@ func heading(now time.Time, s *node.Status, rule, state string) api.AlertMessage
 
 // compose builds the message for a notice.
 func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
-	m := heading(now, s, n.Rule, string(n.State))
+	m := newMessage(now, s, n.Rule, string(n.State))
 	m.Count, m.Alerts = len(n.Alerts), view(n.Alerts[:min(len(n.Alerts), maxListed)])
 	var sentences []string
 	for i, a := range n.Alerts {
@@ -46,14 +46,14 @@ func compose(now time.Time, s *node.Status, n alert.Notice) api.AlertMessage {
 			sentences = append(sentences, said)
 		}
 	}
-	m.Text = some(sentences, maxSentences, "; ")
+	m.Text = joinFirst(sentences, maxSentences, "; ")
 	for _, r := range rules {
 		if r.name == n.Rule && r.many != "" && len(m.Members) > maxSentences {
 			format := r.many
 			if n.State == alert.Over {
 				format = r.manyOver
 			}
-			m.Text = fmt.Sprintf(format, len(m.Members)) + ": " + some(m.Members, maxNamed, " ")
+			m.Text = fmt.Sprintf(format, len(m.Members)) + ": " + joinFirst(m.Members, maxNamed, " ")
 		}
 	}
 	switch n.State {
@@ -81,7 +81,7 @@ func textOf(a alert.Alert) string {
 }
 
 // joinFirst joins the first few items of list and appends the number of remaining items.
-func some(list []string, few int, between string) string {
+func joinFirst(list []string, few int, between string) string {
 	if len(list) <= few {
 		return strings.Join(list, between)
 	}

@@ -13,102 +13,102 @@ import (
 
 const (
 	// maxQueued limits the queued messages. When the queue is full, the oldest message is dropped.
-	maxLetters = 64
+	maxQueued = 64
 	// Retries back off exponentially from firstRetry to longestRetry. A message is dropped when an
 	// attempt fails and the message is older than maxMessageAge.
-	firstRetry   = 5 * time.Second
-	longestRetry = 5 * time.Minute
-	givenUp      = 24 * time.Hour
+	firstRetry    = 5 * time.Second
+	longestRetry  = 5 * time.Minute
+	maxMessageAge = 24 * time.Hour
 	// shutdownGrace is how long an attempt may continue during shutdown. An interrupted attempt is
 	// repeated after the restart.
-	lastWords = time.Second
+	shutdownGrace = time.Second
 )
 
 // A queuedMessage is a message and the channels that have not delivered it yet.
-type letter struct {
-	Message api.AlertMessage `json:"message"`
-	Ways    []string         `json:"ways"`
+type queuedMessage struct {
+	Message  api.AlertMessage `json:"message"`
+	Channels []string         `json:"ways"`
 }
 
 // An outbox delivers messages through each channel in order. A failing channel does not block the
 // others.
 type outbox struct {
-	ways    []way
-	log     *slog.Logger
-	news    []chan struct{} // one per channel, capacity 1; signals a new message
-	changed chan struct{}   // capacity 1; signals that a message was delivered or dropped
+	channels []channel
+	log      *slog.Logger
+	wake     []chan struct{} // one per channel, capacity 1; signals a new message
+	changed  chan struct{}   // capacity 1; signals that a message was delivered or dropped
 
-	mu      sync.Mutex     // guards the fields below
-	letters []letter       // oldest first; an element's Channels slice is replaced, never modified
-	counts  []api.AlertWay // one per channel
+	mu     sync.Mutex      // guards the fields below
+	queue  []queuedMessage // oldest first; an element's Channels slice is replaced, never modified
+	counts []api.AlertWay  // one per channel
 }
 
-func newOutbox(ways []way, log *slog.Logger) *outbox {
-	o := &outbox{ways: ways, log: log, changed: make(chan struct{}, 1)}
+func newOutbox(ways []channel, log *slog.Logger) *outbox {
+	o := &outbox{channels: ways, log: log, changed: make(chan struct{}, 1)}
 	for _, w := range ways {
-		o.news, o.counts = append(o.news, make(chan struct{}, 1)), append(o.counts, api.AlertWay{Way: w.name, To: w.to})
+		o.wake, o.counts = append(o.wake, make(chan struct{}, 1)), append(o.counts, api.AlertWay{Way: w.name, To: w.to})
 	}
 	return o
 }
 
 // address addresses each message to all channels.
-func (o *outbox) address(messages []api.AlertMessage) (out []letter) {
+func (o *outbox) address(messages []api.AlertMessage) (out []queuedMessage) {
 	var names []string
-	for _, w := range o.ways {
+	for _, w := range o.channels {
 		names = append(names, w.name)
 	}
 	for _, m := range messages {
 		if names != nil {
-			out = append(out, letter{m, names})
+			out = append(out, queuedMessage{m, names})
 		}
 	}
 	return out
 }
 
 // add queues messages for those of their channels that are configured.
-func (o *outbox) add(letters []letter) {
-	var lost []letter
+func (o *outbox) add(letters []queuedMessage) {
+	var lost []queuedMessage
 	o.mu.Lock()
 	for _, l := range letters {
-		l.Ways = slices.DeleteFunc(slices.Clone(l.Ways), func(name string) bool {
-			return !slices.ContainsFunc(o.ways, func(w way) bool { return w.name == name })
+		l.Channels = slices.DeleteFunc(slices.Clone(l.Channels), func(name string) bool {
+			return !slices.ContainsFunc(o.channels, func(w channel) bool { return w.name == name })
 		})
-		if len(l.Ways) > 0 {
-			o.letters = append(o.letters, l)
+		if len(l.Channels) > 0 {
+			o.queue = append(o.queue, l)
 		}
 	}
-	for len(o.letters) > maxLetters {
-		for i, w := range o.ways {
-			if slices.Contains(o.letters[0].Ways, w.name) {
+	for len(o.queue) > maxQueued {
+		for i, w := range o.channels {
+			if slices.Contains(o.queue[0].Channels, w.name) {
 				o.counts[i].Lost++
 			}
 		}
-		lost, o.letters = append(lost, o.letters[0]), o.letters[1:]
+		lost, o.queue = append(lost, o.queue[0]), o.queue[1:]
 	}
 	o.mu.Unlock()
 	for i := range lost {
 		o.log.Error("alert given up", "err", "too many messages wait", "id", lost[i].Message.ID)
 	}
-	for _, c := range o.news {
-		nudge(c)
+	for _, c := range o.wake {
+		signal(c)
 	}
 }
 
 // waiting returns a copy of the queue.
-func (o *outbox) waiting() []letter {
+func (o *outbox) waiting() []queuedMessage {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.Clone(o.letters)
+	return slices.Clone(o.queue)
 }
 
 // channelStatus returns the counters and the last error of each channel.
-func (o *outbox) standing() []api.AlertWay {
+func (o *outbox) channelStatus() []api.AlertWay {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	out := slices.Clone(o.counts)
 	for i := range out {
-		for j := range o.letters {
-			if slices.Contains(o.letters[j].Ways, out[i].Way) {
+		for j := range o.queue {
+			if slices.Contains(o.queue[j].Channels, out[i].Way) {
 				out[i].Waiting++
 			}
 		}
@@ -119,7 +119,7 @@ func (o *outbox) standing() []api.AlertWay {
 // first returns the oldest message that is queued for channel i, or nil.
 func (o *outbox) first(i int) *api.AlertMessage {
 	for _, l := range o.waiting() {
-		if slices.Contains(l.Ways, o.ways[i].name) {
+		if slices.Contains(l.Channels, o.channels[i].name) {
 			return &l.Message
 		}
 	}
@@ -128,11 +128,11 @@ func (o *outbox) first(i int) *api.AlertMessage {
 
 // recordAttempt records the result of an attempt on channel i. Unless again is set, it removes the
 // message from that channel's queue.
-func (o *outbox) tried(i int, id string, err error, again bool) {
+func (o *outbox) recordAttempt(i int, id string, err error, again bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.counts[i].Error = words(err)
-	at := slices.IndexFunc(o.letters, func(l letter) bool { return l.Message.ID == id })
+	o.counts[i].Error = errorText(err)
+	at := slices.IndexFunc(o.queue, func(l queuedMessage) bool { return l.Message.ID == id })
 	if again || at < 0 {
 		return
 	}
@@ -141,25 +141,25 @@ func (o *outbox) tried(i int, id string, err error, again bool) {
 	} else {
 		o.counts[i].Lost++
 	}
-	l := &o.letters[at]
-	if l.Ways = slices.DeleteFunc(slices.Clone(l.Ways), func(name string) bool { return name == o.ways[i].name }); len(l.Ways) == 0 {
-		o.letters = slices.Delete(o.letters, at, at+1)
+	l := &o.queue[at]
+	if l.Channels = slices.DeleteFunc(slices.Clone(l.Channels), func(name string) bool { return name == o.channels[i].name }); len(l.Channels) == 0 {
+		o.queue = slices.Delete(o.queue, at, at+1)
 	}
-	nudge(o.changed)
+	signal(o.changed)
 }
 
 // deliver sends queued messages through channel i until ctx ends.
-func (o *outbox) carry(ctx context.Context, i int) {
+func (o *outbox) deliver(ctx context.Context, i int) {
 	sending, cut := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx by shutdownGrace
 	defer cut()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastWords, cut) })()
-	w, tries, last := o.ways[i], 0, ""
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(shutdownGrace, cut) })()
+	w, tries, last := o.channels[i], 0, ""
 	for ctx.Err() == nil {
 		m := o.first(i)
 		if m == nil {
 			select {
 			case <-ctx.Done():
-			case <-o.news[i]:
+			case <-o.wake[i]:
 			}
 			continue
 		}
@@ -171,28 +171,28 @@ func (o *outbox) carry(ctx context.Context, i int) {
 		if err != nil && ctx.Err() != nil {
 			return
 		}
-		again = again && err != nil && time.Since(m.Time) < givenUp
-		o.tried(i, m.ID, err, again)
+		again = again && err != nil && time.Since(m.Time) < maxMessageAge
+		o.recordAttempt(i, m.ID, err, again)
 		switch {
 		case again:
-			o.log.Warn("alert not sent, trying again", "err", words(err), "way", w.name)
+			o.log.Warn("alert not sent, trying again", "err", errorText(err), "way", w.name)
 			wait(ctx, min(firstRetry<<min(tries-1, 10), longestRetry))
 		case err != nil:
-			o.log.Error("alert given up", "err", words(err), "way", w.name, "id", m.ID)
+			o.log.Error("alert given up", "err", errorText(err), "way", w.name, "id", m.ID)
 		}
 	}
 }
 
 // errorText returns the sanitized text of err, which may quote untrusted input. It returns "" for
 // nil.
-func words(err error) string {
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
 	return text.Plain(err.Error(), maxText)
 }
 
-func nudge(c chan struct{}) {
+func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

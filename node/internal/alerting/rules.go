@@ -20,26 +20,26 @@ const (
 	maxName = 100
 	// peerFaultWindow is how long the alert stays active after a member last sent invalid data. It
 	// matches the warning in the status.
-	lately = time.Hour
+	peerFaultWindow = time.Hour
 	// signedTwice is the event kind for conflicting signatures. Its alert is never resolved.
 	signedTwice = "signed-twice"
 )
 
 // A snapshot is the input of the rules.
-type look struct {
+type snapshot struct {
 	now      time.Time
 	status   *node.Status
 	nodes    []node.NodeView
 	events   []node.Event
-	answers  map[string]answer // polled metrics by member
-	goodbyes map[string]bool   // offline members that announced their shutdown
+	metrics  map[string]pollResult // polled metrics by member
+	goodbyes map[string]bool       // offline members that announced their shutdown
 }
 
 // A rule detects one kind of problem.
 type rule struct {
-	name  string
-	own   bool // a robot also applies this rule to itself
-	judge func(*verdict)
+	name     string
+	local    bool // a robot also applies this rule to itself
+	evaluate func(*evaluation)
 	// many and manyOver are the message formats for several firing or resolved members. They take
 	// the count.
 	many, manyOver string
@@ -57,8 +57,8 @@ var rules = []rule{
 }
 
 // An evaluation is the result of applying the rules to a snapshot.
-type verdict struct {
-	look
+type evaluation struct {
+	snapshot
 	cfg     *config.Alerts
 	rules   []string
 	members []*node.NodeView // the monitored members
@@ -72,8 +72,8 @@ const anyName = "*"
 
 // evaluate applies the named rules to all members if swarm is set, and otherwise to this member
 // only.
-func judge(l look, cfg *config.Alerts, names []string, swarm bool) *verdict {
-	v := &verdict{look: l, cfg: cfg, rules: names, watched: map[string]bool{}, unknown: map[alert.Key]bool{}}
+func evaluate(l snapshot, cfg *config.Alerts, names []string, swarm bool) *evaluation {
+	v := &evaluation{snapshot: l, cfg: cfg, rules: names, watched: map[string]bool{}, unknown: map[alert.Key]bool{}}
 	for i := range l.nodes {
 		if w := &l.nodes[i]; !w.Revoked && (swarm || w.Self) && !slices.Contains(cfg.Ignore, string(w.ID)) {
 			v.members, v.watched[string(w.ID)] = append(v.members, w), true
@@ -81,41 +81,41 @@ func judge(l look, cfg *config.Alerts, names []string, swarm bool) *verdict {
 	}
 	for _, r := range rules {
 		if v.rule = r.name; slices.Contains(names, r.name) {
-			r.judge(v)
+			r.evaluate(v)
 		}
 	}
 	return v
 }
 
 // holds records a condition of the current rule.
-func (v *verdict) holds(member, name string, after time.Duration, w alert.Words) {
-	w = alert.Words{Text: text.Plain(w.Text, maxText), Next: text.Plain(w.Next, maxText), Over: text.Plain(w.Over, maxText)}
-	v.holding = append(v.holding, alert.Condition{Key: alert.Key{Rule: v.rule, Member: member, Name: text.Plain(name, maxName)}, Words: w, For: after})
+func (v *evaluation) holds(member, name string, after time.Duration, w alert.Description) {
+	w = alert.Description{Text: text.Plain(w.Text, maxText), Next: text.Plain(w.Next, maxText), Over: text.Plain(w.Over, maxText)}
+	v.holding = append(v.holding, alert.Condition{Key: alert.Key{Rule: v.rule, Member: member, Name: text.Plain(name, maxName)}, Description: w, For: after})
 }
 
 // markUnknown records that a condition of the current rule cannot be evaluated, which keeps it from
 // resolving.
-func (v *verdict) cannotTell(member, name string) {
+func (v *evaluation) markUnknown(member, name string) {
 	v.unknown[alert.Key{Rule: v.rule, Member: member, Name: text.Plain(name, maxName)}] = true
 }
 
 // classify explains why a condition was not recorded as holding.
-func (v *verdict) standing(k alert.Key) alert.Standing {
+func (v *evaluation) classify(k alert.Key) alert.Evaluation {
 	switch {
 	case !slices.Contains(v.rules, k.Rule), k.Member != "" && !v.watched[k.Member]:
 		return alert.Unwatched
 	case v.unknown[k], v.unknown[alert.Key{Rule: k.Rule, Member: k.Member, Name: anyName}]:
 		return alert.Unknown
 	}
-	return alert.Well
+	return alert.Healthy
 }
 
 // fromWarning records the first status warning with this code as a condition, and reports whether
 // there was one.
-func (v *verdict) warned(code, member, name string, after time.Duration, over string) bool {
+func (v *evaluation) fromWarning(code, member, name string, after time.Duration, over string) bool {
 	for _, w := range v.status.Warnings {
 		if w.Code == code {
-			v.holds(member, name, after, alert.Words{Text: w.Text, Next: w.Next, Over: over})
+			v.holds(member, name, after, alert.Description{Text: w.Text, Next: w.Next, Over: over})
 			return true
 		}
 	}
@@ -123,27 +123,27 @@ func (v *verdict) warned(code, member, name string, after time.Duration, over st
 }
 
 // isOnline reports whether gossip considers a member alive or suspect.
-func isOn(w *node.NodeView) bool { return w.State == "alive" || w.State == "suspect" }
+func isOnline(w *node.NodeView) bool { return w.State == "alive" || w.State == "suspect" }
 
 // isolated reports whether this node reaches no other member. It then knows nothing about the
 // swarm.
-func (v *verdict) alone() bool { return v.status.Members.Alive+v.status.Members.Suspect <= 1 }
+func (v *evaluation) isolated() bool { return v.status.Members.Alive+v.status.Members.Suspect <= 1 }
 
-func silent(v *verdict) {
+func silent(v *evaluation) {
 	next := "look for it; if it is gone for good: starling node revoke NAME"
-	if v.alone() {
+	if v.isolated() {
 		next = "this machine hears nobody, and may be the one that is out of reach: starling status"
 	}
 	for _, w := range v.members {
-		if id := string(w.ID); !isOn(w) && w.Role != "operator" && !v.goodbyes[id] {
-			v.holds(id, "", v.cfg.SilentFor, alert.Words{
+		if id := string(w.ID); !isOnline(w) && w.Role != "operator" && !v.goodbyes[id] {
+			v.holds(id, "", v.cfg.SilentFor, alert.Description{
 				Text: id + " has been silent for " + human.FormatDuration(v.cfg.SilentFor) + " or more, and said no goodbye", Next: next, Over: id + " is not silent any more",
 			})
 		}
 	}
 }
 
-func held(v *verdict) {
+func held(v *evaluation) {
 	all := v.status.Beside
 	if r := v.status.Rollout; r != nil {
 		all = append([]node.RolloutView{*r}, all...)
@@ -154,17 +154,17 @@ func held(v *verdict) {
 		which := fmt.Sprintf("rollout %s of %s %s", id, r.Component, r.Release.Version)
 		switch {
 		case r.Status == "held":
-			v.holds("", id, v.cfg.HeldFor, alert.Words{
+			v.holds("", id, v.cfg.HeldFor, alert.Description{
 				Text: which + " is held: " + r.Reason, Over: which + " is not held any more",
 				Next: "starling rollout explain; to go on: starling rollout resume " + id + "; to take it back: starling rollout rollback " + id,
 			})
 		case i == 0: // the status warning covers only the first rollout
-			v.warned("rollout_stands", "", id, v.cfg.HeldFor, which+" does not stand still any more")
+			v.fromWarning("rollout_stands", "", id, v.cfg.HeldFor, which+" does not stand still any more")
 		}
 	}
 }
 
-func quorum(v *verdict) {
+func quorum(v *evaluation) {
 	const danger, lost, back = "danger", "lost", "the swarm can decide again"
 	q := &v.status.Quorum
 	var off []string
@@ -174,42 +174,42 @@ func quorum(v *verdict) {
 		}
 	}
 	switch {
-	case v.alone() && len(off) > 0: // either all robots are off, or the "silent" rule reports it
-		v.cannotTell("", anyName)
-	case v.warned("no_quorum", "", lost, v.cfg.QuorumFor, back), v.warned("no_leader", "", lost, 0, back):
-		v.cannotTell("", danger)
+	case v.isolated() && len(off) > 0: // either all robots are off, or the "silent" rule reports it
+		v.markUnknown("", anyName)
+	case v.fromWarning("no_quorum", "", lost, v.cfg.QuorumFor, back), v.fromWarning("no_leader", "", lost, 0, back):
+		v.markUnknown("", danger)
 	case !q.OK: // this node has just started
-		v.cannotTell("", anyName)
+		v.markUnknown("", anyName)
 	case len(off) > 0 && q.Alive <= q.Need:
-		v.holds("", danger, v.cfg.QuorumFor, alert.Words{
+		v.holds("", danger, v.cfg.QuorumFor, alert.Description{
 			Text: fmt.Sprintf("%d of %d deciding robots are on: with one less nothing new can start; off: %s", q.Alive, len(q.Voters), strings.Join(off, ", ")),
 			Next: "switch on a deciding robot that is off, or bring it within reach", Over: "the swarm can spare a deciding robot again",
 		})
 	}
 }
 
-func lies(v *verdict) {
+func lies(v *evaluation) {
 	for _, e := range slices.Backward(v.events) { // the newest event provides the text
 		next := "look at that machine, or take it out: starling node revoke " + e.Member
 		switch {
 		case !v.watched[e.Member]:
 		case e.Kind == signedTwice:
-			v.holds(e.Member, signedTwice, 0, alert.Words{Text: e.Text, Next: next})
-		case (e.Kind == "peer-fault" || e.Kind == "chunk-rejected") && v.now.Sub(e.Time).Abs() < lately:
-			v.holds(e.Member, "", 0, alert.Words{Text: e.Text, Next: next, Over: e.Member + " has sent nothing wrong for an hour"})
+			v.holds(e.Member, signedTwice, 0, alert.Description{Text: e.Text, Next: next})
+		case (e.Kind == "peer-fault" || e.Kind == "chunk-rejected") && v.now.Sub(e.Time).Abs() < peerFaultWindow:
+			v.holds(e.Member, "", 0, alert.Description{Text: e.Text, Next: next, Over: e.Member + " has sent nothing wrong for an hour"})
 		}
 	}
 	for _, w := range v.members {
-		v.cannotTell(string(w.ID), signedTwice) // the event leaves the history, but the alert must not resolve
+		v.markUnknown(string(w.ID), signedTwice) // the event leaves the history, but the alert must not resolve
 	}
-	v.warned("alarm", "", "alarm", 0, "updates are not suspended any more")
-	v.warned("clone", "", "clone", 0, "no two machines are heard under one name any more")
+	v.fromWarning("alarm", "", "alarm", 0, "updates are not suspended any more")
+	v.fromWarning("clone", "", "clone", 0, "no two machines are heard under one name any more")
 }
 
-func trust(v *verdict) {
+func trust(v *evaluation) {
 	const renewed = "the trust metadata was renewed"
-	if v.warned("trust_expired", "", "expired", 0, renewed) {
-		v.cannotTell("", "expires")
+	if v.fromWarning("trust_expired", "", "expired", 0, renewed) {
+		v.markUnknown("", "expires")
 	}
-	v.warned("trust_expires", "", "expires", 0, renewed)
+	v.fromWarning("trust_expires", "", "expires", 0, renewed)
 }

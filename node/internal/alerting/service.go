@@ -50,17 +50,17 @@ type Config struct {
 
 // A Service raises the alerts of one node. It is safe for concurrent use. Run may be called once.
 type Service struct {
-	cfg     Config
-	tempo   tempo
-	rules   []string // the enabled rules
-	out     *outbox
-	asker   *asker
-	testing chan struct{} // semaphore that allows one test at a time
+	cfg       Config
+	intervals intervals
+	rules     []string // the enabled rules
+	out       *outbox
+	poller    *poller
+	testing   chan struct{} // semaphore that allows one test at a time
 
 	self    atomic.Pointer[node.Status] // identifies this node in test messages; nil until the node is ready
 	shown   atomic.Pointer[api.Alerts]  // the latest alerts, without channel status
-	said    atomic.Uint64               // number of messages logged
-	unsaved atomic.Pointer[string]      // the error of the last save; nil if it succeeded
+	logged  atomic.Uint64               // number of messages logged
+	saveErr atomic.Pointer[string]      // the error of the last save; nil if it succeeded
 
 	// The fields below are owned by Run.
 	began    time.Time
@@ -71,14 +71,14 @@ type Service struct {
 // New returns a Service. It opens no files and starts no goroutines.
 func New(c Config) *Service {
 	c.Alerts = c.Alerts.WithDefaults()
-	s := &Service{cfg: c, tempo: tempos[cmp.Or(c.Profile, node.DefaultProfile)], rules: []string{}, testing: make(chan struct{}, 1)}
-	s.out, s.asker = newOutbox(waysOf(&s.cfg), c.Log), &asker{every: c.AskEvery, pause: s.tempo.ask}
+	s := &Service{cfg: c, intervals: profileIntervals[cmp.Or(c.Profile, node.DefaultProfile)], rules: []string{}, testing: make(chan struct{}, 1)}
+	s.out, s.poller = newOutbox(channelsOf(&s.cfg), c.Log), &poller{every: c.AskEvery, pause: s.intervals.poll}
 	for _, r := range rules {
-		if (c.Swarm || r.own && len(s.out.ways) > 0) && !slices.Contains(c.Disable, r.name) && !slices.Contains(c.Disable, "all") {
+		if (c.Swarm || r.local && len(s.out.channels) > 0) && !slices.Contains(c.Disable, r.name) && !slices.Contains(c.Disable, "all") {
 			s.rules = append(s.rules, r.name)
 		}
 	}
-	s.shown.Store(s.blank())
+	s.shown.Store(s.emptyAlerts())
 	return s
 }
 
@@ -90,28 +90,28 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 	case <-n.Ready():
 	}
 	s.self.Store(n.Status())
-	if !s.cfg.Swarm && len(s.out.ways) == 0 {
+	if !s.cfg.Swarm && len(s.out.channels) == 0 {
 		return nil
 	}
-	m, err := recall(s.path(), s.self.Load().Swarm)
+	m, err := loadState(s.path(), s.self.Load().Swarm)
 	if err != nil {
 		s.cfg.Log.Warn("alerts of the last run unreadable, some may be told again", "err", err)
 	}
 	quiet := s.cfg.QuietTime
 	s.began = time.Now()
-	s.tracker, s.goodbyes = alert.New(alert.Pace{Gather: quiet / 20, Apart: quiet, Calm: quiet / 5, Memory: 24 * quiet}, m.Told), m.Goodbyes
-	s.out.add(m.Letters)
+	s.tracker, s.goodbyes = alert.New(alert.Timing{GroupWait: quiet / 20, MinInterval: quiet, ResolveAfter: quiet / 5, FlapWindow: 24 * quiet}, m.Notified), m.Goodbyes
+	s.out.add(m.Queue)
 
 	var others sync.WaitGroup
-	for i := range s.out.ways {
-		others.Go(func() { s.out.carry(ctx, i) })
+	for i := range s.out.channels {
+		others.Go(func() { s.out.deliver(ctx, i) })
 	}
-	if s.cfg.Swarm && s.measures() {
+	if s.cfg.Swarm && s.needsMetrics() {
 		others.Go(func() {
-			s.asker.run(ctx, n, func(id string, err error) { s.cfg.Log.Debug("metrics not known", "member", id, "err", err) })
+			s.poller.run(ctx, n, func(id string, err error) { s.cfg.Log.Debug("metrics not known", "member", id, "err", err) })
 		})
 	}
-	tick := time.NewTicker(s.tempo.look)
+	tick := time.NewTicker(s.intervals.evaluate)
 	defer tick.Stop()
 	for s.step(ctx, n); ctx.Err() == nil; {
 		select {
@@ -130,51 +130,51 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 }
 
 // needsMetrics reports whether any enabled rule needs metrics.
-func (s *Service) measures() bool {
-	return slices.ContainsFunc(rules, func(r rule) bool { return r.own && slices.Contains(s.rules, r.name) })
+func (s *Service) needsMetrics() bool {
+	return slices.ContainsFunc(rules, func(r rule) bool { return r.local && slices.Contains(s.rules, r.name) })
 }
 
 // step evaluates the rules once and sends the resulting notifications.
 func (s *Service) step(ctx context.Context, n Node) {
-	l := look{now: time.Now(), status: n.Status(), nodes: n.Nodes().Nodes, events: n.Events(0)}
+	l := snapshot{now: time.Now(), status: n.Status(), nodes: n.Nodes().Nodes, events: n.Events(0)}
 	if len(l.nodes) == 0 {
 		return // without a roster, every member would appear revoked
 	}
-	l.goodbyes = goodbyesOf(l.nodes, s.goodbyes)
-	shown := s.blank()
-	l.answers = s.answers(ctx, n, l.nodes, shown)
-	v := judge(l, &s.cfg.Alerts, s.rules, s.cfg.Swarm)
+	l.goodbyes = cleanShutdowns(l.nodes, s.goodbyes)
+	shown := s.emptyAlerts()
+	l.metrics = s.pollResults(ctx, n, l.nodes, shown)
+	v := evaluate(l, &s.cfg.Alerts, s.rules, s.cfg.Swarm)
 	var messages []api.AlertMessage
-	for _, notice := range s.tracker.Step(l.now, v.holding, v.standing) {
+	for _, notice := range s.tracker.Step(l.now, v.holding, v.classify) {
 		messages = append(messages, compose(l.now, l.status, notice))
 	}
 	letters, news := s.out.address(messages), s.cfg.Swarm && !maps.Equal(l.goodbyes, s.goodbyes)
-	if s.goodbyes = l.goodbyes; news || len(messages) > 0 || s.unsaved.Load() != nil {
+	if s.goodbyes = l.goodbyes; news || len(messages) > 0 || s.saveErr.Load() != nil {
 		s.save(letters)
 	}
 	for i := range messages {
-		say(s.cfg.Log, &messages[i])
-		s.said.Add(1)
+		logMessage(s.cfg.Log, &messages[i])
+		s.logged.Add(1)
 	}
 	s.out.add(letters)
-	shown.On, shown.LeftOut = view(s.tracker.On()), s.tracker.LeftOut()
+	shown.On, shown.LeftOut = view(s.tracker.Active()), s.tracker.Overflow()
 	s.shown.Store(shown)
 	s.self.Store(l.status)
 }
 
 // pollResults returns the latest metrics of the online members. It lists the members without
 // metrics in shown.
-func (s *Service) answers(ctx context.Context, n Node, nodes []node.NodeView, shown *api.Alerts) map[string]answer {
-	if !s.measures() {
+func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView, shown *api.Alerts) map[string]pollResult {
+	if !s.needsMetrics() {
 		return nil
 	}
 	var others []string
 	for i := range nodes {
-		if w := &nodes[i]; s.cfg.Swarm && isOn(w) && !w.Self && !w.Revoked && w.Role != "operator" && !slices.Contains(s.cfg.Ignore, string(w.ID)) {
+		if w := &nodes[i]; s.cfg.Swarm && isOnline(w) && !w.Self && !w.Revoked && w.Role != "operator" && !slices.Contains(s.cfg.Ignore, string(w.ID)) {
 			others = append(others, string(w.ID))
 		}
 	}
-	all := s.asker.want(others)
+	all := s.poller.setMembers(others)
 	for _, id := range others {
 		if !all[id].known {
 			shown.Unasked = append(shown.Unasked, id)
@@ -184,7 +184,7 @@ func (s *Service) answers(ctx context.Context, n Node, nodes []node.NodeView, sh
 		}
 	}
 	if m, err := n.Metrics(ctx, "", false); err == nil { // on error, this node's own alerts stay unchanged
-		all[string(m.Node)] = answerOf(time.Now(), m, answer{known: time.Since(s.began) >= s.cfg.AskEvery})
+		all[string(m.Node)] = newPollResult(time.Now(), m, pollResult{known: time.Since(s.began) >= s.cfg.AskEvery})
 	}
 	return all
 }
@@ -193,20 +193,20 @@ func (s *Service) path() string { return filepath.Join(s.cfg.Dir, "alerts") }
 
 // save persists the notified alerts and the queue, including more, which is about to be queued.
 // Notifications are sent even if saving fails.
-func (s *Service) save(more []letter) {
+func (s *Service) save(more []queuedMessage) {
 	letters := append(s.out.waiting(), more...)
-	m := memory{memoryFormat, s.self.Load().Swarm, s.tracker.Told(), letters[max(0, len(letters)-maxLetters):], s.goodbyes}
+	m := savedState{stateFormat, s.self.Load().Swarm, s.tracker.Notified(), letters[max(0, len(letters)-maxQueued):], s.goodbyes}
 	if err := m.save(s.path()); err != nil {
 		s.cfg.Log.Warn("alerts not written down", "err", err)
-		s.unsaved.Store(new(words(err)))
+		s.saveErr.Store(new(errorText(err)))
 		return
 	}
-	s.unsaved.Store(nil)
+	s.saveErr.Store(nil)
 }
 
 // Amend adds warnings to a status if alerts cannot be delivered or saved.
 func (s *Service) Amend(to *node.Status) {
-	for _, w := range s.out.standing() {
+	for _, w := range s.out.channelStatus() {
 		if w.Error != "" {
 			to.Warnings = append(to.Warnings, node.Warning{
 				Code: "alerts_unsent", Text: fmt.Sprintf("alerts do not get out by the %s, %d wait and %d are lost: %s", w.Way, w.Waiting, w.Lost, w.Error),
@@ -214,7 +214,7 @@ func (s *Service) Amend(to *node.Status) {
 			})
 		}
 	}
-	if why := s.unsaved.Load(); why != nil {
+	if why := s.saveErr.Load(); why != nil {
 		to.Warnings = append(to.Warnings, node.Warning{Code: "alerts_unsaved", Text: "alerts are not written down, and a restart may tell them again: " + *why, Next: "look at the disk of " + s.cfg.Dir})
 	}
 }

@@ -120,7 +120,7 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 		env.Log.Error("no folder for the component's state", "component", c.Name, "err", err)
 	}
 	var r *Runner
-	hooked := c.Hooks.HealthWatches(func(ctx context.Context) error { return r.askHooks(ctx) })
+	hooked := c.Hooks.HealthWatches(func(ctx context.Context) error { return r.runHealthHooks(ctx) })
 	probes, err := install.NewProbes(append(hooked, c.Watches...))
 	if err != nil {
 		return nil, err
@@ -128,12 +128,12 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 	probes.Also(c.Installer)
 	r = &Runner{
 		node: n, env: env, cfg: c, log: env.Log.With("component", c.Name), record: recordfile.New(filepath.Join(env.Dir, "record"), c.Name),
-		probes: probes, images: env.Cache.Slots(c.Installer.SlotDir, env.Dir), events: make(chan update.Event), judged: make(chan struct{}, 1), kept: make(chan struct{}, 1),
-		bye: make(chan struct{}), runs: make(chan struct{}), began: make(chan struct{}),
+		probes: probes, images: env.Cache.Slots(c.Installer.SlotDir, env.Dir), events: make(chan update.Event), reconcileNow: make(chan struct{}, 1), committed: make(chan struct{}, 1),
+		shutdown: make(chan struct{}), ready: make(chan struct{}), started: make(chan struct{}),
 	}
 	rec, err := r.record.Load()
 	if err != nil { // the state machine recovers from what the driver finds on disk
-		r.lost = errors.Is(err, recordfile.ErrLost)
+		r.recordLost = errors.Is(err, recordfile.ErrLost)
 		r.log.Error("record damaged", "err", err)
 		n.Note(c.Name, "record-damaged", err.Error())
 	}
@@ -158,15 +158,15 @@ func (r *Runner) Gate() *install.Gate { return r.cfg.Gate }
 func (r *Runner) Images() *images.Slots { return r.images }
 
 // Taking returns a channel that is closed once the component accepts user commands.
-func (r *Runner) Taking() <-chan struct{} { return r.runs }
+func (r *Runner) Taking() <-chan struct{} { return r.ready }
 
 // Began returns a channel that is closed after the first attempt to start the program, or if no
 // program is installed.
-func (r *Runner) Began() <-chan struct{} { return r.began }
+func (r *Runner) Began() <-chan struct{} { return r.started }
 
 // Leave announces a clean shutdown of this process. It must be called at most once.
 func (r *Runner) Leave() {
-	close(r.bye)
+	close(r.shutdown)
 	if d, self := r.cfg.Installer.(*agent.Driver); self {
 		if err := d.Leave(); err != nil {
 			r.log.Warn("this start still counts as one that went badly", "err", err)

@@ -11,7 +11,7 @@ import (
 
 // conditionPollInterval is how often download conditions are checked. Polling is needed because
 // locks and conditions expire without a notification.
-const conditionPace = time.Second
+const conditionPollInterval = time.Second
 
 // Waits is the prefix of the reported reason while a download waits for a condition.
 const Waits = "waits with fetching: "
@@ -25,7 +25,7 @@ var errConditions = errors.New("node: the conditions of transfer do not hold any
 func (r *Runner) underConditions(ctx context.Context, release manifest.Digest, fetch func(context.Context) error) error {
 	lacks := func() string { return r.node.Lacks(release) }
 	for {
-		if err := r.await(ctx, lacks); err != nil {
+		if err := r.awaitConditions(ctx, lacks); err != nil {
 			return err
 		}
 		during, cancel := context.WithCancelCause(ctx)
@@ -43,7 +43,7 @@ func (r *Runner) underConditions(ctx context.Context, release manifest.Digest, f
 
 // watchConditions cancels a download when one of its conditions stops holding.
 func watchConditions(ctx context.Context, lacks func() string, end context.CancelCauseFunc) {
-	tick := time.NewTicker(conditionPace)
+	tick := time.NewTicker(conditionPollInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -60,13 +60,13 @@ func watchConditions(ctx context.Context, lacks func() string, end context.Cance
 
 // awaitConditions blocks until the download conditions hold. It records events when it starts to
 // wait and when it resumes.
-func (r *Runner) await(ctx context.Context, lacks func() string) error {
+func (r *Runner) awaitConditions(ctx context.Context, lacks func() string) error {
 	why := lacks()
 	if why == "" {
 		return nil
 	}
-	defer r.waitFor("")
-	tick := time.NewTicker(conditionPace)
+	defer r.setWaitReason("")
+	tick := time.NewTicker(conditionPollInterval)
 	defer tick.Stop()
 	for said := ""; ; why = lacks() {
 		if why == "" {
@@ -75,7 +75,7 @@ func (r *Runner) await(ctx context.Context, lacks func() string) error {
 		}
 		if why != said {
 			said = why
-			r.waitFor(why)
+			r.setWaitReason(why)
 			r.node.Note(r.cfg.Name, "fetch-waits", r.cfg.Name+" "+Waits+why)
 		}
 		select {
@@ -87,14 +87,14 @@ func (r *Runner) await(ctx context.Context, lacks func() string) error {
 }
 
 // setWaitReason sets the wait reason in the robot's health reports. An empty string clears it.
-func (r *Runner) waitFor(why string) {
-	r.waits.Store(&why)
+func (r *Runner) setWaitReason(why string) {
+	r.waitReason.Store(&why)
 	r.node.Tell()
 }
 
 // Waiting returns why a download is blocked, or "" if none is.
 func (r *Runner) Waiting() string {
-	if w := r.waits.Load(); w != nil && *w != "" {
+	if w := r.waitReason.Load(); w != nil && *w != "" {
 		return Waits + *w
 	}
 	return ""

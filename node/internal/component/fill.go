@@ -24,7 +24,7 @@ func (r *Runner) fill(ctx context.Context, release manifest.Digest, slot update.
 		during, cancel := context.WithCancelCause(ctx)
 		done := r.env.Cache.Watch(img.Digest(), func() { cancel(errImported) })
 		r.env.Cache.CopyTo(img) // after Watch, so that no import is missed
-		err := r.gather(during, release, slot, img, progress)
+		err := r.fillRemote(during, release, slot, img, progress)
 		done()
 		again := err != nil && errors.Is(context.Cause(during), errImported) && ctx.Err() == nil
 		cancel(nil)
@@ -40,12 +40,12 @@ var errPacked = errors.New("node: a pack was made")
 // fillRemote downloads the parts of an image that are not available locally. A complete image needs
 // no network, so the download conditions do not apply to it. If a delta pack becomes available, it
 // replaces the remaining chunk download.
-func (r *Runner) gather(ctx context.Context, release manifest.Digest, slot update.Slot, img *store.Image, progress func(permille int)) error {
-	fetch := func(ctx context.Context) error { return r.fromOthers(ctx, img, progress) }
+func (r *Runner) fillRemote(ctx context.Context, release manifest.Digest, slot update.Slot, img *store.Image, progress func(permille int)) error {
+	fetch := func(ctx context.Context) error { return r.fetchFromPeers(ctx, img, progress) }
 	for first := true; ; first = false {
 		later := r.patch(ctx, release, slot, img, progress)
 		if img.Complete() {
-			r.node.Announce(ctx, img, seedsTold) // no download will advertise this image
+			r.node.Announce(ctx, img, announceFanOut) // no download will advertise this image
 			return fetch(ctx)
 		}
 		during, cancel := context.WithCancelCause(ctx)

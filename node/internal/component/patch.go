@@ -19,15 +19,15 @@ const (
 	patchShare = 900
 	// packStallCalls is how long a pack download may stall, in multiples of Env.Call. After that
 	// the chunks are downloaded instead, because the pack may be unavailable.
-	packStill = 12
+	packStallCalls = 12
 	// announceFanOut is how many members are notified of an image that was obtained locally.
 	// Operators' nodes come first, because they wait for the notification before they report that
 	// they may go offline.
-	seedsTold = 2
+	announceFanOut = 2
 )
 
 // errStalled means that no piece of a pack has arrived for a long time.
-var errStill = errors.New("node: nobody sends the pack")
+var errStalled = errors.New("node: nobody sends the pack")
 
 // patch builds as much of img as possible from the installed image and a delta pack, if the
 // operator has signed a pack for the two. It is only an optimization: errors are logged, and the
@@ -48,7 +48,7 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 	}
 	bytes := img.Manifest().Bytes()
 	share := func(permille int64) { progress(int(((bytes-missing)*1000 + missing*permille) / bytes)) }
-	pack, err := r.fetchPack(ctx, release, x, img, packStill*r.env.Call, func(permille int) { share(int64(permille) * patchShare / 1000) })
+	pack, err := r.fetchPack(ctx, release, x, img, packStallCalls*r.env.Call, func(permille int) { share(int64(permille) * patchShare / 1000) })
 	if err != nil {
 		r.log.Warn("pack not used", "pack", x.Pack.Short(), "err", err)
 		return false
@@ -105,7 +105,7 @@ func applyPack(ctx context.Context, x *delta.Notice, pack, old, img *store.Image
 
 // fetchPack downloads the pack that a notice names. It fails if no piece arrives for stallTimeout.
 // Downloaded pieces are kept for the next attempt and served to other members.
-func (r *Runner) fetchPack(ctx context.Context, release manifest.Digest, x *delta.Notice, img *store.Image, patience time.Duration, progress func(permille int)) (*store.Image, error) {
+func (r *Runner) fetchPack(ctx context.Context, release manifest.Digest, x *delta.Notice, img *store.Image, stallTimeout time.Duration, progress func(permille int)) (*store.Image, error) {
 	m, err := r.node.Manifest(ctx, x.Pack)
 	if err != nil {
 		return nil, err
@@ -121,21 +121,21 @@ func (r *Runner) fetchPack(ctx context.Context, release manifest.Digest, x *delt
 	if err := r.images.AdmitPack(pack, img); err != nil {
 		return nil, errors.Join(err, r.images.DropPack(manifest.Digest{}))
 	}
-	return pack, r.underConditions(ctx, release, func(ctx context.Context) error { return r.fetchPatiently(ctx, pack, patience, progress) })
+	return pack, r.underConditions(ctx, release, func(ctx context.Context) error { return r.fetchUnlessStalled(ctx, pack, stallTimeout, progress) })
 }
 
 // fetchUnlessStalled is like Node.Fetch, but fails if no piece arrives for stallTimeout.
-func (r *Runner) fetchPatiently(ctx context.Context, pack *store.Image, patience time.Duration, progress func(permille int)) error {
+func (r *Runner) fetchUnlessStalled(ctx context.Context, pack *store.Image, stallTimeout time.Duration, progress func(permille int)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	still := time.AfterFunc(patience, func() { cancel(errStill) })
-	defer still.Stop()
+	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
+	defer stall.Stop()
 	err := r.node.Fetch(ctx, pack, func(permille int) {
-		still.Reset(patience)
+		stall.Reset(stallTimeout)
 		progress(permille)
 	})
-	if err != nil && errors.Is(context.Cause(ctx), errStill) {
-		err = errStill
+	if err != nil && errors.Is(context.Cause(ctx), errStalled) {
+		err = errStalled
 	}
 	return err
 }

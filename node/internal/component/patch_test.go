@@ -30,7 +30,7 @@ func TestAPackThatNobodyHasIsGivenUp(t *testing.T) {
 	defer img.Close()
 	x := &delta.Notice{Pack: pm.Digest(), Bytes: 300 << 10}
 	_, err = r.fetchPack(t.Context(), manifest.Digest{}, x, img, 300*time.Millisecond, func(int) {})
-	require.ErrorIs(t, err, errStill)
+	require.ErrorIs(t, err, errStalled)
 	x.Bytes++
 	_, err = r.fetchPack(t.Context(), manifest.Digest{}, x, img, time.Minute, func(int) {})
 	require.ErrorIs(t, err, delta.ErrBad, "the manifest is not that of such a pack")

@@ -15,7 +15,7 @@ import (
 )
 
 // stopPollInterval is how often Stop checks whether the program has exited.
-const stopLook = 20 * time.Millisecond
+const stopPollInterval = 20 * time.Millisecond
 
 // Stop stops the program until Start is called or the machine reboots. It returns when the program
 // has fully exited. only means that the robot has no other component, which shortens the hint in
@@ -25,12 +25,12 @@ func (r *Runner) Stop(ctx context.Context, only bool) error {
 	if !only {
 		reason += " " + r.cfg.Name
 	}
-	unsaved := statedir.SaveVital(r.restPath(), rest{Boot: statedir.BootID(), Reason: reason}) // stop the program even if this fails
+	unsaved := statedir.SaveVital(r.stopMarkerPath(), stopMarker{Boot: statedir.BootID(), Reason: reason}) // stop the program even if this fails
 	if err := r.Act(ctx, update.StopAsked{Reason: text.Clip(reason, member.MaxReason)}); err != nil {
 		return err
 	}
 	r.note("payload-stopped", r.cfg.Name+" is "+reason)
-	tick := time.NewTicker(stopLook)
+	tick := time.NewTicker(stopPollInterval)
 	defer tick.Stop()
 	for r.Status().Up {
 		select {
@@ -39,7 +39,7 @@ func (r *Runner) Stop(ctx context.Context, only bool) error {
 			return fmt.Errorf("%s has not stopped yet: %w", r.cfg.Name, ctx.Err())
 		}
 	}
-	if err := r.unstopped.Load(); err != nil {
+	if err := r.stopErr.Load(); err != nil {
 		return fmt.Errorf("%s still runs: %w", r.cfg.Name, *err)
 	}
 	if unsaved != nil {
@@ -50,7 +50,7 @@ func (r *Runner) Stop(ctx context.Context, only bool) error {
 
 // Start restarts a program that was stopped.
 func (r *Runner) Start(ctx context.Context) error {
-	if err := statedir.Remove(r.restPath()); err != nil {
+	if err := statedir.Remove(r.stopMarkerPath()); err != nil {
 		return err
 	}
 	if d, ok := r.cfg.Installer.(install.Attended); ok {
@@ -76,22 +76,22 @@ func (r *Runner) Act(ctx context.Context, e update.Event) error {
 
 // A stopMarker records that a user has stopped the program. Like systemctl stop, it applies to the
 // current boot only, so a robot that is switched on starts working.
-type rest struct {
+type stopMarker struct {
 	Boot   string `json:"boot"`
 	Reason string `json:"reason"`
 }
 
-func (r *Runner) restPath() string { return filepath.Join(r.env.Dir, "stopped") }
+func (r *Runner) stopMarkerPath() string { return filepath.Join(r.env.Dir, "stopped") }
 
 // applyStopMarker adds a recorded manual stop to the driver's findings. It removes the marker if
 // the program has been started since.
-func (r *Runner) rests(found install.Found) install.Found {
-	w, ok, err := statedir.Load[rest](r.restPath())
+func (r *Runner) applyStopMarker(found install.Found) install.Found {
+	w, ok, err := statedir.Load[stopMarker](r.stopMarkerPath())
 	if err == nil && ok && !found.Running && found.Stopped == "" && w.Boot == statedir.BootID() {
 		found.Stopped = w.Reason
 		return found
 	}
-	if err := errors.Join(err, statedir.Remove(r.restPath())); err != nil {
+	if err := errors.Join(err, statedir.Remove(r.stopMarkerPath())); err != nil {
 		r.log.Warn("whether a person has stopped the program is not known", "err", err)
 	}
 	return found

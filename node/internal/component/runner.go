@@ -21,49 +21,49 @@ import (
 // A Runner runs the updates of one component. It owns the update state machine, feeds it events and
 // executes its actions.
 type Runner struct {
-	node   Node
-	env    Env
-	cfg    Config
-	log    *slog.Logger
-	record *recordfile.File
-	probes *install.Probes
-	images *images.Slots
-	lost   bool
-	now    atomic.Pointer[Standing]
-	exit   atomic.Pointer[install.Exit] // the last unexpected exit, or nil
-	ill    atomic.Pointer[illness]      // nil while the running program passes its probes
-	marred atomic.Pointer[string]       // describes modifications of the image; nil or empty if none
-	waits  atomic.Pointer[string]       // why the download is blocked; nil or empty if it is not
-	fails  atomic.Int32                 // consecutive failed starts or early exits
-	since  atomic.Int64                 // time of the last start, in Unix nanoseconds
-	looked time.Time                    // when repair last verified the image; owned by the start in progress
+	node       Node
+	env        Env
+	cfg        Config
+	log        *slog.Logger
+	record     *recordfile.File
+	probes     *install.Probes
+	images     *images.Slots
+	recordLost bool
+	current    atomic.Pointer[Standing]
+	exit       atomic.Pointer[install.Exit] // the last unexpected exit, or nil
+	failure    atomic.Pointer[probeFailure] // nil while the running program passes its probes
+	modified   atomic.Pointer[string]       // describes modifications of the image; nil or empty if none
+	waitReason atomic.Pointer[string]       // why the download is blocked; nil or empty if it is not
+	fails      atomic.Int32                 // consecutive failed starts or early exits
+	startedAt  atomic.Int64                 // time of the last start, in Unix nanoseconds
+	verifiedAt time.Time                    // when repair last verified the image; owned by the start in progress
 	// stopErr is the error of the last attempt to stop the program, or nil if it succeeded.
-	unstopped atomic.Pointer[error]
+	stopErr atomic.Pointer[error]
 	// events receives from running actions, reconcile and the API. It is unbuffered, and senders
 	// give up when their context ends.
-	events chan update.Event
-	judged chan struct{} // capacity 1; wakes reconcile after this or another component changed
-	kept   chan struct{} // capacity 1; signals that another release was committed
-	bye    chan struct{} // closed by Leave at a clean shutdown
-	runs   chan struct{} // closed when the event loop starts to accept events
-	began  chan struct{} // closed after the first start attempt, or if no program is installed
+	events       chan update.Event
+	reconcileNow chan struct{} // capacity 1; wakes reconcile after this or another component changed
+	committed    chan struct{} // capacity 1; signals that another release was committed
+	shutdown     chan struct{} // closed by Leave at a clean shutdown
+	ready        chan struct{} // closed when the event loop starts to accept events
+	started      chan struct{} // closed after the first start attempt, or if no program is installed
 
-	last update.Wanted // the latest Wanted event; owned by reconcile
+	lastWanted update.Wanted // the latest Wanted event; owned by reconcile
 
 	// The fields below are owned by the event loop.
-	u     *update.Updater
-	busy  bool               // the program is being started or stopped
-	fetch context.CancelFunc // cancels the download in progress
+	u           *update.Updater
+	busy        bool               // the program is being started or stopped
+	cancelFetch context.CancelFunc // cancels the download in progress
 	// cancelProbes stops the running probes. It is nil if none are running.
-	probing context.CancelFunc
+	cancelProbes context.CancelFunc
 	// cancelGather cancels the wait for robots that switch together with this one. It is nil before
 	// the first wait.
-	gathers context.CancelFunc
-	phase   update.Phase  // the last phase passed to the fail points; initially the recorded phase
-	told    update.Status // the last status reported to the swarm
-	toldAt  time.Time
+	cancelGather context.CancelFunc
+	phase        update.Phase  // the last phase passed to the fail points; initially the recorded phase
+	reported     update.Status // the last status reported to the swarm
+	reportedAt   time.Time
 
-	unstarted string // the last start error; owned by the start or switch in progress
+	startErr string // the last start error; owned by the start or switch in progress
 }
 
 // Standing is a snapshot of a component's state for other goroutines.
@@ -89,10 +89,10 @@ func (r *Runner) publish() {
 	if rec.HasCommitted {
 		s.Committed = rec.Slots[rec.Committed].Release
 	}
-	if s.Phase != member.Armed && r.gathers != nil { // the robot is not ready any more, or is already switching
-		r.gathers()
+	if s.Phase != member.Armed && r.cancelGather != nil { // the robot is not ready any more, or is already switching
+		r.cancelGather()
 	}
-	old := r.now.Swap(s)
+	old := r.current.Swap(s)
 	if old != nil && old.Phase != s.Phase && s.Phase == member.Reverted {
 		r.Rejudge() // the robot may be due for another release
 	}
@@ -103,7 +103,7 @@ func (r *Runner) publish() {
 		r.Rejudge()
 		r.node.Moved(r.cfg.Name)
 		select {
-		case r.kept <- struct{}{}:
+		case r.committed <- struct{}{}:
 		default:
 		}
 	}
@@ -113,7 +113,7 @@ func (r *Runner) publish() {
 // machine has changed.
 func (r *Runner) Rejudge() {
 	select {
-	case r.judged <- struct{}{}:
+	case r.reconcileNow <- struct{}{}:
 	default:
 	}
 }
@@ -144,21 +144,21 @@ func (r *Runner) Health() *member.Health {
 func (r *Runner) Run(ctx context.Context) error {
 	found, err := r.cfg.Installer.Find(ctx)
 	if err != nil {
-		close(r.began)
+		close(r.started)
 		return fmt.Errorf("component %s: %w", r.cfg.Name, err)
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return r.cfg.Installer.Run(ctx) })
-	g.Go(func() error { return r.own(ctx, g, found) })
+	g.Go(func() error { return r.eventLoop(ctx, g, found) })
 	g.Go(func() error { return r.watchImage(ctx) })
 	return g.Wait()
 }
 
 // eventLoop runs the state machine.
-func (r *Runner) own(ctx context.Context, g *errgroup.Group, found install.Found) error {
-	kept, began := r.node.Joined(), r.began
+func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install.Found) error {
+	kept, began := r.node.Joined(), r.started
 	had := found.Marked || found.Linked || found.Running
-	if !had && blank(r.u.Record()) { // nothing is installed, so wait for the swarm to name the first release
+	if !had && isBlank(r.u.Record()) { // nothing is installed, so wait for the swarm to name the first release
 		close(began)
 		began = nil
 		select {
@@ -167,19 +167,19 @@ func (r *Runner) own(ctx context.Context, g *errgroup.Group, found install.Found
 			return nil
 		}
 	}
-	close(r.runs)
+	close(r.ready)
 	r.step(ctx, g, r.cfg.Gate.State().Event())
-	r.step(ctx, g, r.rests(found).Event(r.lost || had && blank(r.u.Record())))
+	r.step(ctx, g, r.applyStopMarker(found).Event(r.recordLost || had && isBlank(r.u.Record())))
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	bye, turns, served := r.bye, r.turns(), true
+	bye, turns, served := r.shutdown, r.externalChanges(), true
 	for {
 		if began != nil && !r.busy {
 			close(began)
 			began = nil
 		}
-		r.probe(ctx, g)
-		timer.Reset(r.sleep())
+		r.startProbes(ctx, g)
+		timer.Reset(r.nextWakeup())
 		var e update.Event
 		select {
 		case <-ctx.Done():
@@ -193,17 +193,17 @@ func (r *Runner) own(ctx context.Context, g *errgroup.Group, found install.Found
 				r.images.SweepPack()
 			}
 			served = r.images.Resume(r.u.Record())
-			g.Go(func() error { return r.judge(ctx) })
+			g.Go(func() error { return r.reconcile(ctx) })
 		case <-bye:
 			bye, e = nil, update.Leaving{}
 		case e = <-r.events:
 		case p := <-r.probes.Results():
-			e = r.answered(ctx, p)
-			r.feel(e)
+			e = r.onProbe(ctx, p)
+			r.trackHealth(e)
 		case x := <-r.cfg.Installer.Exited():
-			e = r.exited(x)
+			e = r.onExit(x)
 		case t := <-turns:
-			e = r.turned(t)
+			e = r.onExternalChange(t)
 		case <-r.cfg.Gate.Changed():
 			e = r.cfg.Gate.State().Event()
 		case <-timer.C:
@@ -217,12 +217,12 @@ func (r *Runner) own(ctx context.Context, g *errgroup.Group, found install.Found
 
 // isBlank reports whether a record shows that nothing was ever installed. If the driver still finds
 // an installation, the record was deleted.
-func blank(rec update.Record) bool {
+func isBlank(rec update.Record) bool {
 	return !rec.HasCommitted && rec.Slots[update.A].State == update.Empty && rec.Slots[update.B].State == update.Empty
 }
 
 // nextWakeup returns the time until the next deadline.
-func (r *Runner) sleep() time.Duration {
+func (r *Runner) nextWakeup() time.Duration {
 	at := r.u.Deadline()
 	if next := r.cfg.Gate.State().Next; !next.IsZero() && (at.IsZero() || next.Before(at)) {
 		at = next

@@ -40,16 +40,16 @@ const FoundingVoters = 4
 const (
 	// cleanShutdownFactor multiplies the timeout for a voter that announced its shutdown. A robot
 	// that was switched off deliberately is usually switched on again.
-	goodbyeFactor = 6
+	cleanShutdownFactor = 6
 	// maxSkipped is how many higher-ranked candidates the leader may skip although the endorsing
 	// voter finds them reachable and ready. Links differ, so the leader may have better
 	// information.
-	maxPassed = 2
+	maxSkipped = 2
 	// maxCandidateQueries limits how many higher-ranked candidates a voter queries.
-	maxAsked = 8
+	maxCandidateQueries = 8
 	// reservedChanges is how many of the consensus.MaxChain changes are reserved for voters that
 	// are revoked or have lost their log.
-	spareChanges = 32
+	reservedChanges = 32
 )
 
 // A Cause is the reason for a change of voters. Lower values are more urgent.
@@ -135,16 +135,16 @@ func (s *Snapshot) Decide() (Change, bool) {
 	}
 	slices.SortStableFunc(wishes, func(a, b wish) int { return int(a.why) - int(b.why) })
 	for _, w := range wishes {
-		if s.Changes <= spareChanges && w.why > becauseLost {
+		if s.Changes <= reservedChanges && w.why > becauseLost {
 			continue
 		}
-		takers := s.takers(w.remove, w.why)
+		takers := s.candidates(w.remove, w.why)
 		if w.remove == nil && len(s.State.Electorate.Voters) == 1 && len(takers) < 2 {
 			continue // two voters tolerate no failure, so a single voter is more available
 		}
 		if len(takers) > 0 {
 			m := takers[0]
-			if m.Role == member.Operator && !s.State.Electorate.Has(m.Index) && s.robotComes(w.remove, w.why) {
+			if m.Role == member.Operator && !s.State.Electorate.Has(m.Index) && s.robotEligibleSoon(w.remove, w.why) {
 				continue // wait for the robot, because a laptop is often offline
 			}
 			return Change{w.remove, s.voter(m), w.why}, true
@@ -155,10 +155,10 @@ func (s *Snapshot) Decide() (Change, bool) {
 
 // robotEligibleSoon reports whether an online robot will become a candidate once it has been online
 // long enough.
-func (s *Snapshot) robotComes(remove *member.Index, why Cause) bool {
+func (s *Snapshot) robotEligibleSoon(remove *member.Index, why Cause) bool {
 	t := *s
 	t.Patience.Up = 0
-	soon := t.takers(remove, why)
+	soon := t.candidates(remove, why)
 	return len(soon) > 0 && soon[0].Role != member.Operator
 }
 
@@ -170,7 +170,7 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 		switch {
 		case len(seats) >= FoundingVoters:
 			return 0, fmt.Errorf("%d voters are enough", len(seats))
-		case s.live():
+		case s.rolloutActive():
 			return 0, fmt.Errorf("more voters wait until rollout %d has ended", s.State.Rollout.ID)
 		case len(seats) < 3:
 			return becauseTooFew, nil
@@ -182,27 +182,29 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 		return 0, fmt.Errorf("member %d has no seat", *remove)
 	}
 	at := s.Members[*remove]
-	patience := s.Patience.Dead
+	timeout := s.Patience.Dead
 	if m := s.Roster.At(*remove); at.Left && (m == nil || m.Role != member.Operator) { // a laptop that shut down is not expected back soon
-		patience *= goodbyeFactor
+		timeout *= cleanShutdownFactor
 	}
 	switch {
 	case s.revoked(seats[i]):
 		return becauseRevoked, nil
 	case at.Lost:
 		return becauseLost, nil
-	case at.Unheard >= patience:
+	case at.Unheard >= timeout:
 		return becauseDead, nil
 	case s.Roster.Members[*remove].Role != member.Operator:
-		return 0, fmt.Errorf("the seat of member %d answered %s ago, a voter is given up after %s", *remove, at.Unheard.Round(time.Second), patience)
-	case s.live():
+		return 0, fmt.Errorf("the seat of member %d answered %s ago, a voter is given up after %s", *remove, at.Unheard.Round(time.Second), timeout)
+	case s.rolloutActive():
 		return 0, fmt.Errorf("member %d keeps its seat until rollout %d has ended", *remove, s.State.Rollout.ID)
 	}
 	return becauseOperator, nil
 }
 
 // rolloutActive reports whether a rollout is in progress.
-func (s *Snapshot) live() bool { return s.State.Rollout != nil && !s.State.Rollout.Status.Final() }
+func (s *Snapshot) rolloutActive() bool {
+	return s.State.Rollout != nil && !s.State.Rollout.Status.Final()
+}
 
 // revoked reports whether either roster has revoked or replaced the voter's key.
 func (s *Snapshot) revoked(v order.Voter) bool {
@@ -228,7 +230,7 @@ func (s *Snapshot) voter(m *member.Member) order.Voter {
 }
 
 // candidates returns the eligible and available members for the seat, best first.
-func (s *Snapshot) takers(remove *member.Index, why Cause) []*member.Member {
+func (s *Snapshot) candidates(remove *member.Index, why Cause) []*member.Member {
 	var out []*member.Member
 	for i := range s.Roster.Members {
 		m := &s.Roster.Members[i]
@@ -236,7 +238,7 @@ func (s *Snapshot) takers(remove *member.Index, why Cause) []*member.Member {
 		if why == becauseLost && m.Index == *remove {
 			least = 1 // it has been online all along, so any uptime is enough
 		}
-		if up >= least && up > 0 && !s.Shunned[m.Index] && s.unfit(s.voter(m), remove, why) == nil {
+		if up >= least && up > 0 && !s.Shunned[m.Index] && s.checkEligible(s.voter(m), remove, why) == nil {
 			out = append(out, m)
 		}
 	}

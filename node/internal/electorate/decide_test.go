@@ -92,7 +92,7 @@ func TestDecide(t *testing.T) {
 		}},
 		{name: "one that said goodbye comes back", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.set(2, func(b *Status) { b.Left = true }) }},
 		{name: "one that said goodbye and did not", n: 5, seats: 4, change: func(s *Snapshot) {
-			s.set(2, func(b *Status) { b.Left, b.Up, b.Unheard = true, 0, goodbyeFactor*testDead })
+			s.set(2, func(b *Status) { b.Left, b.Up, b.Unheard = true, 0, cleanShutdownFactor*testDead })
 		}, want: "2>4", why: becauseDead},
 		{name: "nobody else is there: the seat stays", n: 4, seats: 4, change: func(s *Snapshot) { s.dead(2) }},
 		{name: "nobody else may vote", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.Roster.Members[4].NoVote = true }},
@@ -143,8 +143,8 @@ func TestDecide(t *testing.T) {
 		{name: "when the rollout has ended", n: 5, seats: 4, change: func(s *Snapshot) { s.asOperator(0); s.rolling() }},
 		{name: "before a fourth comes in", n: 4, seats: 3, change: func(s *Snapshot) { s.asOperator(0) }, want: "0>3", why: becauseOperator},
 		{name: "but of two, a third comes first", n: 3, seats: 2, change: func(s *Snapshot) { s.asOperator(0) }, want: "+2", why: becauseTooFew},
-		{name: "the last changes are kept", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.Changes = spareChanges }},
-		{name: "for the revoked", n: 5, seats: 4, change: func(s *Snapshot) { s.revoke(2); s.Changes = spareChanges }, want: "2>4", why: becauseRevoked},
+		{name: "the last changes are kept", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.Changes = reservedChanges }},
+		{name: "for the revoked", n: 5, seats: 4, change: func(s *Snapshot) { s.revoke(2); s.Changes = reservedChanges }, want: "2>4", why: becauseRevoked},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := field(c.n, c.seats)
@@ -245,18 +245,18 @@ func TestObjection(t *testing.T) {
 			a[c.Add.Member] = Answer{Server: "r5-v9", Ready: true}
 		}, "does not answer here"},
 		{"a friend of the leader's, the last of all", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Answer) {
-			last := s.takers(c.Remove, becauseDead)
+			last := s.candidates(c.Remove, becauseDead)
 			in := s.voter(last[len(last)-1])
 			c.Add = &in
 			a[in.Member] = Answer{Server: in.Server, Ready: true}
 		}, "come before"},
 		{"the third best, for links differ", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Answer) {
-			in := s.voter(s.takers(c.Remove, becauseDead)[maxPassed])
+			in := s.voter(s.candidates(c.Remove, becauseDead)[maxSkipped])
 			c.Add = &in
 			a[in.Member] = Answer{Server: in.Server, Ready: true}
 		}, ""},
 		{"the last of all, and the others do not answer here either", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Answer) {
-			last := s.takers(c.Remove, becauseDead)
+			last := s.candidates(c.Remove, becauseDead)
 			in := s.voter(last[len(last)-1])
 			c.Add = &in
 			clear(a)

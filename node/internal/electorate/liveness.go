@@ -19,19 +19,19 @@ type Liveness struct {
 	Every time.Duration // interval between probes
 
 	mu    sync.Mutex // guards seats; never held across I/O
-	seats map[envelope.Key]seat
+	seats map[envelope.Key]voterState
 }
 
-type seat struct {
-	server string
-	heard  time.Time // time of the last response, or of the start of tracking
-	missed int       // failed probes since then
-	lost   bool
+type voterState struct {
+	server   string
+	lastSeen time.Time // time of the last response, or of the start of tracking
+	missed   int       // failed probes since then
+	lost     bool
 }
 
 // NewLiveness returns an empty Liveness. every is the interval between probes.
 func NewLiveness(every time.Duration) *Liveness {
-	return &Liveness{Every: every, seats: map[envelope.Key]seat{}}
+	return &Liveness{Every: every, seats: map[envelope.Key]voterState{}}
 }
 
 // Reset discards all observations. Those from an earlier period as a voter are stale.
@@ -45,11 +45,11 @@ func (r *Liveness) Reset() {
 func (r *Liveness) Watch(e *order.Electorate, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	next := make(map[envelope.Key]seat, len(e.Voters))
+	next := make(map[envelope.Key]voterState, len(e.Voters))
 	for _, v := range e.Voters {
 		old, ok := r.seats[v.Key]
 		if !ok || old.server != v.Server {
-			old = seat{server: v.Server, heard: now}
+			old = voterState{server: v.Server, lastSeen: now}
 		}
 		next[v.Key] = old
 	}
@@ -65,7 +65,7 @@ func (r *Liveness) Note(k envelope.Key, a Answer, now time.Time) {
 		return
 	}
 	if e.lost = a.Lost == e.server; a.Server == e.server {
-		e.heard, e.missed, e.lost = now, 0, false
+		e.lastSeen, e.missed, e.lost = now, 0, false
 	} else {
 		e.missed++
 	}
@@ -82,5 +82,5 @@ func (r *Liveness) Of(k envelope.Key, now time.Time) (unheard time.Duration, los
 	if !ok {
 		return 0, false
 	}
-	return min(now.Sub(e.heard), time.Duration(e.missed)*r.Every), e.lost
+	return min(now.Sub(e.lastSeen), time.Duration(e.missed)*r.Every), e.lost
 }

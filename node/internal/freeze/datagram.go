@@ -22,18 +22,18 @@ import (
 // down for a long time. Encryption only keeps outsiders from reading datagrams and from getting
 // responses. Authority comes from the signatures.
 const (
-	protocol    = "/starling/freeze/1"
-	wordFormat  = 1
-	maxDatagram = 2 << 10
+	protocol      = "/starling/freeze/1"
+	messageFormat = 1
+	maxDatagram   = 2 << 10
 )
 
 // A message states which halt token its sender has. Replaying it is harmless.
-type word struct {
-	Format  uint         `cbor:"0,keyasint"`
-	From    envelope.Key `cbor:"1,keyasint"`
-	Counter uint64       `cbor:"2,keyasint"`
-	Token   []byte       `cbor:"3,keyasint"` // the signed token; empty if the receiver already has it
-	Asks    bool         `cbor:"4,keyasint"` // the sender requests a response
+type message struct {
+	Format    uint         `cbor:"0,keyasint"`
+	From      envelope.Key `cbor:"1,keyasint"`
+	Counter   uint64       `cbor:"2,keyasint"`
+	Token     []byte       `cbor:"3,keyasint"` // the signed token; empty if the receiver already has it
+	WantReply bool         `cbor:"4,keyasint"` // the sender requests a response
 }
 
 func cipherOf(m statedir.Membership) (cipher.AEAD, error) {
@@ -46,23 +46,23 @@ func cipherOf(m statedir.Membership) (cipher.AEAD, error) {
 }
 
 // signedBytes returns the bytes that a message's signature covers.
-func signed(body []byte) []byte { return append([]byte(protocol+"\x00"), body...) }
+func signedBytes(body []byte) []byte { return append([]byte(protocol+"\x00"), body...) }
 
-func (s *Swarm) seal(w word) []byte {
-	w.Format, w.From, w.Token = wordFormat, envelope.KeyOf(s.key), append([]byte{}, w.Token...)
+func (s *Swarm) seal(w message) []byte {
+	w.Format, w.From, w.Token = messageFormat, envelope.KeyOf(s.key), append([]byte{}, w.Token...)
 	body := canonical.Encode(&w)
-	return s.aead.Seal(nil, nil, append(ed25519.Sign(s.key, signed(body)), body...), nil)
+	return s.aead.Seal(nil, nil, append(ed25519.Sign(s.key, signedBytes(body)), body...), nil)
 }
 
 // unseal decrypts and verifies a datagram. It returns nil unless the datagram is a valid message of
 // this swarm.
-func (s *Swarm) unseal(datagram []byte) *word {
+func (s *Swarm) unseal(datagram []byte) *message {
 	plain, err := s.aead.Open(nil, nil, datagram, nil)
 	if err != nil || len(plain) < ed25519.SignatureSize {
 		return nil
 	}
-	w, body := &word{}, plain[ed25519.SignatureSize:]
-	if canonical.DecodeFormat(body, maxDatagram, "word", wordFormat, w) != nil || !ed25519.Verify(w.From[:], signed(body), plain[:ed25519.SignatureSize]) {
+	w, body := &message{}, plain[ed25519.SignatureSize:]
+	if canonical.DecodeFormat(body, maxDatagram, "word", messageFormat, w) != nil || !ed25519.Verify(w.From[:], signedBytes(body), plain[:ed25519.SignatureSize]) {
 		return nil
 	}
 	return w
@@ -70,10 +70,10 @@ func (s *Swarm) unseal(datagram []byte) *word {
 
 // sendTimeout limits the wait for socket buffer space, which datagrams to absent neighbours can
 // fill.
-const sendWithin = 10 * time.Millisecond
+const sendTimeout = 10 * time.Millisecond
 
 func send(conn *net.UDPConn, datagram []byte, to netip.AddrPort) error {
-	if err := conn.SetWriteDeadline(time.Now().Add(sendWithin)); err != nil {
+	if err := conn.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
 		return err
 	}
 	_, err := conn.WriteToUDPAddrPort(datagram, to)
@@ -81,7 +81,7 @@ func send(conn *net.UDPConn, datagram []byte, to netip.AddrPort) error {
 }
 
 // listen passes the messages that arrive within the given duration to hear.
-func (s *Swarm) listen(conn *net.UDPConn, buf []byte, while time.Duration, hear func(*word, netip.AddrPort)) error {
+func (s *Swarm) listen(conn *net.UDPConn, buf []byte, while time.Duration, hear func(*message, netip.AddrPort)) error {
 	if err := conn.SetReadDeadline(time.Now().Add(while)); err != nil {
 		return err
 	}

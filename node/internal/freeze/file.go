@@ -77,14 +77,14 @@ func (f *file) write(sealed []byte) error {
 // blocks differ from each other, the one that readers use is written last.
 func toWrite(was, next []byte) []int {
 	order := []int{0, blockBytes}
-	if _, whole := tokenIn(was); whole && !bytes.Equal(was[:blockBytes], was[blockBytes:]) {
+	if _, whole := parseBlock(was); whole && !bytes.Equal(was[:blockBytes], was[blockBytes:]) {
 		slices.Reverse(order)
 	}
 	return slices.DeleteFunc(order, func(at int) bool { return bytes.Equal(was[at:at+blockBytes], next) })
 }
 
 // parseBlock returns the token in the first block of data, and whether the block is intact.
-func tokenIn(data []byte) (sealed []byte, whole bool) {
+func parseBlock(data []byte) (sealed []byte, whole bool) {
 	body := data[sumBytes:blockBytes]
 	n := int(binary.BigEndian.Uint16(body))
 	if manifest.Sum(body) != manifest.Digest(data[:sumBytes]) || n+2 > len(body) {
@@ -108,7 +108,7 @@ func Kept(d statedir.Dir) ([]byte, error) {
 		return nil, err
 	}
 	for ; len(data) >= blockBytes; data = data[blockBytes:] {
-		if sealed, whole := tokenIn(data); whole {
+		if sealed, whole := parseBlock(data); whole {
 			return sealed, nil
 		}
 	}

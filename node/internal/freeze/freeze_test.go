@@ -78,7 +78,7 @@ func (r *robot) open(t *testing.T) *Service {
 	r.held.Close()
 	s, err := Open(Config{Dir: r.dir, Host: "127.0.0.1", Log: slog.New(slog.DiscardHandler), Alive: func() {}, Changed: func(t halt.Token) { r.heard <- t }})
 	require.NoError(t, err)
-	require.NoError(t, s.swarm.alone)
+	require.NoError(t, s.swarm.peersErr)
 	return s
 }
 
@@ -152,18 +152,18 @@ func TestOnlyTheStopKeyCounts(t *testing.T) {
 	r := row(t, 1)[0]
 	s := r.open(t)
 	defer s.Close()
-	s.spread()
-	for _, w := range []word{
+	s.startBroadcast()
+	for _, w := range []message{
 		{Counter: 5, Token: token(5, true, keyOf(0))}, {Counter: 9}, {Counter: 9, Token: []byte("nonsense")},
 		{Counter: 7, Token: token(7, true, operator)},
 		{Counter: 8, Token: token(8, false, keyOf(0))}, {Counter: 9, Token: token(6, false, operator)},
 	} {
-		s.hear(s.swarm.unseal(s.swarm.seal(w)), netip.AddrPort{})
+		s.handle(s.swarm.unseal(s.swarm.seal(w)), netip.AddrPort{})
 	}
 	r.hears(t, 7, true)
 	require.Empty(t, r.heard)
 
-	datagram := s.swarm.seal(word{Counter: 7, Token: s.sealed})
+	datagram := s.swarm.seal(message{Counter: 7, Token: s.sealed})
 	require.NotContains(t, string(datagram), "smoke")
 	plain, err := s.swarm.aead.Open(nil, nil, datagram, nil)
 	require.NoError(t, err)
@@ -181,12 +181,12 @@ func TestAHaltThatCannotBeWritten(t *testing.T) {
 	require.NoError(t, os.Mkdir(r.dir.Path(fileName), 0o700))
 	s := r.open(t)
 	defer s.Close()
-	s.hear(&word{Counter: 7, Token: token(7, true, operator)}, netip.AddrPort{})
+	s.handle(&message{Counter: 7, Token: token(7, true, operator)}, netip.AddrPort{})
 	r.hears(t, 7, true)
 	halted, _ := halt.Load(r.dir.Path("halt")).Halted()
 	require.True(t, halted, "for the node's next start")
 
-	require.NoError(t, errors.Join(os.Remove(r.dir.Path(fileName)), s.look()))
+	require.NoError(t, errors.Join(os.Remove(r.dir.Path(fileName)), s.reload()))
 	kept, err := Kept(r.dir)
 	require.NoError(t, err)
 	require.Equal(t, token(7, true, operator), kept)

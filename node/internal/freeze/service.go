@@ -30,15 +30,15 @@ var ErrMoved = errors.New("freeze: the node has another port or identity")
 
 const (
 	// roundInterval is how often the directory is checked and unacknowledged tokens are resent.
-	round = 500 * time.Millisecond
+	roundInterval = 500 * time.Millisecond
 	// fanOut is how many members are notified per round, until that many have acknowledged. Nodes
 	// use the same fan-out.
 	fanOut = 8
 	// maxAttempts is how often a token is sent to a member that does not respond.
-	tries = 4
+	maxAttempts = 4
 	// syncInterval is how often tokens are compared with one random member, which updates members
 	// that were unreachable. frozenSyncInterval applies instead while updates are frozen.
-	askEvery, askHalted = time.Minute, 5 * time.Second
+	syncInterval, frozenSyncInterval = time.Minute, 5 * time.Second
 )
 
 // Config configures a Service.
@@ -68,9 +68,9 @@ type Service struct {
 	unsaved bool
 	stamps  map[string]os.FileInfo // the state of the node's files when they were last read
 
-	have   map[envelope.Key]bool // members that have acknowledged token
-	untold []peer                // the send queue, with each member up to maxAttempts times
-	asked  time.Time
+	acked    map[envelope.Key]bool // members that have acknowledged token
+	queue    []peer                // the send queue, with each member up to maxAttempts times
+	lastSent time.Time
 }
 
 // Open reads the node's directory and opens the socket and the token file.
@@ -98,16 +98,16 @@ func (s *Service) Close() error { return errors.Join(s.conn.Close(), s.file.clos
 
 // Run serves until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
-	s.spread() // other members may have a newer token
-	s.recall()
+	s.startBroadcast() // other members may have a newer token
+	s.loadToken()
 	buf := make([]byte, maxDatagram)
 	for ctx.Err() == nil {
-		if err := s.look(); err != nil {
+		if err := s.reload(); err != nil {
 			return err
 		}
-		s.tell()
+		s.sendRound()
 		s.cfg.Alive()
-		if err := s.swarm.listen(s.conn, buf, round, s.hear); err != nil {
+		if err := s.swarm.listen(s.conn, buf, roundInterval, s.handle); err != nil {
 			return err
 		}
 	}
@@ -116,12 +116,12 @@ func (s *Service) Run(ctx context.Context) error {
 
 // loadToken loads the stored token unless the node's token is at least as new. An outdated freeze
 // must not trigger hooks.
-func (s *Service) recall() {
+func (s *Service) loadToken() {
 	sealed, err := Kept(s.cfg.Dir)
 	if err == nil && sealed != nil {
 		var t *halt.Token
 		if t, err = s.swarm.Open(sealed); err == nil && t.Counter > halt.Load(s.cfg.Dir.Path("halt")).Counter() {
-			s.take(*t, sealed)
+			s.accept(*t, sealed)
 		}
 	}
 	if err != nil {
@@ -141,7 +141,7 @@ func (s *Service) changed(names ...string) (some bool) {
 }
 
 // reload reads the node's files if they have changed.
-func (s *Service) look() error {
+func (s *Service) reload() error {
 	if s.changed(swarmFiles...) {
 		switch now, err := Read(s.cfg.Dir); {
 		case err != nil:
@@ -150,7 +150,7 @@ func (s *Service) look() error {
 			return ErrMoved
 		default:
 			s.swarm = now
-			if t, sealed := now.lowered(s.token, s.sealed); t != s.token {
+			if t, sealed := now.clampToken(s.token, s.sealed); t != s.token {
 				s.token, s.sealed, s.unsaved = t, sealed, true
 			}
 			delete(s.stamps, "halt") // reread it: under the new keys the node's token may be the newer one
@@ -160,7 +160,7 @@ func (s *Service) look() error {
 		f := halt.Load(s.cfg.Dir.Path("halt")) // an unreadable file has counter 0
 		t := halt.Token{Counter: f.Counter()}
 		t.Halted, t.Reason = f.Halted()
-		s.take(s.swarm.lowered(t, f.Sealed()))
+		s.accept(s.swarm.clampToken(t, f.Sealed()))
 	}
 	if s.unsaved {
 		s.unsaved = s.file.write(s.sealed) != nil // accept has already logged the error
@@ -169,14 +169,14 @@ func (s *Service) look() error {
 }
 
 // accept stores and forwards a verified token if it is newer than the current one.
-func (s *Service) take(t halt.Token, sealed []byte) {
+func (s *Service) accept(t halt.Token, sealed []byte) {
 	if t.Counter <= s.token.Counter {
 		return
 	}
 	s.token, s.sealed = t, sealed
 	s.cfg.Changed(t)
-	s.spread()
-	s.tell() // send first, because the disk may be slow
+	s.startBroadcast()
+	s.sendRound() // send first, because the disk may be slow
 	err := s.file.write(sealed)
 	if s.unsaved = err != nil; !s.unsaved {
 		return
@@ -188,19 +188,19 @@ func (s *Service) take(t halt.Token, sealed []byte) {
 }
 
 // handle processes one message. A validly signed token is accepted from any sender.
-func (s *Service) hear(w *word, from netip.AddrPort) {
+func (s *Service) handle(w *message, from netip.AddrPort) {
 	if w.Counter > s.token.Counter && len(w.Token) > 0 {
 		if t, err := s.swarm.Open(w.Token); err != nil {
 			s.cfg.Log.Warn("a freeze was refused", "peer", from.Addr(), "err", err)
 		} else {
-			s.take(*t, w.Token)
+			s.accept(*t, w.Token)
 		}
 	}
 	if w.Counter == s.token.Counter && s.swarm.names[w.From] != "" {
-		s.have[w.From] = true
+		s.acked[w.From] = true
 	}
-	if w.Asks {
-		answer := word{Counter: s.token.Counter}
+	if w.WantReply {
+		answer := message{Counter: s.token.Counter}
 		if w.Counter < s.token.Counter {
 			answer.Token = s.sealed
 		}
@@ -209,36 +209,36 @@ func (s *Service) hear(w *word, from netip.AddrPort) {
 }
 
 // startBroadcast queues the current token for all peers, in random order.
-func (s *Service) spread() {
-	if s.swarm.alone != nil {
-		s.cfg.Log.Warn("nobody is known to pass a freeze on to", "err", s.swarm.alone)
+func (s *Service) startBroadcast() {
+	if s.swarm.peersErr != nil {
+		s.cfg.Log.Warn("nobody is known to pass a freeze on to", "err", s.swarm.peersErr)
 	}
 	peers := slices.Clone(s.swarm.peers)
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	s.have, s.untold = map[envelope.Key]bool{}, slices.Repeat(peers, tries)
+	s.acked, s.queue = map[envelope.Key]bool{}, slices.Repeat(peers, maxAttempts)
 }
 
 // sendRound sends the token to the next peers in the queue, and to a random peer when a sync is
 // due.
-func (s *Service) tell() {
-	if len(s.have) >= fanOut {
-		s.untold = nil
+func (s *Service) sendRound() {
+	if len(s.acked) >= fanOut {
+		s.queue = nil
 	}
-	n := min(fanOut, len(s.swarm.peers), len(s.untold))
-	news := word{Asks: true, Counter: s.token.Counter, Token: s.sealed}
-	for _, p := range s.untold[:n] {
-		if s.asked = time.Now(); !s.have[p.key] {
+	n := min(fanOut, len(s.swarm.peers), len(s.queue))
+	news := message{WantReply: true, Counter: s.token.Counter, Token: s.sealed}
+	for _, p := range s.queue[:n] {
+		if s.lastSent = time.Now(); !s.acked[p.key] {
 			s.send(news, p.at)
 		}
 	}
-	s.untold = s.untold[n:]
-	if since := time.Since(s.asked); len(s.swarm.peers) > 0 && (since > askEvery || s.token.Halted && since > askHalted) {
-		s.asked = time.Now()
+	s.queue = s.queue[n:]
+	if since := time.Since(s.lastSent); len(s.swarm.peers) > 0 && (since > syncInterval || s.token.Halted && since > frozenSyncInterval) {
+		s.lastSent = time.Now()
 		s.send(news, s.swarm.peers[rand.IntN(len(s.swarm.peers))].at)
 	}
 }
 
-func (s *Service) send(w word, to netip.AddrPort) {
+func (s *Service) send(w message, to netip.AddrPort) {
 	if err := send(s.conn, s.swarm.seal(w), to); err != nil {
 		s.cfg.Log.Debug("member not told", "peer", to, "err", err)
 	}

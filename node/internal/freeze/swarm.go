@@ -25,14 +25,14 @@ var swarmFiles = []string{"membership", "key", "trust", "roster", "peers", "port
 // A Swarm is an immutable snapshot of a node's files: the keys that may freeze updates, and the
 // members to notify.
 type Swarm struct {
-	name  string
-	key   ed25519.PrivateKey // this member's private key
-	port  uint16
-	trust *trust.Set
-	aead  cipher.AEAD
-	names map[envelope.Key]string // names of unrevoked members, except non-robots without a known address
-	peers []peer                  // the other members whose address is known
-	alone error                   // why names or peers are incomplete; receiving and responding still work
+	name     string
+	key      ed25519.PrivateKey // this member's private key
+	port     uint16
+	trust    *trust.Set
+	aead     cipher.AEAD
+	names    map[envelope.Key]string // names of unrevoked members, except non-robots without a known address
+	peers    []peer                  // the other members whose address is known
+	peersErr error                   // why names or peers are incomplete; receiving and responding still work
 }
 
 type peer struct {
@@ -53,18 +53,18 @@ func Read(d statedir.Dir) (*Swarm, error) {
 	if s.aead, err = cipherOf(m); err != nil {
 		return nil, err
 	}
-	if s.trust, err = trustIn(d, m); err != nil {
+	if s.trust, err = readTrust(d, m); err != nil {
 		return nil, fmt.Errorf("read who may freeze updates: %w", err)
 	}
 	ports, _, err := statedir.Load[statedir.Ports](d.Path("ports"))
 	if s.port = uint16(ports.Control); s.port == 0 {
 		return nil, errors.Join(errors.New("the node has not written down its ports"), err)
 	}
-	s.alone = s.readMembers(d)
+	s.peersErr = s.readMembers(d)
 	return s, nil
 }
 
-func trustIn(d statedir.Dir, m statedir.Membership) (*trust.Set, error) {
+func readTrust(d statedir.Dir, m statedir.Membership) (*trust.Set, error) {
 	data, err := os.ReadFile(d.Path("trust"))
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (s *Swarm) Open(sealed []byte) (*halt.Token, error) {
 
 // clampToken limits the counter of a previously verified token under the current keys; see
 // halt.Ceiling.
-func (s *Swarm) lowered(t halt.Token, sealed []byte) (halt.Token, []byte) {
+func (s *Swarm) clampToken(t halt.Token, sealed []byte) (halt.Token, []byte) {
 	if ceiling := halt.Ceiling(sealed, s.name, s.trust); t.Counter > ceiling {
 		t.Counter, sealed = ceiling, nil
 	}

@@ -41,7 +41,7 @@ func TestAThiefsLastWordEndsWithHisKey(t *testing.T) {
 	conn, err := net.Dial("udp", r.held.LocalAddr().String())
 	require.NoError(t, err)
 	defer conn.Close()
-	_, err = conn.Write(s.seal(word{Counter: counter, Token: token(counter, true, next)}))
+	_, err = conn.Write(s.seal(message{Counter: counter, Token: token(counter, true, next)}))
 	require.NoError(t, err)
 	r.hears(t, counter, true)
 }

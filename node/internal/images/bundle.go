@@ -37,7 +37,7 @@ func (s *Cache) RoomFor(b *bundle.Bundle) (need int64, err error) {
 func (s *Cache) TakePacks(ctx context.Context, v *verified.View, b *bundle.Bundle) (here int, not []error) {
 	taken := map[manifest.Digest]bool{} // count duplicates once
 	for i, p := range b.Packs() {
-		d, err := s.takePack(ctx, v, b.Release(), p)
+		d, err := s.importPack(ctx, v, b.Release(), p)
 		if err != nil {
 			not = append(not, fmt.Errorf("pack %d: %w", i, err))
 			continue
@@ -49,7 +49,7 @@ func (s *Cache) TakePacks(ctx context.Context, v *verified.View, b *bundle.Bundl
 
 // importPack imports a pack unless the cache has one between the same images. It returns the digest
 // of the pack in the cache.
-func (s *Cache) takePack(ctx context.Context, v *verified.View, rel *manifest.Release, p *bundle.Pack) (d manifest.Digest, err error) {
+func (s *Cache) importPack(ctx context.Context, v *verified.View, rel *manifest.Release, p *bundle.Pack) (d manifest.Digest, err error) {
 	if v.Trust == nil {
 		return d, errNoTrust
 	}
@@ -70,13 +70,13 @@ func (s *Cache) takePack(ctx context.Context, v *verified.View, rel *manifest.Re
 		return d, err
 	}
 	if err := s.Import(ctx, img, func(int64) {}); err != nil {
-		return d, errors.Join(err, s.removeHalf(x.Pack))
+		return d, errors.Join(err, s.removePartial(x.Pack))
 	}
 	return x.Pack, s.docs.Replace(join.DeltaDocument, p.Notice())
 }
 
 // removePartial removes the remains of a failed import.
-func (s *Cache) removeHalf(d manifest.Digest) error {
+func (s *Cache) removePartial(d manifest.Digest) error {
 	dir, _ := s.Paths(d)
 	if _, err := os.Stat(dir); err != nil {
 		return nil // nothing to remove

@@ -47,19 +47,19 @@ type Cache struct {
 	Added  chan struct{} // capacity 1; signals that an image was added
 	Refs   References    // counts readers that have opened an image separately
 
-	mu    sync.Mutex // guards the fields below; never held across I/O
-	all   map[manifest.Digest]held
-	waits []*watcher // waiting downloads, oldest first
+	mu       sync.Mutex // guards the fields below; never held across I/O
+	all      map[manifest.Digest]servedImage
+	watchers []*watcher // waiting downloads, oldest first
 }
 
 // A watcher is notified when an image is added to the cache.
 type watcher struct {
-	image manifest.Digest
-	tell  func() // must not block
+	image  manifest.Digest
+	notify func() // must not block
 }
 
 // A servedImage is served to other members until release is called.
-type held struct {
+type servedImage struct {
 	img      *store.Image
 	release  func()
 	readOnly bool
@@ -69,7 +69,7 @@ type held struct {
 func New(dir string, docs verified.Documents, reserve int64, want func(join.DocumentKind, manifest.Digest) bool, log *slog.Logger) *Cache {
 	return &Cache{
 		dir: dir, docs: docs, reserve: reserve, want: want, log: log,
-		locked: make(chan struct{}, 1), Added: make(chan struct{}, 1), all: map[manifest.Digest]held{},
+		locked: make(chan struct{}, 1), Added: make(chan struct{}, 1), all: map[manifest.Digest]servedImage{},
 	}
 }
 
@@ -88,22 +88,22 @@ func (s *Cache) Watch(d manifest.Digest, tell func()) (done func()) {
 	w := &watcher{d, tell}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.waits = append(s.waits, w)
+	s.watchers = append(s.watchers, w)
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.waits = slices.DeleteFunc(s.waits, func(o *watcher) bool { return o == w })
+		s.watchers = slices.DeleteFunc(s.watchers, func(o *watcher) bool { return o == w })
 	}
 }
 
 // notify calls the watchers of an image.
-func (s *Cache) tell(d manifest.Digest) {
+func (s *Cache) notify(d manifest.Digest) {
 	s.mu.Lock()
-	all := slices.Clone(s.waits)
+	all := slices.Clone(s.watchers)
 	s.mu.Unlock()
 	for _, w := range all {
 		if w.image == d {
-			w.tell()
+			w.notify()
 		}
 	}
 }
@@ -116,7 +116,7 @@ func (s *Cache) At(d manifest.Digest) *store.Image {
 }
 
 // swap stops serving the image with digest d and replaces it with next, unless next is zero.
-func (s *Cache) swap(d manifest.Digest, next held) error {
+func (s *Cache) swap(d manifest.Digest, next servedImage) error {
 	s.mu.Lock()
 	old := s.all[d]
 	delete(s.all, d)
@@ -141,7 +141,7 @@ func (s *Cache) Close() error {
 	s.mu.Unlock()
 	var errs []error
 	for _, d := range all {
-		errs = append(errs, s.swap(d, held{}))
+		errs = append(errs, s.swap(d, servedImage{}))
 	}
 	return errors.Join(errs...)
 }
@@ -157,10 +157,10 @@ func (s *Cache) Serve(d manifest.Digest) error {
 	if err != nil {
 		return err
 	}
-	if err := s.swap(d, held{img: img, release: s.Hold(img)}); err != nil {
+	if err := s.swap(d, servedImage{img: img, release: s.Hold(img)}); err != nil {
 		return err
 	}
-	s.tell(d)
+	s.notify(d)
 	select {
 	case s.Added <- struct{}{}:
 	default:
@@ -233,7 +233,7 @@ func (s *Cache) Resume(ctx context.Context) error {
 // Remove stops serving a cached image and deletes it. The caller must hold the lock.
 func (s *Cache) Remove(d manifest.Digest) error {
 	dir, journal := s.Paths(d)
-	if err := errors.Join(s.swap(d, held{}), statedir.Remove(journal)); err != nil {
+	if err := errors.Join(s.swap(d, servedImage{}), statedir.Remove(journal)); err != nil {
 		return err
 	}
 	// Rename the tree first. After a crash, a partly deleted tree would be served as complete.

@@ -27,7 +27,7 @@ func (s *Cache) Import(ctx context.Context, from bundle.Held, progress func(done
 	dir, journal := s.Paths(d)
 	_, err := os.Stat(dir)
 	if errors.Is(err, fs.ErrNotExist) { // it may have been deleted manually, so discard the stale journal
-		err = errors.Join(s.swap(d, held{}), statedir.Remove(journal))
+		err = errors.Join(s.swap(d, servedImage{}), statedir.Remove(journal))
 	}
 	if err != nil {
 		return err

@@ -9,23 +9,23 @@ import (
 // References counts the readers of cached images, so that an image is not removed while it is read.
 // The zero value is ready to use. It is safe for concurrent use.
 type References struct {
-	mu sync.Mutex // guards counts
-	of map[manifest.Digest]int
+	mu     sync.Mutex // guards counts
+	counts map[manifest.Digest]int
 }
 
 // Hold protects an image from removal until done is called. done must be called only once.
 func (l *References) Hold(d manifest.Digest) (done func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.of == nil {
-		l.of = map[manifest.Digest]int{}
+	if l.counts == nil {
+		l.counts = map[manifest.Digest]int{}
 	}
-	l.of[d]++
+	l.counts[d]++
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.of[d]--; l.of[d] == 0 {
-			delete(l.of, d)
+		if l.counts[d]--; l.counts[d] == 0 {
+			delete(l.counts, d)
 		}
 	}
 }
@@ -35,7 +35,7 @@ func (l *References) Hold(d manifest.Digest) (done func()) {
 func (l *References) Unless(d manifest.Digest, remove func() error) (ok bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.of[d] > 0 {
+	if l.counts[d] > 0 {
 		return false, nil
 	}
 	return true, remove()
@@ -45,5 +45,5 @@ func (l *References) Unless(d manifest.Digest, remove func() error) (ok bool, er
 func (l *References) InUse(d manifest.Digest) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.of[d] > 0
+	return l.counts[d] > 0
 }

@@ -31,7 +31,7 @@ func (s *Slots) OpenPack(m *manifest.Manifest, into manifest.Digest) (*store.Ima
 	if err != nil {
 		return nil, err
 	}
-	h := held{img: img, release: s.cache.Hold(img)}
+	h := servedImage{img: img, release: s.cache.Hold(img)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pack, s.into = h, into
@@ -47,7 +47,7 @@ func (s *Slots) AdmitPack(pack, into *store.Image) error {
 func (s *Slots) releasePack() error {
 	s.mu.Lock()
 	h := s.pack
-	s.pack, s.into = held{}, manifest.Digest{}
+	s.pack, s.into = servedImage{}, manifest.Digest{}
 	s.mu.Unlock()
 	if h.img == nil {
 		return nil

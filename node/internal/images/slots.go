@@ -20,8 +20,8 @@ type Slots struct {
 	state string                   // the component's state directory, for journals and the pack
 
 	mu   sync.Mutex // guards the fields below; never held across I/O
-	held [2]held
-	pack held            // the most recent pack, served to other members
+	held [2]servedImage
+	pack servedImage     // the most recent pack, served to other members
 	into manifest.Digest // the image that pack produces
 	bad  manifest.Digest // a pack that produced wrong data; not downloaded again until a restart
 }
@@ -59,7 +59,7 @@ func (s *Slots) Take(slot update.Slot, m *manifest.Manifest, readOnly bool) (*st
 	if err != nil {
 		return nil, err
 	}
-	h := held{img, s.cache.Hold(img), readOnly}
+	h := servedImage{img, s.cache.Hold(img), readOnly}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.held[slot] = h
@@ -70,7 +70,7 @@ func (s *Slots) Take(slot update.Slot, m *manifest.Manifest, readOnly bool) (*st
 func (s *Slots) drop(slot update.Slot) error {
 	s.mu.Lock()
 	h := s.held[slot]
-	s.held[slot] = held{}
+	s.held[slot] = servedImage{}
 	s.mu.Unlock()
 	if h.img == nil {
 		return nil

@@ -51,7 +51,7 @@ func (s *Cache) Uses(v *verified.View, known *verified.Releases) Uses {
 		need := s.NeedOf(v, known, rel)
 		for _, variant := range rel.Variants {
 			u := use(variant.Manifest)
-			u.Names = append(u.Names, called(rel)+" "+variant.Name)
+			u.Names = append(u.Names, displayName(rel)+" "+variant.Name)
 			if need.Why != "" && !s.InSlot(variant.Manifest) && (u.Why == "" || need.Must && !u.Must) {
 				u.Need = need
 			}
@@ -110,9 +110,9 @@ func (s *Cache) NeedOf(v *verified.View, known *verified.Releases, rel *manifest
 		return Need{}
 	case rel.Counter > c.Active.Counter:
 		return Need{Why: "newer than what is active"}
-	case mayGoBack(known, c.Active, d):
+	case isFallback(known, c.Active, d):
 		return Need{Why: "a fallback of what is active"}
-	case o.Rollout != nil && !o.Rollout.Status.Final() && o.Rollout.Component == rel.Component && mayGoBack(known, o.Rollout.Release, d):
+	case o.Rollout != nil && !o.Rollout.Status.Final() && o.Rollout.Component == rel.Component && isFallback(known, o.Rollout.Release, d):
 		return Need{Why: "a fallback of what the swarm goes to"}
 	}
 	if known.Intermediate(v, c.Active, d, s.want) {
@@ -123,7 +123,7 @@ func (s *Cache) NeedOf(v *verified.View, known *verified.Releases, rel *manifest
 
 // isFallback reports whether d is a fallback of the release from. If that release's document is
 // missing, it assumes that d is.
-func mayGoBack(known *verified.Releases, from manifest.Ref, d manifest.Digest) bool {
+func isFallback(known *verified.Releases, from manifest.Ref, d manifest.Digest) bool {
 	rel := known.Get(from.Digest)
 	return rel == nil || slices.ContainsFunc(rel.Fallbacks, func(f manifest.Ref) bool { return f.Digest == d })
 }
@@ -152,4 +152,4 @@ func (s *Cache) Unknown(o *order.Order) (why string) {
 }
 
 // displayName returns the name of a release, such as "app 1.2".
-func called(r *manifest.Release) string { return r.Component + " " + r.Version }
+func displayName(r *manifest.Release) string { return r.Component + " " + r.Version }

@@ -20,14 +20,14 @@ const (
 	entryBytes = 32 << 10
 	// maxExportedEntries limits the entries that are exported from a journal, which may hold
 	// gigabytes.
-	keptEntries = 1_000_000
+	maxExportedEntries = 1_000_000
 	// atStart is the cursor of a journal or container that has no output yet.
 	atStart = "start"
 )
 
 // runLogCommand feeds the output of a log command to s, until the command exits or s rejects a
 // line. If mixed is set, s also receives standard error.
-func lines(ctx context.Context, l install.Log, s *splitter, mixed bool, args ...string) error {
+func runLogCommand(ctx context.Context, l install.Log, s *splitter, mixed bool, args ...string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	each, said := s.each, ""
@@ -75,9 +75,9 @@ func (j journal) Keep(ctx context.Context, file func(string, func(io.Writer) err
 		n, said := 0, ""
 		count := &splitter{each: func() bool { n++; return true }}
 		err := j.Run(ctx, io.MultiWriter(w, count), lastLine(&said),
-			"--unit="+j.Unit, "--no-pager", "--quiet", "--all", "--utc", "--output=short-iso-precise", "--lines="+strconv.Itoa(keptEntries))
-		if err == nil && n >= keptEntries {
-			return fmt.Errorf("only the last %d entries were taken; %s there has all", keptEntries, j.Where())
+			"--unit="+j.Unit, "--no-pager", "--quiet", "--all", "--utc", "--output=short-iso-precise", "--lines="+strconv.Itoa(maxExportedEntries))
+		if err == nil && n >= maxExportedEntries {
+			return fmt.Errorf("only the last %d entries were taken; %s there has all", maxExportedEntries, j.Where())
 		}
 		return failure(j.Log, said, err)
 	})
@@ -117,7 +117,7 @@ func (j journal) read(ctx context.Context, p *page, cursor string, last int) (st
 		next = e.Cursor
 		return true
 	}
-	err := lines(ctx, j.Log, s, false, args...)
+	err := runLogCommand(ctx, j.Log, s, false, args...)
 	return next, err
 }
 

@@ -15,13 +15,13 @@ import (
 
 // A containerCursor identifies the last line read from a container's output. The time alone is not
 // enough, because lines that the engine read together may share it.
-type stamp struct {
+type containerCursor struct {
 	nanos int64
 	sum   uint64 // hash of the text
 	nth   int    // 1-based index among lines with this time and text; 0 means no line
 }
 
-const stampFormat = "%d %x %d"
+const containerCursorFormat = "%d %x %d"
 
 // A container is the output of a container, as stored by its engine.
 type container struct{ install.Log }
@@ -38,13 +38,13 @@ func (c container) Keep(ctx context.Context, file func(string, func(io.Writer) e
 
 func (c container) read(ctx context.Context, p *page, cursor string, last int) (string, error) {
 	args := []string{"logs", "--timestamps"}
-	var from stamp
+	var from containerCursor
 	switch cursor {
 	case "":
 		args = append(args, "--tail", strconv.Itoa(max(last, 1)))
 	case atStart:
 	default:
-		if _, err := fmt.Sscanf(cursor, stampFormat, &from.nanos, &from.sum, &from.nth); err != nil {
+		if _, err := fmt.Sscanf(cursor, containerCursorFormat, &from.nanos, &from.sum, &from.nth); err != nil {
 			return "", errCursor
 		}
 		// Start slightly earlier, because engines differ in how they round --since and whether it
@@ -52,7 +52,7 @@ func (c container) read(ctx context.Context, p *page, cursor string, last int) (
 		args = append(args, "--since", time.Unix(0, from.nanos).Add(-time.Millisecond).UTC().Format(time.RFC3339Nano))
 	}
 	next, seeks, said := from, from.nth > 0, ""
-	at, seen := stamp{}, map[uint64]int{} // the current line, and the counts of lines with its timestamp
+	at, seen := containerCursor{}, map[uint64]int{} // the current line, and the counts of lines with its timestamp
 	s := &splitter{max: rawLineBytes}
 	s.each = func() bool {
 		when, _, _ := bytes.Cut(s.head, []byte{' '})
@@ -64,7 +64,7 @@ func (c container) read(ctx context.Context, p *page, cursor string, last int) (
 		if t.UnixNano() != at.nanos {
 			clear(seen)
 		}
-		at = stamp{nanos: t.UnixNano(), sum: sum(s.head)}
+		at = containerCursor{nanos: t.UnixNano(), sum: rollingHash(s.head)}
 		seen[at.sum]++
 		if at.nth = seen[at.sum]; seeks && at.nanos <= from.nanos {
 			seeks = at != from
@@ -79,7 +79,7 @@ func (c container) read(ctx context.Context, p *page, cursor string, last int) (
 		next = at
 		return true
 	}
-	switch err := lines(ctx, c.Log, s, true, append(args, c.Container)...); {
+	switch err := runLogCommand(ctx, c.Log, s, true, append(args, c.Container)...); {
 	case err != nil && said != "":
 		return "", fmt.Errorf("%s (%w)", said, err)
 	case err != nil:
@@ -87,5 +87,5 @@ func (c container) read(ctx context.Context, p *page, cursor string, last int) (
 	case next.nth == 0:
 		return atStart, nil
 	}
-	return fmt.Sprintf(stampFormat, next.nanos, next.sum, next.nth), nil
+	return fmt.Sprintf(containerCursorFormat, next.nanos, next.sum, next.nth), nil
 }

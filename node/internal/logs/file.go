@@ -14,13 +14,13 @@ import (
 const (
 	// maxScanBytes limits how much of a file is read for one page. It bounds both the backward
 	// search for the last lines and how far a follower may lag before it skips to the end.
-	reach = 4 << 20
+	maxScanBytes = 4 << 20
 	// hashWindow is how many bytes before its position a cursor's hash covers.
-	window = 1 << 10
+	hashWindow = 1 << 10
 	// partialLineDelay is how long an unterminated line must be idle before it is shown.
-	settled = time.Second
+	partialLineDelay = time.Second
 	// maxReadAttempts limits the attempts to read a file that is rotated during the read.
-	tries = 3
+	maxReadAttempts = 3
 )
 
 // A file is a log file written by package install. At its size limit it is copied to path.1 and
@@ -30,55 +30,55 @@ type file string
 
 // How much of the line at a cursor's position has been shown.
 const (
-	between = iota // nothing; the cursor is at the start of a line
-	begun          // its beginning
-	cut            // all that will be shown, because the line is too long
+	lineNotShown    = iota // nothing; the cursor is at the start of a line
+	linePartlyShown        // its beginning
+	lineTruncated          // all that will be shown, because the line is too long
 )
 
 // A fileCursor is a position in a log file.
-type place struct {
-	old  bool   // the position is in path.1
-	turn int64  // modification time of path.1; a change indicates a rotation
-	at   int64  // byte offset
-	sum  uint64 // hash of the hashWindow bytes before the offset
-	line int
+type fileCursor struct {
+	old       bool   // the position is in path.1
+	rotatedAt int64  // modification time of path.1; a change indicates a rotation
+	at        int64  // byte offset
+	sum       uint64 // hash of the hashWindow bytes before the offset
+	line      int
 }
 
-const placeFormat = "%t %d %d %x %d"
+const fileCursorFormat = "%t %d %d %x %d"
 
 // A logFile is the current or the rotated file. It is empty if File is nil.
-type half struct {
+type logFile struct {
 	*os.File
 	size    int64
-	written time.Time
+	modTime time.Time
 }
 
-func openHalf(path string) (half, error) {
+func openLogFile(path string) (logFile, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // opening a named pipe would block
 	if errors.Is(err, fs.ErrNotExist) {
-		return half{written: time.Unix(0, 0)}, nil
+		return logFile{modTime: time.Unix(0, 0)}, nil
 	}
 	if err != nil {
-		return half{}, err
+		return logFile{}, err
 	}
 	info, err := f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
 		err = fmt.Errorf("%s is no file that keeps anything", path)
 	}
 	if err != nil {
-		return half{}, errors.Join(err, f.Close())
+		return logFile{}, errors.Join(err, f.Close())
 	}
-	return half{f, info.Size(), info.ModTime()}, nil
+	return logFile{f, info.Size(), info.ModTime()}, nil
 }
 
-func (h half) close() {
+func (h logFile) close() {
 	if h.File != nil {
 		h.Close() // read-only, so the error does not matter
 	}
 }
 
 // bytes returns the range [from, to). The result is shorter if the file has shrunk.
-func (h half) bytes(from, to int64) ([]byte, error) {
+func (h logFile) bytes(from, to int64) ([]byte, error) {
 	if from = max(from, 0); from >= to {
 		return nil, nil
 	}
@@ -91,35 +91,35 @@ func (h half) bytes(from, to int64) ([]byte, error) {
 }
 
 // A filePair treats both files as one stream. Positions count from the start of the rotated file.
-type halves struct{ old, now half }
+type filePair struct{ old, current logFile }
 
-func (f file) open() (h halves, err error) {
-	if h.old, err = openHalf(string(f) + ".1"); err == nil {
-		if h.now, err = openHalf(string(f)); err != nil {
+func (f file) open() (h filePair, err error) {
+	if h.old, err = openLogFile(string(f) + ".1"); err == nil {
+		if h.current, err = openLogFile(string(f)); err != nil {
 			h.old.close()
 		}
 	}
 	return h, err
 }
 
-func (h halves) close()      { h.old.close(); h.now.close() }
-func (h halves) size() int64 { return h.old.size + h.now.size }
-func (h halves) turn() int64 { return h.old.written.UnixNano() }
+func (h filePair) close()           { h.old.close(); h.current.close() }
+func (h filePair) size() int64      { return h.old.size + h.current.size }
+func (h filePair) rotatedAt() int64 { return h.old.modTime.UnixNano() }
 
 // from returns a reader from pos to the end.
-func (h halves) from(pos int64) io.Reader {
+func (h filePair) from(pos int64) io.Reader {
 	in := min(pos, h.old.size)
-	return io.MultiReader(io.NewSectionReader(h.old, in, h.old.size-in), io.NewSectionReader(h.now, pos-in, h.now.size-(pos-in)))
+	return io.MultiReader(io.NewSectionReader(h.old, in, h.old.size-in), io.NewSectionReader(h.current, pos-in, h.current.size-(pos-in)))
 }
 
 // rotated reports whether the log was rotated or truncated since h was opened.
-func (f file) rotated(h halves) bool {
+func (f file) rotated(h filePair) bool {
 	again, err := f.open()
 	if err != nil {
 		return true
 	}
 	defer again.close()
-	return again.turn() != h.turn() || again.now.size < h.now.size
+	return again.rotatedAt() != h.rotatedAt() || again.current.size < h.current.size
 }
 
 // Where returns the file's path.
@@ -133,7 +133,7 @@ func (f file) Keep(_ context.Context, file func(string, func(io.Writer) error)) 
 		return
 	}
 	defer h.close()
-	keep := func(name string, from half) {
+	keep := func(name string, from logFile) {
 		file(name, func(w io.Writer) error {
 			_, err := io.Copy(w, io.NewSectionReader(from, 0, from.size))
 			if err == nil && f.rotated(h) {
@@ -142,7 +142,7 @@ func (f file) Keep(_ context.Context, file func(string, func(io.Writer) error)) 
 			return err
 		})
 	}
-	if keep("log", h.now); h.old.size > 0 {
+	if keep("log", h.current); h.old.size > 0 {
 		keep("log.1", h.old)
 	}
 }
@@ -159,7 +159,7 @@ func (f file) read(_ context.Context, p *page, cursor string, last int) (string,
 		if err != nil || !f.rotated(h) {
 			return next, err
 		}
-		if try == tries {
+		if try == maxReadAttempts {
 			p.gap("the log is rotated faster than it can be read; lines may be missing")
 			return next, nil
 		}
@@ -167,34 +167,34 @@ func (f file) read(_ context.Context, p *page, cursor string, last int) (string,
 	}
 }
 
-func (h halves) read(p *page, cursor string, last int) (string, error) {
+func (h filePair) read(p *page, cursor string, last int) (string, error) {
 	pos, line, err := h.start(p, cursor, last)
 	if err != nil {
 		return "", err
 	}
 	s := &splitter{max: rawLineBytes}
 	s.each = func() bool {
-		if shown := line == cut || line == begun && len(s.head) == 0; !shown && !p.add(time.Time{}, s.text()) {
+		if shown := line == lineTruncated || line == linePartlyShown && len(s.head) == 0; !shown && !p.add(time.Time{}, s.text()) {
 			return false
 		}
-		pos, line = pos+s.size, between
+		pos, line = pos+s.size, lineNotShown
 		return true
 	}
 	if _, err := io.Copy(s, h.from(pos)); err != nil && !s.done {
 		return "", err
 	}
-	if long := s.size > MaxLineBytes; s.size > 0 && (long || cursor == "" || time.Since(h.now.written).Abs() > settled) {
-		if line == cut || p.add(time.Time{}, s.text()) {
-			pos, line = pos+s.size, max(line, begun)
+	if long := s.size > MaxLineBytes; s.size > 0 && (long || cursor == "" || time.Since(h.current.modTime).Abs() > partialLineDelay) {
+		if line == lineTruncated || p.add(time.Time{}, s.text()) {
+			pos, line = pos+s.size, max(line, linePartlyShown)
 			if long {
-				line = cut
+				line = lineTruncated
 			}
 		}
 	}
-	in, c := h.now, place{turn: h.turn(), at: pos - h.old.size, line: line}
+	in, c := h.current, fileCursor{rotatedAt: h.rotatedAt(), at: pos - h.old.size, line: line}
 	if c.old = pos < h.old.size; c.old {
 		in, c.at = h.old, pos
 	}
-	before, err := in.bytes(c.at-window, c.at)
-	return fmt.Sprintf(placeFormat, c.old, c.turn, c.at, sum(before), c.line), err
+	before, err := in.bytes(c.at-hashWindow, c.at)
+	return fmt.Sprintf(fileCursorFormat, c.old, c.rotatedAt, c.at, rollingHash(before), c.line), err
 }

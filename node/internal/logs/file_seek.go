@@ -7,13 +7,13 @@ import (
 )
 
 // start returns the position at which a page begins, and how much of the line there has been shown.
-func (h halves) start(p *page, cursor string, last int) (pos int64, line int, err error) {
+func (h filePair) start(p *page, cursor string, last int) (pos int64, line int, err error) {
 	if cursor == "" {
 		pos, err = h.lastLines(p, last)
-		return pos, between, err
+		return pos, lineNotShown, err
 	}
-	var c place
-	if _, err := fmt.Sscanf(cursor, placeFormat, &c.old, &c.turn, &c.at, &c.sum, &c.line); err != nil || c.at < 0 {
+	var c fileCursor
+	if _, err := fmt.Sscanf(cursor, fileCursorFormat, &c.old, &c.rotatedAt, &c.at, &c.sum, &c.line); err != nil || c.at < 0 {
 		return 0, 0, errCursor
 	}
 	pos, lost, err := h.find(c)
@@ -22,22 +22,22 @@ func (h halves) start(p *page, cursor string, last int) (pos int64, line int, er
 	}
 	if lost != "" {
 		p.gap(lost)
-		c.line = between
+		c.line = lineNotShown
 	}
-	if h.size()-pos <= reach {
+	if h.size()-pos <= maxScanBytes {
 		return pos, c.line, nil
 	}
-	end, err := h.lastLines(&page{}, linesAtMove)
+	end, err := h.lastLines(&page{}, linesAfterJump)
 	p.gap(fmt.Sprintf("%d KiB were skipped, for they came faster than they were fetched", (end-pos)>>10))
-	return end, between, err
+	return end, lineNotShown, err
 }
 
 // lastLines returns the position of the nth line from the end.
-func (h halves) lastLines(p *page, n int) (int64, error) {
+func (h filePair) lastLines(p *page, n int) (int64, error) {
 	if n == 0 {
 		return h.size(), nil
 	}
-	least := max(0, h.size()-reach)
+	least := max(0, h.size()-maxScanBytes)
 	block := make([]byte, 32<<10)
 	for to := h.size() - 1; to > least; { // skip the last byte: a newline there starts no line
 		from := max(least, to-int64(len(block)))
@@ -67,8 +67,8 @@ const (
 )
 
 // find returns the current position of a cursor, and a gap message if lines may be lost.
-func (h halves) find(c place) (pos int64, lost string, err error) {
-	turned := c.turn != h.turn()
+func (h filePair) find(c fileCursor) (pos int64, lost string, err error) {
+	turned := c.rotatedAt != h.rotatedAt()
 	switch {
 	case c.old && !turned && c.at <= h.old.size:
 		return c.at, "", nil
@@ -77,9 +77,9 @@ func (h halves) find(c place) (pos int64, lost string, err error) {
 	case c.at == 0 && turned:
 		return 0, unsure, nil
 	}
-	if c.at <= h.now.size {
-		before, err := h.now.bytes(c.at-window, c.at)
-		if err != nil || sum(before) == c.sum {
+	if c.at <= h.current.size {
+		before, err := h.current.bytes(c.at-hashWindow, c.at)
+		if err != nil || rollingHash(before) == c.sum {
 			if turned { // a rotation is in progress, or the program repeats its output
 				lost = unsure
 			}
@@ -93,9 +93,9 @@ func (h halves) find(c place) (pos int64, lost string, err error) {
 	// The rotated copy may lack the beginning of the original, so search backwards from the old
 	// offset.
 	to := min(c.at, h.old.size)
-	from := max(0, to-reach)
+	from := max(0, to-maxScanBytes)
 	data, err := h.old.bytes(from, to)
-	switch end, times := search(data, int(min(c.at, window)), c.sum); {
+	switch end, times := search(data, int(min(c.at, hashWindow)), c.sum); {
 	case times == 1:
 		return from + int64(end), "", err
 	case times > 1:
@@ -107,11 +107,11 @@ func (h halves) find(c place) (pos int64, lost string, err error) {
 }
 
 // hashBase is the base of the Rabin-Karp rolling hash. It is the 64-bit FNV prime.
-const base = 1099511628211
+const hashBase = 1099511628211
 
-func sum(data []byte) (s uint64) {
+func rollingHash(data []byte) (s uint64) {
 	for _, b := range data {
-		s = s*base + uint64(b) + 1
+		s = s*hashBase + uint64(b) + 1
 	}
 	return s
 }
@@ -121,11 +121,11 @@ func sum(data []byte) (s uint64) {
 func search(data []byte, n int, want uint64) (end, times int) {
 	leaving := uint64(1)
 	for range n {
-		leaving *= base
+		leaving *= hashBase
 	}
 	var s uint64
 	for i, b := range data {
-		if s = s*base + uint64(b) + 1; i >= n {
+		if s = s*hashBase + uint64(b) + 1; i >= n {
 			s -= leaving * (uint64(data[i-n]) + 1)
 		}
 		if i+1 >= n && s == want {

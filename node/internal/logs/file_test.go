@@ -164,7 +164,7 @@ func TestLinesWithoutAnEnd(t *testing.T) {
 	f := follow(t, file(p.path), 5)
 	require.Equal(t, []string{"first", "last words"}, f.news())
 	p.print("\nhal")
-	touch(-settled / 2)
+	touch(-partialLineDelay / 2)
 	require.Empty(t, f.news(), "the rest may be on its way")
 	p.print("f\nprompt: ")
 	touch(time.Minute)
@@ -174,11 +174,11 @@ func TestLinesWithoutAnEnd(t *testing.T) {
 	p.print(strings.Repeat("x", 1<<20) + "\nafter\n")
 	require.Equal(t, []string{"after"}, f.news())
 
-	p.print(strings.Repeat("flood\n", reach/5))
+	p.print(strings.Repeat("flood\n", maxScanBytes/5))
 	news := f.news()
 	require.Contains(t, news[0], "KiB were skipped")
-	require.Len(t, news, 1+linesAtMove)
-	p.print(strings.Repeat("x", 2*reach))
+	require.Len(t, news, 1+linesAfterJump)
+	p.print(strings.Repeat("x", 2*maxScanBytes))
 	require.Contains(t, follow(t, file(p.path), 5).news()[0], "too far back")
 }
 
@@ -216,7 +216,7 @@ func TestRing(t *testing.T) {
 
 	p := newPrinter(t)
 	f.source = file(p.path)
-	want := p.count(100)[100-linesAtMove:]
+	want := p.count(100)[100-linesAfterJump:]
 	news = f.news()
 	require.Contains(t, news[0], "in another place now: "+p.path)
 	require.Equal(t, want, news[1:])

@@ -38,7 +38,7 @@ const (
 	lineOverhead = 16
 	// linesAfterJump is how many trailing lines are shown after the output has moved to another
 	// source or a follower has skipped ahead.
-	linesAtMove = 20
+	linesAfterJump = 20
 )
 
 // A Request requests log lines from a machine.
@@ -182,7 +182,7 @@ func Read(ctx context.Context, q *Request, streams []Stream) *Answer {
 	for _, s := range streams[:min(len(streams), maxLogs)] {
 		l := Log{Name: s.Name, Lines: []Line{}, Unread: Clean(s.Elsewhere)}
 		if s.Source != nil {
-			l.fill(ctx, s.Source, &page{room: room / len(streams)}, q.Cursors[s.Name], q.Lines)
+			l.fill(ctx, s.Source, &page{remaining: room / len(streams)}, q.Cursors[s.Name], q.Lines)
 		}
 		a.Logs = append(a.Logs, l)
 	}
@@ -197,7 +197,7 @@ func (l *Log) fill(ctx context.Context, s Source, p *page, cursor string, last i
 	at, same := strings.CutPrefix(cursor, mark)
 	if !same && cursor != "" {
 		p.gap("its output is in another place now: " + l.Where + "; lines may be missing or come twice")
-		at, last = "", linesAtMove
+		at, last = "", linesAfterJump
 	}
 	next, err := s.read(ctx, p, at, last)
 	if err != nil {
@@ -212,22 +212,22 @@ var errCursor = errors.New("the cursor is none that this machine has given")
 
 // A page collects lines until it is full.
 type page struct {
-	lines []Line
-	room  int  // remaining bytes; the last line may exceed them
-	more  bool // a line was rejected because the page is full
+	lines     []Line
+	remaining int  // remaining bytes; the last line may exceed them
+	more      bool // a line was rejected because the page is full
 }
 
 // add appends a line, or returns false if the page is full. A zero time means that the line has no
 // timestamp.
 func (p *page) add(at time.Time, text string) bool {
-	if p.more = p.room <= 0; p.more {
+	if p.more = p.remaining <= 0; p.more {
 		return false
 	}
 	l := Line{Text: Clean(text)}
 	if !at.IsZero() {
 		l.UnixMillis = at.UnixMilli()
 	}
-	p.lines, p.room = append(p.lines, l), p.room-len(l.Text)-lineOverhead
+	p.lines, p.remaining = append(p.lines, l), p.remaining-len(l.Text)-lineOverhead
 	return true
 }
 

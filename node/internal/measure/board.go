@@ -47,18 +47,18 @@ type Config struct {
 type Board struct {
 	cfg Config
 
-	mu     sync.Mutex // guards the fields below; never held across I/O or Config.Note
-	facts  map[string]string
-	scopes map[string]*scope      // by component; "" is the machine
-	exits  map[string][]time.Time // exit times by component, oldest first; at most maxExits each
-	told   map[string]time.Time   // when another source last provided each of builtinMetrics
+	mu           sync.Mutex // guards the fields below; never held across I/O or Config.Note
+	facts        map[string]string
+	scopes       map[string]*scope      // by component; "" is the machine
+	exits        map[string][]time.Time // exit times by component, oldest first; at most maxExits each
+	overriddenAt map[string]time.Time   // when another source last provided each of builtinMetrics
 }
 
 // A scope holds the thresholds and source failures of the machine or of one component's release.
 type scope struct {
-	guards []*guard
-	trial  []*guard          // thresholds that fail a trial; they see only values since the program's start
-	faults map[string]*fault // by source name
+	monitors []*monitor
+	trial    []*monitor        // thresholds that fail a trial; they see only values since the program's start
+	faults   map[string]*fault // by source name
 }
 
 // Open initializes b and must be called first. It starts no goroutines.
@@ -66,29 +66,29 @@ func (b *Board) Open(cfg Config) {
 	if cfg.Machine.Every == 0 {
 		cfg.Machine.Every = DefaultEvery
 	}
-	b.cfg, b.exits, b.told = cfg, map[string][]time.Time{}, map[string]time.Time{}
-	b.scopes = map[string]*scope{"": {guards: newGuards(time.Now(), cfg.Machine.Thresholds, cfg.Machine.Every), faults: map[string]*fault{}}}
+	b.cfg, b.exits, b.overriddenAt = cfg, map[string][]time.Time{}, map[string]time.Time{}
+	b.scopes = map[string]*scope{"": {monitors: newMonitors(time.Now(), cfg.Machine.Thresholds, cfg.Machine.Every), faults: map[string]*fault{}}}
 }
 
 // Run collects the system metrics and reads the machine's sources until ctx ends.
 func (b *Board) Run(ctx context.Context, components []string) error {
 	var g errgroup.Group
 	if b.cfg.Root != "" {
-		g.Go(func() error { return b.measureOwn(ctx, components) })
+		g.Go(func() error { return b.collectBuiltin(ctx, components) })
 	}
 	b.mu.Lock()
 	s := b.scopes[""]
 	b.mu.Unlock()
-	g.Go(func() error { return b.follow(ctx, "", s, b.cfg.Machine) })
+	g.Go(func() error { return b.runSources(ctx, "", s, b.cfg.Machine) })
 	return g.Wait()
 }
 
 // Add stores a value and checks it against the thresholds. It returns the errors of
 // series.Store.Add.
 func (b *Board) Add(now time.Time, name string, value float64) error {
-	if slices.Contains(ownNames, name) {
+	if slices.Contains(builtinMetrics, name) {
 		b.mu.Lock()
-		b.told[name] = now
+		b.overriddenAt[name] = now
 		b.mu.Unlock()
 	}
 	return b.add(now, name, value)
@@ -96,18 +96,18 @@ func (b *Board) Add(now time.Time, name string, value float64) error {
 
 func (b *Board) add(now time.Time, name string, value float64) error {
 	if !math.IsNaN(value) && !math.IsInf(value, 0) { // check thresholds even if the store rejects the metric
-		b.judge(func(g *guard) string {
+		b.updateMonitors(func(g *monitor) string {
 			if g.Metric != name {
 				return ""
 			}
-			return g.see(now, value)
+			return g.observe(now, value)
 		})
 	}
 	return b.cfg.Series.Add(now, name, value)
 }
 
 // updateMonitors applies step to every threshold monitor and reports the resulting changes.
-func (b *Board) judge(step func(*guard) (news string)) {
+func (b *Board) updateMonitors(step func(*monitor) (news string)) {
 	var notes []func()
 	b.mu.Lock()
 	for _, component := range slices.Sorted(maps.Keys(b.scopes)) {
@@ -115,7 +115,7 @@ func (b *Board) judge(step func(*guard) (news string)) {
 		for _, g := range s.trial {
 			step(g)
 		}
-		for _, g := range s.guards {
+		for _, g := range s.monitors {
 			if news, over := step(g), g.breached.IsZero(); news != "" {
 				notes = append(notes, func() { b.cfg.Note(component, over, news) })
 			}
@@ -137,21 +137,21 @@ func (b *Board) Troubles(now time.Time) (breaches, faults []Trouble) {
 		if len(to) == maxTroubles {
 			return to
 		}
-		return append(to, Trouble{Name: text.Plain(name, maxFactBytes), Words: text.Plain(words, maxWords), Age: age(now, since)})
+		return append(to, Trouble{Name: text.Plain(name, maxFactBytes), Words: text.Plain(words, maxProblemText), Age: age(now, since)})
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, component := range slices.Sorted(maps.Keys(b.scopes)) {
 		s := b.scopes[component]
-		for _, g := range s.guards {
+		for _, g := range s.monitors {
 			if !g.breached.IsZero() {
-				breaches = trouble(breaches, component, g.String(), g.words(), g.breached)
-			} else if !g.seen && now.Sub(g.made) > max(time.Minute, g.patience()) && !b.has(g.Metric) {
-				faults = trouble(faults, component, g.String(), "nothing gives a value of "+g.Metric+", so this threshold guards nothing", g.made)
+				breaches = trouble(breaches, component, g.String(), g.describe(), g.breached)
+			} else if !g.seen && now.Sub(g.created) > max(time.Minute, g.firstValueTimeout()) && !b.has(g.Metric) {
+				faults = trouble(faults, component, g.String(), "nothing gives a value of "+g.Metric+", so this threshold guards nothing", g.created)
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(s.faults)) {
-			faults = trouble(faults, component, name, s.faults[name].words, s.faults[name].since)
+			faults = trouble(faults, component, name, s.faults[name].text, s.faults[name].since)
 		}
 	}
 	return breaches, faults
@@ -181,7 +181,7 @@ func (b *Board) Report(now time.Time, d Detail) *Report {
 }
 
 // repeat calls f immediately and then periodically until ctx ends.
-func each(ctx context.Context, every time.Duration, f func(now time.Time)) error {
+func repeat(ctx context.Context, every time.Duration, f func(now time.Time)) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for ctx.Err() == nil {

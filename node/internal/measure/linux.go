@@ -51,7 +51,7 @@ func (l *linux) glob(pattern string) []string {
 }
 
 // lineAfter returns the rest of the first line that starts with begin.
-func after(text, begin string) string {
+func lineAfter(text, begin string) string {
 	_, rest, _ := strings.Cut("\n"+text, "\n"+begin)
 	rest, _, _ = strings.Cut(rest, "\n")
 	return strings.TrimSpace(rest)
@@ -81,7 +81,7 @@ func (l *linux) values() map[string]float64 {
 
 // cpu returns the utilization of all cores since the previous reading, in percent.
 func (l *linux) cpu() (float64, bool) {
-	t := numbers(after(l.text("proc/stat"), "cpu ")) // user nice system idle iowait irq softirq steal; user includes guest time
+	t := numbers(lineAfter(l.text("proc/stat"), "cpu ")) // user nice system idle iowait irq softirq steal; user includes guest time
 	if len(t) < 8 {
 		return 0, false
 	}
@@ -94,7 +94,7 @@ func (l *linux) cpu() (float64, bool) {
 // memory returns the percentage of memory that is not available without swapping.
 func (l *linux) memory() (float64, bool) {
 	info := l.text("proc/meminfo")
-	total, free := numbers(after(info, "MemTotal:")), numbers(after(info, "MemAvailable:"))
+	total, free := numbers(lineAfter(info, "MemTotal:")), numbers(lineAfter(info, "MemAvailable:"))
 	if len(total) == 0 || len(free) == 0 || total[0] == 0 {
 		return 0, false
 	}
@@ -150,14 +150,14 @@ func (l *linux) facts() map[string]string {
 	release := cmp.Or(l.text("etc/os-release"), l.text("usr/lib/os-release"))
 	tegra, _, _ := strings.Cut(strings.TrimPrefix(l.text("etc/nv_tegra_release"), "# "), ", GCID")
 	out := map[string]string{
-		"system":   strings.Trim(cmp.Or(after(release, "PRETTY_NAME="), after(release, "NAME=")), `"'`),
+		"system":   strings.Trim(cmp.Or(lineAfter(release, "PRETTY_NAME="), lineAfter(release, "NAME=")), `"'`),
 		"kernel":   l.text("proc/sys/kernel/osrelease"),
 		"hardware": cmp.Or(l.text(tree, "model"), strings.TrimSpace(l.text(dmi, "sys_vendor")+" "+l.text(dmi, "product_name"))),
 		"firmware": cmp.Or(l.text(dmi, "bios_version"), l.text(tree, "chosen/bootloader/version"), l.text(tree, "chosen/u-boot,version"), tegra),
 		"drivers":  l.drivers(),
 	}
 	for name, fact := range out {
-		out[name] = shortened(text.Plain(fact, maxKernelFile))
+		out[name] = truncateFact(text.Plain(fact, maxKernelFile))
 	}
 	maps.DeleteFunc(out, func(_, fact string) bool { return fact == "" })
 	return out

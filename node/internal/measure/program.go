@@ -13,7 +13,7 @@ import (
 
 // trialProbeInterval is how often a trial checks its thresholds. It must be shorter than
 // minRecovery.
-const askEvery = time.Second
+const trialProbeInterval = time.Second
 
 // Program activates the thresholds of a component's release. Call it at each start of the program,
 // with a ctx that ends when the program stops. It returns probes for the thresholds that fail a
@@ -31,28 +31,28 @@ func (b *Board) Program(ctx context.Context, component string, d install.Driver)
 	}
 	failing := slices.DeleteFunc(slices.Concat(b.cfg.Machine.Thresholds, m.Thresholds), func(t manifest.Threshold) bool { return !t.Fails })
 	now := time.Now()
-	s := &scope{guards: newGuards(now, m.Thresholds, slowest), trial: newGuards(now, failing, min(slowest, DefaultEvery)), faults: map[string]*fault{}}
+	s := &scope{monitors: newMonitors(now, m.Thresholds, slowest), trial: newMonitors(now, failing, min(slowest, DefaultEvery)), faults: map[string]*fault{}}
 	for _, g := range b.replace(ctx, component, s) {
 		b.cfg.Note(component, true, g.String()+" is over: the release that runs now has no such threshold")
 	}
 	if err != nil || len(s.trial) > 0 { // a program must not pass because its thresholds are unreadable
-		probes = []install.Watch{{Name: "threshold", Prober: &trial{b: b, guards: s.trial, lost: err}, Every: askEvery, FailAfter: 1}}
+		probes = []install.Watch{{Name: "threshold", Prober: &trialProbe{b: b, monitors: s.trial, loadErr: err}, Every: trialProbeInterval, FailAfter: 1}}
 	}
-	return probes, func() error { return b.follow(ctx, component, s, m) }
+	return probes, func() error { return b.runSources(ctx, component, s, m) }
 }
 
 // replace makes s the scope of a component. Unchanged thresholds keep their state. It returns the
 // monitors of breached thresholds that s no longer has.
-func (b *Board) replace(ctx context.Context, component string, s *scope) (ended []*guard) {
+func (b *Board) replace(ctx context.Context, component string, s *scope) (ended []*monitor) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if ctx.Err() != nil { // a later start may have replaced the scope already
 		return nil
 	}
 	if old := b.scopes[component]; old != nil {
-		for _, g := range old.guards {
-			if i := slices.IndexFunc(s.guards, g.same); i >= 0 {
-				s.guards[i] = g
+		for _, g := range old.monitors {
+			if i := slices.IndexFunc(s.monitors, g.same); i >= 0 {
+				s.monitors[i] = g
 			} else if !g.breached.IsZero() {
 				ended = append(ended, g)
 			}
@@ -63,32 +63,32 @@ func (b *Board) replace(ctx context.Context, component string, s *scope) (ended 
 }
 
 // A trialProbe checks the thresholds that fail a trial, during one run of a program.
-type trial struct {
-	b      *Board
-	guards []*guard // guarded by b.mu
-	lost   error    // why the release's thresholds could not be read
-	well   bool     // the probe has passed at least once; owned by Probe
+type trialProbe struct {
+	b        *Board
+	monitors []*monitor // guarded by b.mu
+	loadErr  error      // why the release's thresholds could not be read
+	passed   bool       // the probe has passed at least once; owned by Probe
 }
 
 // Probe fails while a threshold is breached. At the start it returns install.ErrNotYet until each
 // metric has had an in-range value or has timed out. Otherwise a trial could pass before anything
 // was measured.
-func (t *trial) Probe(context.Context) error {
-	if t.lost != nil {
-		return t.lost
+func (t *trialProbe) Probe(context.Context) error {
+	if t.loadErr != nil {
+		return t.loadErr
 	}
 	now, waits := time.Now(), false
 	t.b.mu.Lock()
 	defer t.b.mu.Unlock()
-	for _, g := range t.guards {
-		if g.calm(now); !g.breached.IsZero() {
-			return errors.New(g.words())
+	for _, g := range t.monitors {
+		if g.checkRecovery(now); !g.breached.IsZero() {
+			return errors.New(g.describe())
 		}
-		waits = waits || !g.seen && now.Sub(g.made) < g.patience() || !g.beyond.IsZero() && now.Sub(g.beyond) < g.For+g.patience()
+		waits = waits || !g.seen && now.Sub(g.created) < g.firstValueTimeout() || !g.outsideSince.IsZero() && now.Sub(g.outsideSince) < g.For+g.firstValueTimeout()
 	}
-	if waits && !t.well {
+	if waits && !t.passed {
 		return install.ErrNotYet
 	}
-	t.well = true
+	t.passed = true
 	return nil
 }

@@ -24,10 +24,10 @@ const (
 	Hours = 24
 	// maxFacts, maxFactBytes, maxTroubles and maxProblemText limit a Report. The sender truncates
 	// to them, and the receiver enforces them.
-	maxFacts     = 16
-	maxFactBytes = 160
-	maxTroubles  = 64
-	maxWords     = 320
+	maxFacts       = 16
+	maxFactBytes   = 160
+	maxTroubles    = 64
+	maxProblemText = 320
 )
 
 // Detail is the requested level of detail. Each level includes the previous ones.
@@ -40,17 +40,17 @@ const (
 	LastDay
 )
 
-type question struct {
+type request struct {
 	Format uint   `cbor:"0,keyasint"`
 	Detail Detail `cbor:"1,keyasint"`
 }
 
 // Question returns the encoded request for a Report.
-func Question(d Detail) []byte { return canonical.Encode(question{format, d}) }
+func Question(d Detail) []byte { return canonical.Encode(request{format, d}) }
 
 // ParseQuestion decodes a request. It returns the errors of canonical.DecodeFormat.
 func ParseQuestion(data []byte) (Detail, error) {
-	var q question
+	var q request
 	err := canonical.DecodeFormat(data, MaxQuestionBytes, "metrics", format, &q)
 	return q.Detail, err
 }
@@ -113,7 +113,7 @@ func ParseReport(data []byte) (*Report, error) {
 	}
 	for _, list := range [][]Trouble{r.Breaches, r.Faults} {
 		for i, t := range list {
-			list[i].Name, list[i].Words = text.Plain(t.Name, maxFactBytes), text.Plain(t.Words, maxWords)
+			list[i].Name, list[i].Words = text.Plain(t.Name, maxFactBytes), text.Plain(t.Words, maxProblemText)
 		}
 	}
 	for _, err := range errs {

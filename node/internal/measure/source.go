@@ -20,21 +20,21 @@ const (
 	// A source is reported as failing after failAfter consecutive failures, because a program needs
 	// time to start and to write its file. Until then, the delay between reads is at most
 	// retryDelay.
-	failAfter = 3
-	retry     = 2 * time.Second
+	failAfter  = 3
+	retryDelay = 2 * time.Second
 	// defaultMaxAge is how long a file may stay unchanged before it is reported as stale.
 	defaultMaxAge = 5 * time.Minute
 )
 
 // A fault describes why a source provides no values, or only some.
 type fault struct {
-	words string
+	text  string
 	since time.Time
 }
 
 // runSources reads the sources and ends recovered breaches until ctx ends. It then clears the
 // sources' faults.
-func (b *Board) follow(ctx context.Context, component string, s *scope, m install.Measures) error {
+func (b *Board) runSources(ctx context.Context, component string, s *scope, m install.Measures) error {
 	var g errgroup.Group
 	for _, x := range m.Sources {
 		x.Every, x.Timeout = cmp.Or(x.Every, m.Every), cmp.Or(x.Timeout, install.DefaultProbeTimeout)
@@ -46,7 +46,7 @@ func (b *Board) follow(ctx context.Context, component string, s *scope, m instal
 	}
 	if len(m.Thresholds) > 0 {
 		g.Go(func() error {
-			return each(ctx, leastCalm, func(now time.Time) { b.judge(func(g *guard) string { return g.calm(now) }) })
+			return repeat(ctx, minRecovery, func(now time.Time) { b.updateMonitors(func(g *monitor) string { return g.checkRecovery(now) }) })
 		})
 	}
 	return g.Wait()
@@ -61,7 +61,7 @@ func (b *Board) setFault(component string, s *scope, name string, f *fault) {
 	}
 	b.mu.Unlock()
 	if f != nil && !known {
-		b.cfg.Log.Warn("source of metrics fails", "component", component, "source", name, "err", f.words)
+		b.cfg.Log.Warn("source of metrics fails", "component", component, "source", name, "err", f.text)
 	}
 }
 
@@ -71,9 +71,9 @@ type source struct {
 	b     *Board
 	began time.Time
 
-	written time.Time // the file's modification time at the last read; zero before the first
-	changed time.Time // when the modification time last changed
-	verdict error     // the error from processing the file's current content
+	modTime    time.Time // the file's modification time at the last read; zero before the first
+	changed    time.Time // when the modification time last changed
+	contentErr error     // the error from processing the file's current content
 }
 
 func (s *source) run(ctx context.Context, tell func(*fault)) {
@@ -99,7 +99,7 @@ func (s *source) run(ctx context.Context, tell func(*fault)) {
 			failures = 0
 			tell(nil)
 		case failures < failAfter:
-			wait = min(wait, retry)
+			wait = min(wait, retryDelay)
 		default:
 			tell(&fault{strings.ReplaceAll(err.Error(), "\n", "; "), since})
 		}
@@ -128,7 +128,7 @@ func (s *source) read(ctx context.Context, picker *pick.Picker) error {
 		if age := now.Sub(s.changed); age > s.MaxAge {
 			return fmt.Errorf("%s was last written %v ago (max_age is %v)", s.File, age.Round(time.Second), s.MaxAge)
 		}
-		return s.verdict
+		return s.contentErr
 	case written.IsZero():
 		written = now
 	}
@@ -136,8 +136,8 @@ func (s *source) read(ctx context.Context, picker *pick.Picker) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		err = errors.Join(err, s.b.Add(now, name, values[name]))
 	}
-	if s.verdict = err; len(data) == 0 {
-		s.written = time.Unix(0, 0) // read again: the file may be filled within the same timestamp tick
+	if s.contentErr = err; len(data) == 0 {
+		s.modTime = time.Unix(0, 0) // read again: the file may be filled within the same timestamp tick
 	}
 	return err
 }
@@ -146,8 +146,8 @@ func (s *source) read(ctx context.Context, picker *pick.Picker) error {
 // the previous release, so it counts only if it was written after the source started. Any change of
 // the modification time counts, because clocks can go backwards.
 func (s *source) isNew(now, written time.Time) bool {
-	first, last := s.written.IsZero(), s.written
-	s.written = written
+	first, last := s.modTime.IsZero(), s.modTime
+	s.modTime = written
 	if first && (written.Before(s.began) || written.After(now)) {
 		s.changed = now.Add(-max(0, now.Sub(written)))
 		return false

@@ -16,8 +16,8 @@ import (
 const (
 	// firstResponseTimeout limits the wait for the first response. extraResponseWait is how long to
 	// wait for more after it, because members on a busy radio respond slowly.
-	patience = 2 * time.Second
-	late     = 500 * time.Millisecond
+	firstResponseTimeout = 2 * time.Second
+	extraResponseWait    = 500 * time.Millisecond
 	// maxFound limits the results per link, because any host can respond.
 	maxFound = 64
 )
@@ -29,13 +29,13 @@ func Find(ctx context.Context, swarm string) ([]Neighbour, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, firstResponseTimeout)
 	defer cancel()
 	found, errs := make([][]Neighbour, len(all)), make([]error, len(all))
 	var g errgroup.Group
 	for i, l := range all {
 		g.Go(func() error {
-			found[i], errs[i] = l.ask(ctx, swarm)
+			found[i], errs[i] = l.query(ctx, swarm)
 			return nil
 		})
 	}
@@ -48,7 +48,7 @@ func Find(ctx context.Context, swarm string) ([]Neighbour, error) {
 }
 
 // query sends one mDNS query from an ephemeral port, so that the responses arrive by unicast.
-func (l link) ask(ctx context.Context, swarm string) ([]Neighbour, error) {
+func (l link) query(ctx context.Context, swarm string) ([]Neighbour, error) {
 	question := new(dns.Msg)
 	question.SetQuestion(service+"."+domain, dns.TypePTR)
 	question.RecursionDesired = false
@@ -80,7 +80,7 @@ func (l link) ask(ctx context.Context, swarm string) ([]Neighbour, error) {
 			continue
 		}
 		if out = append(out, n); len(out) == 1 {
-			cancel := time.AfterFunc(late, func() { _ = c.SetReadDeadline(time.Unix(1, 0)) }).Stop
+			cancel := time.AfterFunc(extraResponseWait, func() { _ = c.SetReadDeadline(time.Unix(1, 0)) }).Stop
 			defer cancel()
 		}
 	}

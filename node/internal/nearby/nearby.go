@@ -35,7 +35,7 @@ type Neighbour struct {
 }
 
 // txtRecord returns the TXT record, which holds the fields that the SRV and A records lack.
-func (n Neighbour) text() []string {
+func (n Neighbour) txtRecord() []string {
 	return []string{"swarm=" + n.Swarm, "member=" + strconv.Itoa(int(n.Member)), "gossip=" + strconv.Itoa(int(n.Gossip))}
 }
 
@@ -60,7 +60,7 @@ func parse(data []byte, from netip.Addr) (Neighbour, error) {
 				n.Bulk = rr.Port
 			}
 		case *dns.TXT:
-			if err := n.read(rr.Txt); err != nil {
+			if err := n.parseTXT(rr.Txt); err != nil {
 				return Neighbour{}, err
 			}
 		case *dns.AAAA:
@@ -76,7 +76,7 @@ func parse(data []byte, from netip.Addr) (Neighbour, error) {
 }
 
 // parseTXT decodes a TXT record. It ignores unknown keys, which later versions may add.
-func (n *Neighbour) read(txt []string) error {
+func (n *Neighbour) parseTXT(txt []string) error {
 	for _, t := range txt {
 		k, v, _ := strings.Cut(t, "=")
 		if k == "swarm" {

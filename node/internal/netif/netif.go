@@ -41,7 +41,7 @@ func Addresses() ([]Address, error) {
 			}
 		}
 	}
-	order(out, gateways())
+	sortByReachability(out, gateways())
 	return out, nil
 }
 
@@ -52,7 +52,7 @@ func usable(a netip.Addr) bool {
 // sortByReachability sorts addresses by these preferences, strongest first: physical interfaces
 // over those of containers and virtual machines, interfaces with a default route, assigned over
 // link-local addresses, and IPv4 over IPv6.
-func order(list []Address, gateways []string) {
+func sortByReachability(list []Address, gateways []string) {
 	rank := func(a Address) int {
 		r := 0
 		if a.IP.Is6() {
@@ -64,7 +64,7 @@ func order(list []Address, gateways []string) {
 		if !slices.Contains(gateways, a.Interface) {
 			r += 4
 		}
-		if inner(a.Interface) {
+		if isVirtual(a.Interface) {
 			r += 8
 		}
 		return r
@@ -74,7 +74,7 @@ func order(list []Address, gateways []string) {
 
 // isVirtual reports whether an interface's name suggests that it connects only local containers or
 // virtual machines.
-func inner(name string) bool {
+func isVirtual(name string) bool {
 	return slices.ContainsFunc([]string{"docker", "br-", "veth", "virbr", "vnet", "lxc", "lxdbr", "podman", "cni", "flannel", "cali"}, func(p string) bool {
 		return strings.HasPrefix(name, p)
 	})

@@ -22,7 +22,7 @@ func TestOrder(t *testing.T) {
 		"nothing but its own":           {nil, []Address{at("169.254.3.4", "eth0")}, "169.254.3.4"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			order(c.list, c.gateways)
+			sortByReachability(c.list, c.gateways)
 			require.Equal(t, c.first, c.list[0].IP.String())
 		})
 	}

@@ -52,7 +52,7 @@ func ParseMeasurements(data []byte) (*Measurements, error) {
 func (m *Measurements) Bound() {
 	for i := range m.Peers {
 		p := &m.Peers[i]
-		p.Up, p.Down, p.Retransmitted = min(p.Up, most), min(p.Down, most), min(p.Retransmitted, p.Packets)
+		p.Up, p.Down, p.Retransmitted = min(p.Up, maxCount), min(p.Down, maxCount), min(p.Retransmitted, p.Packets)
 	}
 	slices.SortStableFunc(m.Peers, func(a, b Measurement) int {
 		return cmp.Or(cmp.Compare(b.Up+b.Down, a.Up+a.Down), cmp.Compare(b.Packets, a.Packets))

@@ -43,7 +43,7 @@ func FuzzParseMeasurements(f *testing.F) {
 		require.LessOrEqual(t, int(m.Omitted), member.MaxMembers)
 		for _, p := range m.Peers {
 			require.LessOrEqual(t, p.Retransmitted, p.Packets)
-			require.LessOrEqual(t, max(p.Up, p.Down), uint64(most))
+			require.LessOrEqual(t, max(p.Up, p.Down), uint64(maxCount))
 		}
 	})
 }

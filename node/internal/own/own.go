@@ -35,7 +35,7 @@ const (
 	maxText     = 120
 	// maxCount caps sizes and rates. It exceeds any real value, and every JSON parser represents it
 	// exactly.
-	most = 1 << 53
+	maxCount = 1 << 53
 )
 
 // A View holds the details that a member reports about itself. It uses ages instead of timestamps,
@@ -102,16 +102,16 @@ type Metric struct {
 	Age   uint32 // seconds
 }
 
-type question struct {
+type request struct {
 	Format uint `cbor:"0,keyasint"`
 }
 
 // Question returns the encoded request for a View.
-func Question() []byte { return canonical.Encode(question{format}) }
+func Question() []byte { return canonical.Encode(request{format}) }
 
 // CheckQuestion validates an encoded request. It returns the errors of canonical.DecodeFormat.
 func CheckQuestion(data []byte) error {
-	return canonical.DecodeFormat(data, MaxQuestionBytes, "question", format, &question{})
+	return canonical.DecodeFormat(data, MaxQuestionBytes, "question", format, &request{})
 }
 
 // Encode returns the wire form of v. Call Bound first.
@@ -141,7 +141,7 @@ func Parse(data []byte) (*View, error) {
 // metrics that are not finite.
 func (v *View) Bound() {
 	v.Format, v.Hears = format, min(v.Hears, member.MaxMembers)
-	v.Disk = min(v.Disk, most)
+	v.Disk = min(v.Disk, maxCount)
 	v.Free = min(v.Free, v.Disk)
 	v.boundLinks()
 	v.Programs = v.Programs[:min(len(v.Programs), maxPrograms)]
@@ -161,7 +161,7 @@ func (v *View) Bound() {
 func (v *View) boundLinks() {
 	for i := range v.Links {
 		l := &v.Links[i]
-		l.Up, l.Down = min(l.Up, most), min(l.Down, most)
+		l.Up, l.Down = min(l.Up, maxCount), min(l.Down, maxCount)
 	}
 	slices.SortStableFunc(v.Links, func(a, b Link) int {
 		return cmp.Or(cmp.Compare(b.Up+b.Down, a.Up+a.Down), int(a.RoundTripMicros/2)-int(b.RoundTripMicros/2), int(a.Member)-int(b.Member))

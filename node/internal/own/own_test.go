@@ -89,7 +89,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		require.True(t, len(v.Links) <= MaxLinks && len(v.Programs) <= maxPrograms && len(v.Metrics) <= maxMetrics && v.Free <= v.Disk && v.Disk <= most)
+		require.True(t, len(v.Links) <= MaxLinks && len(v.Programs) <= maxPrograms && len(v.Metrics) <= maxMetrics && v.Free <= v.Disk && v.Disk <= maxCount)
 		all := ""
 		for _, p := range v.Programs {
 			require.LessOrEqual(t, len(p.Probes), maxProbes)
@@ -103,7 +103,7 @@ func FuzzParse(f *testing.F) {
 			require.False(t, math.IsNaN(m.Value) || math.IsInf(m.Value, 0))
 		}
 		for _, l := range v.Links {
-			require.LessOrEqual(t, max(l.Up, l.Down), uint64(most))
+			require.LessOrEqual(t, max(l.Up, l.Down), uint64(maxCount))
 		}
 		require.False(t, strings.ContainsFunc(all, func(r rune) bool { return !unicode.IsPrint(r) }), "%q", all)
 	})

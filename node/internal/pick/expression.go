@@ -19,11 +19,11 @@ type expression struct {
 
 // A term selects series, with an optional rate and aggregation: sum(rate(name{label="value"})).
 type term struct {
-	text   string // the source text
-	fold   string // one of aggregations, or empty
-	rate   bool
-	name   *regexp.Regexp
-	labels []matcher
+	text        string // the source text
+	aggregation string // one of aggregations, or empty
+	rate        bool
+	name        *regexp.Regexp
+	labels      []matcher
 }
 
 type matcher struct {
@@ -31,7 +31,7 @@ type matcher struct {
 	not          bool
 }
 
-var folds = []string{"sum", "avg", "min", "max"}
+var aggregations = []string{"sum", "avg", "min", "max"}
 
 // parse parses an expression.
 func parse(text string) (*expression, error) {
@@ -58,18 +58,18 @@ func parse(text string) (*expression, error) {
 
 // parse parses a term at the start of text and returns the remaining text.
 func (t *term) parse(text string) (rest string, err error) {
-	name, rest := word(text)
+	name, rest := cutName(text)
 	open := 0
 	for ; strings.HasPrefix(rest, "("); open++ {
 		switch {
-		case slices.Contains(folds, name) && open == 0:
-			t.fold = name
+		case slices.Contains(aggregations, name) && open == 0:
+			t.aggregation = name
 		case name == "rate" && !t.rate:
 			t.rate = true
 		default:
 			return "", fmt.Errorf("%s( cannot stand here", name)
 		}
-		name, rest = word(rest[1:])
+		name, rest = cutName(rest[1:])
 	}
 	if name == "" {
 		return "", errors.New("a name is missing")
@@ -77,7 +77,7 @@ func (t *term) parse(text string) (rest string, err error) {
 	if t.name, err = regexp.Compile("^" + strings.ReplaceAll(regexp.QuoteMeta(name), `\*`, `[^.]*`) + "$"); err != nil {
 		return "", err
 	}
-	if t.labels, rest, err = labels(rest); err != nil {
+	if t.labels, rest, err = parseLabels(rest); err != nil {
 		return "", err
 	}
 	for range open {
@@ -95,7 +95,7 @@ func (t *term) parse(text string) (rest string, err error) {
 }
 
 // cutName splits text into a leading name and the rest, and trims spaces from both.
-func word(text string) (name, rest string) {
+func cutName(text string) (name, rest string) {
 	text = strings.TrimSpace(text)
 	end := strings.IndexAny(text, " \t(){}[]/=!,\"")
 	if end < 0 {
@@ -105,11 +105,11 @@ func word(text string) (name, rest string) {
 }
 
 // parseLabels parses {a="b",c!="d"} if text starts with a brace.
-func labels(text string) (all []matcher, rest string, err error) {
+func parseLabels(text string) (all []matcher, rest string, err error) {
 	rest, braced := strings.CutPrefix(text, "{")
 	for braced {
 		var m matcher
-		if m.label, rest = word(rest); m.label == "" && strings.HasPrefix(rest, "}") {
+		if m.label, rest = cutName(rest); m.label == "" && strings.HasPrefix(rest, "}") {
 			return all, strings.TrimSpace(rest[1:]), nil
 		}
 		rest, m.not = strings.CutPrefix(rest, "!")

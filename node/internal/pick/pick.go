@@ -23,8 +23,8 @@ import (
 // A Picker extracts values from successive readings of one source. It is not safe for concurrent
 // use.
 type Picker struct {
-	own   string                 // the metric name for a bare number
-	picks map[string]*expression // by metric name; if empty, all values are extracted
+	bareName string                 // the metric name for a bare number
+	picks    map[string]*expression // by metric name; if empty, all values are extracted
 
 	// The previous reading's values by series ID, and its time. They are used to compute rates.
 	before map[string]float64
@@ -40,7 +40,7 @@ func Check(metric, what string) error {
 // New returns a Picker for the named source. Without picks, it extracts every number under its
 // original name.
 func New(source string, picks map[string]string) (*Picker, error) {
-	p := &Picker{own: MetricName(source), picks: map[string]*expression{}}
+	p := &Picker{bareName: MetricName(source), picks: map[string]*expression{}}
 	for _, metric := range slices.Sorted(maps.Keys(picks)) {
 		err := rollout.CheckMetricName(metric)
 		if err != nil {
@@ -70,7 +70,7 @@ func MetricName(name string) string {
 // together with an error for the others. It silently omits NaN values, rates at the first reading,
 // and quotients with a zero divisor.
 func (p *Picker) Read(at time.Time, data []byte) (map[string]float64, error) {
-	all, err := samples(data, p.own, p.wants)
+	all, err := parseSamples(data, p.bareName, p.wants)
 	if err != nil {
 		return nil, err
 	}
@@ -162,13 +162,13 @@ func (r reading) term(t *term) (float64, error) {
 	switch {
 	case len(ids) == 0:
 		return math.NaN(), fmt.Errorf("it has no number %s", t.text)
-	case len(ids) > 1 && t.fold == "":
+	case len(ids) > 1 && t.aggregation == "":
 		return math.NaN(), fmt.Errorf("%s means %d series, such as %.80s: name one, or write sum(), avg(), min() or max() around it", t.text, len(ids), ids[0])
-	case t.fold == "avg":
+	case t.aggregation == "avg":
 		return sum / float64(len(ids)), nil
-	case t.fold == "min":
+	case t.aggregation == "min":
 		return least, nil
-	case t.fold == "max":
+	case t.aggregation == "max":
 		return most, nil
 	}
 	return sum, nil

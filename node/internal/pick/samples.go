@@ -33,7 +33,7 @@ type sample struct {
 
 // parseSamples parses a JSON object, Prometheus text, or a bare number, which gets the name own. It
 // keeps only the series whose names are wanted.
-func samples(data []byte, own string, wanted func(string) bool) (all []sample, err error) {
+func parseSamples(data []byte, own string, wanted func(string) bool) (all []sample, err error) {
 	text := strings.TrimSpace(string(human.Text(data)))
 	keep := func(s sample) {
 		if len(all) <= maxSamples {
@@ -68,13 +68,13 @@ func readLines(text string, wanted func(string) bool, keep func(sample)) error {
 			}
 			continue
 		}
-		name, rest := word(line)
+		name, rest := cutName(line)
 		if name != "" && name[0] != '<' && !wanted(name) { // do not skip HTML, so that it causes an error
 			continue
 		}
-		s := sample{name: name, counter: counts(name, family, kind)}
+		s := sample{name: name, counter: isCounter(name, family, kind)}
 		var err error
-		if s.labels, rest, err = labels(rest); err == nil {
+		if s.labels, rest, err = parseLabels(rest); err == nil {
 			s.id = strings.TrimSpace(strings.TrimSuffix(line, rest))
 			s.value, err = strconv.ParseFloat(append(strings.Fields(rest), "")[0], 64)
 		}
@@ -87,7 +87,7 @@ func readLines(text string, wanted func(string) bool, keep func(sample)) error {
 }
 
 // isCounter reports whether a series is monotonic, according to the preceding TYPE line.
-func counts(name, family, kind string) bool {
+func isCounter(name, family, kind string) bool {
 	suffix, belongs := strings.CutPrefix(name, family)
 	switch kind {
 	case "counter":
@@ -100,13 +100,13 @@ func counts(name, family, kind string) bool {
 
 // nonFinite matches the NaN and Infinity literals that Python writes into JSON. It also matches
 // strings, so that their content is skipped.
-var noNumber = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|-?Infinity|NaN`)
+var nonFinite = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|-?Infinity|NaN`)
 
 func readJSON(text string, wanted func(string) bool, keep func(sample)) error {
 	if len(text) > maxJSONBytes {
 		return fmt.Errorf("it has more than %d KiB of JSON", maxJSONBytes>>10)
 	}
-	text = noNumber.ReplaceAllStringFunc(text, func(s string) string {
+	text = nonFinite.ReplaceAllStringFunc(text, func(s string) string {
 		if s[0] == '"' {
 			return s
 		}

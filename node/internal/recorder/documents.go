@@ -18,38 +18,38 @@ import (
 const (
 	// rosterDelayPerByte rate-limits roster records in proportion to the roster's size, to one per
 	// two minutes for 1,000 robots. While robots join, a new roster appears for every few of them.
-	rosterPause = time.Millisecond
+	rosterDelayPerByte = time.Millisecond
 	// maxReleases limits the releases whose documents are copied into a new segment. Those in the
 	// order come first, then those that robots run.
 	maxReleases = 64
 )
 
 // recordView records the documents that are new in a view.
-func (r *Recorder) see(at time.Time, v *verified.View) {
+func (r *Recorder) recordView(at time.Time, v *verified.View) {
 	was := r.seen
 	if was == nil || was.Trust != v.Trust {
 		keys := manifest.Sum(canonical.Encode([]any{v.Trust.Roles(), v.Trust.Owner()}))
-		r.news(audit.Trust, at, keys.Short(), v.Trust.Bundle().Encode())
+		r.recordIfChanged(audit.Trust, at, keys.Short(), v.Trust.Bundle().Encode())
 	}
-	if have := r.holds[subject{audit.Roster, ""}].Data; at.Sub(r.rosterAt).Abs() >= time.Duration(len(have))*rosterPause || len(have) < 8<<10 {
+	if have := r.current[subject{audit.Roster, ""}].Data; at.Sub(r.rosterAt).Abs() >= time.Duration(len(have))*rosterDelayPerByte || len(have) < 8<<10 {
 		if !sameBytes(have, v.SealedRoster) {
-			r.note(audit.Roster, at, "", v.SealedRoster)
+			r.record(audit.Roster, at, "", v.SealedRoster)
 			r.rosterAt = at
 		}
 	}
 	if r.seen = v; was == v {
 		return
 	}
-	r.looked = false
-	r.news(audit.Genesis, at, "", v.SealedGenesis)
-	r.news(audit.Halt, at, "", v.SealedHalt)
+	r.documentsChecked = false
+	r.recordIfChanged(audit.Genesis, at, "", v.SealedGenesis)
+	r.recordIfChanged(audit.Halt, at, "", v.SealedHalt)
 	for _, p := range v.Chain {
 		if name := p.Order.Pointer().String(); !r.has(audit.Seats, name) {
-			r.note(audit.Seats, at, name, proof(p))
+			r.record(audit.Seats, at, name, proof(p))
 		}
 	}
 	if v.Proven.Certificate != nil {
-		r.news(audit.Order, at, "", proof(v.Proven))
+		r.recordIfChanged(audit.Order, at, "", proof(v.Proven))
 	}
 }
 
@@ -62,7 +62,7 @@ func proof(p order.Proven) []byte { return canonical.Encode(verified.EncodeProof
 
 // recordDecision records a decision that carries evidence or a signed command. It skips duplicates,
 // because a voter replays its log at each start.
-func (r *Recorder) decision(e event) {
+func (r *Recorder) recordDecision(e event) {
 	if r.decided.Generation == e.decision.Generation && !r.decided.Before(e.decision) { // a stolen key may have started a higher generation, so compare within one only
 		return
 	}
@@ -71,11 +71,11 @@ func (r *Recorder) decision(e event) {
 		return
 	}
 	r.decided = e.decision
-	r.note(audit.Decision, e.at, e.decision.String(), e.data)
+	r.record(audit.Decision, e.at, e.decision.String(), e.data)
 	if d.Start != nil {
 		release := manifest.Sum(d.Start.Release).String()
-		r.news(audit.Release, e.at, release, d.Start.Release)
-		r.news(audit.Plan, e.at, release, d.Start.Plan)
+		r.recordIfChanged(audit.Release, e.at, release, d.Start.Release)
+		r.recordIfChanged(audit.Plan, e.at, release, d.Start.Plan)
 	}
 }
 
@@ -101,43 +101,43 @@ func (s *state) releases(v *verified.View) (all []manifest.Digest) {
 		}
 	}
 	for _, b := range s.robots {
-		for i := range b.said {
-			add(b.said[i].Running)
+		for i := range b.reports {
+			add(b.reports[i].Running)
 		}
 	}
 	return all
 }
 
 // recordDocuments records the locally available documents of the relevant releases.
-func (r *Recorder) documents(now time.Time, v *verified.View) {
-	if r.looked && len(r.batch) == 0 {
+func (r *Recorder) recordDocuments(now time.Time, v *verified.View) {
+	if r.documentsChecked && len(r.batch) == 0 {
 		return
 	}
-	r.looked = true
+	r.documentsChecked = true
 	for _, d := range r.releases(v) {
 		name := d.String()
 		if !r.has(audit.Release, name) {
-			r.news(audit.Release, now, name, r.document(join.ReleaseDocument, d))
+			r.recordIfChanged(audit.Release, now, name, r.document(join.ReleaseDocument, d))
 		}
-		rel, err := manifest.DecodeRelease(r.holds[subject{audit.Release, name}].Data)
+		rel, err := manifest.DecodeRelease(r.current[subject{audit.Release, name}].Data)
 		if err != nil {
 			continue // not downloaded yet
 		}
 		if !r.has(audit.Builder, name) {
 			if data, err := r.cfg.Docs.Get(join.ProvenanceDocument, rel.Provenance); err == nil { // present on the node that imported the release
-				r.note(audit.Builder, now, name, data)
+				r.record(audit.Builder, now, name, data)
 			}
 		}
 		for _, w := range rel.Variants {
 			if slices.Contains(w.Requires, manifest.SettingsRequirement) && !r.has(audit.Settings, name+"/"+w.Name) {
-				r.news(audit.Settings, now, name+"/"+w.Name, settingsOf(r.cfg.Image(w.Manifest)))
+				r.recordIfChanged(audit.Settings, now, name+"/"+w.Name, settingsOf(r.cfg.Image(w.Manifest)))
 			}
 		}
 	}
 	if o := v.Order; o != nil && o.Rollout != nil {
 		name := o.Rollout.Release.Digest.String()
-		if e, err := envelope.Decode(r.holds[subject{audit.Plan, name}].Data, envelope.Plan); err != nil || e.Digest() != o.Rollout.Plan {
-			r.news(audit.Plan, now, name, r.document(join.PlanDocument, o.Rollout.Plan))
+		if e, err := envelope.Decode(r.current[subject{audit.Plan, name}].Data, envelope.Plan); err != nil || e.Digest() != o.Rollout.Plan {
+			r.recordIfChanged(audit.Plan, now, name, r.document(join.PlanDocument, o.Rollout.Plan))
 		}
 	}
 }
@@ -146,8 +146,8 @@ func (r *Recorder) documents(now time.Time, v *verified.View) {
 // other members once.
 func (r *Recorder) document(k join.DocumentKind, d manifest.Digest) []byte {
 	data, err := r.cfg.Docs.Get(k, d)
-	if err != nil && !r.asked[d] {
-		r.asked[d] = r.cfg.Want(k, d)
+	if err != nil && !r.requested[d] {
+		r.requested[d] = r.cfg.Want(k, d)
 	}
 	return data
 }

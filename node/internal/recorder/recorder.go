@@ -26,7 +26,7 @@ const (
 	// maxQueued limits the queued bytes. Further events are dropped, and the loss is recorded.
 	maxQueued = 4 << 20
 	// heartbeatInterval is how often an idle recorder writes a heartbeat record.
-	beatEvery = 5 * time.Minute
+	heartbeatInterval = 5 * time.Minute
 )
 
 // Config configures a Recorder.
@@ -57,9 +57,9 @@ type event struct {
 // A Recorder writes the audit log. It accepts events from several goroutines. A nil Recorder
 // ignores them.
 type Recorder struct {
-	cfg  Config
-	wake chan struct{} // capacity 1; signals that the queue is not empty
-	asks chan func()   // unbuffered; functions that Answer runs on Run's goroutine
+	cfg      Config
+	wake     chan struct{} // capacity 1; signals that the queue is not empty
+	requests chan func()   // unbuffered; functions that Answer runs on Run's goroutine
 
 	mu      sync.Mutex // guards queue, queued and dropped
 	queue   []event
@@ -67,39 +67,39 @@ type Recorder struct {
 	dropped bool
 
 	// The fields below are owned by Run.
-	shelf   shelf
-	state             // the current content of the log
-	on      bool      // this node is recording
-	resumed bool      // state has been loaded from disk
-	failing bool      // the last write failed
-	wrote   time.Time // time of the last write attempt
+	segments  segmentStore
+	state               // the current content of the log
+	recording bool      // this node is recording
+	resumed   bool      // state has been loaded from disk
+	failing   bool      // the last write failed
+	wrote     time.Time // time of the last write attempt
 }
 
 // New returns a Recorder. It does not access the disk.
 func New(cfg Config) *Recorder {
-	return &Recorder{cfg: cfg, wake: make(chan struct{}, 1), asks: make(chan func()), shelf: shelf{dir: cfg.Dir, most: audit.MaxBytes, least: leastGrowth}}
+	return &Recorder{cfg: cfg, wake: make(chan struct{}, 1), requests: make(chan func()), segments: segmentStore{dir: cfg.Dir, maxBytes: audit.MaxBytes, minGrowth: minGrowth}}
 }
 
 // shouldRecord reports whether the node with this view keeps an audit log.
-func keeps(v *verified.View) bool {
+func shouldRecord(v *verified.View) bool {
 	m := v.Me()
 	return m != nil && v.Trust != nil && (m.Role != member.Robot || v.Votes())
 }
 
 // Heard queues a verified health report that is newer than the robot's earlier ones. It retains
 // both arguments and does not block.
-func (r *Recorder) Heard(h *member.Health, sealed []byte) { r.tell(event{health: h, data: sealed}) }
+func (r *Recorder) Heard(h *member.Health, sealed []byte) { r.enqueue(event{health: h, data: sealed}) }
 
 // Applied queues a log entry that was applied successfully. It retains decision and does not block.
 func (r *Recorder) Applied(generation uint32, index uint64, decision []byte) {
-	r.tell(event{decision: order.Pointer{Generation: generation, Index: index}, data: decision})
+	r.enqueue(event{decision: order.Pointer{Generation: generation, Index: index}, data: decision})
 }
 
-func (r *Recorder) tell(e event) {
+func (r *Recorder) enqueue(e event) {
 	if r == nil {
 		return
 	}
-	if e.view = r.cfg.View(); !keeps(e.view) {
+	if e.view = r.cfg.View(); !shouldRecord(e.view) {
 		return
 	}
 	e.at = e.view.Now()
@@ -120,13 +120,13 @@ func (r *Recorder) tell(e event) {
 // Run records until ctx ends.
 func (r *Recorder) Run(ctx context.Context) error {
 	var due, look <-chan time.Time
-	r.tell(event{})
+	r.enqueue(event{})
 	for v := r.cfg.View(); ; {
 		wake := r.wake
 		if due != nil {
 			wake = nil
 		}
-		if r.on && look == nil {
+		if r.recording && look == nil {
 			look = time.After(r.cfg.Silence / 2)
 		}
 		select {
@@ -135,8 +135,8 @@ func (r *Recorder) Run(ctx context.Context) error {
 			return nil
 		case <-v.Superseded:
 			v = r.cfg.View()
-			r.tell(event{})
-			if r.on && !keeps(v) {
+			r.enqueue(event{})
+			if r.recording && !shouldRecord(v) {
 				r.write(true)
 			}
 		case <-wake:
@@ -145,9 +145,9 @@ func (r *Recorder) Run(ctx context.Context) error {
 			due = nil
 			r.write(false)
 		case <-look:
-			look, r.looked = nil, false
+			look, r.documentsChecked = nil, false
 			r.write(false)
-		case answer := <-r.asks:
+		case answer := <-r.requests:
 			answer()
 		}
 	}
@@ -161,37 +161,37 @@ func (r *Recorder) write(beat bool) {
 	r.queue, r.queued, r.dropped = nil, 0, false
 	r.mu.Unlock()
 	for _, e := range queue {
-		r.take(e)
+		r.process(e)
 	}
-	if !r.on {
+	if !r.recording {
 		return
 	}
 	v := r.cfg.View()
 	now := v.Now()
-	r.see(now, v)
-	r.silences(now)
-	r.documents(now, v)
+	r.recordView(now, v)
+	r.recordSilences(now)
+	r.recordDocuments(now, v)
 	if dropped {
-		r.note(audit.Missed, now, "", nil)
+		r.record(audit.Missed, now, "", nil)
 	}
-	if beat || len(r.batch) == 0 && now.Sub(r.wrote).Abs() >= beatEvery {
-		r.note(audit.Beat, now, "", nil)
+	if beat || len(r.batch) == 0 && now.Sub(r.wrote).Abs() >= heartbeatInterval {
+		r.record(audit.Beat, now, "", nil)
 	}
 	r.flush(now, v)
-	r.on = keeps(v)
+	r.recording = shouldRecord(v)
 }
 
-func (r *Recorder) take(e event) {
-	if !r.on {
+func (r *Recorder) process(e event) {
+	if !r.recording {
 		r.start(e.at, e.view)
 	}
 	switch {
 	case e.health != nil:
 		r.report(e)
 	case e.data != nil:
-		r.decision(e)
+		r.recordDecision(e)
 	default: // only Run queues views, so they arrive in order
-		r.see(e.at, e.view)
+		r.recordView(e.at, e.view)
 	}
 }
 
@@ -199,19 +199,19 @@ func (r *Recorder) take(e event) {
 func (r *Recorder) start(now time.Time, v *verified.View) {
 	if !r.resumed {
 		r.resumed, r.state = true, newState()
-		all, unreadable, err := r.shelf.resume(v.Root)
+		all, unreadable, err := r.segments.resume(v.Root)
 		if err != nil || unreadable > 0 {
 			r.cfg.Log.Warn("the end of the audit cannot be read; it is kept, and a new segment begins", "bytes", unreadable, "err", err)
 		}
 		r.replay(all, v.Root)
 	}
-	r.on = true
+	r.recording = true
 	for _, b := range r.robots {
-		b.heard = time.Time{}
+		b.lastSeen = time.Time{}
 	}
-	r.note(audit.Started, now, "", nil)
-	r.see(now, v)
-	if r.shelf.room <= 0 {
+	r.record(audit.Started, now, "", nil)
+	r.recordView(now, v)
+	if r.segments.remaining <= 0 {
 		r.flush(now, v)
 	}
 }
@@ -222,16 +222,16 @@ func (r *Recorder) flush(now time.Time, v *verified.View) {
 		return
 	}
 	var err error
-	if r.shelf.room > 0 && len(r.batch) > 0 {
-		err = r.shelf.add(r.batch)
-		if err == nil && r.shelf.room <= 0 { // a heartbeat extends the segment to the start of the next
-			err = r.shelf.add([]audit.Record{{Kind: audit.Beat, Time: now}})
+	if r.segments.remaining > 0 && len(r.batch) > 0 {
+		err = r.segments.add(r.batch)
+		if err == nil && r.segments.remaining <= 0 { // a heartbeat extends the segment to the start of the next
+			err = r.segments.add([]audit.Record{{Kind: audit.Beat, Time: now}})
 		}
 	}
-	if r.batch = nil; err == nil && r.shelf.room <= 0 {
-		err = r.shelf.begin(now, audit.Opening{Root: v.Root, Decided: r.decided}, r.carried(v))
+	if r.batch = nil; err == nil && r.segments.remaining <= 0 {
+		err = r.segments.begin(now, audit.Opening{Root: v.Root, Decided: r.decided}, r.carryOver(v))
 		if err == nil && r.failing {
-			err = r.shelf.add([]audit.Record{{Kind: audit.Missed, Time: now}})
+			err = r.segments.add([]audit.Record{{Kind: audit.Missed, Time: now}})
 		}
 	}
 	if err != nil && !r.failing {

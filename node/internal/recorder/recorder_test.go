@@ -51,7 +51,7 @@ func newBench(t *testing.T, role member.Role, robots int) *bench {
 	sealed := envelope.New(envelope.Roster, 1, envelope.SwarmScope("orchard"), roster).Sign(b.keys[0]).Encode()
 	b.view = &verified.View{Swarm: "orchard", Root: set.Root(), Key: own[0], Trust: set, Roster: roster, SealedRoster: sealed, Learnt: time.Now()}
 	t.Cleanup(func() { b.stop() })
-	b.run(audit.MaxBytes, leastGrowth)
+	b.run(audit.MaxBytes, minGrowth)
 	return b
 }
 
@@ -61,7 +61,7 @@ func (b *bench) run(most, least int64) {
 		b.stop()
 	}
 	r := New(Config{Dir: b.dir, Key: b.keys[0], View: func() *verified.View { return b.view }, Batch: time.Second, Silence: 4 * time.Minute, Log: slog.New(slog.DiscardHandler)})
-	r.shelf.most, r.shelf.least = most, least
+	r.segments.maxBytes, r.segments.minGrowth = most, least
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- r.Run(ctx) }()
@@ -93,12 +93,12 @@ func (b *bench) at(at time.Time) (o audit.Opening, kinds map[audit.Kind]int, dat
 	for _, r := range all {
 		kinds[r.Kind]++
 	}
-	o, _ = opening(all, b.view.Root)
+	o, _ = parseOpening(all, b.view.Root)
 	return o, kinds, data
 }
 
 func (b *bench) bytes() (sum int64) {
-	all, err := b.shelf.list()
+	all, err := b.segments.list()
 	require.NoError(b.t, err)
 	for _, s := range all {
 		sum += s.bytes
@@ -116,7 +116,7 @@ func TestOnlyNewsIsRecordedAcrossStarts(t *testing.T) {
 				time.Sleep(time.Minute)
 			}
 			b.Applied(1, 7, observe)
-			b.run(audit.MaxBytes, leastGrowth)
+			b.run(audit.MaxBytes, minGrowth)
 		}
 		b.says(1, "1.1", member.Trial)
 		b.says(1, "1.1", member.Committed)
@@ -160,9 +160,9 @@ func TestATornEndIsKeptAndTheAuditGoesOn(t *testing.T) {
 		_, _, data := b.at(then)
 		b.stop()
 		torn := data[:len(data)-5]
-		require.NoError(t, os.WriteFile(b.shelf.path(1), torn, 0o600))
+		require.NoError(t, os.WriteFile(b.segments.path(1), torn, 0o600))
 		time.Sleep(time.Minute)
-		b.run(audit.MaxBytes, leastGrowth)
+		b.run(audit.MaxBytes, minGrowth)
 		o, kinds, _ := b.at(time.Now())
 		_, last, _ := audit.Parse(torn)
 		require.EqualValues(t, 2, o.Number)

@@ -17,12 +17,12 @@ const reportBurst, reportEvery = 128, 5 * time.Minute
 
 // A robot is the recorded state of one robot.
 type robot struct {
-	boot    uint64 // boot number of its latest report
-	key     envelope.Key
-	said    []member.Health // the latest recorded report for each component
-	heard   time.Time       // time of its last report; zero while it is silent
-	paid    time.Time       // when its rate limit allows a full burst again
-	thinned bool
+	boot       uint64 // boot number of its latest report
+	key        envelope.Key
+	reports    []member.Health // the latest recorded report for each component
+	lastSeen   time.Time       // time of its last report; zero while it is silent
+	refilledAt time.Time       // when its rate limit allows a full burst again
+	thinned    bool
 }
 
 func reportName(h *member.Health) string { return strconv.Itoa(int(h.Robot)) + "/" + h.Component }
@@ -38,11 +38,11 @@ func (s *state) robot(i member.Index) *robot {
 func (s *state) robotOf(i member.Index, v *verified.View) *robot {
 	b := s.robot(i)
 	if key := v.KeyOf(i); key != b.key {
-		for j := range b.said {
-			delete(s.holds, subject{audit.Switch, reportName(&b.said[j])})
-			delete(s.holds, subject{audit.Report, reportName(&b.said[j])})
+		for j := range b.reports {
+			delete(s.current, subject{audit.Switch, reportName(&b.reports[j])})
+			delete(s.current, subject{audit.Report, reportName(&b.reports[j])})
 		}
-		delete(s.holds, subject{audit.Presence, strconv.Itoa(int(i))})
+		delete(s.current, subject{audit.Presence, strconv.Itoa(int(i))})
 		*b = robot{key: key}
 	}
 	return b
@@ -51,20 +51,20 @@ func (s *state) robotOf(i member.Index, v *verified.View) *robot {
 // last returns the robot's latest report for a component. For a new component, it adds a report
 // with only the name set. It returns nil if the robot has too many components.
 func (b *robot) last(component string) *member.Health {
-	for i := range b.said {
-		if b.said[i].Component == component {
-			return &b.said[i]
+	for i := range b.reports {
+		if b.reports[i].Component == component {
+			return &b.reports[i]
 		}
 	}
-	if len(b.said) == member.MaxComponents {
+	if len(b.reports) == member.MaxComponents {
 		return nil
 	}
-	b.said = append(b.said, member.Health{Component: component})
-	return &b.said[len(b.said)-1]
+	b.reports = append(b.reports, member.Health{Component: component})
+	return &b.reports[len(b.reports)-1]
 }
 
 // restoreReport loads a report from the log. The report was verified before it was recorded.
-func (s *state) recall(sealed []byte) {
+func (s *state) restoreReport(sealed []byte) {
 	var h member.Health
 	e, err := envelope.Decode(sealed, envelope.Health)
 	if err != nil || e.Open(member.HealthFormat, &h) != nil {
@@ -88,18 +88,18 @@ func differs(a, b *member.Health) bool {
 }
 
 func (s *state) contact(at time.Time, i member.Index, c audit.Contact) {
-	s.note(audit.Presence, at, strconv.Itoa(int(i)), canonical.Encode(c))
+	s.record(audit.Presence, at, strconv.Itoa(int(i)), canonical.Encode(c))
 }
 
 // allow reports whether the rate limit permits another record, and counts the record if so.
-func (b *robot) pay(now time.Time) bool {
-	switch owed := b.paid.Sub(now); {
+func (b *robot) allow(now time.Time) bool {
+	switch owed := b.refilledAt.Sub(now); {
 	case owed < 0 || owed > 2*reportBurst*reportEvery: // the second case means that the clock was set back
-		b.paid = now
+		b.refilledAt = now
 	case owed > (reportBurst-1)*reportEvery:
 		return false
 	}
-	b.paid = b.paid.Add(reportEvery)
+	b.refilledAt = b.refilledAt.Add(reportEvery)
 	return true
 }
 
@@ -110,36 +110,36 @@ func (s *state) report(e event) {
 	if last == nil || h.Sequence <= last.Sequence {
 		return
 	}
-	if h.Boot != b.boot && !b.heard.IsZero() && b.pay(e.at) { // the robot has restarted, so record the outage however short
-		s.contact(e.at, h.Robot, audit.Contact{Silent: true, Last: b.heard.UnixMilli(), Thinned: b.thinned})
-		b.heard = time.Time{}
+	if h.Boot != b.boot && !b.lastSeen.IsZero() && b.allow(e.at) { // the robot has restarted, so record the outage however short
+		s.contact(e.at, h.Robot, audit.Contact{Silent: true, Last: b.lastSeen.UnixMilli(), Thinned: b.thinned})
+		b.lastSeen = time.Time{}
 	}
 	b.boot = h.Boot
-	thinned := b.thinned && e.at.Before(b.paid)
+	thinned := b.thinned && e.at.Before(b.refilledAt)
 	if first := last.Sequence == 0; first || differs(last, h) {
-		if b.pay(e.at) {
+		if b.allow(e.at) {
 			kind := audit.Report
 			if first || last.Running != h.Running {
 				kind = audit.Switch
 			}
-			s.note(kind, e.at, reportName(h), e.data)
+			s.record(kind, e.at, reportName(h), e.data)
 			*last = *h
 		} else {
 			thinned = true
 		}
 	}
-	if b.heard.IsZero() || thinned != b.thinned {
+	if b.lastSeen.IsZero() || thinned != b.thinned {
 		s.contact(e.at, h.Robot, audit.Contact{Thinned: thinned})
 	}
-	b.heard, b.thinned = e.at, thinned
+	b.lastSeen, b.thinned = e.at, thinned
 }
 
 // recordSilences records the robots that have stopped reporting.
-func (r *Recorder) silences(now time.Time) {
+func (r *Recorder) recordSilences(now time.Time) {
 	for i, b := range r.robots {
-		if !b.heard.IsZero() && now.Sub(b.heard) > r.cfg.Silence {
-			r.contact(now, member.Index(i), audit.Contact{Silent: true, Last: b.heard.UnixMilli(), Thinned: b.thinned})
-			b.heard = time.Time{}
+		if !b.lastSeen.IsZero() && now.Sub(b.lastSeen) > r.cfg.Silence {
+			r.contact(now, member.Index(i), audit.Contact{Silent: true, Last: b.lastSeen.UnixMilli(), Thinned: b.thinned})
+			b.lastSeen = time.Time{}
 		}
 	}
 }

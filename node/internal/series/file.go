@@ -22,7 +22,7 @@ const (
 
 // Open loads the file that Save wrote. On error it still returns a usable, empty Store.
 func Open(path string) (*Store, error) {
-	s := &Store{path: path, kept: contents{Format: format, Series: map[string]*series{}, Runs: map[string]run{}}}
+	s := &Store{path: path, data: contents{Format: format, Series: map[string]*series{}, Runs: map[string]run{}}}
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
@@ -34,7 +34,7 @@ func Open(path string) (*Store, error) {
 	if err != nil {
 		return s, fmt.Errorf("read %s: %w", path, err)
 	}
-	s.kept = kept
+	s.data = kept
 	for _, x := range kept.Series {
 		if at := time.Unix(x.At, 0); s.last.IsZero() || at.After(s.last) {
 			s.last = at
@@ -67,13 +67,13 @@ func (s *Store) Save(now time.Time) error {
 		s.mu.Unlock()
 		return nil
 	}
-	at := s.follow(now)
-	for name, x := range s.kept.Series {
-		if x.Points = thin(x.Points, at, s.cuts()); len(x.Points) == 0 {
-			delete(s.kept.Series, name)
+	at := s.adjustClock(now)
+	for name, x := range s.data.Series {
+		if x.Points = downsample(x.Points, at, s.boundaries()); len(x.Points) == 0 {
+			delete(s.data.Series, name)
 		}
 	}
-	data := canonical.Encode(s.kept)
+	data := canonical.Encode(s.data)
 	s.dirty = false
 	s.mu.Unlock()
 	sum := manifest.Sum(data)

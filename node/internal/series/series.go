@@ -32,7 +32,7 @@ const (
 	// Kept is the retention period: up to a week of soak time, plus the week before it.
 	Kept = 14 * 24 * time.Hour
 	// minClockJump is the smallest clock change that counts as a jump rather than a correction.
-	leastStep = time.Minute
+	minClockJump = time.Minute
 )
 
 // ErrRefused is wrapped by the error for a value that is not stored.
@@ -58,7 +58,7 @@ type Store struct {
 	path string
 
 	mu    sync.Mutex // guards the fields below; never held across I/O
-	kept  contents
+	data  contents
 	last  time.Time // the time passed to the latest call; has no monotonic reading right after Open
 	dirty bool
 }
@@ -94,43 +94,43 @@ func (s *Store) Add(now time.Time, name string, value float64) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at := s.follow(now)
-	x := s.kept.Series[name]
+	at := s.adjustClock(now)
+	x := s.data.Series[name]
 	if x == nil {
-		if len(s.kept.Series) >= MaxSeries && !s.dropSilent(at) {
+		if len(s.data.Series) >= MaxSeries && !s.evictStale(at) {
 			return fmt.Errorf("%w: %s: a machine keeps %d metrics at most", ErrRefused, name, MaxSeries)
 		}
 		x = &series{}
-		s.kept.Series[name] = x
+		s.data.Series[name] = x
 	}
 	v := float32(value)
 	x.Value, x.At, s.dirty = value, max(at, x.At), true
 	x.Points = append(x.Points, Point{At: x.At, Count: 1, Min: v, Median: v, Max: v})
 	if len(x.Points) > maxPoints || len(x.Points) == cap(x.Points) {
-		x.Points = thin(x.Points, at, s.cuts())
+		x.Points = downsample(x.Points, at, s.boundaries())
 	}
 	return nil
 }
 
 // evictStale removes the least recently updated metric if it is at least a day old, and reports
 // whether it did.
-func (s *Store) dropSilent(now int64) bool {
+func (s *Store) evictStale(now int64) bool {
 	oldest := ""
-	for _, name := range slices.Sorted(maps.Keys(s.kept.Series)) {
-		if oldest == "" || s.kept.Series[name].At < s.kept.Series[oldest].At {
+	for _, name := range slices.Sorted(maps.Keys(s.data.Series)) {
+		if oldest == "" || s.data.Series[name].At < s.data.Series[oldest].At {
 			oldest = name
 		}
 	}
-	if now-s.kept.Series[oldest].At < day {
+	if now-s.data.Series[oldest].At < day {
 		return false
 	}
-	delete(s.kept.Series, oldest)
+	delete(s.data.Series, oldest)
 	return true
 }
 
 // boundaries returns the release start times, across which points are never merged.
-func (s *Store) cuts() (at []int64) {
-	for _, r := range s.kept.Runs {
+func (s *Store) boundaries() (at []int64) {
+	for _, r := range s.data.Runs {
 		at = append(at, r.Since)
 	}
 	return at
@@ -138,20 +138,20 @@ func (s *Store) cuts() (at []int64) {
 
 // adjustClock shifts all timestamps if the clock has jumped, and returns now in Unix seconds.
 // Across a restart it can detect only backward jumps. The caller must hold mu.
-func (s *Store) follow(now time.Time) int64 {
+func (s *Store) adjustClock(now time.Time) int64 {
 	wall := now.Round(0).Sub(s.last.Round(0))
 	step := wall - max(0, now.Sub(s.last))
-	if !s.last.IsZero() && step.Abs() >= leastStep {
+	if !s.last.IsZero() && step.Abs() >= minClockJump {
 		by := int64(step / time.Second)
-		for _, x := range s.kept.Series {
+		for _, x := range s.data.Series {
 			x.At += by
 			for i := range x.Points {
 				x.Points[i].At += by
 			}
 		}
-		for component, r := range s.kept.Runs {
+		for component, r := range s.data.Runs {
 			r.Since += by
-			s.kept.Runs[component] = r
+			s.data.Runs[component] = r
 		}
 	}
 	s.last = now
@@ -162,9 +162,9 @@ func (s *Store) follow(now time.Time) int64 {
 func (s *Store) Latest() []Reading {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := make([]Reading, 0, len(s.kept.Series))
-	for _, name := range slices.Sorted(maps.Keys(s.kept.Series)) {
-		x := s.kept.Series[name]
+	out := make([]Reading, 0, len(s.data.Series))
+	for _, name := range slices.Sorted(maps.Keys(s.data.Series)) {
+		x := s.data.Series[name]
 		out = append(out, Reading{name, x.Value, time.Unix(x.At, 0)})
 	}
 	return out
@@ -174,7 +174,7 @@ func (s *Store) Latest() []Reading {
 func (s *Store) Between(name string, from, to time.Time) []Point {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.kept.Series[name]
+	x := s.data.Series[name]
 	if x == nil {
 		return nil
 	}
@@ -185,12 +185,12 @@ func (s *Store) Between(name string, from, to time.Time) []Point {
 func (s *Store) Runs(now time.Time, component string, release manifest.Digest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at := s.follow(now)
-	if r, ok := s.kept.Runs[component]; ok && r.Release == release {
+	at := s.adjustClock(now)
+	if r, ok := s.data.Runs[component]; ok && r.Release == release {
 		return false
 	}
-	s.kept.Runs[component] = run{Release: release, Since: at + 1} // values from the current second belong to the old release
-	s.dirty = s.dirty || len(s.kept.Series) > 0
+	s.data.Runs[component] = run{Release: release, Since: at + 1} // values from the current second belong to the old release
+	s.dirty = s.dirty || len(s.data.Series) > 0
 	return true
 }
 
@@ -199,8 +199,8 @@ func (s *Store) Runs(now time.Time, component string, release manifest.Digest) b
 func (s *Store) Since(now time.Time, component string) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.follow(now)
-	if r, ok := s.kept.Runs[component]; ok {
+	s.adjustClock(now)
+	if r, ok := s.data.Runs[component]; ok {
 		return time.Unix(r.Since, 0)
 	}
 	return time.Time{}

@@ -53,7 +53,7 @@ func TestAMonthStaysWithinItsBoundsAndTheReleasesApart(t *testing.T) {
 			continue
 		}
 		require.NoError(t, s.Add(now, "m", value))
-		require.LessOrEqual(t, len(s.kept.Series["m"].Points), maxPoints)
+		require.LessOrEqual(t, len(s.data.Series["m"].Points), maxPoints)
 	}
 	require.NoError(t, s.Save(now))
 	s, err := Open(s.path)
@@ -88,7 +88,7 @@ func TestAFloodStaysWithinTheBound(t *testing.T) {
 	s := open(t)
 	for i := range 200_000 {
 		require.NoError(t, s.Add(noon.Add(time.Duration(i)*10*time.Millisecond), "m", float64(i%7)))
-		require.LessOrEqual(t, len(s.kept.Series["m"].Points), maxPoints)
+		require.LessOrEqual(t, len(s.data.Series["m"].Points), maxPoints)
 	}
 	require.Equal(t, 3.0, median(t, s, "m", noon, noon.Add(time.Hour)))
 }

@@ -12,11 +12,11 @@ const (
 	// maxSpools limits the spools held at once. A further spool evicts the oldest.
 	maxSpools = 2
 	// idleTimeout is how long a spool is kept without requests.
-	kept = 30 * time.Minute
+	idleTimeout = 30 * time.Minute
 	// fillWait is how long a request waits for a spool that is still being filled.
-	patience = time.Second
+	fillWait = time.Second
 	// fillTimeout limits the commands that fill a spool.
-	fillTime = 10 * time.Minute
+	fillTimeout = 10 * time.Minute
 	// MinPieceBytes and MaxPieceBytes bound the requested size of a piece. The last piece may be
 	// shorter.
 	MinPieceBytes, MaxPieceBytes = 1 << 10, 256 << 10
@@ -66,12 +66,12 @@ type Fill func(ctx context.Context, put func(frame []byte, vital bool) error) er
 // safe for concurrent use.
 type Shelf struct {
 	mu      sync.Mutex // guards entries and closed; never held across I/O
-	held    []*held    // oldest first
+	entries []*entry   // oldest first
 	closed  bool
-	keepers sync.WaitGroup
+	workers sync.WaitGroup
 }
 
-type held struct {
+type entry struct {
 	spool
 	id     string
 	drop   context.CancelFunc
@@ -87,7 +87,7 @@ func (s *Shelf) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*
 		return nil, errors.New("want an id of 8 to 64 random characters")
 	}
 	p := &Piece{Format: Format}
-	h := s.find(q, dir, fill)
+	h := s.findOrStart(q, dir, fill)
 	if p.Gone = h == nil; p.Gone {
 		return p, nil
 	}
@@ -95,7 +95,7 @@ func (s *Shelf) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*
 	case h.used <- struct{}{}:
 	default:
 	}
-	wait := time.NewTimer(patience)
+	wait := time.NewTimer(fillWait)
 	defer wait.Stop()
 	select {
 	case <-ctx.Done():
@@ -116,31 +116,31 @@ func (s *Shelf) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*
 
 // findOrStart returns the spool for a request, and starts a new one for a first request. It returns
 // nil for any other unknown ID.
-func (s *Shelf) find(q *Request, dir string, fill Fill) *held {
+func (s *Shelf) findOrStart(q *Request, dir string, fill Fill) *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if i := slices.IndexFunc(s.held, func(h *held) bool { return h.id == q.ID }); i >= 0 {
-		return s.held[i]
+	if i := slices.IndexFunc(s.entries, func(h *entry) bool { return h.id == q.ID }); i >= 0 {
+		return s.entries[i]
 	}
 	if q.Offset != 0 || s.closed {
 		return nil
 	}
-	if len(s.held) == maxSpools {
-		s.held[0].drop()
-		s.held = slices.Delete(s.held, 0, 1)
+	if len(s.entries) == maxSpools {
+		s.entries[0].drop()
+		s.entries = slices.Delete(s.entries, 0, 1)
 	}
 	ctx, drop := context.WithCancel(context.Background()) // outlives the request; Close cancels it
-	h := &held{spool: spool{dir: dir}, id: q.ID, drop: drop, filled: make(chan struct{}), used: make(chan struct{}, 1)}
-	s.held = append(s.held, h)
-	s.keepers.Go(func() { s.keep(ctx, h, fill) })
+	h := &entry{spool: spool{dir: dir}, id: q.ID, drop: drop, filled: make(chan struct{}), used: make(chan struct{}, 1)}
+	s.entries = append(s.entries, h)
+	s.workers.Go(func() { s.run(ctx, h, fill) })
 	return h
 }
 
 // run fills a spool and frees it when it is dropped or has been idle for idleTimeout.
-func (s *Shelf) keep(ctx context.Context, h *held, fill Fill) {
+func (s *Shelf) run(ctx context.Context, h *entry, fill Fill) {
 	defer h.close()
 	defer s.remove(h)
-	within, cancel := context.WithTimeout(ctx, fillTime)
+	within, cancel := context.WithTimeout(ctx, fillTimeout)
 	h.err = fill(within, func(frame []byte, vital bool) error {
 		if err := ctx.Err(); err != nil && !vital {
 			return err
@@ -149,7 +149,7 @@ func (s *Shelf) keep(ctx context.Context, h *held, fill Fill) {
 	})
 	cancel()
 	close(h.filled)
-	for idle := time.NewTimer(kept); ; idle.Reset(kept) {
+	for idle := time.NewTimer(idleTimeout); ; idle.Reset(idleTimeout) {
 		select {
 		case <-h.used:
 		case <-idle.C:
@@ -160,20 +160,20 @@ func (s *Shelf) keep(ctx context.Context, h *held, fill Fill) {
 	}
 }
 
-func (s *Shelf) remove(h *held) {
+func (s *Shelf) remove(h *entry) {
 	h.drop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.held = slices.DeleteFunc(s.held, func(other *held) bool { return other == h })
+	s.entries = slices.DeleteFunc(s.entries, func(other *entry) bool { return other == h })
 }
 
 // Close frees all spools and rejects new ones.
 func (s *Shelf) Close() {
 	s.mu.Lock()
 	s.closed = true
-	for _, h := range s.held {
+	for _, h := range s.entries {
 		h.drop()
 	}
 	s.mu.Unlock()
-	s.keepers.Wait()
+	s.workers.Wait()
 }

@@ -26,12 +26,12 @@ const (
 
 // A spool is written by one goroutine. Afterwards any goroutine may read it.
 type spool struct {
-	dir        string
-	head, tail []byte   // the data before and after the file's part
-	file       *os.File // nil until head is full
-	filed      int64    // bytes in the file
-	room       int64    // size limit of the file
-	full       error    // why the file accepts no more data; vital frames then go to tail
+	dir          string
+	head, tail   []byte   // the data before and after the file's part
+	file         *os.File // nil until head is full
+	fileBytes    int64    // bytes in the file
+	maxFileBytes int64    // size limit of the file
+	full         error    // why the file accepts no more data; vital frames then go to tail
 }
 
 // put appends a frame. It is the callback for evidence.NewWriter.
@@ -43,12 +43,12 @@ func (s *spool) put(frame []byte, vital bool) error {
 		}
 		s.full = s.open()
 	}
-	if s.full == nil && s.filed+int64(len(frame)) > s.room {
+	if s.full == nil && s.fileBytes+int64(len(frame)) > s.maxFileBytes {
 		s.full = fmt.Errorf("the machine has room for %d MiB of packed files, and no more", s.size()>>20)
 	}
 	if s.full == nil {
-		if _, s.full = s.file.WriteAt(frame, s.filed); s.full == nil {
-			s.filed += int64(len(frame))
+		if _, s.full = s.file.WriteAt(frame, s.fileBytes); s.full == nil {
+			s.fileBytes += int64(len(frame))
 			return nil
 		}
 	}
@@ -66,7 +66,7 @@ func (s *spool) open() error {
 	if err := syscall.Statfs(s.dir, &disk); err != nil {
 		return fmt.Errorf("look at the disk of %s: %w", s.dir, err)
 	}
-	s.room = int64(min(uint64(disk.Bavail)*uint64(disk.Bsize)/2, evidence.MaxStreamBytes-memoryBytes-vitalBytes))
+	s.maxFileBytes = int64(min(uint64(disk.Bavail)*uint64(disk.Bsize)/2, evidence.MaxStreamBytes-memoryBytes-vitalBytes))
 	f, err := os.CreateTemp(s.dir, ".spool.*") // durable.Sweep removes leftovers with this pattern
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (s *spool) open() error {
 	return os.Remove(f.Name())
 }
 
-func (s *spool) size() int64 { return int64(len(s.head)+len(s.tail)) + s.filed }
+func (s *spool) size() int64 { return int64(len(s.head)+len(s.tail)) + s.fileBytes }
 
 // read returns at most n bytes starting at offset at. It returns no bytes at the end.
 func (s *spool) read(at, n int64) ([]byte, error) {
@@ -85,12 +85,12 @@ func (s *spool) read(at, n int64) ([]byte, error) {
 		return nil, errors.New("the offset is beyond the end")
 	case at < head:
 		return s.head[at:min(head, at+n)], nil
-	case at < head+s.filed:
-		data := make([]byte, min(n, head+s.filed-at))
+	case at < head+s.fileBytes:
+		data := make([]byte, min(n, head+s.fileBytes-at))
 		_, err := io.ReadFull(io.NewSectionReader(s.file, at-head, n), data)
 		return data, err
 	}
-	rest := s.tail[at-head-s.filed:]
+	rest := s.tail[at-head-s.fileBytes:]
 	return rest[:min(int64(len(rest)), n)], nil
 }
 

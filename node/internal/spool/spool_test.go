@@ -72,7 +72,7 @@ func TestASpoolIsHeldWhileSomebodyAsks(t *testing.T) {
 		defer s.Close()
 		ask := func(id string, offset int64) *Piece {
 			p, err := s.Piece(t.Context(), &Request{ID: "request " + id, Offset: offset}, "", func(ctx context.Context, put func([]byte, bool) error) error {
-				time.Sleep(patience * 3 / 2)
+				time.Sleep(fillWait * 3 / 2)
 				return giving([]byte(id))(ctx, put)
 			})
 			require.NoError(t, err)
@@ -81,10 +81,10 @@ func TestASpoolIsHeldWhileSomebodyAsks(t *testing.T) {
 		require.Zero(t, ask("a", 0).Total, "it is being gathered")
 		require.NotEmpty(t, ask("a", 0).Data)
 		for range 3 {
-			time.Sleep(kept - time.Second)
+			time.Sleep(idleTimeout - time.Second)
 			require.False(t, ask("a", 1).Gone)
 		}
-		time.Sleep(kept + time.Second)
+		time.Sleep(idleTimeout + time.Second)
 		require.True(t, ask("a", 1).Gone)
 
 		for _, id := range []string{"b", "c", "d"} {

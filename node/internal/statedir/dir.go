@@ -78,7 +78,7 @@ func (d Dir) Lock() (*flock.Flock, error) {
 
 // maxBootFromClock is the highest boot number that is taken from the clock (January 2038). It
 // leaves half of the range for plain increments, even after a wrong clock reading.
-const lastByClock = 1 << 31
+const maxBootFromClock = 1 << 31
 
 // NextBoot returns and stores a new boot number. The number forms the upper half of health report
 // sequence numbers, so they increase across reboots without a write per report.
@@ -88,7 +88,7 @@ const lastByClock = 1 << 31
 // increasing, and the node relies on the sequence numbers that other members have seen.
 func (d Dir) NextBoot(now time.Time) (uint64, error) {
 	last, _, err := Load[uint64](d.Path("boots"))
-	n := min(max(last+1, uint64(min(max(now.Unix(), 0), lastByClock))), math.MaxUint32)
+	n := min(max(last+1, uint64(min(max(now.Unix(), 0), maxBootFromClock))), math.MaxUint32)
 	return n, errors.Join(err, Save(d.Path("boots"), n))
 }
 

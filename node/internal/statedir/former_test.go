@@ -12,27 +12,27 @@ import (
 // Wherever the power goes while a machine leaves, at its next start it has left whole: a new
 // key with an old membership, or the other way round, would be nobody.
 func TestLeavingSurvivesAPowerCut(t *testing.T) {
-	for moved := range len(identity) + 1 {
+	for moved := range len(identityFiles) + 1 {
 		d := Dir(t.TempDir())
-		for _, name := range identity {
+		for _, name := range identityFiles {
 			require.NoError(t, os.WriteFile(d.Path(name), []byte(name), 0o600))
 		}
 		require.NoError(t, os.WriteFile(d.Path("halt"), []byte("stays"), 0o600))
-		require.NoError(t, Save(d.Path(leaving), "former"))
+		require.NoError(t, Save(d.Path(leavingFile), "former"))
 		require.NoError(t, os.Mkdir(d.Path("former"), 0o700))
-		for _, name := range identity[:moved] {
+		for _, name := range identityFiles[:moved] {
 			require.NoError(t, os.Rename(d.Path(name), d.Path("former", name)))
 		}
 		require.NoError(t, d.FinishLeaving())
 		_, err := d.Membership()
 		require.ErrorIs(t, err, ErrNotJoined)
-		for _, name := range identity {
+		for _, name := range identityFiles {
 			got, err := os.ReadFile(d.Path("former", name))
 			require.NoError(t, err)
 			require.Equal(t, name, string(got))
 		}
 		require.FileExists(t, d.Path("halt"))
-		require.NoFileExists(t, d.Path(leaving))
+		require.NoFileExists(t, d.Path(leavingFile))
 	}
 }
 
@@ -41,18 +41,18 @@ func TestLeavingSurvivesAPowerCut(t *testing.T) {
 func TestTheOldestFormerSelvesAreRemoved(t *testing.T) {
 	d := Dir(t.TempDir())
 	require.NoError(t, os.WriteFile(d.Path("formerly"), nil, 0o600))
-	for i := range 3 * keptFormer {
-		require.NoError(t, os.Mkdir(d.Path(fmt.Sprintf("%s20%02d", former, 40+i)), 0o700))
+	for i := range 3 * maxFormer {
+		require.NoError(t, os.Mkdir(d.Path(fmt.Sprintf("%s20%02d", formerPrefix, 40+i)), 0o700))
 	}
 	for range 2 {
 		require.NoError(t, os.WriteFile(d.Path("key"), nil, 0o600))
 		kept, err := Leave(string(d))
 		require.NoError(t, err)
 		require.FileExists(t, filepath.Join(kept, "key"))
-		all, err := filepath.Glob(d.Path(former + "*"))
+		all, err := filepath.Glob(d.Path(formerPrefix + "*"))
 		require.NoError(t, err)
-		require.Len(t, all, keptFormer)
-		require.DirExists(t, d.Path(fmt.Sprintf("%s20%02d", former, 40+3*keptFormer-1)))
+		require.Len(t, all, maxFormer)
+		require.DirExists(t, d.Path(fmt.Sprintf("%s20%02d", formerPrefix, 40+3*maxFormer-1)))
 	}
 	require.FileExists(t, d.Path("formerly"))
 }

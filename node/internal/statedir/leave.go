@@ -15,16 +15,16 @@ import (
 
 // identityFiles lists the files that make up the machine's membership. The other files stay with
 // the machine: releases, update records, the halt token, the alarm and the history.
-var identity = []string{"membership", "raft", "orders", "genesis", "roster", "trust", "trust-base", "peers", "absences", "key", "membership" + copySuffix, "key" + copySuffix, "genesis" + copySuffix}
+var identityFiles = []string{"membership", "raft", "orders", "genesis", "roster", "trust", "trust-base", "peers", "absences", "key", "membership" + copySuffix, "key" + copySuffix, "genesis" + copySuffix}
 
 // leavingFile exists while identityFiles are being moved, and names the target directory.
-const leaving = "leaving"
+const leavingFile = "leaving"
 
 // formerPrefix, followed by a timestamp, names the directory of an archived identity.
-const former = "former-"
+const formerPrefix = "former-"
 
 // maxFormer limits the archived identities. Each holds a key and possibly a voter's log.
-const keptFormer = 8
+const maxFormer = 8
 
 // Leave detaches a state directory from its swarm, so that a cloned or revoked machine can join as
 // a new member. Installed programs are not affected. Leave moves the identity into an archive
@@ -40,22 +40,22 @@ func Leave(path string) (kept string, err error) {
 		return "", err
 	}
 	into := newFormer()
-	if err := Save(d.Path(leaving), into); err != nil {
+	if err := Save(d.Path(leavingFile), into); err != nil {
 		return "", err
 	}
 	if err := d.FinishLeaving(); err != nil {
 		return "", err
 	}
-	return d.Path(into), d.forget(into)
+	return d.Path(into), d.pruneFormer(into)
 }
 
 // newFormer returns a name for a new archive directory.
-func newFormer() string { return former + time.Now().UTC().Format("20060102T150405.000") }
+func newFormer() string { return formerPrefix + time.Now().UTC().Format("20060102T150405.000") }
 
 // FinishLeaving completes a Leave that is in progress or was interrupted by a power cut. A partial
 // identity is unusable.
 func (d Dir) FinishLeaving() error {
-	into, ok, err := Load[string](d.Path(leaving))
+	into, ok, err := Load[string](d.Path(leavingFile))
 	if err == nil && !ok {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (d Dir) FinishLeaving() error {
 	if err := os.MkdirAll(d.Path(into), 0o700); err != nil {
 		return fmt.Errorf("leave the swarm: %w", err)
 	}
-	for _, name := range identity {
+	for _, name := range identityFiles {
 		if err := os.Rename(d.Path(name), d.Path(into, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("leave the swarm: %w", err)
 		}
@@ -73,25 +73,25 @@ func (d Dir) FinishLeaving() error {
 	if err := errors.Join(durable.SyncDir(d.Path(into)), durable.SyncDir(string(d))); err != nil {
 		return err
 	}
-	return Remove(d.Path(leaving))
+	return Remove(d.Path(leavingFile))
 }
 
 // pruneFormer removes the oldest archived identities beyond maxFormer. It always keeps newest, even
 // if the clock was wrong.
-func (d Dir) forget(newest string) error {
+func (d Dir) pruneFormer(newest string) error {
 	entries, err := os.ReadDir(string(d))
 	if err != nil {
 		return fmt.Errorf("remove the oldest former memberships: %w", err)
 	}
 	var all []string // the names sort chronologically
 	for _, e := range entries {
-		if e.IsDir() && strings.HasPrefix(e.Name(), former) && e.Name() != newest {
+		if e.IsDir() && strings.HasPrefix(e.Name(), formerPrefix) && e.Name() != newest {
 			all = append(all, e.Name())
 		}
 	}
 	slices.Sort(all)
 	var errs []error
-	for _, name := range all[:max(0, len(all)+1-keptFormer)] {
+	for _, name := range all[:max(0, len(all)+1-maxFormer)] {
 		errs = append(errs, os.RemoveAll(d.Path(name)))
 	}
 	return errors.Join(errs...)

@@ -21,10 +21,10 @@ var ErrNoDocument = errors.New("node: document not here")
 const (
 	// evictionGrace protects a new document from eviction, until a kind has graceOverflow times its
 	// limit. A thousand robots that join within a minute produce several hundred rosters.
-	docGrace = time.Minute
-	docCrowd = 8
+	evictionGrace = time.Minute
+	graceOverflow = 8
 	// touchInterval is the minimum time between updates of a document's last-use time.
-	docUse = 24 * time.Hour
+	touchInterval = 24 * time.Hour
 )
 
 // maxDocs returns the limit for stored documents of one kind. The least recently used are evicted
@@ -74,11 +74,11 @@ func (d Documents) Put(k join.DocumentKind, data []byte) (manifest.Digest, error
 	if err := durable.WriteFile(path, data, 0o600); err != nil {
 		return g, err
 	}
-	return g, errors.Join(date(path), d.trim(k))
+	return g, errors.Join(touch(path), d.trim(k))
 }
 
 // touch sets a document's last-use time from this node's clock.
-func date(path string) error {
+func touch(path string) error {
 	now := time.Now()
 	return os.Chtimes(path, now, now)
 }
@@ -110,8 +110,8 @@ func (d Documents) Get(k join.DocumentKind, g manifest.Digest) ([]byte, error) {
 		}
 		return nil, fmt.Errorf("%w: %s %s was damaged on disk", ErrNoDocument, k, g.Short())
 	}
-	if info, err := os.Stat(d.file(k, g)); err == nil && time.Since(info.ModTime()) > docUse {
-		date(d.file(k, g)) //nolint:errcheck // a disk that takes no date takes no newer document either
+	if info, err := os.Stat(d.file(k, g)); err == nil && time.Since(info.ModTime()) > touchInterval {
+		touch(d.file(k, g)) //nolint:errcheck // a disk that takes no date takes no newer document either
 	}
 	return data, nil
 }
@@ -151,7 +151,7 @@ func (d Documents) trim(k join.DocumentKind) error {
 			continue
 		}
 		at := info.ModTime()
-		if time.Since(at) < -docGrace { // written while the clock was ahead, so treat it as the oldest
+		if time.Since(at) < -evictionGrace { // written while the clock was ahead, so treat it as the oldest
 			at = at.AddDate(-1000, 0, 0)
 		}
 		all = append(all, aged{filepath.Join(d.dir, string(k), e.Name()), at})
@@ -160,7 +160,7 @@ func (d Documents) trim(k join.DocumentKind) error {
 	var errs []error
 	for left := len(all); left > maxDocs(k); left-- {
 		oldest := all[len(all)-left]
-		if time.Since(oldest.at) <= docGrace && left <= docCrowd*maxDocs(k) {
+		if time.Since(oldest.at) <= evictionGrace && left <= graceOverflow*maxDocs(k) {
 			break
 		}
 		errs = append(errs, os.Remove(oldest.path))

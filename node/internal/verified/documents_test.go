@@ -54,7 +54,7 @@ func TestManyDocumentsAtOnceAreBounded(t *testing.T) {
 	const kind = join.TrustDocument
 	d := DocumentsIn(t.TempDir())
 	var all []manifest.Digest
-	for i := range 2 * docCrowd * maxDocs(kind) {
+	for i := range 2 * graceOverflow * maxDocs(kind) {
 		g, err := d.Put(kind, []byte{byte(i)})
 		require.NoError(t, err)
 		at := time.Now().Add(time.Duration(i-1000) * time.Millisecond)
@@ -63,5 +63,5 @@ func TestManyDocumentsAtOnceAreBounded(t *testing.T) {
 	}
 	left, err := d.All(kind)
 	require.NoError(t, err)
-	require.ElementsMatch(t, all[len(all)-docCrowd*maxDocs(kind):], left)
+	require.ElementsMatch(t, all[len(all)-graceOverflow*maxDocs(kind):], left)
 }

@@ -39,7 +39,7 @@ type Keeper struct {
 	view   atomic.Pointer[View]
 
 	// The fields below are owned by Run, and by Open before that.
-	now    View
+	state  View
 	bundle *trust.Bundle
 	ledger *order.Ledger
 	halt   *halt.File
@@ -51,7 +51,7 @@ type Keeper struct {
 	undecided bool
 	base      *trust.Bundle
 	ownRoster bool // this process created the current roster
-	turn      keyTurn
+	rotation  keyRotation
 	saved     order.Pointer // the newest order on disk
 }
 
@@ -71,7 +71,7 @@ type alarm struct {
 // Open loads the stored documents and verifies them again.
 func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Logger) (*Keeper, error) {
 	k := &Keeper{dir: d, docs: DocumentsIn(d.Path("docs")), log: log, offers: make(chan offer), halt: halt.Load(d.Path("halt"))}
-	k.now = View{Swarm: m.Swarm, Root: m.Root, Self: m.Index, ID: m.ID, Key: key, GossipKeys: m.GossipKeys, GossipKey: m.GossipKey, Learnt: time.Now()}
+	k.state = View{Swarm: m.Swarm, Root: m.Root, Self: m.Index, ID: m.ID, Key: key, GossipKeys: m.GossipKeys, GossipKey: m.GossipKey, Learnt: time.Now()}
 	if err := k.halt.Err(); err != nil {
 		log.Error("halted", "err", err)
 	}
@@ -102,7 +102,7 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	if err != nil {
 		a.Text = err.Error() // an unreadable alarm file also suspends updates
 	}
-	k.now.Alarm = a.Text
+	k.state.Alarm = a.Text
 	k.loadBase(reply.Trust)
 	if err := k.Take(reply, false); err != nil {
 		log.Error("stored documents refused, asking other members", "err", err)
@@ -110,14 +110,14 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	if err := k.resumeSuccession(); err != nil {
 		log.Error("stored documents refused, asking other members", "err", err)
 	}
-	if k.now.Trust == nil || k.now.Roster == nil {
-		if err := k.recall(reply); err != nil {
+	if k.state.Trust == nil || k.state.Roster == nil {
+		if err := k.recoverFromStore(reply); err != nil {
 			log.Warn("documents of before are not taken either", "err", err)
 		}
 	}
-	k.unproven()
+	k.dropUnprovenKey()
 	if k.ledger != nil && err == nil && a.Text != "" && k.ledger.Genesis().Order.Generation > a.Generation {
-		k.now.Alarm = "" // power was lost before the file was removed
+		k.state.Alarm = "" // power was lost before the file was removed
 		if err := statedir.Remove(d.Path("alarm")); err != nil {
 			log.Warn("an alarm that is over is still on the disk", "err", err)
 		}
@@ -128,17 +128,17 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 
 // Run processes offers and gossip key rotations until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
-	k.turn.begin(time.Now(), k.now.GossipKeys)
+	k.rotation.useNewest(time.Now(), k.state.GossipKeys)
 	for {
 		var due <-chan time.Time
-		if at := k.turn.due; !at.IsZero() {
+		if at := k.rotation.due; !at.IsZero() {
 			due = time.After(time.Until(at))
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-due:
-			k.turnKeys()
+			k.rotateKeys()
 			k.publish()
 		case o := <-k.offers:
 			k.own = o.own
@@ -180,7 +180,7 @@ func (k *Keeper) View() *View { return k.view.Load() }
 
 // publish stores a new view if the state has changed.
 func (k *Keeper) publish() {
-	v := k.now
+	v := k.state
 	if v.Roster != nil { // an operator may have renamed this member since it joined
 		if m := v.Roster.At(v.Self); m != nil && m.Key == v.Key {
 			v.ID = m.ID
@@ -196,7 +196,7 @@ func (k *Keeper) publish() {
 		v.Order, v.Electorate = v.Proven.Order, k.ledger.Electorate()
 		v.Genesis, v.GenesisRef = k.ledger.Genesis(), k.ledger.GenesisDigest()
 	}
-	v.KeysInUse = k.turn.ring(v.GossipKeys)
+	v.KeysInUse = k.rotation.ring(v.GossipKeys)
 	old := k.view.Load()
 	if old != nil && old.same(&v) {
 		return
@@ -231,24 +231,24 @@ func (v *View) same(w *View) bool {
 // documents are written to disk before they take effect.
 func (k *Keeper) Take(r *join.MetaReply, keep bool) error {
 	if !keep {
-		return k.takeParts(r, false)
+		return k.acceptParts(r, false)
 	}
-	if b := k.succeeds(r); b != nil || k.own && len(r.Genesis) > 0 && len(r.Roster) > 0 {
-		return k.takeWhole(r, b)
+	if b := k.successionTrust(r); b != nil || k.own && len(r.Genesis) > 0 && len(r.Roster) > 0 {
+		return k.acceptAtomically(r, b)
 	}
-	return k.takeParts(r, true)
+	return k.acceptParts(r, true)
 }
 
-func (k *Keeper) takeParts(r *join.MetaReply, keep bool) error {
+func (k *Keeper) acceptParts(r *join.MetaReply, keep bool) error {
 	var errs []error
 	for _, part := range []func(*join.MetaReply, bool) error{
-		k.takeTrust, k.takeGenesis, k.takeOrders, k.settleTrust, k.takeTrust, k.takeRoster, k.takeNamedKeys, k.lowerHalt, k.takeHalt,
+		k.acceptTrust, k.acceptGenesis, k.acceptOrders, k.settleTrust, k.acceptTrust, k.acceptRoster, k.acceptRosterKey, k.clampHalt, k.acceptHalt,
 	} {
 		errs = append(errs, part(r, keep))
 	}
 	err := errors.Join(errs...)
-	if errors.Is(err, order.ErrFork) && k.now.Alarm == "" {
-		k.now.Alarm = err.Error()
+	if errors.Is(err, order.ErrFork) && k.state.Alarm == "" {
+		k.state.Alarm = err.Error()
 		k.log.Error("conflicting certified orders: updates are suspended until the operator starts a new generation", "err", err)
 		a := alarm{Text: err.Error()}
 		if k.ledger != nil {
@@ -260,11 +260,11 @@ func (k *Keeper) takeParts(r *join.MetaReply, keep bool) error {
 	return err
 }
 
-func (k *Keeper) takeHalt(r *join.MetaReply, _ bool) error {
-	if len(r.Halt) == 0 || k.now.Trust == nil {
+func (k *Keeper) acceptHalt(r *join.MetaReply, _ bool) error {
+	if len(r.Halt) == 0 || k.state.Trust == nil {
 		return nil
 	}
-	t, err := halt.Open(r.Halt, k.now.Swarm, k.now.Trust.Roles())
+	t, err := halt.Open(r.Halt, k.state.Swarm, k.state.Trust.Roles())
 	if err != nil {
 		return fmt.Errorf("halt token refused: %w", err)
 	}

@@ -64,9 +64,9 @@ func TestGossipKeysAreBelievedOnlyWithProof(t *testing.T) {
 	roster := rotated(k, operator, fresh)
 
 	require.NoError(t, k.Take(&join.MetaReply{Roster: roster, GossipKeys: [][]byte{bytes.Repeat([]byte{8}, gossip.KeyBytes)}, GossipKey: 2}, true))
-	require.Equal(t, [][]byte{old}, k.now.GossipKeys, "a key that the roster does not name")
+	require.Equal(t, [][]byte{old}, k.state.GossipKeys, "a key that the roster does not name")
 	require.NoError(t, k.Take(&join.MetaReply{GossipKeys: [][]byte{fresh, {0}, {1}}, GossipKey: 2}, true))
-	require.Equal(t, [][]byte{fresh, old}, k.now.GossipKeys, "the proven one, and the one before")
+	require.Equal(t, [][]byte{fresh, old}, k.state.GossipKeys, "the proven one, and the one before")
 
 	again := reopen()
 	require.Equal(t, [][]byte{fresh, old}, again.View().GossipKeys)

@@ -20,11 +20,11 @@ type storedOrders struct {
 }
 
 // acceptGenesis accepts the genesis of a newer generation, which also clears an alarm.
-func (k *Keeper) takeGenesis(r *join.MetaReply, keep bool) error {
-	if len(r.Genesis) == 0 || k.now.Trust == nil {
+func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
+	if len(r.Genesis) == 0 || k.state.Trust == nil {
 		return nil
 	}
-	g, e, err := order.OpenGenesis(r.Genesis, k.now.Swarm, k.now.Trust.Roles().Genesis)
+	g, e, err := order.OpenGenesis(r.Genesis, k.state.Swarm, k.state.Trust.Roles().Genesis)
 	if err != nil {
 		return fmt.Errorf("genesis refused: %w", err)
 	}
@@ -51,20 +51,20 @@ func (k *Keeper) takeGenesis(r *join.MetaReply, keep bool) error {
 		if err := statedir.Remove(k.dir.Path("alarm")); err != nil {
 			return err
 		}
-		k.now.Alarm = ""
+		k.state.Alarm = ""
 	}
-	k.ledger, k.now.SealedGenesis = order.NewLedger(g, e), r.Genesis
+	k.ledger, k.state.SealedGenesis = order.NewLedger(g, e), r.Genesis
 	k.log.Info("generation started", "generation", g.Order.Generation, "voters", len(g.Order.Electorate.Voters))
 	return nil
 }
 
 // acceptOrders accepts the chain of voter changes and the newest order. If an order is rejected,
 // the valid orders before it still take effect and are persisted.
-func (k *Keeper) takeOrders(r *join.MetaReply, keep bool) error {
+func (k *Keeper) acceptOrders(r *join.MetaReply, keep bool) error {
 	if k.ledger == nil || k.overruled(r) {
 		return nil
 	}
-	refused := k.accept(append(append([]join.Proof(nil), r.Chain...), r.Order...))
+	refused := k.acceptProofs(append(append([]join.Proof(nil), r.Chain...), r.Order...))
 	if !keep {
 		k.saved = k.ledger.Newest().Order.Pointer()
 	}
@@ -81,7 +81,7 @@ func (k *Keeper) takeOrders(r *join.MetaReply, keep bool) error {
 }
 
 // acceptProofs adds orders to the ledger, and stops at the first rejected order.
-func (k *Keeper) accept(list []join.Proof) error {
+func (k *Keeper) acceptProofs(list []join.Proof) error {
 	for _, p := range list {
 		proven, err := decodeProof(p)
 		if err != nil {

@@ -15,11 +15,11 @@ import (
 // It does if the current genesis's key was revoked and g was signed after that. An older genesis
 // cannot be replayed, even if its key is still valid.
 func (k *Keeper) overrules(g *order.Genesis) bool {
-	e, err := envelope.Decode(k.now.SealedGenesis, envelope.Genesis)
-	if err != nil || k.genesisCounts() {
+	e, err := envelope.Decode(k.state.SealedGenesis, envelope.Genesis)
+	if err != nil || k.genesisValid() {
 		return false
 	}
-	root, _ := k.now.Trust.TakenOut(e)
+	root, _ := k.state.Trust.TakenOut(e)
 	return g.Order.Trust.Root >= root
 }
 
@@ -29,15 +29,15 @@ func (k *Keeper) overruled(r *join.MetaReply) bool {
 	if len(r.Genesis) == 0 {
 		return false
 	}
-	_, _, err := order.OpenGenesis(r.Genesis, k.now.Swarm, k.now.Roles().Genesis)
+	_, _, err := order.OpenGenesis(r.Genesis, k.state.Swarm, k.state.Roles().Genesis)
 	return err != nil
 }
 
 // clampHalt limits the halt token's counter after the trust metadata has changed; see halt.Ceiling.
-func (k *Keeper) lowerHalt(*join.MetaReply, bool) error {
-	if k.haltKeys == k.now.Trust {
+func (k *Keeper) clampHalt(*join.MetaReply, bool) error {
+	if k.haltKeys == k.state.Trust {
 		return nil
 	}
-	k.haltKeys = k.now.Trust
-	return k.halt.Lower(halt.Ceiling(k.halt.Sealed(), k.now.Swarm, k.now.Trust))
+	k.haltKeys = k.state.Trust
+	return k.halt.Lower(halt.Ceiling(k.halt.Sealed(), k.state.Swarm, k.state.Trust))
 }

@@ -36,7 +36,7 @@ func Read(swarm string, root manifest.Digest, r *join.MetaReply) (*View, error) 
 	}
 	v.SealedGenesis = r.Genesis
 	k := Keeper{ledger: order.NewLedger(v.Genesis, e)}
-	if err := k.accept(append(append([]join.Proof(nil), r.Chain...), r.Order...)); err != nil {
+	if err := k.acceptProofs(append(append([]join.Proof(nil), r.Chain...), r.Order...)); err != nil {
 		return nil, err
 	}
 	v.Order, v.Electorate = k.ledger.Newest().Order, k.ledger.Electorate()

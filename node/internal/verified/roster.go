@@ -10,11 +10,11 @@ import (
 )
 
 // acceptRoster accepts a newer roster and the gossip key that it authenticates.
-func (k *Keeper) takeRoster(r *join.MetaReply, keep bool) error {
-	if len(r.Roster) == 0 || k.now.Trust == nil {
+func (k *Keeper) acceptRoster(r *join.MetaReply, keep bool) error {
+	if len(r.Roster) == 0 || k.state.Trust == nil {
 		return nil
 	}
-	roster, e, err := member.OpenRoster(r.Roster, k.now.Swarm, k.now.Trust.Roles().Roster)
+	roster, e, err := member.OpenRoster(r.Roster, k.state.Swarm, k.state.Trust.Roles().Roster)
 	if err != nil {
 		return fmt.Errorf("roster refused: %w", err)
 	}
@@ -25,7 +25,7 @@ func (k *Keeper) takeRoster(r *join.MetaReply, keep bool) error {
 	if keep {
 		// Store the key before the roster that refers to it, because this node may have the only
 		// copy.
-		if err := k.takeKeys(r, roster, keep); err != nil {
+		if err := k.acceptKeys(r, roster, keep); err != nil {
 			return err
 		}
 		if _, err := k.docs.Put(join.RosterDocument, r.Roster); err != nil {
@@ -35,14 +35,14 @@ func (k *Keeper) takeRoster(r *join.MetaReply, keep bool) error {
 			return err
 		}
 	}
-	was, own := k.now, k.ownRoster
+	was, own := k.state, k.ownRoster
 	forked := was.Roster != nil && (ref.Epoch < was.RosterRef.Epoch || k.docs.Forked(roster, ref, was.RosterRef))
-	k.now.Roster, k.now.RosterRef, k.now.SealedRoster, k.ownRoster = roster, ref, r.Roster, k.own
-	if forked && roster.GossipKey == k.now.GossipKey || roster.GossipKey < k.now.GossipKey {
-		k.unproven() // only the superseded roster may have authenticated the newest key
+	k.state.Roster, k.state.RosterRef, k.state.SealedRoster, k.ownRoster = roster, ref, r.Roster, k.own
+	if forked && roster.GossipKey == k.state.GossipKey || roster.GossipKey < k.state.GossipKey {
+		k.dropUnprovenKey() // only the superseded roster may have authenticated the newest key
 	}
 	if forked && own && k.Lost != nil {
-		k.Lost(k.now.ID, lostRoster(was.Roster, roster))
+		k.Lost(k.state.ID, lostRoster(was.Roster, roster))
 	}
 	return nil
 }
@@ -54,9 +54,9 @@ func (k *Keeper) takeRoster(r *join.MetaReply, keep bool) error {
 // rejected. If rosters in between are missing, the higher epoch wins, and the next order resolves
 // the conflict.
 func (k *Keeper) wantsRoster(roster *member.Roster, ref order.RosterRef) bool {
-	known := k.now.RosterRef
+	known := k.state.RosterRef
 	switch {
-	case k.now.Roster == nil:
+	case k.state.Roster == nil:
 		return true
 	case ref == known:
 		return false
@@ -65,7 +65,7 @@ func (k *Keeper) wantsRoster(roster *member.Roster, ref order.RosterRef) bool {
 	}
 	named := k.ledger.Newest().Order.Roster
 	if ref == named {
-		return ref.Epoch >= known.Epoch || k.docs.Forked(k.now.Roster, known, named) || !k.rosterCounts()
+		return ref.Epoch >= known.Epoch || k.docs.Forked(k.state.Roster, known, named) || !k.rosterValid()
 	}
 	return ref.Epoch > known.Epoch && !k.docs.Forked(roster, ref, named)
 }

@@ -27,7 +27,7 @@ import (
 const successionFile = "succession"
 
 // successionTrust returns the trust metadata in r if r is a succession, or nil.
-func (k *Keeper) succeeds(r *join.MetaReply) *trust.Bundle {
+func (k *Keeper) successionTrust(r *join.MetaReply) *trust.Bundle {
 	if len(r.Trust) == 0 || k.bundle == nil {
 		return nil
 	}
@@ -35,19 +35,19 @@ func (k *Keeper) succeeds(r *join.MetaReply) *trust.Bundle {
 	if err != nil || len(b.Roots) <= len(k.bundle.Roots) {
 		return nil // acceptTrust reports any error
 	}
-	s, err := trust.Open(k.now.Root, b, nil, k.now.Floor())
+	s, err := trust.Open(k.state.Root, b, nil, k.state.Floor())
 	if err != nil {
 		return nil
 	}
-	now, then := k.now.Trust.Roles(), s.Roles()
-	if _, _, err := member.OpenRoster(r.Roster, k.now.Swarm, then.Roster); err != nil {
+	now, then := k.state.Trust.Roles(), s.Roles()
+	if _, _, err := member.OpenRoster(r.Roster, k.state.Swarm, then.Roster); err != nil {
 		return nil
 	}
 	starts := func(genesis []byte, by order.Roles) bool {
-		_, _, err := order.OpenGenesis(genesis, k.now.Swarm, by.Genesis)
+		_, _, err := order.OpenGenesis(genesis, k.state.Swarm, by.Genesis)
 		return err == nil
 	}
-	if k.ledger != nil && (!starts(r.Genesis, then) || starts(r.Genesis, now) && starts(k.now.SealedGenesis, then)) {
+	if k.ledger != nil && (!starts(r.Genesis, then) || starts(r.Genesis, now) && starts(k.state.SealedGenesis, then)) {
 		return nil
 	}
 	return b
@@ -55,7 +55,7 @@ func (k *Keeper) succeeds(r *join.MetaReply) *trust.Bundle {
 
 // acceptAtomically applies documents that are only valid together. b is the trust metadata of a
 // succession, or nil.
-func (k *Keeper) takeWhole(r *join.MetaReply, b *trust.Bundle) error {
+func (k *Keeper) acceptAtomically(r *join.MetaReply, b *trust.Bundle) error {
 	path := k.dir.Path(successionFile)
 	if err := durable.WriteFile(path, canonical.Encode(r), 0o600); err != nil {
 		return err
@@ -63,10 +63,10 @@ func (k *Keeper) takeWhole(r *join.MetaReply, b *trust.Bundle) error {
 	var err error
 	bundle, ledger := k.bundle, k.ledger
 	if b != nil && k.ledger != nil { // without a ledger, any newer metadata is accepted anyway
-		err = k.takeNamedTrust(b, true)
+		err = k.acceptDecidedTrust(b, true)
 	}
 	if err == nil {
-		err = k.takeParts(r, true)
+		err = k.acceptParts(r, true)
 	}
 	if err != nil && (k.bundle != bundle || k.ledger != ledger) {
 		return err // partly applied: keep the file, so that the next start applies the rest
@@ -92,13 +92,13 @@ func (k *Keeper) resumeSuccession() error {
 }
 
 // genesisValid reports whether the current genesis is signed by a key that is still authorized.
-func (k *Keeper) genesisCounts() bool {
-	_, _, err := order.OpenGenesis(k.now.SealedGenesis, k.now.Swarm, k.now.Trust.Roles().Genesis)
+func (k *Keeper) genesisValid() bool {
+	_, _, err := order.OpenGenesis(k.state.SealedGenesis, k.state.Swarm, k.state.Trust.Roles().Genesis)
 	return err == nil
 }
 
 // rosterValid reports whether the current roster is signed by a key that is still authorized.
-func (k *Keeper) rosterCounts() bool {
-	_, _, err := member.OpenRoster(k.now.SealedRoster, k.now.Swarm, k.now.Trust.Roles().Roster)
+func (k *Keeper) rosterValid() bool {
+	_, _, err := member.OpenRoster(k.state.SealedRoster, k.state.Swarm, k.state.Trust.Roles().Roster)
 	return err == nil
 }

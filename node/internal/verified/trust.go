@@ -33,7 +33,7 @@ type storedBase struct {
 //
 // Publishing is a compare-and-swap. If two operators publish at once, the order refers to one
 // version, which also replaces the other on the losing operator's node.
-func (k *Keeper) takeTrust(r *join.MetaReply, keep bool) error {
+func (k *Keeper) acceptTrust(r *join.MetaReply, keep bool) error {
 	if len(r.Trust) == 0 || (k.bundle != nil && manifest.Sum(r.Trust) == k.bundle.Digest()) {
 		return nil
 	}
@@ -44,22 +44,22 @@ func (k *Keeper) takeTrust(r *join.MetaReply, keep bool) error {
 	if k.bundle != nil && k.ledger != nil {
 		switch {
 		case k.ledger.Newest().Order.Trust.Digest == b.Digest():
-			return k.takeNamedTrust(b, keep)
+			return k.acceptDecidedTrust(b, keep)
 		case !k.own:
 			// No order refers to it yet. Store it so that a voter can check it.
-			if _, err := trust.Open(k.now.Root, b, nil, k.now.Floor()); err != nil {
+			if _, err := trust.Open(k.state.Root, b, nil, k.state.Floor()); err != nil {
 				return fmt.Errorf("trust metadata refused: %w", err)
 			}
 			_, err := k.docs.Put(join.TrustDocument, r.Trust)
 			return err
 		}
 	}
-	s, err := trust.Open(k.now.Root, b, k.bundle, k.now.Floor())
+	s, err := trust.Open(k.state.Root, b, k.bundle, k.state.Floor())
 	if err != nil {
 		return fmt.Errorf("trust metadata refused: %w", err)
 	}
 	if !keep { // loaded from disk; loadBase has determined whether it is decided
-		k.bundle, k.now.Trust = b, s
+		k.bundle, k.state.Trust = b, s
 		return nil
 	}
 	base := k.base
@@ -72,14 +72,14 @@ func (k *Keeper) takeTrust(r *join.MetaReply, keep bool) error {
 	if err := k.saveTrust(b); err != nil {
 		return err
 	}
-	k.bundle, k.now.Trust, k.undecided, k.base = b, s, true, base
+	k.bundle, k.state.Trust, k.undecided, k.base = b, s, true, base
 	return nil
 }
 
 // acceptDecidedTrust accepts b, the metadata that the newest order refers to. b must extend the
 // previously decided metadata, not undecided local metadata. Local metadata is kept if it extends
 // b, and is discarded otherwise.
-func (k *Keeper) takeNamedTrust(b *trust.Bundle, keep bool) error {
+func (k *Keeper) acceptDecidedTrust(b *trust.Bundle, keep bool) error {
 	if k.undecided && k.base != nil && k.base.Digest() == b.Digest() {
 		return nil // the local metadata is based on b and awaits a decision
 	}
@@ -87,11 +87,11 @@ func (k *Keeper) takeNamedTrust(b *trust.Bundle, keep bool) error {
 	if k.undecided {
 		before = k.base
 	}
-	s, err := trust.Open(k.now.Root, b, before, k.now.Floor())
+	s, err := trust.Open(k.state.Root, b, before, k.state.Floor())
 	if err != nil {
 		return fmt.Errorf("trust metadata refused: %w", err)
 	}
-	ours, base := k.now.Trust, k.baseSet()
+	ours, base := k.state.Trust, k.baseSet()
 	if k.undecided && GoesOn(s, ours, base) {
 		if keep {
 			if err := k.saveBase(k.bundle, b); err != nil {
@@ -110,11 +110,11 @@ func (k *Keeper) takeNamedTrust(b *trust.Bundle, keep bool) error {
 		}
 	}
 	lost := k.undecided && !GoesOn(ours, s, base)
-	k.bundle, k.now.Trust = b, s
+	k.bundle, k.state.Trust = b, s
 	if lost && k.Lost != nil {
-		k.Lost(k.now.ID, LostTrust(ours, s))
+		k.Lost(k.state.ID, LostTrust(ours, s))
 	}
-	return k.decided()
+	return k.markDecided()
 }
 
 // settleTrust marks the current metadata as decided once an order refers to it.
@@ -122,11 +122,11 @@ func (k *Keeper) settleTrust(*join.MetaReply, bool) error {
 	if !k.undecided || k.ledger == nil || k.ledger.Newest().Order.Trust.Digest != k.bundle.Digest() {
 		return nil
 	}
-	return k.decided()
+	return k.markDecided()
 }
 
 // markDecided records that the current metadata is decided.
-func (k *Keeper) decided() error {
+func (k *Keeper) markDecided() error {
 	k.undecided, k.base = false, nil
 	return statedir.Remove(k.dir.Path("trust-base"))
 }
@@ -164,7 +164,7 @@ func (k *Keeper) loadBase(stored []byte) {
 		base, err = trust.DecodeBundle(s.Base)
 	}
 	if err == nil && base != nil {
-		_, err = trust.Open(k.now.Root, base, nil, k.now.Floor())
+		_, err = trust.Open(k.state.Root, base, nil, k.state.Floor())
 	}
 	if err != nil {
 		k.log.Error("trust-base unreadable, what was signed here counts as decided", "err", err)
@@ -180,7 +180,7 @@ func (k *Keeper) baseSet() *trust.Set {
 	if k.base == nil {
 		return nil
 	}
-	s, err := trust.Open(k.now.Root, k.base, nil, k.now.Floor())
+	s, err := trust.Open(k.state.Root, k.base, nil, k.state.Floor())
 	if err != nil {
 		k.log.Error("the trust metadata before this one does not open any more", "err", err)
 		return nil

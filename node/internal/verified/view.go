@@ -143,7 +143,7 @@ func (v *View) Floor() time.Time {
 // genesisTime returns the timestamp for a new generation: the local time, or the signing time of
 // the trust metadata if that is later. It ignores earlier orders, so that a wrong date in them is
 // not inherited.
-func (v *View) today() time.Time {
+func (v *View) genesisTime() time.Time {
 	if at := v.Trust.SignedAt(); time.Now().Before(at) {
 		return at
 	}

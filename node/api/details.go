@@ -1,0 +1,69 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// getOwn hides probe failure messages from the socket's group, which may not read logs either.
+func (s *Server) getOwn(r *http.Request) (any, error) {
+	v, err := s.n.Own(r.Context(), member.ID(r.PathValue("id")))
+	if err != nil || !s.opts.Shared {
+		return v, err
+	}
+	if _, owner := callerOf(r); !owner {
+		for _, p := range v.Programs {
+			for i := range p.Probes {
+				p.Probes[i].Text = ""
+			}
+		}
+	}
+	return v, nil
+}
+
+func (s *Server) getLinks(r *http.Request) (any, error) {
+	return s.n.Links(r.Context(), member.ID(r.PathValue("id")))
+}
+
+func (s *Server) getCourse(r *http.Request) (any, error) {
+	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("%w: rollout %q: want a number", node.ErrRequest, r.PathValue("id"))
+	}
+	return s.n.Course(r.Context(), id)
+}
+
+// explainUnsupported replaces the error of an older agent that lacks a route with
+// node.ErrNotSpoken.
+func explainUnsupported(err error) error {
+	if p := (*Problem)(nil); errors.As(err, &p) && strings.HasPrefix(p.Reason, "no GET /v1/") {
+		return ProblemOf(fmt.Errorf("the agent %w", node.ErrNotSpoken))
+	}
+	return err
+}
+
+// Own requests a member's local details: links, pieces, probes, update lock, disk and metrics.
+func (c *Client) Own(ctx context.Context, id member.ID) (*node.OwnView, error) {
+	v, err := get[node.OwnView](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/own")
+	return v, explainUnsupported(err)
+}
+
+// Links returns the measured round trip, loss and throughput of a member's links.
+func (c *Client) Links(ctx context.Context, id member.ID) (*node.Links, error) {
+	v, err := get[node.Links](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/links")
+	return v, explainUnsupported(err)
+}
+
+// Course requests the stages of a rollout from a voter.
+func (c *Client) Course(ctx context.Context, id uint64) (*node.Course, error) {
+	v, err := get[node.Course](ctx, c, "/v1/rollouts/"+strconv.FormatUint(id, 10)+"/course")
+	return v, explainUnsupported(err)
+}

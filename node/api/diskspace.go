@@ -1,0 +1,45 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node"
+)
+
+// postRoom checks whether the robots have enough disk space for a release. The release need not be
+// signed.
+func (s *Server) postRoom(r *http.Request) (any, error) {
+	data, err := bodyBytes(r, manifest.MaxReleaseBytes)
+	if err != nil {
+		return nil, err
+	}
+	rel, err := manifest.DecodeRelease(data)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", node.ErrRequest, err)
+	}
+	return s.n.Room(r.Context(), rel)
+}
+
+// Room checks whether the reachable robots have enough disk space for a release. The result is
+// empty if the agent is too old to support the request.
+func (c *Client) Room(ctx context.Context, rel *manifest.Release) (*node.Room, error) {
+	resp, err := c.open(ctx, http.MethodPost, "/v1/room", "application/octet-stream", rel.Encode(), nil)
+	var p *Problem
+	if errors.As(err, &p) && (p.status == http.StatusNotFound || p.status == http.StatusForbidden) { // an older agent returns 403 to the socket's group
+		return &node.Room{Schema: node.RoomSchema, Component: rel.Component, Version: rel.Version}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	if err != nil {
+		return nil, c.connectionProblem(ctx, err)
+	}
+	return parse[node.Room](data, nil)
+}

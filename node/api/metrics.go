@@ -1,0 +1,70 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// measured is the body of POST /v1/metrics. A null value is ignored, not read as zero.
+type measured struct {
+	Values map[string]*float64 `json:"values"`
+}
+
+func (s *Server) getMetrics(r *http.Request) (any, error) {
+	day, err := boolParameter(r, "day")
+	if err != nil {
+		return nil, err
+	}
+	return s.n.Metrics(r.Context(), member.ID(r.FormValue("node")), day)
+}
+
+func (s *Server) postMetrics(r *http.Request) (any, error) {
+	const want = `want {"values": {"NAME": NUMBER}}`
+	var in measured
+	if err := decodeJSON(r, &in); err != nil {
+		return nil, fmt.Errorf("%w; %s", err, want)
+	}
+	if in.Values == nil {
+		return nil, fmt.Errorf("%w: %s", node.ErrRequest, want)
+	}
+	values := map[string]float64{}
+	for name, value := range in.Values {
+		if value != nil {
+			values[name] = *value
+		}
+	}
+	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("values kept: %d", len(values))}, s.n.Record(values)
+}
+
+// Metrics returns a member's current metrics. An empty id means the agent's own machine. If day is
+// set, the result also covers the last 24 hours.
+func (c *Client) Metrics(ctx context.Context, id member.ID, day bool) (*node.MetricsView, error) {
+	v, err := get[node.MetricsView](ctx, c, "/v1/metrics?"+url.Values{"node": {string(id)}, "day": {strconv.FormatBool(day)}}.Encode())
+	if p := (*Problem)(nil); errors.As(err, &p) && p.Reason == "no GET /v1/metrics" {
+		return nil, ProblemOf(fmt.Errorf("ask the agent for metrics: %w", node.ErrNoMetrics))
+	}
+	return v, err
+}
+
+// Record adds metric values, measured now, to the agent's machine.
+func (c *Client) Record(ctx context.Context, values map[string]float64) error {
+	_, err := post[Outcome](ctx, c, "/v1/metrics", map[string]any{"values": values})
+	return err
+}
+
+// Facts returns the system facts of all reachable robots. The result is empty if the agent is too
+// old to support the request.
+func (c *Client) Facts(ctx context.Context) (*node.Facts, error) {
+	facts, err := get[node.Facts](ctx, c, "/v1/facts")
+	if p := (*Problem)(nil); errors.As(err, &p) && p.status == http.StatusNotFound {
+		return &node.Facts{Schema: node.FactsSchema}, nil
+	}
+	return facts, err
+}

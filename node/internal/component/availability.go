@@ -1,0 +1,66 @@
+package component
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/store"
+)
+
+const (
+	// NobodyHas follows Waits in the reported reason when no reachable member has some pieces of
+	// the image.
+	NobodyHas = "nobody who is there has "
+	// availabilityPollInterval is how often a download is checked for unavailable pieces. They are
+	// reported only after unavailableAfter, because members come and go and advertise their pieces
+	// at different times.
+	availabilityPollInterval = 5 * time.Second
+	unavailableAfter         = 30 * time.Second
+)
+
+// fetchFromPeers downloads the rest of an image from other members, and reports when none of them
+// has the missing pieces.
+func (r *Runner) fetchFromPeers(ctx context.Context, img *store.Image, progress func(permille int)) error {
+	during, cancel := context.WithCancel(ctx)
+	var watch sync.WaitGroup
+	watch.Go(func() { r.watchAvailability(during, img) })
+	err := r.node.Fetch(ctx, img, progress)
+	cancel()
+	watch.Wait()
+	return err
+}
+
+func (r *Runner) watchAvailability(ctx context.Context, img *store.Image) {
+	tick := time.NewTicker(availabilityPollInterval)
+	defer tick.Stop()
+	since, said := time.Now(), ""
+	say := func(why string) {
+		if said != why {
+			said = why
+			r.setWaitReason(why)
+		}
+	}
+	defer say("")
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		missing, all := r.node.Nowhere(img.Digest())
+		if missing == 0 {
+			since = time.Now()
+			say("")
+			continue
+		}
+		if time.Since(since) < unavailableAfter {
+			continue
+		}
+		if said == "" {
+			r.note("fetch-waits", fmt.Sprintf("%s %s%s%d of the image's %d pieces", r.cfg.Name, Waits, NobodyHas, missing, all))
+		}
+		say(fmt.Sprintf("%s%d of its %d pieces", NobodyHas, missing, all))
+	}
+}

@@ -1,0 +1,48 @@
+package component
+
+import (
+	"context"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/artifacts/store/storetest"
+)
+
+// Nobody has what an image lacks: the robot says so after a while, and takes it back when somebody
+// comes who has it.
+func TestNobodyHasTheImage(t *testing.T) {
+	r, n := newLone(t)
+	m := storetest.NewSample(1).Manifest
+	img, err := store.Open(store.Config{Dir: t.TempDir(), Journal: filepath.Join(t.TempDir(), "journal"), Manifest: m})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, img.Close()) }()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		began := time.Now()
+		n.nowhere = func() int {
+			if at := time.Since(began); at > 10*time.Second && at < time.Minute {
+				return 3
+			}
+			return 0
+		}
+		done := make(chan error, 1)
+		go func() { done <- r.fetchFromPeers(ctx, img, nil) }()
+		time.Sleep(30 * time.Second)
+		synctest.Wait()
+		require.Empty(t, r.Waiting(), "members come and go")
+		time.Sleep(20 * time.Second)
+		synctest.Wait()
+		require.Equal(t, Waits+"nobody who is there has 3 of its 7 pieces", r.Waiting())
+		time.Sleep(20 * time.Second)
+		synctest.Wait()
+		require.Empty(t, r.Waiting())
+		require.Equal(t, []string{"fetch-waits: app waits with fetching: nobody who is there has 3 of the image's 7 pieces"}, n.notes)
+		cancel()
+		require.ErrorIs(t, <-done, context.Canceled)
+	})
+}

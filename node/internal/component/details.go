@@ -1,0 +1,67 @@
+package component
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/own"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// Own returns the component's details for the member view. It has no side effects.
+//
+// The pieces describe the first available of these images: the one being downloaded, that of
+// rolling (which may be zero), and that of the latest release. version formats a release for
+// display. If why is set, the result includes probe failure messages.
+func (r *Runner) Own(rolling manifest.Ref, version func(manifest.Ref) string, why bool) own.Program {
+	s := r.current.Load()
+	p := own.Program{Component: r.cfg.Name, Running: version(s.Running), Phase: s.Phase}
+	if g := r.cfg.Gate.State(); !g.Open {
+		p.Lock = cmp.Or(g.Reason, "closed")
+	}
+	for _, a := range r.probes.Last() {
+		probe := own.Probe{Name: a.Name, Result: own.NotRun}
+		if !a.At.IsZero() {
+			probe.Result, probe.Age = own.Passes, uint32(max(0, time.Since(a.At)/time.Second))
+		}
+		if a.Failure != "" {
+			probe.Result = own.Fails
+		}
+		if why {
+			probe.Text = a.Failure
+		}
+		p.Probes = append(p.Probes, probe)
+	}
+	if s.Phase == member.Fetching {
+		rolling = s.Release
+	}
+	for _, release := range []manifest.Ref{rolling, s.Release} {
+		if img := r.imageOf(s, release); img != nil {
+			h := heldOf(img)
+			p.Version, p.Pieces, p.Parts = version(release), uint16(h.Pieces), own.Parts(h, heldOf(r.images.PackFor(img.Digest())))
+			break
+		}
+	}
+	return p
+}
+
+// imageOf returns the image of a release if a slot holds it, even partially, or nil.
+func (r *Runner) imageOf(s *Standing, release manifest.Ref) *store.Image {
+	for i := range s.record.Slots {
+		slot, img := &s.record.Slots[i], r.images.At(update.Slot(i))
+		if img != nil && !release.IsZero() && slot.Release.Digest == release.Digest && slot.Manifest == img.Digest() {
+			return img
+		}
+	}
+	return nil
+}
+
+func heldOf(img *store.Image) own.Held {
+	if img == nil {
+		return own.Held{}
+	}
+	return own.Held{Have: img.Have(), Pieces: len(img.Manifest().Pieces())}
+}

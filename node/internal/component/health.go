@@ -1,0 +1,123 @@
+package component
+
+import (
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/text"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// A committed program is unhealthy once its probes have failed for the release's minimum healthy
+// time, clamped to these bounds. Passing for the same duration resets the failure. The delay keeps
+// a brief failure from holding a rollout.
+const (
+	minUnhealthyAfter = 10 * time.Second
+	maxUnhealthyAfter = time.Minute
+)
+
+const (
+	// KeepsEnding is the prefix of the reported reason for a crash loop: a committed program that
+	// has exited crashLoopExits times in a row, each time soon after its start.
+	KeepsEnding    = "its program keeps ending: "
+	crashLoopExits = 3
+)
+
+// crashLoopReason returns the reason to report for a crash loop, or "". It is for display only,
+// because the state machine counts exits itself.
+func (r *Runner) crashLoopReason() string {
+	x := r.exit.Load()
+	if x == nil || r.fails.Load() < crashLoopExits || time.Since(time.Unix(0, r.startedAt.Load())) > 2*stableRunTime {
+		return ""
+	}
+	return text.Clip(KeepsEnding+x.Text(), member.MaxReason)
+}
+
+// unhealthyAfter returns how long the probes must fail before the program is unhealthy.
+func (r *Runner) unhealthyAfter() time.Duration {
+	if m := time.Duration(r.u.Record().MinHealthy) * time.Second; m > 0 {
+		return min(max(m, minUnhealthyAfter), maxUnhealthyAfter)
+	}
+	return maxUnhealthyAfter
+}
+
+// A probeFailure describes a period in which the program fails its probes.
+type probeFailure struct {
+	first, last time.Time // times of the first and last failure
+	after       time.Duration
+	reason      string // message and time of the first failure
+	passing     bool   // the latest probe passed
+}
+
+func (i *probeFailure) unhealthy() bool {
+	return i != nil && i.last.Sub(i.first) >= i.after && !planted.Is("ignore-illness")
+}
+
+// trackHealth updates the failure period of the running program with a probe result.
+func (r *Runner) trackHealth(e update.Event) {
+	p, ok := e.(update.Probe)
+	was, now := r.failure.Load(), time.Now()
+	if !ok || (p.OK && was == nil) {
+		return
+	}
+	if p.OK && now.Sub(was.last) < was.after { // a brief recovery does not end the failure period
+		is := *was
+		is.passing = true
+		r.failure.Store(&is)
+		return
+	}
+	var is *probeFailure
+	how := " is well again"
+	if !p.OK {
+		is = &probeFailure{first: now, after: r.unhealthyAfter()}
+		if was != nil {
+			*is = *was
+		} else {
+			if v := r.node.View(); v != nil {
+				now = v.Now()
+			}
+			since := now.UTC().Format(", since Jan 2 15:04 UTC")
+			is.reason = text.Clip(p.Reason, member.MaxReason-len(since)) + since
+		}
+		is.last, is.passing = time.Now(), false
+		how = " is not well: " + is.reason
+	}
+	r.failure.Store(is)
+	if is.unhealthy() != was.unhealthy() {
+		r.note("payload-health", r.cfg.Name+how)
+		r.node.Tell()
+	}
+}
+
+// Status returns the component's current state.
+//
+// A committed release that is unhealthy is reported as failed, which counts against the gates of
+// its rollout. Until it counts as unhealthy, only the probe's message is reported. Trials are
+// evaluated by the state machine instead.
+//
+// After a rollback, the status describes the abandoned release. Once the swarm has blocked that
+// release and the running one is unhealthy, the status describes the running release.
+func (r *Runner) Status() Standing {
+	s := *r.current.Load()
+	if s.Phase == member.Committed && s.Reason == "" && s.Stopped == "" {
+		s.Reason = r.crashLoopReason()
+	}
+	i := r.failure.Load()
+	if i == nil || s.Stopped != "" {
+		return s
+	}
+	if !i.unhealthy() {
+		if s.Phase == member.Committed && s.Reason == "" && !i.passing {
+			s.Reason = i.reason
+		}
+		return s
+	}
+	if v := r.node.View(); s.Phase == member.Reverted && v != nil && v.Order != nil && v.Order.Quarantined(s.Release.Digest) {
+		s.Phase, s.Release, s.Result = member.Committed, s.Committed, member.Good
+	}
+	if s.Result != member.Failed && s.Release == s.Committed {
+		s.Result, s.Reason = member.Failed, i.reason
+	}
+	return s
+}

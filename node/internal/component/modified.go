@@ -1,0 +1,102 @@
+package component
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+)
+
+const (
+	// HasChanged is the prefix of the reported reason when a program has modified files of its own
+	// image. Other members cannot download those files from this robot.
+	HasChanged = "has changed its own image: "
+	// HasAdded is the prefix of the reported reason when a program has added files to its slot.
+	HasAdded = "keeps files in its release's folder: "
+	// imageCheckInterval is how often the running image is checked for modifications. It is also
+	// checked after each commit.
+	imageCheckInterval = time.Hour
+	// firstImageCheck is the delay of the first check after the node starts.
+	firstImageCheck = time.Minute
+)
+
+// modifications lists the files that a program has changed in or added to its own slot.
+type modifications struct{ changed, added []string }
+
+// reason returns the text for a health report. Changed files take priority, because they affect
+// downloads by other members.
+func (w *modifications) reason() string {
+	switch {
+	case len(w.changed) > 0:
+		return HasChanged + joinFirst(w.changed, 1)
+	case len(w.added) > 0:
+		return HasAdded + joinFirst(w.added, 1)
+	}
+	return ""
+}
+
+// watchImage periodically checks whether the program writes into its slot.
+func (r *Runner) watchImage(ctx context.Context) error {
+	next := time.NewTimer(firstImageCheck)
+	defer next.Stop()
+	var of manifest.Ref
+	var w modifications
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-next.C:
+		case <-r.committed:
+		}
+		next.Reset(imageCheckInterval)
+		now := r.current.Load()
+		if now.Committed != of {
+			of, w = now.Committed, modifications{}
+		}
+		if !now.record.HasCommitted {
+			continue
+		}
+		changed, err := r.images.Altered(ctx, now.record.Committed)
+		added, listing := r.images.Added(ctx, now.record.Committed)
+		if err = errors.Join(err, listing); err != nil && !errors.Is(err, context.Canceled) {
+			r.log.Warn("the image that runs was not looked at", "err", err)
+		}
+		r.noteModified(of.Version, &w.changed, changed, "image-changed", HasChanged, "others cannot fetch that from here, and it is lost")
+		r.noteModified(of.Version, &w.added, added, "image-added", HasAdded, "they are lost")
+		why := w.reason()
+		if old := r.modified.Swap(&why); old == nil && why != "" || old != nil && *old != why {
+			r.node.Tell()
+		}
+	}
+}
+
+// noteModified logs the names that are not yet in known, and adds them to it.
+func (r *Runner) noteModified(version string, known *[]string, names []string, kind, what, then string) {
+	names = slices.DeleteFunc(names, func(n string) bool { return slices.Contains(*known, n) })
+	if len(names) == 0 {
+		return
+	}
+	*known = append(*known, names...)
+	r.log.Warn("the program writes into its own release", "kind", kind, "files", joinFirst(names, 10))
+	r.note(kind, fmt.Sprintf("%s %s %s%s: %s with another release; what the program keeps belongs into $STARLING_DATA", r.cfg.Name, version, what, joinFirst(names, 10), then))
+}
+
+// Marred describes the program's modifications of its own image, or returns "" if none are known.
+func (r *Runner) Marred() string {
+	if m := r.modified.Load(); m != nil {
+		return *m
+	}
+	return ""
+}
+
+// joinFirst joins up to most names and appends the number of remaining names.
+func joinFirst(names []string, most int) string {
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+}

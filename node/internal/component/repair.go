@@ -1,0 +1,86 @@
+package component
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+const (
+	// repairAfterFailures is the number of consecutive failures after which the program's files are
+	// verified.
+	repairAfterFailures = 2
+	// stableRunTime is the run time after which an exit no longer suggests damaged files.
+	stableRunTime = time.Minute
+	// repairInterval is the minimum time between two verifications, each of which reads the whole
+	// image.
+	repairInterval = 10 * time.Minute
+	// repairTimeout limits one verification and the download of damaged chunks. The program's start
+	// waits for both.
+	repairTimeout = 5 * time.Minute
+)
+
+// repair verifies the image of a program that fails repeatedly, before the next start, and
+// downloads damaged chunks from other members. It is called only as part of a start, and starts
+// never overlap.
+func (r *Runner) repair(ctx context.Context, slot update.Slot, c update.SlotRecord) {
+	v := r.node.View()
+	if r.fails.Load() < repairAfterFailures || c.State != update.Whole || c.Manifest.IsZero() || v == nil || v.Frozen() || time.Since(r.verifiedAt) < repairInterval {
+		return
+	}
+	r.verifiedAt = time.Now()
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
+	defer cancel()
+	damaged, err := r.restore(ctx, slot, c)
+	what := fmt.Sprintf("the disk had damaged the files of %s %s in slot %s", r.cfg.Name, c.Release.Version, slot)
+	switch {
+	case err != nil && damaged:
+		r.log.Error("files of the payload are damaged, and not mended yet", "slot", slot, "err", err)
+		r.note("image-damaged", what+", and they could not be fetched: "+err.Error())
+	case err != nil:
+		r.log.Warn("files of the payload not looked at", "slot", slot, "err", err)
+	case damaged:
+		r.log.Warn("files of the payload were damaged, and are mended", "slot", slot)
+		r.note("image-mended", what+"; they were fetched again")
+	}
+}
+
+// restore makes the image in a slot match its manifest, and reports whether it was damaged.
+func (r *Runner) restore(ctx context.Context, slot update.Slot, c update.SlotRecord) (damaged bool, err error) {
+	m, err := r.node.Manifest(ctx, c.Manifest)
+	if err != nil {
+		return false, err
+	}
+	img, err := r.images.Take(slot, m, false)
+	if err != nil {
+		return false, err
+	}
+	buf := make([]byte, manifest.MaxChunkBytes)
+	for i := range m.Chunks {
+		if ctx.Err() != nil {
+			return damaged, ctx.Err()
+		}
+		if _, err := img.ReadChunk(i, buf); err != nil {
+			damaged = true
+		}
+	}
+	if !img.Complete() {
+		damaged = true
+		if err := r.fill(ctx, c.Release.Digest, slot, img, func(int) {}); err != nil {
+			return true, err
+		}
+	}
+	if err := img.Seal(ctx); !errors.Is(err, store.ErrDamaged) && !errors.Is(err, store.ErrIncomplete) {
+		return damaged, err
+	}
+	// Seal found further damage. Download those chunks too.
+	if err := r.fill(ctx, c.Release.Digest, slot, img, func(int) {}); err != nil {
+		return true, err
+	}
+	return true, img.Seal(ctx)
+}

@@ -1,0 +1,32 @@
+package component
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// TestProgressAloneIsToldNowAndThen: all else is told at once, however soon after it.
+func TestProgressAloneIsToldNowAndThen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, n := newLone(t)
+		r.env.ProgressApart = time.Second
+		s := update.Status{Phase: member.Fetching}
+		for ; s.Progress < 1000; s.Progress += 50 {
+			r.reportStatus(s)
+			time.Sleep(time.Second / 10)
+		}
+		require.Equal(t, 2, n.told, "at the start, and after a second")
+		r.reportStatus(s)
+		s.Reason = "no space left"
+		r.reportStatus(s)
+		s.Phase = member.Staged
+		r.reportStatus(s)
+		require.Equal(t, 5, n.told)
+	})
+}

@@ -1,0 +1,114 @@
+package electorate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// checkEligible returns an error if in may not replace remove, regardless of its availability.
+func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause) error {
+	m, n := s.Roster.At(in.Member), s.Newest.At(in.Member)
+	switch {
+	case m == nil || n == nil || m.Key != in.Key || n.Key != in.Key:
+		return fmt.Errorf("member %d is not in the roster, or with another key", in.Member)
+	case m.NoVote || n.NoVote:
+		return fmt.Errorf("%s may not vote, by the roster", m.ID)
+	case in != s.voter(m):
+		return fmt.Errorf("the seat of %s is called %q, and not %q", m.ID, s.voter(m).Server, in.Server)
+	case m.Role == member.Operator && !s.operatorEligible(in.Member, remove, why):
+		return fmt.Errorf("%s is the operator's node, and there are robots to vote", m.ID)
+	}
+	if s.State.Electorate.Has(in.Member) && (why != becauseLost || *remove != in.Member) {
+		return fmt.Errorf("%s votes already", m.ID)
+	}
+	return (&rollout.SetVoters{Remove: remove, Add: &in}).Endorsable(s.State)
+}
+
+// operatorEligible reports whether an operator's node may take the seat. A laptop is often offline,
+// so it must not raise the quorum, and it votes only while fewer than FoundingVoters robots do.
+func (s *Snapshot) operatorEligible(in member.Index, remove *member.Index, why Cause) bool {
+	seats := s.State.Electorate.Voters
+	switch {
+	case remove == nil:
+		return order.Quorum(len(seats)+1) == order.Quorum(len(seats))
+	case why == becauseOperator:
+		return false
+	case *remove == in:
+		return true
+	}
+	others := 0
+	for _, v := range seats {
+		if m := s.Roster.At(v.Member); v.Member != *remove && m != nil && m.Role != member.Operator {
+			others++
+		}
+	}
+	return others < FoundingVoters
+}
+
+// Objection returns why this voter does not endorse the change, or nil if it does. answers holds
+// fresh responses from the new voter and from the members that Ahead returns.
+func (s *Snapshot) Objection(c *rollout.SetVoters, answers map[member.Index]Answer) error {
+	if c.Add == nil {
+		return errors.New("a seat goes away only if another takes it")
+	}
+	why, err := s.cause(c.Remove)
+	if err != nil {
+		return err
+	}
+	if err := s.checkEligible(*c.Add, c.Remove, why); err != nil {
+		return err
+	}
+	if a := answers[c.Add.Member]; a.Server != c.Add.Server {
+		return fmt.Errorf("member %d does not answer here for seat %q", c.Add.Member, c.Add.Server)
+	}
+	var passed []member.ID
+	for _, m := range s.Ahead(c) {
+		if answers[m.Index].Ready {
+			passed = append(passed, m.ID)
+		}
+	}
+	if len(passed) > maxSkipped {
+		return fmt.Errorf("%v come before member %d and are ready", passed, c.Add.Member)
+	}
+	return nil
+}
+
+// Ahead returns the candidates that rank above the proposed voter, best first and at most
+// maxCandidateQueries. They must have been online for twice the required time, because voters see a
+// member come online at different times.
+//
+// Online status comes from gossip. A false report that a member is dead gives the leader more
+// choice, but only among members that the roster allows to vote.
+func (s *Snapshot) Ahead(c *rollout.SetVoters) []*member.Member {
+	if c.Add == nil {
+		return nil
+	}
+	why, err := s.cause(c.Remove)
+	if err != nil || (why == becauseLost && *c.Remove == c.Add.Member) {
+		return nil
+	}
+	t := *s
+	t.Patience.Up *= 2
+	all := t.candidates(c.Remove, why)
+	in := s.Roster.At(c.Add.Member)
+	all = slices.DeleteFunc(all, func(m *member.Member) bool { return in == nil || m.Index == in.Index || s.compare(m, in) >= 0 })
+	return all[:min(len(all), maxCandidateQueries)]
+}
+
+// Describe returns a human-readable description of a change.
+func (s *Snapshot) Describe(c *Change) string {
+	in := s.Roster.Members[c.Add.Member].ID
+	if c.remove == nil {
+		return fmt.Sprintf("%s becomes a deciding robot: %s", in, c.why)
+	}
+	name := fmt.Sprintf("#%d", *c.remove)
+	if int(*c.remove) < len(s.Roster.Members) {
+		name = string(s.Roster.Members[*c.remove].ID)
+	}
+	return fmt.Sprintf("%s decides in place of %s: %s", in, name, c.why)
+}

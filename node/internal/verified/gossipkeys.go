@@ -1,0 +1,193 @@
+package verified
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// A new gossip key must reach all members before any of them encrypts with it. A member without the
+// key cannot decrypt such messages and declares their senders dead. A node therefore rotates in
+// three steps:
+//   - It decrypts with a new key as soon as it has the key.
+//   - It encrypts with the key after the propagation time, in which all members can fetch it.
+//   - After twice that time again, it drops the previous key, which a revoked member can still use.
+//
+// Each further key postpones the switch. A member receives only the newest key and may have missed
+// earlier ones, so a switch after a fixed time could select a key that others never get.
+//
+// If keys arrive about one propagation time apart, members postpone differently. They may then
+// encrypt with more than gossip.MaxKeys different keys, and lose contact until the last key has
+// propagated. Node.Revoke warns about this.
+const (
+	// SpreadPulls is the propagation time of a gossip key, in pull intervals.
+	SpreadPulls = 3
+	// oldKeyPeriods is how long the previous key is accepted after the switch, in propagation
+	// times. Members that received the new key late also switch late.
+	oldKeyPeriods = 2
+)
+
+// keyRotation tracks which gossip key a node encrypts with, and when that changes.
+type keyRotation struct {
+	primary     []byte        // the encryption key; nil before the first key
+	propagation time.Duration // the propagation time of a key
+	since       time.Time     // since when a newer key has been propagating, or zero
+	due         time.Time     // time of the next step, or zero
+}
+
+// ring returns the keyring for gossip. The first key encrypts, and all keys decrypt.
+func (t *keyRotation) ring(keys [][]byte) [][]byte {
+	if t.primary == nil {
+		return keys
+	}
+	out := [][]byte{t.primary}
+	for _, k := range keys {
+		if !bytes.Equal(k, t.primary) {
+			out = append(out, k)
+		}
+	}
+	return out
+}
+
+// useNewest switches to the newest key and schedules the removal of the older ones. A node also
+// calls it at startup, because the other members have probably switched while it was offline.
+func (t *keyRotation) useNewest(now time.Time, keys [][]byte) {
+	if t.since, t.due = (time.Time{}), (time.Time{}); len(keys) > 1 {
+		t.due = now.Add(oldKeyPeriods * t.propagation)
+	}
+	if len(keys) > 0 {
+		t.primary = keys[0]
+	}
+}
+
+// learn registers a new key at the front of keys. used means that the sender already encrypts with
+// it.
+func (t *keyRotation) learn(now time.Time, keys [][]byte, used bool) {
+	if used || t.primary == nil {
+		t.useNewest(now, keys)
+		return
+	}
+	if t.since.IsZero() {
+		t.since = now
+	}
+	t.due = now.Add(t.propagation)
+}
+
+// dropOne removes one key to make space for another. It removes the newest key if that arrived so
+// recently that no member encrypts with it yet. Otherwise it removes the oldest key that this node
+// does not encrypt with.
+func (t *keyRotation) dropOne(now time.Time, keys [][]byte) [][]byte {
+	if !t.since.IsZero() && t.due.Sub(now) > t.propagation*2/3 {
+		return keys[1:]
+	}
+	last := len(keys) - 1
+	if bytes.Equal(keys[last], t.primary) {
+		return append(keys[:last-1:last-1], keys[last])
+	}
+	return keys[:last]
+}
+
+// step performs the rotation step that is due, and returns the keys that are still needed.
+func (t *keyRotation) step(now time.Time, keys [][]byte) [][]byte {
+	if t.due.IsZero() || now.Before(t.due) {
+		return keys
+	}
+	if t.since.IsZero() {
+		t.due = time.Time{}
+		return keys[:1]
+	}
+	t.useNewest(now, keys)
+	return keys
+}
+
+// KeysFor returns the gossip keys to send to a member that has the keys up to number known. A
+// single key signals that the swarm already encrypts with it, so the member should switch at once.
+// A joining member gets all keys, to decrypt messages from members that have not switched yet.
+func (v *View) KeysFor(known uint32) [][]byte {
+	if known > 0 && bytes.Equal(v.KeysInUse[0], v.GossipKeys[0]) {
+		return v.GossipKeys[:1]
+	}
+	return v.GossipKeys
+}
+
+// acceptRosterKey accepts the gossip key that the current roster specifies.
+func (k *Keeper) acceptRosterKey(r *join.MetaReply, keep bool) error {
+	return k.acceptKeys(r, k.state.Roster, keep)
+}
+
+// acceptKeys adds the gossip key that roster authenticates to the keys in use. A node without any
+// key also accepts the older keys in r, because the swarm may still encrypt with them.
+func (k *Keeper) acceptKeys(r *join.MetaReply, roster *member.Roster, keep bool) error {
+	if len(r.GossipKeys) == 0 || roster == nil || r.GossipKey <= k.state.GossipKey || r.GossipKey != roster.GossipKey ||
+		len(r.GossipKeys[0]) != gossip.KeyBytes || manifest.Sum(r.GossipKeys[0]) != roster.GossipProof {
+		return nil
+	}
+	before := k.state.GossipKeys
+	if len(before) == 0 {
+		before = r.GossipKeys[1:]
+	}
+	if len(before) == gossip.MaxKeys {
+		before = k.rotation.dropOne(time.Now(), before)
+	}
+	keys := [][]byte{r.GossipKeys[0]}
+	for _, old := range before {
+		if len(old) == gossip.KeyBytes {
+			keys = append(keys, old)
+		}
+	}
+	if keep {
+		if err := k.saveKeys(keys, r.GossipKey); err != nil {
+			return err
+		}
+	}
+	k.state.GossipKeys, k.state.GossipKey = keys, r.GossipKey
+	k.rotation.learn(time.Now(), keys, len(r.GossipKeys) == 1)
+	return nil
+}
+
+// SpreadKeys sets the interval at which members pull updates. It determines the propagation time of
+// a gossip key.
+func (k *Keeper) SpreadKeys(every time.Duration) { k.rotation.propagation = SpreadPulls * every }
+
+func (k *Keeper) saveKeys(keys [][]byte, newest uint32) error {
+	m, err := k.dir.Membership()
+	if err != nil {
+		return err
+	}
+	m.GossipKeys, m.GossipKey = keys, newest
+	return k.dir.SaveMembership(m)
+}
+
+// rotateKeys performs the due step of the gossip key rotation and persists the result.
+func (k *Keeper) rotateKeys() {
+	keys := k.rotation.step(time.Now(), k.state.GossipKeys)
+	if len(keys) == len(k.state.GossipKeys) {
+		return
+	}
+	if err := k.saveKeys(keys, k.state.GossipKey); err != nil {
+		k.log.Warn("an old gossip key is still on the disk, and heard for a while after a restart", "err", err)
+	}
+	k.state.GossipKeys = keys
+}
+
+// dropUnprovenKey drops the newest gossip key if the roster does not authenticate it. That happens
+// if power was lost before the roster was written, or if another roster superseded it.
+func (k *Keeper) dropUnprovenKey() {
+	r := k.state.Roster
+	if r == nil || r.GossipKey > k.state.GossipKey || len(k.state.GossipKeys) == 0 || manifest.Sum(k.state.GossipKeys[0]) == r.GossipProof {
+		return
+	}
+	if k.state.GossipKey--; len(k.state.GossipKeys) > 1 { // keep a sole key until the right one arrives
+		k.state.GossipKeys = k.state.GossipKeys[1:]
+	}
+	if k.state.GossipKey >= r.GossipKey { // the superseded roster may have been several keys ahead
+		if k.state.GossipKey = r.GossipKey; r.GossipKey > 0 && manifest.Sum(k.state.GossipKeys[0]) != r.GossipProof {
+			k.state.GossipKey--
+		}
+	}
+	k.rotation.useNewest(time.Now(), k.state.GossipKeys)
+}

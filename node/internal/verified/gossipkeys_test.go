@@ -1,0 +1,122 @@
+package verified
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// turning is a keyRotation with its keys, at a time that the test moves.
+type turning struct {
+	keyRotation
+	at   time.Time
+	keys [][]byte
+}
+
+// after lets time pass, with all that is due, and says with which key the node sends and
+// with how many it hears.
+func (t *turning) after(d time.Duration) (sends byte, hears int) {
+	for end := t.at.Add(d); ; {
+		if t.due.IsZero() || t.due.After(end) {
+			t.at = end
+			ring := t.ring(t.keys)
+			return ring[0][0], len(ring)
+		}
+		t.at = t.due
+		t.keys = t.step(t.at, t.keys)
+	}
+}
+
+func (t *turning) hear(key byte, used bool) {
+	t.keys = append([][]byte{{key}}, t.keys...)
+	t.learn(t.at, t.keys, used)
+}
+
+func newTurning(keys ...byte) *turning {
+	t := &turning{keyRotation: keyRotation{propagation: time.Minute}, at: time.Unix(1e9, 0)}
+	for _, k := range keys {
+		t.keys = append(t.keys, []byte{k})
+	}
+	t.useNewest(t.at, t.keys)
+	return t
+}
+
+func TestKeyTurn(t *testing.T) {
+	is := func(x *turning, after time.Duration, sends byte, hears int) {
+		t.Helper()
+		gotSends, gotHears := x.after(after)
+		require.Equal(t, [2]int{int(sends), hears}, [2]int{int(gotSends), gotHears})
+	}
+	x := newTurning(1)
+	is(x, time.Hour, 1, 1)
+	x.hear(2, false)
+	is(x, 59*time.Second, 1, 2)
+	is(x, time.Second, 2, 2)
+	is(x, 119*time.Second, 2, 2)
+	is(x, time.Second, 2, 1) // whoever was revoked is heard no more
+	is(x, time.Hour, 2, 1)
+
+	x.hear(3, true) // late: the others send with it
+	is(x, 0, 3, 2)
+	is(x, 2*time.Minute, 3, 1)
+
+	// One revocation after the other puts it off, until the last key has gone round.
+	x.hear(4, false)
+	is(x, 50*time.Second, 3, 2)
+	x.hear(5, false)
+	is(x, 50*time.Second, 3, 3)
+	x.hear(6, false)
+	is(x, time.Minute, 6, 4) // others may have turned to one in between
+	x = newTurning(1)
+	for k := byte(2); k < 12; k++ {
+		x.hear(k, false)
+		x.after(30 * time.Second)
+	}
+	is(x, 29*time.Second, 1, 11)
+	is(x, time.Second, 11, 11)
+	is(x, 2*time.Minute, 11, 1)
+
+	x = newTurning(2, 1) // a node that starts does not know since when
+	is(x, 0, 2, 2)
+	is(x, 2*time.Minute, 2, 1)
+}
+
+// Who is late is told by the keys that it gets whether to wait.
+func TestKeysForALateMember(t *testing.T) {
+	old, fresh := []byte{1}, []byte{2}
+	goesRound := View{GossipKeys: [][]byte{fresh, old}, KeysInUse: [][]byte{old, fresh}}
+	inUse := View{GossipKeys: [][]byte{fresh, old}, KeysInUse: [][]byte{fresh, old}}
+	require.Len(t, goesRound.KeysFor(1), 2)
+	require.Equal(t, [][]byte{fresh}, inUse.KeysFor(1))
+	require.Len(t, inUse.KeysFor(0), 2, "it joins")
+
+	k, operator, _ := openTestKeeper(t)
+	k.rotation.propagation = time.Hour
+	first := k.View().GossipKeys[0]
+	k.rotation.useNewest(time.Now(), k.state.GossipKeys)
+	second, third := bytes.Repeat([]byte{7}, gossip.KeyBytes), bytes.Repeat([]byte{8}, gossip.KeyBytes)
+	require.NoError(t, k.Take(&join.MetaReply{Roster: rotated(k, operator, second), GossipKeys: [][]byte{second, first}, GossipKey: 2}, true))
+	k.publish()
+	require.Equal(t, first, k.View().KeysInUse[0])
+	require.NoError(t, k.Take(&join.MetaReply{Roster: rotated(k, operator, third), GossipKeys: [][]byte{third}, GossipKey: 3}, true))
+	k.publish()
+	require.Equal(t, third, k.View().KeysInUse[0])
+}
+
+// What a roster names and nobody has given yet is no reason to go back to an older key.
+func TestRestartBeforeTheNewKeyIsHere(t *testing.T) {
+	k, operator, reopen := openTestKeeper(t)
+	second, third := bytes.Repeat([]byte{7}, gossip.KeyBytes), bytes.Repeat([]byte{8}, gossip.KeyBytes)
+	require.NoError(t, k.Take(&join.MetaReply{Roster: rotated(k, operator, second), GossipKeys: [][]byte{second}, GossipKey: 2}, true))
+	k.publish()
+	require.NoError(t, k.Take(&join.MetaReply{Roster: rotated(k, operator, third)}, true))
+	again := reopen()
+	require.Equal(t, uint32(3), again.View().Roster.GossipKey)
+	require.Equal(t, uint32(2), again.View().GossipKey)
+	require.Equal(t, second, again.View().KeysInUse[0])
+}
