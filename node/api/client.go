@@ -280,9 +280,18 @@ func parse[T any](data []byte, err error) (*T, error) {
 	return &v, nil
 }
 
-// do sends a request and returns the body of a successful response.
+// do is like roundTrip, and records a successful POST request for Changed.
 func (c *Client) do(ctx context.Context, method, path, kind string, in []byte) ([]byte, error) {
-	resp, err := c.open(ctx, method, path, kind, in, nil)
+	data, err := c.roundTrip(ctx, method, path, kind, in)
+	if err == nil && method == http.MethodPost {
+		c.changed.Store(true)
+	}
+	return data, err
+}
+
+// roundTrip sends a request and returns the body of a successful response.
+func (c *Client) roundTrip(ctx context.Context, method, path, kind string, in []byte) ([]byte, error) {
+	resp, err := c.open(ctx, method, path, kind, in)
 	if err != nil {
 		return nil, err
 	}
@@ -291,20 +300,14 @@ func (c *Client) do(ctx context.Context, method, path, kind string, in []byte) (
 	if err != nil {
 		return nil, c.connectionProblem(ctx, err)
 	}
-	if method == http.MethodPost {
-		c.changed.Store(true)
-	}
 	return data, nil
 }
 
 // open sends a request and returns the response if it is successful. The caller closes the body.
-func (c *Client) open(ctx context.Context, method, path, kind string, in []byte, header http.Header) (*http.Response, error) {
+func (c *Client) open(ctx context.Context, method, path, kind string, in []byte) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "http://localhost"+path, bytes.NewReader(in))
 	if err != nil {
 		return nil, ProblemOf(err)
-	}
-	for k, v := range header {
-		req.Header[k] = v
 	}
 	if kind != "" {
 		req.Header.Set("Content-Type", kind)

@@ -77,7 +77,7 @@ var errIterationStopped = fmt.Errorf("api: the reader has left")
 // stream reads server-sent events and passes each to take, until take returns an error. It calls
 // broke at most once, and never after errIterationStopped or after ctx has ended.
 func (c *Client) stream(ctx context.Context, path string, take func(name string, data []byte) error, broke func(error)) {
-	resp, err := c.open(ctx, http.MethodGet, path, "", nil, nil)
+	resp, err := c.open(ctx, http.MethodGet, path, "", nil)
 	if err != nil {
 		if ctx.Err() == nil {
 			broke(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -28,18 +27,10 @@ func (s *Server) postRoom(r *http.Request) (any, error) {
 // Room checks whether the reachable robots have enough disk space for a release. The result is
 // empty if the agent is too old to support the request.
 func (c *Client) Room(ctx context.Context, rel *manifest.Release) (*node.Room, error) {
-	resp, err := c.open(ctx, http.MethodPost, "/v1/room", "application/octet-stream", rel.Encode(), nil)
+	data, err := c.roundTrip(ctx, http.MethodPost, "/v1/room", "application/octet-stream", rel.Encode())
 	var p *Problem
 	if errors.As(err, &p) && (p.status == http.StatusNotFound || p.status == http.StatusForbidden) { // an older agent returns 403 to the socket's group
 		return &node.Room{Schema: node.RoomSchema, Component: rel.Component, Version: rel.Version}, nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
-	if err != nil {
-		return nil, c.connectionProblem(ctx, err)
-	}
-	return parse[node.Room](data, nil)
+	return parse[node.Room](data, err)
 }

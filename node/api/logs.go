@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"strings"
 
@@ -45,17 +44,10 @@ func (c *Client) postReadOnly(ctx context.Context, path string, q any) ([]byte, 
 	if err != nil {
 		return nil, ProblemOf(err)
 	}
-	resp, err := c.open(ctx, http.MethodPost, path, "application/json", data, nil)
+	data, err = c.roundTrip(ctx, http.MethodPost, path, "application/json", data)
 	var p *Problem
 	if errors.As(err, &p) && p.status == http.StatusNotFound && strings.HasSuffix(p.Reason, path) {
 		p.Reason, p.Next = "the agent here runs an older Starling, which does not know this command", "update it, and start it anew"
 	}
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	if data, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes)); err != nil {
-		return nil, c.connectionProblem(ctx, err)
-	}
-	return data, nil
+	return data, err
 }

@@ -38,10 +38,8 @@ func newStream(w http.ResponseWriter) (*stream, error) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(http.StatusOK)
-	return s, s.flush()
+	return s, s.rc.Flush()
 }
-
-func (s *stream) flush() error { return s.rc.Flush() }
 
 // send writes one event. id and name may be empty.
 func (s *stream) send(id, name string, v any) error {
@@ -66,7 +64,7 @@ func (s *stream) write(text string) error {
 	if _, err := s.w.Write([]byte(text)); err != nil {
 		return err
 	}
-	return s.flush()
+	return s.rc.Flush()
 }
 
 // events streams past and future events after the number in ?since= or Last-Event-ID. Without

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/internal/alert"
@@ -123,7 +126,9 @@ func (v *evaluation) fromWarning(code, member, name string, after time.Duration,
 }
 
 // isOnline reports whether gossip considers a member alive or suspect.
-func isOnline(w *node.NodeView) bool { return w.State == "alive" || w.State == "suspect" }
+func isOnline(w *node.NodeView) bool {
+	return w.State == gossip.Alive.String() || w.State == gossip.Suspect.String()
+}
 
 // isolated reports whether this node reaches no other member. It then knows nothing about the
 // swarm.
@@ -135,7 +140,7 @@ func silent(v *evaluation) {
 		next = "this machine hears nobody, and may be the one that is out of reach: starling status"
 	}
 	for _, w := range v.members {
-		if id := string(w.ID); !isOnline(w) && w.Role != "operator" && !v.goodbyes[id] {
+		if id := string(w.ID); !isOnline(w) && w.Role != member.Operator.String() && !v.goodbyes[id] {
 			v.holds(id, "", v.cfg.SilentFor, alert.Description{
 				Text: id + " has been silent for " + human.FormatDuration(v.cfg.SilentFor) + " or more, and said no goodbye", Next: next, Over: id + " is not silent any more",
 			})
@@ -153,7 +158,7 @@ func held(v *evaluation) {
 		id := strconv.FormatUint(r.ID, 10)
 		which := fmt.Sprintf("rollout %s of %s %s", id, r.Component, r.Release.Version)
 		switch {
-		case r.Status == "held":
+		case r.Status == order.Held.String():
 			v.holds("", id, v.cfg.HeldFor, alert.Description{
 				Text: which + " is held: " + r.Reason, Over: which + " is not held any more",
 				Next: "starling rollout explain; to go on: starling rollout resume " + id + "; to take it back: starling rollout rollback " + id,

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/internal/alert"
 	"github.com/starling-swarm/starling/node/internal/reports"
@@ -62,7 +63,7 @@ func battery(v *evaluation) {
 	low := float64(v.cfg.BatteryBelow)
 	for _, w := range v.members {
 		switch id, left := string(w.ID), v.measured(w).battery; {
-		case w.Role == "operator": // a laptop warns about its own battery
+		case w.Role == member.Operator.String(): // a laptop warns about its own battery
 		case left < low:
 			v.holds(id, "", 0, alert.Description{Text: fmt.Sprintf("the battery of %s is at %.0f %%", id, math.Floor(left)), Next: "charge it", Over: "the battery of " + id + " is charged again"})
 		case !(left >= min(low+hysteresis, (low+100)/2)): // also true for NaN
@@ -104,7 +105,7 @@ func (v *evaluation) diskError(w *node.NodeView) string {
 		case !isOnline(w):
 		case strings.HasPrefix(r.Reason, reports.DiskRefuses):
 			return r.Reason
-		case strings.HasPrefix(r.Reason, reports.NoRoom) && r.Result == "deferred":
+		case strings.HasPrefix(r.Reason, reports.NoRoom) && r.Result == member.Deferred.String():
 			return "no room for a release" + strings.TrimPrefix(r.Reason, reports.NoRoom)
 		}
 	}
