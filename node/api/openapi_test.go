@@ -14,15 +14,15 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-const introduction = `Every node serves this on a unix socket, ` + "`api.sock`" + ` in its directory:
+const introduction = `Every node serves this API on a unix socket, ` + "`api.sock`" + ` in its directory:
 
     curl --unix-socket /var/lib/starling/api.sock http://localhost/v1/status
 
-The socket's permissions are the guard. What changes the swarm carries a signature that the swarm checks, or needs the operator's key.
-A group that ` + "`api_group`" + ` in robot.yaml lets in may use each GET, and what is marked ` + "`x-group: true`" + `.
+The socket's permissions control access. A request that changes the swarm carries a signature that the swarm verifies, or needs the operator's key.
+The group set as ` + "`api_group`" + ` in robot.yaml may use every GET route, and the routes marked ` + "`x-group: true`" + `.
 
-Routes and keys are only ever added: pass over keys and words that you do not know. In a request an unknown key is refused.
-A body of JSON has at most 64 KiB. Text may come from robots: show it as text.`
+Routes and keys are only ever added, so clients must ignore unknown keys and values. An unknown key in a request is rejected.
+A JSON request body is limited to 64 KiB. Strings may come from robots, so display them as plain text.`
 
 // openapi.yaml is what the routes, the Go types and their comments make.
 func TestOpenAPIIsCurrent(t *testing.T) {
@@ -33,9 +33,9 @@ func TestOpenAPIIsCurrent(t *testing.T) {
 		name, text string
 		routes     []route
 	}{
-		{"look", "These change nothing.", lookRoutes},
+		{"look", "Read-only requests.", lookRoutes},
 		{"machine", "This machine, its program and its images.", machineRoutes},
-		{"swarm", "Signed commands, and what an operator's node does.", swarmRoutes},
+		{"swarm", "Signed commands, and the functions of an operator's node.", swarmRoutes},
 	} {
 		tags = append(tags, object{{"name", group.name}, {"description", group.text}})
 		for _, r := range group.routes {
@@ -68,12 +68,12 @@ func TestOpenAPIIsCurrent(t *testing.T) {
 }
 
 func problemText() string {
-	text := "Every answer that is no success. More codes may come; an unknown one is a failure.\n\n| code | status | meaning |\n|---|---|---|\n"
+	text := "The body of every error response. More codes may be added, so treat an unknown code as a failure.\n\n| code | status | meaning |\n|---|---|---|\n"
 	for _, c := range Codes()[1:] {
 		text += fmt.Sprintf("| `%s` | %d | %s |\n", c.Code, c.HTTP, c.Meaning)
 	}
-	return text + "\nThe status of `usage` is 404 for a route, member, rollout, release or document that is not there, and 413 for a body that is too large. " +
-		"That of `refused` is 403 for what the group may not do and for a write by a web page of another origin, and 421 for another Host than localhost or a loopback address."
+	return text + "\nThe status of `usage` is 404 for a route, member, rollout, release or document that does not exist, and 413 for a body that is too large. " +
+		"The status of `refused` is 403 for a request that the group may not send and for a cross-origin write, and 421 for a Host other than localhost or a loopback address."
 }
 
 func content(kind string, schema object, more ...entry) object {
@@ -105,7 +105,7 @@ func (r route) operation(s *schemas, tag string) object {
 	}
 	responses := object{{"200", r.success(s)}}
 	if _, health := r.out.(Health); health {
-		responses = append(responses, entry{"503", object{{"description", "The node does not work."}, {"content", r.success(s).get("content")}}})
+		responses = append(responses, entry{"503", object{{"description", "The node is unhealthy."}, {"content", r.success(s).get("content")}}})
 	}
 	return append(op, entry{"responses", append(responses, entry{"default", object{{"$ref", "#/components/responses/Problem"}}})})
 }
