@@ -16,7 +16,7 @@ var update = flag.Bool("update", false, "add what is new to the lists in testdat
 
 func TestRoutes(t *testing.T) {
 	routes := New(nil, Options{}).mux.patterns
-	promise.Check(t, *update, "routes", slices.DeleteFunc(routes, func(r string) bool { return r == "/" })) // which refuses
+	promise.Check(t, *update, "routes", slices.DeleteFunc(routes, func(r string) bool { return r == "/" })) // "/" is the not-found handler
 }
 
 // Scripts depend on the numbers.
@@ -28,7 +28,7 @@ func TestExitCodes(t *testing.T) {
 	promise.Check(t, *update, "exit-codes", lines)
 }
 
-// Programs depend on the keys of what the API serves, and of what it takes.
+// Programs depend on the JSON keys of requests and responses.
 func TestKeys(t *testing.T) {
 	var lines []string
 	for name, of := range map[string]any{

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// talkative is a probe that tells a secret when it fails.
+// talkative is a probe whose failure message contains a secret.
 type talkative struct{ fails atomic.Bool }
 
 func (p *talkative) Probe(context.Context) error {
@@ -57,7 +57,7 @@ func TestTheGroupIsNotToldWhyAProbeFails(t *testing.T) {
 	l.await("it fails", tells(func() bool { return p.Probes[0].Result == "fails" }))
 	require.Equal(t, "password hunter2 is wrong", p.Probes[0].Text)
 
-	w := httptest.NewRecorder() // the system names no caller
+	w := httptest.NewRecorder() // the caller is unidentified
 	api.New(l.n, api.Options{Shared: true}).Handler().ServeHTTP(w, httptest.NewRequest("GET", "http://localhost/v1/nodes/r01/own", nil))
 	require.Contains(t, w.Body.String(), `"result":"fails"`)
 	require.NotContains(t, w.Body.String(), "hunter2")

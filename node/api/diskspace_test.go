@@ -27,7 +27,7 @@ func TestRoomIsAskedForAnUnsignedRelease(t *testing.T) {
 	_, err = l.Room(l.ctx, rel)
 	problem(t, api.Usage, err)
 
-	// An older agent has no such route, and tells a group that it may not.
+	// An older agent lacks the route. It responds with 404, or with 403 to the socket's group.
 	for _, status := range []int{http.StatusNotFound, http.StatusForbidden} {
 		ln, err := api.Listen(l.ctx, filepath.Join(t.TempDir(), "api.sock"))
 		require.NoError(t, err)

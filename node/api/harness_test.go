@@ -41,13 +41,13 @@ func loopback(dir string) node.Config {
 	return node.Config{Dir: dir, Gossip: "127.0.0.1:0", Bulk: "127.0.0.1:0", Control: "127.0.0.1:0", Advertise: "127.0.0.1", Profile: "local"}
 }
 
-// newLaptop founds the swarm orchard-3 and starts its operator's node. history is
-// what the node is to find in its history, one line of JSON each.
+// newLaptop creates the swarm orchard-3 and starts its operator's node. history is the initial
+// content of the node's history file, one JSON object per line.
 func newLaptop(t *testing.T, history string) *laptop {
 	return newLaptopOf(t, history, func(*node.Config) {})
 }
 
-// newLaptopOf is newLaptop with a configuration that was changed.
+// newLaptopOf is like newLaptop, but lets change modify the configuration.
 func newLaptopOf(t *testing.T, history string, change func(*node.Config)) *laptop {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	t.Cleanup(cancel)
@@ -93,7 +93,7 @@ func start(t *testing.T, ctx context.Context, cfg node.Config) (*node.Node, stri
 	return n, socket
 }
 
-// robot joins another node with an invite of the API's making.
+// robot starts another node and joins it with an invite created through the API.
 func (l *laptop) robot(name string) *node.Node {
 	i, err := l.Invite(l.ctx, node.InviteRequest{Labels: map[string]string{"model": "mk1"}})
 	require.NoError(l.t, err)
@@ -108,7 +108,7 @@ func (l *laptop) robot(name string) *node.Node {
 	return n
 }
 
-// until reads statuses from the watch stream until one is as wanted.
+// until reads the watch stream until a status satisfies cond.
 func (l *laptop) until(what string, cond func(*node.Status) bool) *node.Status {
 	l.t.Helper()
 	for s, err := range l.Watch(l.ctx) {
@@ -131,7 +131,7 @@ func problem(t *testing.T, code api.Code, err error) *api.Problem {
 	return p
 }
 
-// bare talks HTTP over the socket without the Client.
+// bare returns a plain HTTP client for the socket.
 func bare(socket string) *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: dialer(socket), DisableKeepAlives: true}}
 }

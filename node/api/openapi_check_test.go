@@ -15,13 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A checker holds answers against openapi.yaml, as a reader of that file would, but knows no further keys.
+// A checker validates responses against openapi.yaml. It also rejects keys that the document lacks.
 type checker struct {
 	t      *testing.T
 	ctx    context.Context
 	doc    *openapi3.T
-	routes http.ServeMux   // tells which route an address has
-	well   map[string]bool // routes that have answered with success
+	routes http.ServeMux   // maps a URL to its route
+	well   map[string]bool // routes that have returned a success
 }
 
 func newChecker(t *testing.T) *checker {
@@ -49,7 +49,8 @@ func fits(s *openapi3.SchemaRef, data []byte) error {
 	return s.Value.VisitJSON(v, openapi3.EnableJSONSchema2020(), openapi3.EnableFormatValidation(), openapi3.MultiErrors())
 }
 
-// open sends "GET /v1/status", and returns what the document says of the answer. An empty body is the document's example.
+// open sends a request such as "GET /v1/status" and returns the response with its documented media
+// type. An empty body is replaced by the document's example.
 func (c *checker) open(socket, line, body string, header http.Header) (*http.Response, *openapi3.MediaType) {
 	c.t.Helper()
 	method, target, _ := strings.Cut(line, " ")
@@ -90,7 +91,7 @@ func (c *checker) open(socket, line, body string, header http.Header) (*http.Res
 	return resp, m
 }
 
-// ask checks an answer, whether it is a success or a problem.
+// ask sends a request and validates the response, whether it is a success or a problem.
 func (c *checker) ask(socket, line, body string) (status int, answer []byte) {
 	c.t.Helper()
 	resp, m := c.open(socket, line, body, nil)
@@ -104,7 +105,7 @@ func (c *checker) ask(socket, line, body string) (status int, answer []byte) {
 	return resp.StatusCode, answer
 }
 
-// must checks an answer that is a success.
+// must is like ask, and requires a success.
 func (c *checker) must(socket, line, body string) {
 	c.t.Helper()
 	if status, answer := c.ask(socket, line, body); status != http.StatusOK {

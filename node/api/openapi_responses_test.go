@@ -24,14 +24,16 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// looks are asked of each node at each moment; where the answer is a problem, that is checked.
+// looks lists the GET routes that are requested from every node in every phase. Error responses are
+// validated too.
 var looks = strings.Fields(`status health nodes nodes/r01 nodes/r01/own nodes/op/own nodes/r01/links nodes/op/links releases rollouts rollouts/1 rollouts/1/course explain explain?node=r01
 	alerts metrics metrics?node=r01&day=true facts store work gate conditions trust roster`)
 
-// unasked are routes whose success is not checked here: they change who rules the swarm, and answer with an Outcome.
+// unasked lists the routes whose success is not tested here. They change who controls the swarm,
+// and return an Outcome.
 var unasked = []string{"POST /v1/level", "POST /v1/publish", "POST /v1/succession"}
 
-// A swarm lives from before its start through a rollout to a revoked robot, and all that it answers is as the document says.
+// All responses match the document, from before the bootstrap through a rollout to a revocation.
 func TestOpenAPIAgainstRealAnswers(t *testing.T) {
 	t.Parallel()
 	l, c := newLaptop(t, ""), newChecker(t)
@@ -39,7 +41,7 @@ func TestOpenAPIAgainstRealAnswers(t *testing.T) {
 	mute, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer mute.Close()
-	_, outside := l.worker("r00", nil, mute.Addr().String()) // never gets in
+	_, outside := l.worker("r00", nil, mute.Addr().String()) // never joins
 	op, sockets := l.socket, []string{l.socket, outside}
 	look := func() {
 		for _, socket := range sockets {
@@ -138,7 +140,7 @@ func (l *laptop) worker(name string, probe install.Prober, operatorAt ...string)
 	return start(l.t, l.ctx, cfg)
 }
 
-// alerted serves the laptop's node at a second socket, with alerts as a daemon has them.
+// alerted serves the laptop's node on a second socket, with alerting enabled as in the daemon.
 func (l *laptop) alerted() string {
 	socket := filepath.Join(l.dir, "a.sock")
 	ln, err := api.Listen(l.ctx, socket)
@@ -160,7 +162,7 @@ func (l *laptop) await(what string, cond func() bool) {
 	require.Eventually(l.t, cond, 2*time.Minute, 20*time.Millisecond, what)
 }
 
-// startOf starts a rollout whose canary is watched for longer than a test takes.
+// startOf returns the decision that starts a rollout whose canary soak time outlasts the test.
 func (l *laptop) startOf(rel *manifest.Release) *rollout.Decision {
 	v, p := l.n.View(), rollout.DefaultPlan()
 	p.Swarm, p.Release, p.From, p.MinHealthySeconds = v.Swarm, rel.Ref(), v.Order.Component("app").Active, 1

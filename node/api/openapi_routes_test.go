@@ -6,25 +6,27 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A route is what openapi.yaml says of one. in and out are a value of the body's type, octets, or for out streamed.
+// A route describes one operation of openapi.yaml. in and out are a value of the body's type, or
+// octets. out may also be streamed.
 type route struct {
 	pattern, id, summary, text string
 	params                     []param
 	in                         any
-	example                    string // of in, if that is JSON
+	example                    string // an example of in, for JSON bodies
 	out                        any
 }
 
-// A param is in the path if the pattern names it, in the header if it has a capital, else in the query.
+// A param is a path parameter if the pattern names it, a header if its name has a capital letter,
+// and otherwise a query parameter.
 type param struct {
 	name, kind, text string
 	enum             []string
 }
 
-// octets are bytes as they are, and what they hold.
+// octets stands for a binary body. Its value describes the content.
 type octets string
 
-// streamed are the types of server-sent events, by their names.
+// streamed maps the names of server-sent events to their types.
 type streamed object
 
 var (

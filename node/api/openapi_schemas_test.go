@@ -22,7 +22,7 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// renamed are types whose names in Go say too little outside their packages.
+// renamed gives schema names to types whose Go names are unclear outside their packages.
 var renamed = map[string]string{
 	"api.nodeDoc": "NodeDocument", "api.measured": "MetricsRequest",
 	"logs.Request": "LogsRequest", "logs.Answer": "Logs", "logs.Log": "LogPage", "logs.Line": "LogLine",
@@ -30,10 +30,10 @@ var renamed = map[string]string{
 	"audit.Request": "AuditRequest", "audit.Page": "AuditPage", "audit.Head": "AuditHead",
 }
 
-// nullable are the lists, maps and bytes that an answer may have as null.
+// nullable lists the arrays, maps and byte strings that may be null in a response.
 var nullable = []string{"Self.labels", "Invite.labels", "AuditPage.signature", "AuditPage.data", "EvidencePiece.data"}
 
-// documents are the values of the key schema, by type.
+// documents maps each type to the value of its "schema" key.
 var documents = map[string]string{
 	"Status": node.StatusSchema, "Health": "starling.health/v1", "Nodes": node.NodesSchema, "NodeDocument": "starling.node/v1", "OwnView": node.OwnSchema, "Links": node.LinksSchema,
 	"Releases": node.ReleasesSchema, "Rollouts": node.RolloutsSchema, "RolloutDetail": node.RolloutDetailSchema, "Course": node.CourseSchema,
@@ -48,7 +48,8 @@ func nameOf(t reflect.Type) string {
 	return cmp.Or(renamed[path.Base(t.PkgPath())+"."+t.Name()], strings.ToUpper(t.Name()[:1])+t.Name()[1:])
 }
 
-// schemas makes JSON Schemas of Go types as package json encodes them, described by their comments.
+// schemas generates JSON Schemas for Go types as encoding/json encodes them. Descriptions come from
+// the Go comments.
 type schemas struct {
 	t        *testing.T
 	comments map[string]map[string]string // by package, then by "Type" and "Type.Field"
@@ -56,14 +57,14 @@ type schemas struct {
 	made     map[string]object
 }
 
-// of is the schema of a type in an answer; that of a struct refers to made.
+// of returns the schema of a type in a response. For a struct it returns a reference into s.made.
 func (s *schemas) of(t reflect.Type) object {
 	switch k := t.Kind(); {
 	case k == reflect.Pointer:
 		return s.of(t.Elem())
 	case t == reflect.TypeFor[time.Time]():
 		return object{{"type", "string"}, {"format", "date-time"}}
-	case t.Implements(reflect.TypeFor[json.Marshaler]()): // say here what it makes
+	case t.Implements(reflect.TypeFor[json.Marshaler]()): // unsupported: add a case for its encoding
 	case k == reflect.String, t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
 		return object{{"type", "string"}}
 	case k == reflect.Bool:
@@ -87,7 +88,8 @@ func (s *schemas) of(t reflect.Type) object {
 	return nil
 }
 
-// request is the schema of a body: any key may be left out, and no other may be there.
+// request returns the schema of a request body. All keys are optional, and unknown keys are
+// forbidden.
 func (s *schemas) request(t reflect.Type) object { return s.named(t, true) }
 
 func (s *schemas) orNull(t reflect.Type, null bool) object {
@@ -122,7 +124,7 @@ func (s *schemas) named(t reflect.Type, request bool) object {
 	return object{{"$ref", "#/components/schemas/" + name}}
 }
 
-// keyOf is a field's key, empty if it has none, and whether it may be absent.
+// keyOf returns a field's JSON key, or "" if it has none, and whether the key is optional.
 func keyOf(f reflect.StructField) (key string, optional bool) {
 	key, options, _ := strings.Cut(f.Tag.Get("json"), ",")
 	if key == "-" || !f.IsExported() || f.Anonymous && key == "" {
@@ -164,7 +166,7 @@ var (
 	goNil  = regexp.MustCompile(`\b[Nn]il\b`)
 )
 
-// comment is that of a type or of its field, with keys in place of the fields' names.
+// comment returns the comment of a type or a field, with field names replaced by JSON keys.
 func (s *schemas) comment(t reflect.Type, field string) string {
 	if s.comments[t.PkgPath()] == nil {
 		s.comments[t.PkgPath()] = s.read(filepath.Join("..", "..", strings.TrimPrefix(t.PkgPath(), "github.com/starling-swarm/starling/")))
@@ -185,7 +187,8 @@ func (s *schemas) comment(t reflect.Type, field string) string {
 	return goNil.ReplaceAllString(strings.Join(strings.Fields(text), " "), "none")
 }
 
-// read finds the comments of a package's structs. A field without one has that of a field above which names it.
+// read returns the comments of a package's structs. A field without a comment inherits an earlier
+// field's comment that mentions it.
 func (s *schemas) read(dir string) map[string]string {
 	out := map[string]string{}
 	files, err := filepath.Glob(filepath.Join(dir, "*.go"))

@@ -24,7 +24,7 @@ The group set as ` + "`api_group`" + ` in robot.yaml may use every GET route, an
 Routes and keys are only ever added, so clients must ignore unknown keys and values. An unknown key in a request is rejected.
 A JSON request body is limited to 64 KiB. Strings may come from robots, so display them as plain text.`
 
-// openapi.yaml is what the routes, the Go types and their comments make.
+// openapi.yaml matches the document generated from the routes, the Go types and their comments.
 func TestOpenAPIIsCurrent(t *testing.T) {
 	var told []string
 	s := &schemas{t: t, comments: map[string]map[string]string{}, types: map[string]reflect.Type{}, made: map[string]object{}}
@@ -147,7 +147,7 @@ func (p param) describe(pattern string) object {
 	return object{{"name", p.name}, {"in", in}, {"required", in == "path"}, {"description", p.text}, {"schema", schema}}
 }
 
-// An object is one of JSON whose keys keep their order.
+// An object is a JSON object that preserves the order of its keys.
 type object []entry
 
 type entry struct {
@@ -181,10 +181,10 @@ func asYAML(t *testing.T, o object) []byte {
 	require.NoError(t, yaml.Unmarshal(data, &doc))
 	var restyle func(n *yaml.Node)
 	restyle = func(n *yaml.Node) {
-		if n.Kind != yaml.SequenceNode || len(n.Content) > 0 && n.Content[0].Kind != yaml.ScalarNode { // words stay on one line
+		if n.Kind != yaml.SequenceNode || len(n.Content) > 0 && n.Content[0].Kind != yaml.ScalarNode { // keep lists of scalars on one line
 			n.Style = 0
 		}
-		if slices.Contains([]string{"on", "off", "yes", "no"}, n.Value) { // which older readers take for booleans
+		if slices.Contains([]string{"on", "off", "yes", "no"}, n.Value) { // YAML 1.1 parsers read these as booleans
 			n.Style = yaml.DoubleQuotedStyle
 		}
 		for _, below := range n.Content {

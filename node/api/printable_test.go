@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// No escape sequence that somebody has put into a reason reaches a terminal.
+// Escape sequences in a reason never reach a terminal.
 func TestAnswersAreText(t *testing.T) {
 	for in, want := range map[string]string{
 		"plain é <b> \\u001b": "plain é <b> \\u001b",

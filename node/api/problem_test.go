@@ -18,8 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-// The table is documented and scripts depend on it: rows may be added, none may
-// change.
+// The table is documented and scripts depend on it. Rows may be added but not changed.
 func TestExitCodesAreWhatIsDocumented(t *testing.T) {
 	got := map[api.Code]int{}
 	for _, c := range api.Codes() {

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The page of the API has every route, and no other, and says which are open to a group.
+// README.md lists exactly the served routes, and marks those that are open to a group.
 func TestReadmeHasTheRoutes(t *testing.T) {
 	page, err := os.ReadFile("README.md")
 	require.NoError(t, err)

@@ -129,7 +129,7 @@ func refuseDecisions(t *testing.T, l *laptop) {
 	problem(t, api.Usage, err)
 }
 
-// haltAll halts the swarm, sees the robot halted, and ends the halt.
+// haltAll freezes updates, waits until the robot is frozen, and unfreezes them.
 func haltAll(t *testing.T, l *laptop, r *node.Node) {
 	halted := func(on bool) {
 		for r.View().Halted != on {

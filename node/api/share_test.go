@@ -43,7 +43,7 @@ func TestAGroupMayDoWhatAProgramNeeds(t *testing.T) {
 		require.Equal(t, http.StatusTeapot, ask(0, "POST", path), path)
 		require.Equal(t, http.StatusTeapot, ask(os.Geteuid(), "POST", path), path)
 	}
-	s.opts.Shared = false // whom the socket's mode lets in may do all, as ever
+	s.opts.Shared = false // without Shared, every caller that can open the socket has full access
 	require.Equal(t, http.StatusTeapot, ask(stranger, "POST", "/v1/rollback"))
 }
 
@@ -66,7 +66,7 @@ func TestAGroupReachesTheSocket(t *testing.T) {
 	}
 	g, err := user.LookupGroupId(strconv.Itoa(os.Getegid()))
 	require.NoError(t, err)
-	base, err := os.MkdirTemp("/tmp", "starling-*") // t.TempDir may lie where only this user gets to
+	base, err := os.MkdirTemp("/tmp", "starling-*") // t.TempDir may be inaccessible to other users
 	require.NoError(t, err)
 	defer os.RemoveAll(base)
 	require.NoError(t, os.Chmod(base, 0o755))
@@ -82,7 +82,7 @@ func TestAGroupReachesTheSocket(t *testing.T) {
 		require.EqualValues(t, os.Getegid(), info.Sys().(*syscall.Stat_t).Gid, path)
 	}
 
-	// The kernel says who calls.
+	// The kernel identifies the caller.
 	called := make(chan int, 1)
 	go func() {
 		c, err := l.Accept()

@@ -61,7 +61,7 @@ func TestWhatIsNoSocketIsLeftAlone(t *testing.T) {
 	require.ErrorContains(t, err, "api:")
 }
 
-// On a socket that a group shares, the server knows its owner by the connection.
+// On a shared socket, the server identifies the owner from the connection.
 func TestTheOwnerMayDoAllOnASharedSocket(t *testing.T) {
 	l := newLaptop(t, "")
 	path := filepath.Join(l.dir, "shared.sock")
@@ -72,7 +72,7 @@ func TestTheOwnerMayDoAllOnASharedSocket(t *testing.T) {
 	go func() { done <- api.New(l.n, api.Options{Shared: true}).Serve(ctx, ln) }()
 	c := api.Dial(path)
 	_, err = c.Rollback(t.Context(), "app", "")
-	problem(t, api.Usage, err) // no such component here: the request came through
+	problem(t, api.Usage, err) // the component does not exist, so the request passed authorization
 	c.Close()
 	stop()
 	require.NoError(t, <-done)

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// star builds a release of one file and signs it, unless it is not to be listed.
+// star builds a release with one file, and signs it if listed is set.
 func (l *laptop) star(version string, counter uint64, listed bool) (string, *manifest.Release) {
 	dir := l.t.TempDir()
 	require.NoError(l.t, os.WriteFile(filepath.Join(dir, "run"), bytes.Repeat([]byte("v"+version+"\n"), 100<<10), 0o755))
@@ -51,7 +51,7 @@ func TestStoreOfALaptop(t *testing.T) {
 	require.Positive(t, s.Images[0].Bytes)
 	require.Greater(t, s.Disk, s.Free)
 
-	// What comes out is what went in.
+	// The export equals the import.
 	var out bytes.Buffer
 	var told int64
 	require.NoError(t, l.Export(l.ctx, "app", "1.0", true, &out, func(done, total int64) {
@@ -70,7 +70,7 @@ func TestStoreOfALaptop(t *testing.T) {
 	require.NoError(t, b.Close())
 	problem(t, api.Usage, l.Export(l.ctx, "app", "9.9", true, &out, nil))
 
-	// Nothing goes while the swarm has not started, but by hand.
+	// Before the bootstrap, images are only removed manually.
 	gone, err := l.Collect(l.ctx, false)
 	require.NoError(t, err)
 	require.Empty(t, gone.Removed)
@@ -89,7 +89,7 @@ func TestStoreOfALaptop(t *testing.T) {
 	_, err = l.RemoveRelease(l.ctx, "app", "9.9")
 	problem(t, api.Usage, err)
 
-	// The export brings it back.
+	// Importing the export restores the images.
 	_, err = l.Import(l.ctx, again)
 	require.NoError(t, err)
 	all, err = l.Releases(l.ctx)
@@ -121,7 +121,7 @@ func TestDamagedStoreIsMended(t *testing.T) {
 	require.True(t, whole.OK, whole.Text)
 }
 
-// A store above its watermark gives away what nobody needs, and keeps the rest.
+// A store above its high watermark evicts unneeded images and keeps the rest.
 func TestWatermarks(t *testing.T) {
 	l := newLaptopOf(t, "", func(c *node.Config) { c.StoreHigh, c.StoreLow = node.Watermark{Bytes: 1}, node.Watermark{Bytes: 1} })
 	old, gone := l.star("1.0", 1, true)
@@ -148,7 +148,7 @@ func TestWatermarks(t *testing.T) {
 	problem(t, api.Refused, err)
 }
 
-// A robot that was given a file serves it again after a restart.
+// A robot still serves an imported file after a restart.
 func TestRobotKeepsImports(t *testing.T) {
 	l := newLaptop(t, "")
 	path, rel := l.star("1.0", 1, true)
@@ -176,7 +176,7 @@ func TestRobotKeepsImports(t *testing.T) {
 	require.NoError(t, e.Close())
 }
 
-// event waits for one of kind store with this text.
+// event waits for a "store" event with this text.
 func (l *laptop) event(text string) {
 	l.t.Helper()
 	for e, err := range l.Events(l.ctx, 0) {

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// An import that a power cut ended is not taken for whole: the next one goes on with it.
+// An import interrupted by a power cut is not treated as complete, and the next import resumes it.
 func TestImportGoesOnAfterAPowerCut(t *testing.T) {
 	payload, path := t.TempDir(), filepath.Join(t.TempDir(), "1.0.star")
 	require.NoError(t, os.WriteFile(filepath.Join(payload, "run"), bytes.Repeat([]byte("v1.0\n"), 200<<10), 0o755))
@@ -32,7 +32,7 @@ func TestImportGoesOnAfterAPowerCut(t *testing.T) {
 	require.Equal(t, int64(rel.Variants[0].Bytes), whole.Bytes)
 }
 
-// cutOff leaves in the node's directory what an import has when it has just begun.
+// cutOff creates the files of an import that was interrupted right after its start.
 func cutOff(t *testing.T, dir, star string, d manifest.Digest) {
 	b, err := bundle.Open(star)
 	require.NoError(t, err)

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// past is a history that begins at event 50.
+// past returns a history that starts at event 50.
 func past() string {
 	var b strings.Builder
 	for n := 50; n < 53; n++ {
@@ -23,7 +23,7 @@ func past() string {
 	return b.String()
 }
 
-// firsts reads the first n items of the stream of events.
+// firsts reads the first n items of the event stream.
 func firsts(t *testing.T, l *laptop, since uint64, n int) []string {
 	var out []string
 	for h, err := range l.Events(l.ctx, since) {
@@ -68,7 +68,7 @@ func TestEventsArriveWhileWatched(t *testing.T) {
 	begun := false
 	for h, err := range l.Events(l.ctx, 51) {
 		require.NoError(t, err)
-		if !begun { // the stream is open: now something happens
+		if !begun { // the stream is open, so trigger an event
 			begun = true
 			_, err := l.Begin(l.ctx, 1)
 			require.NoError(t, err)
@@ -112,7 +112,7 @@ func TestWatchSaysEachChangeOnce(t *testing.T) {
 	}
 	require.NotEmpty(t, seen)
 
-	// A stream that the node ends is a problem, one that the reader leaves is not.
+	// A stream that the node ends yields a problem. A stream that the client leaves does not.
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
 	for _, err := range l.Watch(ctx) {

@@ -18,12 +18,12 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A robot plays systemd: each start goes through the rescue.
+// A robot simulates systemd: every start goes through the rescue binary.
 type robot struct {
 	Home
 	t        *testing.T
 	d        *Driver
-	ctx      context.Context // of the process that runs
+	ctx      context.Context // the context of the running process
 	restarts int
 }
 
@@ -44,7 +44,7 @@ func (r *robot) write(path, script string) string {
 	return path
 }
 
-// start returns what runs then.
+// start starts the service and returns the program that runs.
 func (r *robot) start() string {
 	program := r.Rescue
 	r.Boot(func(p string) error {

@@ -15,8 +15,9 @@ var (
 	pace  = Timing{MinInterval: 5 * time.Minute, ResolveAfter: time.Minute, FlapWindow: 2 * time.Hour}
 )
 
-// play steps once a minute through a story of one condition: x holds, . is well, ? is unknown, - is not watched,
-// and | is a restart. It returns what was told, below the minute: b, o or d.
+// play runs a Tracker through the story of one condition, one character per minute: x holds, . is
+// healthy, ? is unknown, - is unwatched, and | is a restart. It returns the notice of each minute:
+// b (begun), o (over) or d (dropped).
 func play(story string, after time.Duration) string {
 	t, told := New(pace, nil), ""
 	for i, c := range story {
@@ -85,7 +86,7 @@ func TestAHundredRobotsAreFewMessages(t *testing.T) {
 	tr := New(Timing{GroupWait: 15 * time.Second, MinInterval: 5 * time.Minute}, nil)
 	var holding []Condition
 	var counts []int
-	for step := range 100 { // one more falls silent every five seconds
+	for step := range 100 { // another robot falls silent every five seconds
 		for range 2 {
 			if len(holding) < 100 {
 				holding = append(holding, Condition{Key: Key{Rule: "silent", Member: fmt.Sprint("r", len(holding))}})
@@ -113,7 +114,8 @@ func TestBound(t *testing.T) {
 	require.Zero(t, tr.Overflow())
 }
 
-// Whatever happens, restarts too: beginnings and ends alternate, and at last people know how it stands.
+// For any input, including restarts, firing and resolved notices alternate, and the last notice
+// matches the final state.
 func TestBeginningsAndEndsAlternate(t *testing.T) {
 	for seed := range uint64(50) {
 		r, pace := rand.New(rand.NewPCG(seed, 0)), Timing{GroupWait: time.Minute, MinInterval: 5 * time.Minute, ResolveAfter: time.Minute, FlapWindow: time.Hour}
@@ -123,7 +125,7 @@ func TestBeginningsAndEndsAlternate(t *testing.T) {
 			var holding []Condition
 			for i := range state {
 				if step < 400 && r.IntN(6) == 0 {
-					state[i] = r.IntN(4) // a Standing, or it holds
+					state[i] = r.IntN(4) // an Evaluation, or the condition holds
 				}
 				if state[i] == 3 {
 					holding = append(holding, Condition{Key: keyOf(i), For: time.Duration(i) * time.Minute})

@@ -23,13 +23,13 @@ import (
 
 var hooked = config.Alerts{Webhook: "http://hook.test/secret"}
 
-// A hook is a webhook in the bubble. Its fields are guarded by the swarm's mutex.
+// A hook is a fake webhook inside the synctest bubble. The swarm's mutex guards its fields.
 type hook struct {
 	s     *swarm
-	code  int // 0 is no connection, -1 no answer
+	code  int // HTTP status; 0 fails to connect, and -1 never responds
 	tries int
 	got   []api.AlertMessage
-	seen  func() // when it has a message
+	seen  func() // called for each message
 }
 
 func newHook(s *swarm, code int) *hook {
@@ -96,7 +96,7 @@ func TestMessagesWaitForAWebhookOverARestart(t *testing.T) {
 	}
 }
 
-// The power goes in the moment in which a message leaves.
+// Power is lost at the moment when a message is sent.
 func TestAPowerCutRepeatsNothingUnderAnotherID(t *testing.T) {
 	inSwarm(t, 1, func(s *swarm) {
 		h, file := newHook(s, http.StatusOK), filepath.Join(s.dir, "alerts")
@@ -133,7 +133,7 @@ func TestTheOutboxKeepsTheNewest(t *testing.T) {
 	for i := range maxQueued + 2 {
 		o.add(o.address([]api.AlertMessage{{ID: fmt.Sprint(i)}}))
 	}
-	o.add([]queuedMessage{{Channels: []string{"command"}}}) // of a configuration that is past
+	o.add([]queuedMessage{{Channels: []string{"command"}}}) // a channel from an earlier configuration
 	require.Equal(t, "2", o.first(0).ID)
 	require.Equal(t, []api.AlertWay{{Way: "webhook", Lost: 2, Waiting: maxQueued}}, o.channelStatus())
 }
@@ -154,7 +154,7 @@ func TestARobotWatchesItself(t *testing.T) {
 	})
 }
 
-// It uses a socket on loopback.
+// This test uses a real socket on loopback.
 func TestWebhook(t *testing.T) {
 	got := make(chan string, 4)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

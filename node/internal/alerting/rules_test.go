@@ -20,7 +20,7 @@ const (
 
 func TestSilence(t *testing.T) {
 	inSwarm(t, 4, func(s *swarm) {
-		s.set("unheard", 4) // it is found a while after the start
+		s.set("unheard", 4) // discovered some time after the start
 		s.start(config.Alerts{})
 		s.set("dead", 1)
 		s.set("left", 2)
@@ -28,14 +28,14 @@ func TestSilence(t *testing.T) {
 		s.set("alive", 4)
 		s.within(2*minute, "begun: r01 has been silent for 10m or more, and said no goodbye")
 
-		s.set("unheard", 1, 2) // a new run knows nothing of either
+		s.set("unheard", 1, 2) // after a restart, neither has been seen
 		s.start(config.Alerts{})
 		s.within(hour)
 		require.Len(t, s.Alerts().On, 1)
 		s.set("alive", 1, 2)
 		s.within(2*minute, "over: r01 is not silent any more")
 
-		s.set("dead", 2) // its goodbye was for the last time
+		s.set("dead", 2) // its clean shutdown applied only to the previous outage
 		s.within(11*minute, "begun: r02 has been silent for 10m or more, and said no goodbye")
 		s.change(func() { s.nodes[2].Revoked = true })
 		s.within(minute, "dropped: not watched any more: r02 has been silent for 10m or more, and said no goodbye")
@@ -64,7 +64,7 @@ func TestBattery(t *testing.T) {
 		s.measure("r01", "battery_percent", 19)
 		s.within(hour)
 
-		// None of these says that it is charged.
+		// None of these shows that the battery is charged.
 		s.measure("r01", "battery_percent", 90)
 		s.change(func() { s.fails["r01"] = node.ErrMetricsUnheard })
 		s.within(hour)
@@ -95,7 +95,7 @@ func TestDisk(t *testing.T) {
 		s.within(minute, "begun: the disk of r01 is 96 % full; r02: its disk takes nothing: read-only \\x1b[2Jfile system")
 		require.Equal(t, []string{"r02"}, s.Alerts().Older)
 		s.measure("r01", "disk_percent", 91)
-		s.change(func() { s.nodes[2].Reports = nil }) // as after a start
+		s.change(func() { s.nodes[2].Reports = nil }) // as after a restart
 		s.warn(node.Warning{Code: "disk_full", Text: "the disk was full"})
 		s.within(hour, "begun: op: the disk was full")
 		s.measure("r01", "disk_percent", 90)
@@ -113,7 +113,7 @@ func TestThreshold(t *testing.T) {
 		s.change(hot)
 		s.start(config.Alerts{})
 		s.within(minute, "begun: r01: motor is 91, above 80")
-		s.measure("r01", "motor", 91) // it starts again, and is asked before it has seen the breach anew
+		s.measure("r01", "motor", 91) // it restarts and is polled before it detects the breach again
 		s.within(5 * minute)
 		s.change(hot)
 		s.within(hour)
@@ -160,9 +160,9 @@ func TestQuorum(t *testing.T) {
 		}
 		on(4)
 		s.start(config.Alerts{})
-		on(0) // the end of the day
+		on(0) // all robots are switched off
 		s.within(hour)
-		on(3) // a robot that starts again
+		on(3) // a robot restarts
 		s.within(minute)
 		on(4)
 		s.within(hour)
@@ -225,7 +225,7 @@ func TestTuning(t *testing.T) {
 	})
 }
 
-// Each rule is one that the configuration can switch off.
+// The configuration can disable every rule.
 func TestRulesAreThoseOfTheConfiguration(t *testing.T) {
 	for _, r := range rules {
 		file := filepath.Join(t.TempDir(), "robot.yaml")
@@ -239,10 +239,10 @@ func TestRulesAreThoseOfTheConfiguration(t *testing.T) {
 func TestQuestionsAreFewAndFair(t *testing.T) {
 	for _, c := range []struct {
 		profile           string
-		robots, questions int // in an hour
+		robots, questions int // questions is per hour
 	}{{"lan", 10, 120}, {"lan", 300, 3600}, {"mesh", 100, 720}, {"narrow", 100, 120}} {
 		inSwarm(t, c.robots, func(s *swarm) {
-			s.fails["r01"] = node.ErrMetricsUnheard // which earns it no more turns
+			s.fails["r01"] = node.ErrMetricsUnheard // failures must not make it polled more often
 			s.start(config.Alerts{}, func(to *Config) { to.Profile = c.profile })
 			s.within(hour)
 			s.stop()
@@ -279,7 +279,7 @@ func TestADiskThatFailsKeepsNobodyUntold(t *testing.T) {
 	})
 }
 
-// News that has waited for its turn does not say that what has passed is so now.
+// A delayed notification does not present a cleared condition as current.
 func TestWhatHasPassedIsToldAsSuch(t *testing.T) {
 	inSwarm(t, 2, func(s *swarm) {
 		s.measure("r01", "battery_percent", 10)

@@ -17,14 +17,14 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-// A swarm is what an operator's node knows, as a test has it. It lives in a bubble, and takes the log.
+// A swarm is a fake operator's node. It runs in a synctest bubble and captures the log.
 type swarm struct {
 	t   *testing.T
 	dir string
 
 	mu      sync.Mutex // guards the fields below
 	status  node.Status
-	nodes   []node.NodeView // the operator's, r01, r02, …
+	nodes   []node.NodeView // the operator's node, then r01, r02, …
 	events  []node.Event
 	metrics map[member.ID]node.MetricsView
 	fails   map[member.ID]error
@@ -48,7 +48,7 @@ func inSwarm(t *testing.T, robots int, test func(*swarm)) {
 	})
 }
 
-// start ends the service that runs, and starts another in its directory.
+// start stops the running service and starts another in the same directory.
 func (s *swarm) start(a config.Alerts, change ...func(*Config)) {
 	s.stop()
 	c := Config{Alerts: a, Dir: s.dir, Swarm: true, Log: slog.New(logTo{slog.DiscardHandler, s})}
@@ -65,7 +65,7 @@ func (s *swarm) start(a config.Alerts, change ...func(*Config)) {
 	synctest.Wait()
 }
 
-// within lets time pass, in which just this must be told.
+// within advances time by d and requires exactly these notifications.
 func (s *swarm) within(d time.Duration, want ...string) {
 	s.t.Helper()
 	time.Sleep(d)
@@ -142,7 +142,7 @@ func (s *swarm) Metrics(_ context.Context, id member.ID, _ bool) (*node.MetricsV
 	return &m, nil
 }
 
-// logTo keeps the lines of alerts.
+// logTo is a log handler that captures alert messages.
 type logTo struct {
 	slog.Handler
 	s *swarm

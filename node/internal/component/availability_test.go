@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
 
-// Nobody has what an image lacks: the robot says so after a while, and takes it back when somebody
-// comes who has it.
+// The robot reports after a delay that no member has the missing pieces, and clears the report when
+// such a member appears.
 func TestNobodyHasTheImage(t *testing.T) {
 	r, n := newLone(t)
 	m := storetest.NewSample(1).Manifest

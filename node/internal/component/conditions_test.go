@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A fetch ends when a condition does not hold any more, and is begun again when it does.
+// A download is cancelled when a condition stops holding, and resumes when it holds again.
 func TestAFetchIsInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newLone(t)

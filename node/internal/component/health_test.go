@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A payload that fails its probes after the commit makes its robot say that the release has
-// failed there, once that is no hiccup, and until it has been well for as long.
+// A program that keeps failing its probes after the commit is reported as failed, until it has been
+// healthy for equally long. A brief failure is not reported.
 func TestACommittedReleaseThatIsIllHasFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newLone(t)
@@ -43,7 +43,7 @@ func TestACommittedReleaseThatIsIllHasFailed(t *testing.T) {
 		feel(false, 60)
 		says(member.Good, "probe nav: no fix, since Jan 1 00:00 UTC")
 		require.Zero(t, n.told)
-		feel(true, 60) // a minute in which it is well: what comes next begins anew
+		feel(true, 60) // a healthy minute resets the failure period
 		feel(false, 30)
 		feel(true, 59)
 		says(member.Good, "")
@@ -63,7 +63,7 @@ func TestACommittedReleaseThatIsIllHasFailed(t *testing.T) {
 
 		back := stands
 		back.Phase, back.Release, back.Result, back.Reason = member.Reverted, release("1.2.0", 3), member.Failed, "did not start"
-		r.current.Store(&back) // its rollout counts that it went back
+		r.current.Store(&back) // the rollback still counts for its rollout
 		says(member.Failed, "did not start")
 		n.view = &verified.View{Order: &order.Order{Quarantine: []manifest.Digest{back.Release.Digest}}}
 		says(member.Failed, why)
@@ -78,8 +78,7 @@ func TestACommittedReleaseThatIsIllHasFailed(t *testing.T) {
 	})
 }
 
-// A committed payload that ends again and again is told of, though nothing probes it, until it has run
-// for a while.
+// A committed program in a crash loop is reported even without probes, until it has run stably.
 func TestAProgramThatKeepsEnding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newLone(t)

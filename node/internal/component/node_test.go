@@ -19,14 +19,14 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// loneNode is a node without others: nobody sends anything, and nobody lets a robot switch.
+// loneNode is a fake Node without peers. It downloads nothing and never permits a switch.
 type loneNode struct {
 	view     *verified.View
 	lacks    func() string
 	nowhere  func() int
-	manifest *manifest.Manifest // of every image; nil is none
-	notes    []string           // of its history
-	told     int                // how often the swarm was to hear something
+	manifest *manifest.Manifest // returned for every image; may be nil
+	notes    []string           // the recorded history events
+	told     int                // number of calls to Tell
 }
 
 func (n *loneNode) View() *verified.View    { return n.view }
@@ -77,7 +77,7 @@ func (n *loneNode) Tell()                                       { n.told++ }
 func (n *loneNode) Trouble() string                             { return "" }
 func (n *loneNode) FailPoint(string)                            {}
 
-// newLone is component app of such a node, which does not run.
+// newLone returns a Runner for component app on a loneNode. The Runner is not started.
 func newLone(t *testing.T) (*Runner, *loneNode) {
 	n := &loneNode{}
 	log := slog.New(slog.DiscardHandler)

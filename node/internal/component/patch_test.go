@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// A pack that its notice promises and nobody has is given up after a while.
+// The download of an announced pack that no member has times out.
 func TestAPackThatNobodyHasIsGivenUp(t *testing.T) {
 	r, n := newLone(t)
 	random := make([]byte, 300<<10)

@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// slowNode holds up the machine's goroutine at each report.
+// slowNode blocks the event loop at each report.
 type slowNode struct {
 	*loneNode
 	busy atomic.Bool
@@ -32,7 +32,7 @@ type proberFunc func() error
 
 func (f proberFunc) Probe(context.Context) error { return f() }
 
-// committed makes r a robot that has committed a release in slot A, and asks it once an hour.
+// committed gives r a committed release in slot A, and a probe that runs once an hour.
 func committed(t *testing.T, r *Runner, ask proberFunc) install.Payload {
 	rec := r.u.Record()
 	rec.Phase, rec.HasCommitted, rec.Result = member.Committed, true, member.Good
@@ -51,7 +51,8 @@ func runFor(t *testing.T, r *Runner, d time.Duration) {
 	require.NoError(t, r.Run(ctx))
 }
 
-// The start is over while the machine is held up. An answer that it took before the start would be lost.
+// The start completes while the event loop is blocked. A probe result that the state machine
+// received before the start event would be lost.
 func TestProbesAskOnceTheMachineKnowsOfTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, lone := newLone(t)
@@ -72,7 +73,7 @@ func TestProbesAskOnceTheMachineKnowsOfTheStart(t *testing.T) {
 	})
 }
 
-// unwilling puts off every switch.
+// unwilling defers every switch.
 type unwilling struct {
 	*installtest.Driver
 	refused atomic.Bool
@@ -96,7 +97,7 @@ func TestWhatRunsOnAfterASwitchWasPutOffIsProbed(t *testing.T) {
 		bad := update.SlotRecord{Release: manifest.Ref{Version: "1.1", Counter: 2, Digest: manifest.Sum([]byte("1.1"))}, Manifest: manifest.Sum([]byte("image")), State: update.Whole}
 		rec := r.u.Record()
 		rec.Phase, rec.Current, rec.Into, rec.Target, rec.Slots[update.B] = member.Trial, update.B, update.B, bad.Release, bad
-		rec.Attempts, rec.TrialLeft, rec.MinHealthy = 1, 120, 600 // it cannot be well for long enough
+		rec.Attempts, rec.TrialLeft, rec.MinHealthy = 1, 120, 600 // the trial ends before it can be healthy for long enough
 		r.u = update.New(rec, r.cfg.Update)
 		require.NoError(t, driver.Driver.Activate(t.Context(), r.payload(update.B, bad), false))
 		runFor(t, r, 5*time.Minute)

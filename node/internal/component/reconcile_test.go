@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A halted robot wants nothing any more, also where it only waits to try again; what
-// is on trial or goes back is left alone.
+// A frozen robot cancels all pending work, including retries. A trial or rollback in progress
+// continues.
 func TestUnderHaltNothingIsWanted(t *testing.T) {
 	r, _ := newLone(t)
 	for p := member.Idle; int(p) < member.Phases; p++ {
@@ -29,8 +29,8 @@ func TestUnderHaltNothingIsWanted(t *testing.T) {
 	}
 }
 
-// What is taken back is all that a halted robot leaves, and only while the orders can be
-// believed.
+// A frozen robot leaves a release only if the swarm has rolled it back, and only while there is no
+// alarm.
 func TestOnlyWhatIsTakenBackIsLeftUnderAHalt(t *testing.T) {
 	good, bad := manifest.Ref{Version: "1.0", Digest: manifest.Sum([]byte("1.0"))}, manifest.Ref{Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
 	v := &verified.View{Halted: true, HaltReason: "fire", Order: &order.Order{Components: []order.Component{{Name: "app", Active: good}}, Quarantine: []manifest.Digest{bad.Digest}}}

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// TestProgressAloneIsToldNowAndThen: all else is told at once, however soon after it.
+// Changes of progress alone are rate-limited. All other changes are reported immediately.
 func TestProgressAloneIsToldNowAndThen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newLone(t)

@@ -29,8 +29,8 @@ func copyOf(r *member.Roster) *member.Roster {
 	return &next
 }
 
-// field is a situation of robots r0 … r(n-1), of which the first seats vote; all have
-// been there for an hour.
+// field returns a snapshot of robots r0 … r(n-1), of which the first seats are voters. All have
+// been online for an hour.
 func field(n, seats int) *Snapshot {
 	r := &member.Roster{Format: 1, Swarm: "field", Epoch: 1}
 	s := &Snapshot{
@@ -49,7 +49,7 @@ func field(n, seats int) *Snapshot {
 	return s
 }
 
-// set changes what is known of a member.
+// set modifies the status of a member.
 func (s *Snapshot) set(i member.Index, f func(*Status)) {
 	b := s.Members[i]
 	f(&b)
@@ -60,7 +60,7 @@ func (s *Snapshot) dead(i member.Index) {
 	s.set(i, func(b *Status) { b.Unheard, b.Up = testDead, 0 })
 }
 
-// rolling is a rollout under way.
+// rolling adds a rollout in progress.
 func (s *Snapshot) rolling() {
 	s.State.Rollout = &rollout.Rollout{ID: 7, Status: order.Running}
 }
@@ -74,8 +74,8 @@ func (s *Snapshot) revoke(i member.Index) {
 // asOperator makes a member the operator's node.
 func (s *Snapshot) asOperator(i member.Index) { s.Roster.Members[i].Role = member.Operator }
 
-// TestDecide is what a leader makes of what it sees. "" is nothing; "3>5" gives the
-// seat of 3 to 5, "+5" adds one; "3>*" lets the hash choose.
+// TestDecide checks the leader's decisions. In the expectations, "" is no change, "3>5" replaces
+// voter 3 with 5, "+5" adds voter 5, and "3>*" accepts the candidate that the hash selects.
 func TestDecide(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -169,7 +169,7 @@ func TestDecide(t *testing.T) {
 			require.Equal(t, s.Roster.Members[got.Add.Member].Key, got.Add.Key)
 			require.Equal(t, fmt.Sprintf("r%d-v2", got.Add.Member), got.Add.Server)
 
-			// Others who see the same endorse it, and decide the same.
+			// Voters with the same snapshot endorse the change and reach the same decision.
 			answers := map[member.Index]Answer{got.Add.Member: {Server: got.Add.Server}}
 			for i := range c.n {
 				if m := member.Index(i); m != got.Add.Member {
@@ -183,7 +183,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// The hash that orders members is another one in each electorate: nobody stays first.
+// The ranking hash changes with each voter set, so no member always ranks first.
 func TestRankChangesWithTheElectorate(t *testing.T) {
 	s := field(30, 4)
 	s.dead(2)
@@ -197,13 +197,13 @@ func TestRankChangesWithTheElectorate(t *testing.T) {
 	require.Greater(t, len(first), 10)
 }
 
-// TestObjection is the heart of it: what voters do not endorse, whoever leads.
+// TestObjection checks the changes that voters refuse to endorse, whichever member is the leader.
 func TestObjection(t *testing.T) {
 	index := func(i int) *member.Index { m := member.Index(i); return &m }
 	for _, c := range []struct {
 		name   string
 		change func(s *Snapshot, c *rollout.SetVoters, answers map[member.Index]Answer)
-		want   string // part of the objection; empty is none
+		want   string // substring of the objection; empty if there is none
 	}{
 		{"a dead voter goes", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) {}, ""},
 		{"an honest voter that was heard", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Answer) { c.Remove = index(1) }, "answered"},

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// Silence is what was asked and not answered, by the seat itself.
+// A voter counts as unreachable only for probes to which its replica did not respond.
 func TestRoll(t *testing.T) {
 	seat := func(i int, server string) order.Voter {
 		return order.Voter{Key: envelope.KeyOf(testKey(byte(i))), Server: server}
@@ -26,7 +26,7 @@ func TestRoll(t *testing.T) {
 	}
 	for i := 1; i <= 5; i++ {
 		r.Note(a.Key, Answer{Server: "a", Ready: true}, at(i))
-		r.Note(b.Key, Answer{Ready: true}, at(i)) // the node is there, its replica is not
+		r.Note(b.Key, Answer{Ready: true}, at(i)) // the node responds, but its replica is not running
 	}
 	require.Zero(t, unheard(a, 5))
 	require.Equal(t, 5*time.Minute, unheard(b, 5))

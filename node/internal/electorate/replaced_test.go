@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The old r3 got its seat as the first change of a generation, and kept it through a renewal. The
-// new r3 is the only one who can take it, as the first change of this one.
+// The old r3 became a voter in the first change of a generation, and stayed one through a renewal.
+// The new r3 is the only candidate to replace it, in the first change of this generation.
 func TestANewComputerGetsASeatOfItsOwn(t *testing.T) {
 	s := field(5, 4)
 	s.State.Electorate.Voters[3].Server = "r3-v2"

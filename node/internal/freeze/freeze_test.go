@@ -41,14 +41,14 @@ func token(counter uint64, halted bool, by ed25519.PrivateKey) []byte {
 	return (&halt.Token{Format: halt.Format, Swarm: "hall", Counter: counter, Halted: halted, Reason: "smoke"}).Seal().Sign(by).Encode()
 }
 
-// A robot is a node's directory without a node.
+// A robot is a node's directory without a running node.
 type robot struct {
 	dir   statedir.Dir
-	held  *net.UDPConn // its port, until its service starts
+	held  *net.UDPConn // reserves its port until its service starts
 	heard chan halt.Token
 }
 
-// row is robots of which each knows the address of the next.
+// row returns a chain of robots, each of which knows the address of the next.
 func row(t *testing.T, n int) (all []*robot) {
 	keys, signers := []envelope.Key{envelope.KeyOf(operator)}, []ed25519.PrivateKey{operator}
 	b, err := trust.Init([]envelope.Key{envelope.KeyOf(keyOf(201))}, 1, keys, trust.Signers{Owner: []ed25519.PrivateKey{keyOf(201)}, Operator: signers}, time.Now())
@@ -101,7 +101,7 @@ func (r *robot) hears(t *testing.T, counter uint64, halted bool) {
 	}
 }
 
-// tell gives a token out from r, until so many have answered.
+// tell sends a token from r until the given number of members have acknowledged it.
 func (r *robot) tell(t *testing.T, sealed []byte, answers int) (told []string, err error) {
 	s, err := Read(r.dir)
 	require.NoError(t, err)
@@ -136,13 +136,13 @@ func TestAHaltSpreadsWithoutNodes(t *testing.T) {
 	last.start(t)
 	last.hears(t, 7, true)
 
-	all[0].start(t) // was off, and nobody knows where it is
+	all[0].start(t) // it was offline, and no member knows its address
 	all[0].hears(t, 7, true)
 	_, err = all[0].tell(t, token(6, false, operator), 1)
 	require.ErrorIs(t, err, halt.ErrOld)
 	require.ErrorContains(t, err, "known is 7")
 
-	// One node hears of its end.
+	// One node receives the token that lifts the freeze.
 	end := &halt.Token{Format: halt.Format, Swarm: "hall", Counter: 8, Reason: "smoke"}
 	require.NoError(t, halt.Load(all[0].dir.Path("halt")).Accept(end, token(8, false, operator)))
 	last.hears(t, 8, false)
@@ -205,7 +205,7 @@ func TestACutLeavesOneToken(t *testing.T) {
 	}
 }
 
-// A second cut must not meet the only block that the first has left whole.
+// A second power cut must not damage the only block that the first left intact.
 func TestATornBlockIsWrittenFirst(t *testing.T) {
 	old, next, torn := block([]byte("old")), block([]byte("next")), make([]byte, blockBytes)
 	require.Equal(t, []int{0, blockBytes}, toWrite(slices.Concat(old, old), next))
@@ -215,7 +215,8 @@ func TestATornBlockIsWrittenFirst(t *testing.T) {
 	require.Empty(t, toWrite(slices.Concat(next, next), next), "a start writes nothing")
 }
 
-// The components of a node all ask at the moment of a halt.
+// All components of a node call Served at once during a freeze, and must not mistake each other for
+// the service.
 func TestWhoAsksIsNoService(t *testing.T) {
 	d := statedir.Dir(t.TempDir())
 	require.NoError(t, os.WriteFile(d.Path(fileName), nil, 0o600))

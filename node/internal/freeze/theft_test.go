@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/halt"
 )
 
-// The node has written the new keys down and nothing else: it is dead since, with the thief's token in its file.
+// The node stored the new keys and then died, with the thief's token still in its file.
 func TestAThiefsLastWordEndsWithHisKey(t *testing.T) {
 	t.Parallel()
 	r, next := row(t, 1)[0], keyOf(202)

@@ -20,9 +20,9 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// BenchmarkImport imports a tree of 100,000 files of 1 KiB, and starts with it, in turns with
-// tar -x and a sync of the same tree. Each part is in seconds; x-tar is how many times as long
-// as tar the import takes.
+// BenchmarkImport imports a tree of 100,000 files of 1 KiB and restarts with it, alternating with
+// tar -x and a sync of the same tree. Each part is reported in seconds. x-tar is the ratio of the
+// import time to tar's time.
 func BenchmarkImport(b *testing.B) {
 	dir := b.TempDir()
 	tree := filepath.Join(dir, "tree")

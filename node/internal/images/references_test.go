@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// What is read is not removed, and what is being removed is not read before that is done.
+// An image is not removed while it is read, and readers wait for a removal in progress.
 func TestLent(t *testing.T) {
 	var l References
 	d, removed := manifest.Sum([]byte("image")), 0

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// What the release on its way may go back to stays, as does what the active one may.
+// The fallbacks of both the active release and the rollout's target are kept.
 func TestFallbacksAreNeeded(t *testing.T) {
 	docs := verified.DocumentsIn(t.TempDir())
 	known := verified.ReleasesIn(docs)

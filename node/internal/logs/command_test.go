@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// double is a program that runs script on the lines of a printer, "$log".
+// double creates a fake log command that runs script on a printer's file, "$log".
 func double(t *testing.T, name, script string) (string, *printer) {
 	p := newPrinter(t)
 	p.print("")
@@ -73,12 +73,12 @@ esac`)
 	f := follow(t, s, 2)
 	require.Empty(t, f.news())
 	var want []string
-	for i := range 400 { // many have one time, across pages too
+	for i := range 400 { // many lines share a timestamp, also across pages
 		want = append(want, line(100+i/150, fmt.Sprint("line ", i)))
 	}
 	require.Equal(t, want, f.news())
 	require.Empty(t, f.news())
-	late := follow(t, s, 2) // begins among lines of one time
+	late := follow(t, s, 2) // starts among lines that share a timestamp
 	require.Equal(t, want[398:], late.news())
 	want = []string{line(102, "same time"), line(103, "")}
 	require.Equal(t, want, f.news())

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A follower asks as starling logs does. Gaps come as "-- TEXT".
+// A follower reads pages as starling logs does. It renders gaps as "-- TEXT".
 type follower struct {
 	t      *testing.T
 	source Source
@@ -51,7 +51,7 @@ func (f *follower) news() (out []string) {
 	}
 }
 
-// A printer is a program's log, with what install does to it.
+// A printer writes a program's log and rotates it as package install does.
 type printer struct {
 	t           *testing.T
 	path        string
@@ -116,7 +116,8 @@ func TestFollowingLosesNothingInARotation(t *testing.T) {
 	require.Equal(t, append(want, p.count(700)...), f.news())
 }
 
-// Whatever the rhythm, lines come in their order, and none is left out without a word.
+// For any timing of writes and reads, lines arrive in order, and every skipped line is marked by a
+// gap.
 func TestFollowingSaysWhatItSkips(t *testing.T) {
 	r, p := rand.New(rand.NewPCG(1, 2)), newPrinter(t)
 	f, next, told, gaps := follow(t, file(p.path), 0), 0, false, 0

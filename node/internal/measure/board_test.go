@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/series"
 )
 
-// A machine is a Board that runs in a bubble.
+// A machine is a Board that runs in a synctest bubble.
 type machine struct {
 	Board
 	t     *testing.T
@@ -51,7 +51,7 @@ func pass(d time.Duration) {
 	synctest.Wait()
 }
 
-// feed gives a value each second.
+// feed adds one value per second.
 func (m *machine) feed(name string, values ...float64) {
 	for _, v := range values {
 		require.NoError(m.t, m.Add(time.Now(), name, v))
@@ -66,7 +66,7 @@ func (m *machine) noted() (all []string) {
 	return all
 }
 
-// report is what another member gets.
+// report returns the Report as another member receives it.
 func (m *machine) report(d Detail) *Report {
 	r, err := ParseReport(m.Report(time.Now(), d).Encode())
 	require.NoError(m.t, err)
@@ -81,7 +81,7 @@ func (m *machine) values() map[string]float64 {
 	return out
 }
 
-// A release is a driver that has started one.
+// A release is a fake driver that provides a release's sources and thresholds.
 type release struct {
 	install.Driver
 	m   install.Measures
@@ -90,7 +90,7 @@ type release struct {
 
 func (r release) Measures() (install.Measures, error) { return r.m, r.err }
 
-// program starts one, and returns its probe, if it has any, and what stops it.
+// program starts a release, and returns its probe, if any, and a stop function.
 func (m *machine) program(r release) (probe func() error, stop func()) {
 	ctx, cancel := context.WithCancel(m.t.Context())
 	probes, read := m.Program(ctx, "app", r)
@@ -137,7 +137,7 @@ func TestATrialGoesByItsOwnValues(t *testing.T) {
 		fails := hot
 		fails.Fails = true
 		m := start(t, Config{Machine: thresholds(fails)})
-		m.feed("motor", 90, 90, 90, 90, 90) // the release before
+		m.feed("motor", 90, 90, 90, 90, 90) // values from the previous release
 		probe, stop := m.program(release{})
 		require.ErrorIs(t, probe(), install.ErrNotYet, "nothing is measured")
 		m.feed("motor", 90, 90)

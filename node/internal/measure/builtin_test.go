@@ -144,7 +144,7 @@ func TestAnotherMembersReportIsNotTrusted(t *testing.T) {
 	require.ErrorIs(t, err, canonical.ErrFuture)
 }
 
-// As builds of this protocol say it: these bytes must be read for ever.
+// These bytes are the released wire format, and must always remain readable.
 func TestTheProtocolAsSpoken(t *testing.T) {
 	require.Equal(t, "\xa2\x00\x01\x01\x02", string(Question(LastDay)))
 	r, err := ParseReport([]byte("\xa4\x00\x01\x01\xa1\x61k\x61v\x02\x81\x84\x61m\xf9\x3c\x00\x05\xf6\x03\x81\x83\x61n\x61w\x07"))

@@ -10,9 +10,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/netnstest"
 )
 
-// In a network without a default route, such as a field's ad-hoc Wi-Fi: who shows itself is
-// found by those who look for its swarm, at the address it has there, also after that has
-// changed.
+// On a network without a default route, such as ad-hoc Wi-Fi, Find returns an advertised member of
+// its swarm at its current address, also after the address has changed.
 func TestFind(t *testing.T) {
 	if !netnstest.Inside(t) {
 		return
@@ -36,7 +35,7 @@ func TestFind(t *testing.T) {
 		}
 		changed <- struct{}{}
 		var found []Neighbour
-		for len(found) == 0 { // the answering begins anew meanwhile
+		for len(found) == 0 { // the responder is restarting
 			var err error
 			found, err = Find(t.Context(), "orchard.abc")
 			require.NoError(t, err)
@@ -53,7 +52,7 @@ func TestFind(t *testing.T) {
 	<-shown
 }
 
-// Without any network nobody is found, and that is no error.
+// Without a network, Find returns no members and no error.
 func TestNoNetwork(t *testing.T) {
 	if !netnstest.Inside(t) {
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// answer is what a member sends.
+// answer returns a member's mDNS response.
 func answer(t testing.TB, name string, n Neighbour) []byte {
 	ips := []net.IP{net.ParseIP("10.0.0.9"), net.ParseIP("fd00::9")}
 	zone, err := newZone(name, n, ips)

@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/netnstest"
 )
 
-// In a network namespace of its own: an address comes, changes and goes, and each is
-// told and listed.
+// Watch reports, and Addresses reflects, an address that is added, changed and removed. The test
+// runs in its own network namespace.
 func TestWatch(t *testing.T) {
 	if !netnstest.Inside(t) {
 		return
@@ -47,7 +47,7 @@ func TestWatch(t *testing.T) {
 		ip("addr", "del", addr+"/24", "dev", "wlan0")
 	}
 	ip("addr", "add", "10.77.0.5/24", "dev", "wlan0")
-	ip("link", "set", "far0", "down") // the cable is pulled
+	ip("link", "set", "far0", "down") // unplug the cable
 	for len(list()) > 0 {
 		<-changed
 	}

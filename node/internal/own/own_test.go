@@ -39,7 +39,7 @@ func TestParts(t *testing.T) {
 	}
 }
 
-// excessive has too much of everything.
+// excessive returns a View that exceeds every limit.
 func excessive(long string) *View {
 	v := &View{Format: format, Hears: math.MaxUint16, Free: math.MaxUint64, Disk: math.MaxUint64}
 	for i := range 40 {

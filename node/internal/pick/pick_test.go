@@ -13,7 +13,7 @@ type values = map[string]float64
 
 var noon = time.Unix(1_800_000_000, 0)
 
-// exporter is what one says after so many seconds.
+// exporter returns a Prometheus exporter's output after the given number of seconds.
 func exporter(seconds int) []byte {
 	return fmt.Appendf(nil, `# HELP error_meters How far from the path.
 # TYPE error_meters gauge

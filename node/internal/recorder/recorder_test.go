@@ -22,7 +22,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// A bench is member 0 with its recorder, and robots from 1 on.
+// A bench is member 0 with its recorder. The robots have indexes from 1.
 type bench struct {
 	boots uint64
 	*Recorder
@@ -55,7 +55,7 @@ func newBench(t *testing.T, role member.Role, robots int) *bench {
 	return b
 }
 
-// run starts the node anew.
+// run restarts the recorder.
 func (b *bench) run(most, least int64) {
 	if b.stop != nil {
 		b.stop()
@@ -80,7 +80,7 @@ func (b *bench) says(robot int, release string, phase member.Phase) {
 	b.Heard(h, h.Seal("orchard").Sign(b.keys[robot]).Encode())
 }
 
-// at is the segment that covers a time, with how many records it has of each kind.
+// at returns the segment that covers a time, and its number of records of each kind.
 func (b *bench) at(at time.Time) (o audit.Opening, kinds map[audit.Kind]int, data []byte) {
 	p := b.Answer(b.t.Context(), &audit.Request{At: at.UnixMilli()})
 	require.Empty(b.t, p.Refusal)
@@ -124,7 +124,7 @@ func TestOnlyNewsIsRecordedAcrossStarts(t *testing.T) {
 		o, kinds, _ := b.at(time.Now())
 		require.EqualValues(t, 1, o.Number)
 		delete(kinds, audit.Beat)
-		// Heard after each of three starts, and silent at the end.
+		// The robot is present after each of three starts, and silent at the end.
 		require.Equal(t, map[audit.Kind]int{audit.Opened: 1, audit.Started: 3, audit.Trust: 1, audit.Roster: 1, audit.Switch: 2, audit.Report: 1, audit.Presence: 4, audit.Decision: 1}, kinds)
 	})
 }
@@ -222,7 +222,7 @@ func TestOneRobotCannotWashTheAuditOut(t *testing.T) {
 	})
 }
 
-// TestSizes has the figures of the manual.
+// TestSizes checks the sizes that the manual states.
 func TestSizes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, member.Base, 1000)

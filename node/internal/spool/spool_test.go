@@ -26,7 +26,7 @@ func giving(data []byte) Fill {
 	}
 }
 
-// fetch returns the files of a spool, whose signature is good.
+// fetch downloads a spool, verifies its signature and returns its files.
 func fetch(t *testing.T, dir string, fill Fill) map[string]*bytes.Buffer {
 	var s Shelf
 	defer s.Close()

@@ -18,7 +18,7 @@ func member3(t *testing.T) (Dir, Membership) {
 	return d, m
 }
 
-// The disk may damage who a machine is: its copy is as good.
+// A damaged identity file is restored from its backup.
 func TestAMachineKnowsWhoItIs(t *testing.T) {
 	for _, name := range []string{"key", "membership", "key.copy", "membership.copy"} {
 		for damage, do := range map[string]func(string) error{
@@ -55,8 +55,8 @@ func TestWhatHasNoCopyIsLost(t *testing.T) {
 	_, err := d.Key()
 	require.ErrorIs(t, err, ErrDamaged)
 
-	// A person has taken the directory's identity away: copies do not bring it back, nor those
-	// of an earlier one.
+	// If a user has deleted the identity, no backup restores it, including those of an earlier
+	// identity.
 	d, _ = member3(t)
 	require.NoError(t, os.Remove(d.Path("key")))
 	require.NoError(t, os.Remove(d.Path("membership")))
@@ -73,7 +73,7 @@ func TestWhatHasNoCopyIsLost(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotJoined)
 }
 
-// No clock, however wrong for a day, takes the numbers of starts that are left.
+// A temporarily wrong clock cannot exhaust the remaining boot numbers.
 func TestStartsAreCountedWhateverTheClockSays(t *testing.T) {
 	d := Dir(t.TempDir())
 	now := time.Date(2026, 12, 21, 0, 0, 0, 0, time.UTC)
@@ -85,7 +85,7 @@ func TestStartsAreCountedWhateverTheClockSays(t *testing.T) {
 		require.Less(t, n, uint64(maxBootFromClock+100), "%s", at)
 		last = n
 	}
-	// What an earlier version has written does not run over.
+	// A value written by an earlier version does not overflow.
 	require.NoError(t, Save(d.Path("boots"), uint64(math.MaxUint32)+7))
 	n, err := d.NextBoot(now)
 	require.NoError(t, err)

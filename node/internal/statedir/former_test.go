@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Wherever the power goes while a machine leaves, at its next start it has left whole: a new
-// key with an old membership, or the other way round, would be nobody.
+// After a power cut at any point in Leave, the next start completes it. A new key with an old
+// membership, or the reverse, would be unusable.
 func TestLeavingSurvivesAPowerCut(t *testing.T) {
 	for moved := range len(identityFiles) + 1 {
 		d := Dir(t.TempDir())
@@ -36,8 +36,8 @@ func TestLeavingSurvivesAPowerCut(t *testing.T) {
 	}
 }
 
-// A machine that leaves again and again keeps the last few of its former selves, also when
-// its clock has gone back.
+// A machine that leaves repeatedly keeps only its most recent identities, even if its clock has
+// gone backwards.
 func TestTheOldestFormerSelvesAreRemoved(t *testing.T) {
 	d := Dir(t.TempDir())
 	require.NoError(t, os.WriteFile(d.Path("formerly"), nil, 0o600))

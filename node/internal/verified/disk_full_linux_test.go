@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// On a full disk a robot writes down the newest order, a halt and how far it is with
-// an update; documents that others have too do not get the space held for that.
+// On a full disk, a robot still stores the newest order, a halt token and its update record.
+// Documents that other members also have may not use the reserved space.
 func TestAFullDiskKeepsWhatMatters(t *testing.T) {
 	const reserveBytes = 1 << 20
 	dir, fill := durabletest.Disk(t, "8m")

@@ -12,8 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Of each kind of document so many stay: those that were used last, whatever the clock said
-// on some day.
+// The most recently used documents of each kind are kept, even if the clock was temporarily wrong.
 func TestDocumentsThatNobodyUsesGoFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const kind = join.TrustDocument
@@ -35,7 +34,7 @@ func TestDocumentsThatNobodyUsesGoFirst(t *testing.T) {
 		require.NoError(t, err)
 		require.ElementsMatch(t, append(all[len(all)-maxDocs(kind)+1:], used), left)
 
-		ahead := time.Now().AddDate(40, 0, 0) // the clock is set to 2040 and back
+		ahead := time.Now().AddDate(40, 0, 0) // the clock jumps 40 years ahead and back
 		for _, g := range left {
 			require.NoError(t, os.Chtimes(d.file(kind, g), ahead, ahead))
 		}
@@ -49,7 +48,7 @@ func TestDocumentsThatNobodyUsesGoFirst(t *testing.T) {
 	})
 }
 
-// A thousand robots that join within a minute make some hundred lists of members.
+// A thousand robots that join within a minute produce several hundred rosters.
 func TestManyDocumentsAtOnceAreBounded(t *testing.T) {
 	const kind = join.TrustDocument
 	d := DocumentsIn(t.TempDir())

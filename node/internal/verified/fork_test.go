@@ -12,8 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Rosters are made one from the other. The way back is found among the documents, and once
-// it was gone it needs none.
+// Forked follows a roster's ancestors through the stored documents, and afterwards uses its cache.
 func TestForkedFollowsTheWayBack(t *testing.T) {
 	dir := t.TempDir()
 	d := DocumentsIn(dir)
@@ -38,7 +37,7 @@ func TestForkedFollowsTheWayBack(t *testing.T) {
 		require.True(t, d.MadeFrom(last, ours[19], ours[3]))
 		require.False(t, d.MadeFrom(last, ours[19], others[0]))
 		require.False(t, d.MadeFrom(last, ours[19], ours[19]))
-		require.NoError(t, os.RemoveAll(dir)) // the second time without them
+		require.NoError(t, os.RemoveAll(dir)) // the second pass runs without the documents
 	}
 	require.False(t, DocumentsIn(dir).Forked(last, ours[19], others[0]), "who does not know says nothing")
 	require.False(t, DocumentsIn(dir).MadeFrom(last, ours[19], ours[3]), "nor this")

@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// What a swarm has decided outlives its generation; a rollout that was under way, and
-// all that an operator has said of it, does not.
+// A swarm's decisions carry over into the next generation. A rollout in progress and the operator's
+// commands for it do not.
 func TestAGenerationGoesOnWhereTheLastOneStood(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	h := begin(k.View(), operator, 1, "start")

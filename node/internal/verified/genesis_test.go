@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// The disk loses or damages how the generation began, or the copy of it, or an older build
-// wrote none: it is known, and kept twice again.
+// If the genesis or its backup is lost or damaged, or an older build wrote no backup, the genesis
+// is still loaded and both copies are restored.
 func TestTheBeginningIsKeptTwice(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	h := begin(k.View(), operator, 1, "start")

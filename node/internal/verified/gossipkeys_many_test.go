@@ -16,13 +16,14 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// deafFor plays revocations on a lan, some seconds apart on average, for a laptop and robots that ask it
-// at their own pace. It returns the most seconds in a row in which somebody lacks a key that another sends with,
-// and how many seconds after the last revocation that was so for the last time.
+// deafFor simulates revocations on a LAN, on average apart seconds from each other, for a laptop
+// and robots that pull from it independently. It returns the longest period in which a member lacks
+// a key that another encrypts with, and how long after the last revocation that last happened. Both
+// are in seconds.
 func deafFor(t *testing.T, revocations uint32, apart int, r *rand.Rand) (longest, after int) {
 	const pull = 30
 	key := func(n uint32) []byte { return bytes.Repeat([]byte{byte(n)}, gossip.KeyBytes) }
-	all, next := make([]*Keeper, 6), make([]int, 6) // the second in which each revokes, or asks
+	all, next := make([]*Keeper, 6), make([]int, 6) // next is the second at which each member revokes or pulls
 	for i := range all {
 		all[i] = &Keeper{state: View{GossipKeys: [][]byte{key(1)}, GossipKey: 1}}
 		all[i].SpreadKeys(pull * time.Second)

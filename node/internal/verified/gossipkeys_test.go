@@ -11,15 +11,15 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// turning is a keyRotation with its keys, at a time that the test moves.
+// turning is a keyRotation with its keys and a manual clock.
 type turning struct {
 	keyRotation
 	at   time.Time
 	keys [][]byte
 }
 
-// after lets time pass, with all that is due, and says with which key the node sends and
-// with how many it hears.
+// after advances the clock and runs the due steps. It returns the encryption key and the number of
+// decryption keys.
 func (t *turning) after(d time.Duration) (sends byte, hears int) {
 	for end := t.at.Add(d); ; {
 		if t.due.IsZero() || t.due.After(end) {
@@ -58,20 +58,20 @@ func TestKeyTurn(t *testing.T) {
 	is(x, 59*time.Second, 1, 2)
 	is(x, time.Second, 2, 2)
 	is(x, 119*time.Second, 2, 2)
-	is(x, time.Second, 2, 1) // whoever was revoked is heard no more
+	is(x, time.Second, 2, 1) // a revoked member's key is rejected from here on
 	is(x, time.Hour, 2, 1)
 
-	x.hear(3, true) // late: the others send with it
+	x.hear(3, true) // late: the other members already encrypt with it
 	is(x, 0, 3, 2)
 	is(x, 2*time.Minute, 3, 1)
 
-	// One revocation after the other puts it off, until the last key has gone round.
+	// Consecutive revocations postpone the switch until the last key has propagated.
 	x.hear(4, false)
 	is(x, 50*time.Second, 3, 2)
 	x.hear(5, false)
 	is(x, 50*time.Second, 3, 3)
 	x.hear(6, false)
-	is(x, time.Minute, 6, 4) // others may have turned to one in between
+	is(x, time.Minute, 6, 4) // other members may have switched to an intermediate key
 	x = newTurning(1)
 	for k := byte(2); k < 12; k++ {
 		x.hear(k, false)
@@ -81,12 +81,12 @@ func TestKeyTurn(t *testing.T) {
 	is(x, time.Second, 11, 11)
 	is(x, 2*time.Minute, 11, 1)
 
-	x = newTurning(2, 1) // a node that starts does not know since when
+	x = newTurning(2, 1) // a starting node does not know how old its newest key is
 	is(x, 0, 2, 2)
 	is(x, 2*time.Minute, 2, 1)
 }
 
-// Who is late is told by the keys that it gets whether to wait.
+// The keys that a late member receives determine whether it waits before it switches.
 func TestKeysForALateMember(t *testing.T) {
 	old, fresh := []byte{1}, []byte{2}
 	goesRound := View{GossipKeys: [][]byte{fresh, old}, KeysInUse: [][]byte{old, fresh}}
@@ -108,7 +108,7 @@ func TestKeysForALateMember(t *testing.T) {
 	require.Equal(t, third, k.View().KeysInUse[0])
 }
 
-// What a roster names and nobody has given yet is no reason to go back to an older key.
+// A node does not fall back to an older key just because the roster's key has not arrived yet.
 func TestRestartBeforeTheNewKeyIsHere(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	second, third := bytes.Repeat([]byte{7}, gossip.KeyBytes), bytes.Repeat([]byte{8}, gossip.KeyBytes)

@@ -24,7 +24,7 @@ func makeKey(t *testing.T) ed25519.PrivateKey {
 	return key
 }
 
-// openTestKeeper founds a swarm in a directory and opens what is known there.
+// openTestKeeper creates a swarm in a directory and opens its Keeper.
 func openTestKeeper(t *testing.T) (*Keeper, ed25519.PrivateKey, func() *Keeper) {
 	return openTestKeeperAt(t, t.TempDir())
 }
@@ -47,7 +47,7 @@ func openTestKeeperAt(t *testing.T, path string) (*Keeper, ed25519.PrivateKey, f
 	return open(), operator, open
 }
 
-// rotated is the roster after k's, with a new gossip key.
+// rotated returns the successor of k's roster, with a new gossip key.
 func rotated(k *Keeper, operator ed25519.PrivateKey, key []byte) []byte {
 	next := *k.View().Roster
 	next.Epoch, next.Previous = next.Epoch+1, k.View().RosterRef.Digest
@@ -55,8 +55,8 @@ func rotated(k *Keeper, operator ed25519.PrivateKey, key []byte) []byte {
 	return envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(next.Swarm), &next).Sign(operator).Encode()
 }
 
-// A gossip key counts only as far as the roster vouches for it: what a member adds
-// to its answer is not believed, and not written down.
+// Only the gossip key that the roster authenticates is accepted. Extra keys in a member's response
+// are neither used nor stored.
 func TestGossipKeysAreBelievedOnlyWithProof(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	old := k.View().GossipKeys[0]
@@ -73,8 +73,7 @@ func TestGossipKeysAreBelievedOnlyWithProof(t *testing.T) {
 	require.Equal(t, uint32(2), again.View().GossipKey)
 }
 
-// A key that was written down before the roster that names it is set aside after
-// power was lost in between.
+// A stored key is dropped if power was lost before its roster was stored.
 func TestGossipKeyWithoutItsRosterIsSetAside(t *testing.T) {
 	k, _, reopen := openTestKeeper(t)
 	m, err := k.dir.Membership()
@@ -87,7 +86,7 @@ func TestGossipKeyWithoutItsRosterIsSetAside(t *testing.T) {
 	require.Equal(t, uint32(1), again.View().GossipKey)
 }
 
-// An alarm outlives a restart, and a file that cannot be read holds still too.
+// An alarm survives a restart, and an unreadable alarm file also suspends updates.
 func TestAlarmOutlivesARestart(t *testing.T) {
 	k, _, reopen := openTestKeeper(t)
 	require.Empty(t, k.View().Alarm)

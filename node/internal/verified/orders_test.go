@@ -12,13 +12,13 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// begin starts a generation of the swarm that v shows.
+// begin starts a generation of the swarm in v.
 func begin(v *View, operator ed25519.PrivateKey, generation uint32, reason string) *ordertest.Voters {
 	return ordertest.Begin(operator, v.Trust.Roles(), order.Order{Swarm: v.Swarm, Generation: generation, Roster: v.RosterRef, Trust: v.Trust.Ref()}, reason)
 }
 
-// What an answer proves before the order that is refused is kept, and is there
-// after a restart: a robot must never have acted on what it then forgets.
+// The valid orders before a rejected one are kept across a restart. A robot must never forget an
+// order that it has acted on.
 func TestOrdersBeforeARefusedOneAreKept(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	h := begin(k.View(), operator, 1, "start")
@@ -30,8 +30,8 @@ func TestOrdersBeforeARefusedOneAreKept(t *testing.T) {
 	require.Equal(t, uint64(5), reopen().View().Pointer().Index, "after a restart")
 }
 
-// An order that could not be written is written with the next offer, though that
-// brings nothing new.
+// An order that could not be written is written with the next offer, even if that offer has nothing
+// new.
 func TestOrdersThatCouldNotBeWrittenAreWrittenLater(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	h := begin(k.View(), operator, 1, "start")
@@ -45,8 +45,8 @@ func TestOrdersThatCouldNotBeWrittenAreWrittenLater(t *testing.T) {
 	require.Equal(t, uint64(5), reopen().View().Pointer().Index)
 }
 
-// Two certified orders for one index are an alarm, which outlives a restart; the
-// next generation ends it, also if power is lost between its genesis and the end.
+// Two certified orders for one index raise an alarm that survives a restart. The next generation
+// clears it, even if power is lost right after its genesis is stored.
 func TestANewerGenerationEndsTheAlarm(t *testing.T) {
 	other := func(o *order.Order) { o.Halt = 7 }
 	for _, c := range []struct {

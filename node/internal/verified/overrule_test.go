@@ -19,11 +19,12 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// theft is a node in a swarm of two operators: its own key stays, and the thief's is taken out by without.
+// theft is a node in a swarm with two operators. Its own key stays valid, and without revokes the
+// stolen key.
 type theft struct {
 	*laptop
 	thief   ed25519.PrivateKey
-	without *join.MetaReply // made of what was known before the thief has said anything
+	without *join.MetaReply // based on the state before the thief signed anything
 }
 
 func newTheft(t *testing.T) *theft {
@@ -61,8 +62,8 @@ func token(counter uint64, halted bool, by ...ed25519.PrivateKey) *join.MetaRepl
 	return &join.MetaReply{Halt: e.Encode()}
 }
 
-// This node has heard of a start that the operator had not: with the number that the operator takes next, a
-// later one, or the last.
+// This node has seen a thief's genesis that the operator has not. Its generation is the operator's
+// next, a later one, or the highest possible.
 func TestAThiefsStartEndsWithHisKey(t *testing.T) {
 	for _, generation := range []uint32{2, 9, math.MaxUint32} {
 		x := newTheft(t)
@@ -121,7 +122,7 @@ func TestAThiefCannotKeepOthersFromFreezing(t *testing.T) {
 	require.NoError(t, err)
 	freeze := token(halt.CounterAt(time.Now().Add(time.Minute)), true, key)
 
-	// The node is away until the metadata has been renewed, long after that freeze.
+	// The node stays offline until the metadata has been renewed, long after that freeze.
 	b, err = trust.Publish(b, nil, trust.Signers{Owner: x.signers().Owner, Operator: []ed25519.PrivateKey{key}}, time.Now().Add(20*24*time.Hour))
 	require.NoError(t, err)
 	freeze.Trust = b.Encode()

@@ -17,7 +17,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// succession is what members hand on after so many rotations of the operator's key, signed by the last key alone.
+// succession returns the documents after the given number of rotations of the operator's key,
+// signed by the last key only.
 func (l *laptop) succession(rotations int) *join.MetaReply {
 	b, key := l.start, l.key
 	for range rotations {
@@ -70,13 +71,13 @@ func TestNewRootAloneIsNoSuccession(t *testing.T) {
 		{Trust: r.Trust, Roster: r.Roster, Genesis: other.Genesis},
 	} {
 		l.own = false
-		_ = l.Take(part, true) // some of it is refused, and some only not taken
+		_ = l.Take(part, true) // some parts are rejected, and others are only ignored
 		l.publish()
 		l.has(l.start)
 	}
 }
 
-// TestSuccessionSurvivesAPowerCut: the trust metadata is on the disk, and roster and genesis there are not of it.
+// Power is lost after the new trust metadata is stored, but before its roster and genesis are.
 func TestSuccessionSurvivesAPowerCut(t *testing.T) {
 	for _, written := range []bool{false, true} {
 		l := newLaptop(t)
@@ -92,7 +93,7 @@ func TestSuccessionSurvivesAPowerCut(t *testing.T) {
 	}
 }
 
-// TestNewStartWithItsRosterIsWrittenWhole: no key changes, and the roster that the genesis names is here alone.
+// No key changes, and only this node has the roster that the genesis refers to.
 func TestNewStartWithItsRosterIsWrittenWhole(t *testing.T) {
 	l := newLaptop(t)
 	v := *l.View()

@@ -19,13 +19,13 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// laptop is an operator's keeper in a swarm that has started, with the owner's key.
+// laptop is an operator's Keeper in a bootstrapped swarm, with the owner's key.
 type laptop struct {
 	*Keeper
 	t        *testing.T
 	key      ed25519.PrivateKey
 	house    *ordertest.Voters
-	start    *trust.Bundle // what the genesis names
+	start    *trust.Bundle // the trust metadata that the genesis refers to
 	indexes  uint64
 	lostHere []string
 }
@@ -44,7 +44,7 @@ func newLaptop(t *testing.T) *laptop {
 	return l
 }
 
-// open reads everything back, as after a restart.
+// open reloads the state, as after a restart.
 func (l *laptop) open(d statedir.Dir) {
 	m, err := d.Membership()
 	require.NoError(l.t, err)
@@ -57,7 +57,7 @@ func (l *laptop) signers() trust.Signers {
 	return trust.Signers{Owner: []ed25519.PrivateKey{l.key}, Operator: []ed25519.PrivateKey{l.key}}
 }
 
-// lists is the trust metadata after b with one more release.
+// lists returns the successor of trust metadata b, with one more release.
 func (l *laptop) lists(b *trust.Bundle, version string, counter uint64) *trust.Bundle {
 	next, err := trust.Publish(b, []*manifest.Release{{Format: manifest.ReleaseFormat, Component: "app", Version: version, Counter: counter, Variants: []manifest.Variant{
 		{Name: "all", Manifest: manifest.Sum([]byte(version)), ManifestBytes: 1, Bytes: 1, Driver: "dirslot"},
@@ -66,7 +66,7 @@ func (l *laptop) lists(b *trust.Bundle, version string, counter uint64) *trust.B
 	return next
 }
 
-// signs takes what was made here, hears what comes from others.
+// signs applies locally created documents. hears applies documents from other members.
 func (l *laptop) signs(r *join.MetaReply) {
 	l.own = true
 	require.NoError(l.t, l.Take(r, true))
@@ -91,7 +91,7 @@ func (l *laptop) ref(b *trust.Bundle) order.TrustRef {
 	return s.Ref()
 }
 
-// decides is an order that names b.
+// decides returns an order that refers to b.
 func (l *laptop) decides(b *trust.Bundle) *join.MetaReply {
 	return l.ordered(func(o *order.Order) { o.Trust = l.ref(b) })
 }
@@ -103,9 +103,8 @@ func (l *laptop) has(b *trust.Bundle) {
 
 func metadata(b *trust.Bundle) *join.MetaReply { return &join.MetaReply{Trust: b.Encode()} }
 
-// Of two laptops that publish at once the second takes up what the first published,
-// says what was lost, and may publish it again upon that; with one more version
-// ahead too, and also after a restart.
+// If two laptops publish at once, the second adopts the first's metadata, reports what was lost,
+// and can publish it again. This also holds if it is two versions ahead, and after a restart.
 func TestUnpublishedTrustGivesWayToWhatTheOrderNames(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -156,12 +155,12 @@ func TestUnpublishedTrustGivesWayToWhatTheOrderNames(t *testing.T) {
 	}
 }
 
-// What was signed here stays if it goes on from what another published, and nothing
-// is called lost that somebody else published on top of.
+// Local metadata is kept if it extends what another laptop published. It is not reported as lost if
+// another laptop published on top of it.
 func TestTrustThatGoesOnIsNotLost(t *testing.T) {
 	l := newLaptop(t)
 	theirs := l.lists(l.start, "1.1", 1)
-	ours := l.lists(theirs, "1.2", 2) // from a stick, say: this laptop has not heard of theirs
+	ours := l.lists(theirs, "1.2", 2) // obtained from a USB stick, for example; this laptop has not received theirs
 	l.signs(metadata(ours))
 	l.hears(l.decides(theirs))
 	require.False(t, l.View().MayPropose())
@@ -172,13 +171,13 @@ func TestTrustThatGoesOnIsNotLost(t *testing.T) {
 	l.has(ours)
 
 	next := l.lists(ours, "1.3", 3)
-	l.hears(l.decides(next)) // ours was decided in between, and this laptop away
+	l.hears(l.decides(next)) // ours was decided while this laptop was offline
 	l.hears(metadata(next))
 	l.has(next)
 	require.Empty(t, l.lostHere)
 }
 
-// What was decided is never left for something older, whatever an order names.
+// Decided metadata is never replaced by an older version, even if an order refers to one.
 func TestDecidedTrustDoesNotGoBack(t *testing.T) {
 	l := newLaptop(t)
 	first, other := l.lists(l.start, "1.1", 1), l.lists(l.start, "6.6", 1)
@@ -192,7 +191,7 @@ func TestDecidedTrustDoesNotGoBack(t *testing.T) {
 	l.has(first)
 }
 
-// relabelled signs the roster after one, with a member's label changed.
+// relabelled signs the successor of a roster, with a member's label changed.
 func (l *laptop) relabelled(r *member.Roster, previous manifest.Digest, label string) (*member.Roster, *envelope.Envelope) {
 	next := *r
 	next.Members = slices.Clone(r.Members)
@@ -201,8 +200,8 @@ func (l *laptop) relabelled(r *member.Roster, previous manifest.Digest, label st
 	return &next, envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(r.Swarm), &next).Sign(l.key)
 }
 
-// An unpublished roster gives way too, with a higher epoch as well, and does not come
-// back from a member that has taken it.
+// An unpublished roster is superseded too, even if its epoch is higher. It is not accepted again
+// from a member that has it.
 func TestUnpublishedRosterGivesWayToWhatTheOrderNames(t *testing.T) {
 	l := newLaptop(t)
 	v := l.View()
