@@ -4,33 +4,33 @@ info:
   title: Starling's local API
   version: "1"
   description: |-
-    Every node serves this on a unix socket, `api.sock` in its directory:
+    Every node serves this API on a unix socket, `api.sock` in its directory:
 
         curl --unix-socket /var/lib/starling/api.sock http://localhost/v1/status
 
-    The socket's permissions are the guard. What changes the swarm carries a signature that the swarm checks, or needs the operator's key.
-    A group that `api_group` in robot.yaml lets in may use each GET, and what is marked `x-group: true`.
+    The socket's permissions control access. A request that changes the swarm carries a signature that the swarm verifies, or needs the operator's key.
+    The group set as `api_group` in robot.yaml may use every GET route, and the routes marked `x-group: true`.
 
-    Routes and keys are only ever added: pass over keys and words that you do not know. In a request an unknown key is refused.
-    A body of JSON has at most 64 KiB. Text may come from robots: show it as text.
+    Routes and keys are only ever added, so clients must ignore unknown keys and values. An unknown key in a request is rejected.
+    A JSON request body is limited to 64 KiB. Strings may come from robots, so display them as plain text.
 servers:
   - url: http://localhost
     description: Over the node's socket.
 security: []
 tags:
   - name: look
-    description: These change nothing.
+    description: Read-only requests.
   - name: machine
     description: This machine, its program and its images.
   - name: swarm
-    description: Signed commands, and what an operator's node does.
+    description: Signed commands, and the functions of an operator's node.
 paths:
   /v1/status:
     get:
       operationId: getStatus
       tags: [look]
       summary: The swarm as this node sees it
-      description: With warnings and what to do about them. It answers before the node has joined, too.
+      description: Includes warnings and suggested next steps. Also available before the node has joined.
       responses:
         "200":
           description: Success.
@@ -44,8 +44,8 @@ paths:
     get:
       operationId: getHealth
       tags: [look]
-      summary: Whether this node works
-      description: 200 if the node answers itself within two seconds, else 503 with the same document.
+      summary: Check the node's health
+      description: Returns 200 if the node's internal check completes within two seconds, and otherwise 503 with the same document.
       responses:
         "200":
           description: Success.
@@ -54,7 +54,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/Health'
         "503":
-          description: The node does not work.
+          description: The node is unhealthy.
           content:
             application/json:
               schema:
@@ -66,7 +66,7 @@ paths:
       operationId: listNodes
       tags: [look]
       summary: All members
-      description: Who belongs to the swarm, who is there, and what each has reported. Deciding robots and operators' nodes hear all reports, others only their own.
+      description: Lists the members, whether each is online, and its latest reports. Voters and operators' nodes receive all reports; other nodes have only their own.
       responses:
         "200":
           description: Success.
@@ -81,7 +81,7 @@ paths:
       operationId: getNode
       tags: [look]
       summary: One member
-      description: As in the list of all members.
+      description: Returns the same fields as the list of members.
       parameters:
         - name: id
           in: path
@@ -102,8 +102,8 @@ paths:
     get:
       operationId: getOwnView
       tags: [look]
-      summary: What only a member itself knows
-      description: 'The member is asked now, for about a kilobyte: links, pieces, probes, update lock, disk and newest metrics. Why a probe fails is told to who may have its logs. The problem `partly` says that it does not answer, `refused` that it runs an older Starling.'
+      summary: A member's local details
+      description: 'The node requests the details (about 1 KiB) from the member: links, pieces, probes, update lock, disk and latest metrics. Probe failure messages are included only for callers that may read its logs. The problem code is `partly` if the member does not respond, and `refused` if it runs an older Starling.'
       parameters:
         - name: id
           in: path
@@ -147,7 +147,7 @@ paths:
       operationId: listReleases
       tags: [look]
       summary: Releases that the owner has signed
-      description: Of all components.
+      description: Covers all components.
       responses:
         "200":
           description: Success.
@@ -162,7 +162,7 @@ paths:
       operationId: exportRelease
       tags: [look]
       summary: A release as a .star file
-      description: If it breaks off, fewer bytes come than Content-Length has promised.
+      description: If the export fails midway, the body is shorter than Content-Length.
       parameters:
         - name: component
           in: path
@@ -179,7 +179,7 @@ paths:
         - name: packs
           in: query
           required: false
-          description: With the packs that lead to it; false unless given.
+          description: Include the delta packs that lead to the release. The default is false.
           schema:
             type: boolean
       responses:
@@ -197,7 +197,7 @@ paths:
       operationId: listRollouts
       tags: [look]
       summary: Rollouts
-      description: Of one that is over, only what this node's history has may be known.
+      description: For a finished rollout, only the data in this node's history may be available.
       responses:
         "200":
           description: Success.
@@ -212,7 +212,7 @@ paths:
       operationId: getRollout
       tags: [look]
       summary: One rollout and its history
-      description: With the events that this node remembers of it.
+      description: Includes the rollout's events from this node's history.
       parameters:
         - name: id
           in: path
@@ -235,7 +235,7 @@ paths:
       operationId: getCourse
       tags: [look]
       summary: The stages of a rollout
-      description: Robots and checks of each stage, and what the metrics have shown, as a deciding robot has them. Those keep the newest rollout and unfinished ones; of others the answer is 404.
+      description: Returns the robots, checks and metric results of each stage, requested from a voter. Voters keep only the newest rollout and unfinished ones; other rollouts return 404.
       parameters:
         - name: id
           in: path
@@ -257,13 +257,13 @@ paths:
     get:
       operationId: explain
       tags: [look]
-      summary: Why a rollout or a robot stands as it does
-      description: In sentences, with the next command.
+      summary: Explain the state of a rollout or a robot
+      description: Returns human-readable reasons and the next command.
       parameters:
         - name: node
           in: query
           required: false
-          description: A member's name; without it, the last rollout.
+          description: A member's name. The default is to explain the latest rollout.
           schema:
             type: string
       responses:
@@ -279,8 +279,8 @@ paths:
     get:
       operationId: listAlerts
       tags: [look]
-      summary: Alerts that are on
-      description: And how their messages get out. A node that is part of another program raises none, and refuses.
+      summary: Active alerts
+      description: Includes the state of the alert channels. A node that is embedded in another program raises no alerts and refuses the request.
       responses:
         "200":
           description: Success.
@@ -295,18 +295,18 @@ paths:
       operationId: getMetrics
       tags: [look]
       summary: Metrics, facts and breached thresholds
-      description: Another member is asked now.
+      description: The metrics of another member are requested from that member.
       parameters:
         - name: node
           in: query
           required: false
-          description: A member's name; without it, this machine.
+          description: A member's name. The default is this machine.
           schema:
             type: string
         - name: day
           in: query
           required: false
-          description: Also the last 24 hours of each metric.
+          description: Include the last 24 hours of each metric.
           schema:
             type: boolean
       responses:
@@ -321,8 +321,8 @@ paths:
     post:
       operationId: recordMetrics
       tags: [machine]
-      summary: Record values of metrics
-      description: As measured now. A null is passed over.
+      summary: Record metric values
+      description: Values are recorded with the current time. Null values are ignored.
       x-group: true
       requestBody:
         required: true
@@ -347,7 +347,7 @@ paths:
       operationId: listFacts
       tags: [look]
       summary: System, kernel, drivers and firmware of robots
-      description: Of all that answer within four seconds.
+      description: Covers all robots that respond within four seconds.
       responses:
         "200":
           description: Success.
@@ -362,7 +362,7 @@ paths:
       operationId: getStore
       tags: [look]
       summary: Cached images
-      description: The images beside the slots, and why each is needed.
+      description: Lists the images outside the slots, and why each is needed.
       responses:
         "200":
           description: Success.
@@ -376,8 +376,8 @@ paths:
     get:
       operationId: listWork
       tags: [look]
-      summary: Work that somebody waits for
-      description: How far this node is with imports, packs and checks, the oldest first.
+      summary: Operations in progress
+      description: Returns the progress of this node's imports, delta pack builds and checks, oldest first.
       responses:
         "200":
           description: Success.
@@ -391,8 +391,8 @@ paths:
     post:
       operationId: askRoom
       tags: [look]
-      summary: Which robots have room for a release
-      description: It changes nothing. Who does not answer within four seconds is left out.
+      summary: Check which robots have disk space for a release
+      description: Read-only. Robots that do not respond within four seconds are omitted.
       x-group: true
       requestBody:
         description: The release's document, signed or not.
@@ -416,12 +416,12 @@ paths:
       operationId: getLock
       tags: [look]
       summary: The update lock
-      description: Whether this robot may switch a component now, and who says so.
+      description: Reports whether this robot may switch a component now, and who permits or blocks it.
       parameters:
         - name: component
           in: query
           required: false
-          description: May be left out where there is only one.
+          description: Optional if the robot has only one component.
           schema:
             type: string
       responses:
@@ -437,7 +437,7 @@ paths:
       operationId: setLock
       tags: [machine]
       summary: Permit, hold or release the update lock
-      description: A word counts for its seconds, at most a day. Each user of the socket's group has owners of its own.
+      description: A lease lasts for the given seconds, at most a day. Each user in the socket's group has a separate namespace of owners.
       x-group: true
       requestBody:
         required: true
@@ -462,8 +462,8 @@ paths:
     get:
       operationId: getConditions
       tags: [look]
-      summary: What must hold for images to be fetched
-      description: And whether it does now.
+      summary: Conditions for downloading images
+      description: Also reports whether they currently hold.
       responses:
         "200":
           description: Success.
@@ -476,8 +476,8 @@ paths:
     post:
       operationId: setConditions
       tags: [machine]
-      summary: Say how the robot is
-      description: Images are fetched only while the conditions hold that robot.yaml and the plan name.
+      summary: Set download conditions
+      description: Images are downloaded only while the conditions named in robot.yaml and in the plan hold.
       x-group: true
       requestBody:
         required: true
@@ -502,14 +502,14 @@ paths:
     get:
       operationId: streamEvents
       tags: [look]
-      summary: Events, as a stream that resumes
+      summary: Stream events
       description: |-
-        What has happened, oldest first, then what happens. Each event has its number as `id`; numbers rise by one. Without a position the
-        stream begins as far back as the node remembers. To resume, send the last number seen, as an EventSource does by itself.
+        Streams past events, oldest first, and then new ones. Each event has its number as `id`, and numbers increase by one. Without a position,
+        the stream starts at the oldest event that the node retains. To resume, send the last number received; an EventSource does this automatically.
 
-        An event named `gap`, which has no id, says that numbers are missing before the next event: the node does not remember them. If its `to` is 0,
-        the history has begun anew and the stream starts over, with lower numbers. A comment comes every 15 seconds. A reader that takes nothing for
-        10 seconds while there is something to send is cut off, and may resume.
+        An event named `gap` has no id and reports that the node does not have the events before the next one. If its `to` is 0,
+        the history was reset and the stream restarts with lower numbers. A keep-alive comment is sent every 15 seconds. A client that blocks a write for
+        10 seconds is disconnected, and may resume.
       parameters:
         - name: since
           in: query
@@ -521,7 +521,7 @@ paths:
         - name: Last-Event-ID
           in: header
           required: false
-          description: The same; it counts before `since`.
+          description: Like `since`, and takes precedence over it.
           schema:
             type: integer
             minimum: 0
@@ -543,8 +543,8 @@ paths:
     get:
       operationId: streamStatus
       tags: [look]
-      summary: A whole status whenever it changes
-      description: 'One at once, then at most four a second, and at least one in about ten seconds. Events have no id, and there are no gaps: each takes the place of all before.'
+      summary: Stream the full status after each change
+      description: Sends one status immediately, then at most four per second and at least one about every ten seconds. Events have no id and there are no gaps, because each status replaces the previous one.
       responses:
         "200":
           description: 'Server-sent events, each with one line of JSON as its data; `x-events` has their schemas by name: `message` is Status, where `message` is an event without a name.'
@@ -561,8 +561,8 @@ paths:
     get:
       operationId: getTrust
       tags: [look]
-      summary: What the owner has signed
-      description: The newest that this node has verified.
+      summary: The signed trust metadata
+      description: Returns the newest version that this node has verified.
       responses:
         "200":
           description: Trust metadata.
@@ -577,7 +577,7 @@ paths:
       operationId: publishTrust
       tags: [swarm]
       summary: Publish new trust metadata
-      description: 'If the deciding robots do not have it within ten seconds, it is kept and published later: see `published`.'
+      description: If the voters do not receive it within ten seconds, it is stored and published later; see `published`.
       requestBody:
         description: An encoded `trust.Bundle`.
         content:
@@ -600,7 +600,7 @@ paths:
       operationId: getRoster
       tags: [look]
       summary: The signed list of members
-      description: The newest that this node has verified.
+      description: Returns the newest version that this node has verified.
       responses:
         "200":
           description: A roster in its envelope.
@@ -616,19 +616,19 @@ paths:
       operationId: getDocument
       tags: [look]
       summary: A document by its digest
-      description: From here or from another member. It is what the digest names, and not verified otherwise.
+      description: The node fetches the document from another member if necessary. It checks the digest, but no signatures.
       parameters:
         - name: kind
           in: path
           required: true
-          description: What it is.
+          description: The kind of document.
           schema:
             type: string
             enum: [plan, report, roster, trust, release, manifest, delta, provenance]
         - name: digest
           in: path
           required: true
-          description: Its SHA-256, as other answers name it.
+          description: Its SHA-256, as it appears in other responses.
           schema:
             type: string
       responses:
@@ -645,8 +645,8 @@ paths:
     post:
       operationId: setProgram
       tags: [machine]
-      summary: Stop the program, or start it
-      description: One that was stopped stays so until it is started or the machine is booted.
+      summary: Stop or start the program
+      description: A stopped program stays stopped until it is started or the machine reboots.
       requestBody:
         required: true
         content:
@@ -668,8 +668,8 @@ paths:
     post:
       operationId: rollBack
       tags: [machine]
-      summary: Go back to the last committed slot
-      description: This robot alone; it needs no key and no network.
+      summary: Roll back to the last committed slot
+      description: Affects only this robot, and needs no key and no network.
       requestBody:
         required: true
         content:
@@ -691,8 +691,8 @@ paths:
     post:
       operationId: importRelease
       tags: [machine]
-      summary: Take the images of a .star file
-      description: The node reads the file itself, and then serves its images. `GET /v1/work` says how far it is.
+      summary: Import the images of a .star file
+      description: The node reads the file itself and then serves its images. `GET /v1/work` reports the progress.
       requestBody:
         required: true
         content:
@@ -714,8 +714,8 @@ paths:
     post:
       operationId: verifyStore
       tags: [machine]
-      summary: Read every byte of every image
-      description: What is damaged is not served any more.
+      summary: Verify all images
+      description: Damaged data is not served afterwards.
       responses:
         "200":
           description: Success.
@@ -729,8 +729,8 @@ paths:
     post:
       operationId: collectStore
       tags: [machine]
-      summary: Remove images that nobody needs
-      description: With `dry_run` it only says which.
+      summary: Remove unneeded images
+      description: With `dry_run`, only lists them.
       requestBody:
         required: true
         content:
@@ -753,7 +753,7 @@ paths:
       operationId: removeRelease
       tags: [machine]
       summary: Remove the images of a release
-      description: It stays signed, and can be imported again. Refused for one that the swarm runs, goes to or may go back to.
+      description: The release stays signed and can be imported again. Refused for the active release, a rollout target or a rollback target.
       parameters:
         - name: component
           in: path
@@ -781,7 +781,7 @@ paths:
       operationId: readLogs
       tags: [machine]
       summary: A page of logs
-      description: Of this machine, or on an operator's node of any member. It changes nothing; it is no GET, for logs may hold secrets. Go on with the answer's cursors.
+      description: Reads this machine's logs; an operator's node can read any member's. Read-only, but uses POST because logs may contain secrets. Pass the response's cursors to get the next page.
       requestBody:
         required: true
         content:
@@ -803,8 +803,8 @@ paths:
     post:
       operationId: readEvidence
       tags: [machine]
-      summary: A piece of all that a machine knows of itself
-      description: For `starling preserve`; an operator's node may ask any member. The Go package `evidence` reads the pieces.
+      summary: A piece of a machine's evidence archive
+      description: Used by `starling preserve`. An operator's node can read any member's archive. The Go package `evidence` decodes the pieces.
       requestBody:
         required: true
         content:
@@ -828,8 +828,8 @@ paths:
     post:
       operationId: readAudit
       tags: [machine]
-      summary: A page of an audit
-      description: An operator's node may ask any member. Nothing in it is verified; the Go package `audit` reads the pages.
+      summary: A page of an audit log
+      description: An operator's node can read any member's audit log. The content is not verified. The Go package `audit` decodes the pages.
       requestBody:
         required: true
         content:
@@ -851,8 +851,8 @@ paths:
     post:
       operationId: testAlerts
       tags: [machine]
-      summary: Send a test message by each way of alerts
-      description: Each is tried once.
+      summary: Send a test message through each alert channel
+      description: Each channel is tried once.
       responses:
         "200":
           description: Success.
@@ -866,8 +866,8 @@ paths:
     post:
       operationId: reach
       tags: [machine]
-      summary: Ask a member at an address who is there
-      description: One is enough to find everybody.
+      summary: Contact the member at an address
+      description: One reachable member is enough to discover all others.
       requestBody:
         required: true
         content:
@@ -889,8 +889,8 @@ paths:
     post:
       operationId: decide
       tags: [swarm]
-      summary: Start, pause, resume or take back a rollout
-      description: It answers when the deciding robots have applied it, within a minute.
+      summary: Start, pause, resume or roll back a rollout
+      description: Responds when the voters have applied the decision, within a minute.
       x-group: true
       requestBody:
         description: An encoded `rollout.Decision` that carries an operator's signed intent.
@@ -913,8 +913,8 @@ paths:
     post:
       operationId: freeze
       tags: [swarm]
-      summary: Freeze all updates, or end that
-      description: It needs no quorum. The answer says who has it.
+      summary: Freeze or unfreeze all updates
+      description: Needs no quorum. The response lists the members that have received the token.
       x-group: true
       requestBody:
         description: A signed `halt.Token` in its envelope.
@@ -937,8 +937,8 @@ paths:
     post:
       operationId: publish
       tags: [swarm]
-      summary: Publish what an operator has signed elsewhere
-      description: It answers when this node goes by it, within a minute.
+      summary: Publish documents that an operator signed elsewhere
+      description: Responds when they are in effect on this node, within a minute.
       requestBody:
         description: An encoded `node.Publication`.
         content:
@@ -960,8 +960,8 @@ paths:
     post:
       operationId: succeed
       tags: [swarm]
-      summary: Take an operator's key out
-      description: Signed by the owner; it needs no quorum. Refused if the swarm has decided something since.
+      summary: Revoke an operator's key
+      description: Must be signed by the owner, and needs no quorum. Refused if the swarm has made a decision since it was signed.
       requestBody:
         description: An encoded `node.Succession`.
         content:
@@ -983,8 +983,8 @@ paths:
     post:
       operationId: invite
       tags: [swarm]
-      summary: Make an invite
-      description: 'The answer is a secret: it lets robots in. Only on an operator''s node.'
+      summary: Create an invite
+      description: The response is secret, because it lets robots join. Only on an operator's node.
       requestBody:
         required: true
         content:
@@ -1008,8 +1008,8 @@ paths:
     post:
       operationId: setLabels
       tags: [swarm]
-      summary: Change labels of a member
-      description: Its platform is the robot's own word, and stays. Only on an operator's node.
+      summary: Change a member's labels
+      description: The robot reports its own platform, which cannot be changed. Only on an operator's node.
       parameters:
         - name: id
           in: path
@@ -1039,8 +1039,8 @@ paths:
     post:
       operationId: revoke
       tags: [swarm]
-      summary: Take a member out for good
-      description: The gossip key changes with it. Only on an operator's node.
+      summary: Permanently remove a member
+      description: Also rotates the gossip key. Only on an operator's node.
       parameters:
         - name: id
           in: path
@@ -1062,7 +1062,7 @@ paths:
       operationId: replace
       tags: [swarm]
       summary: Give a member's name to a new computer
-      description: The member is revoked, and the answer has the invite for the new one. Only on an operator's node.
+      description: Revokes the member and returns an invite for the new computer. Only on an operator's node.
       parameters:
         - name: id
           in: path
@@ -1091,8 +1091,8 @@ paths:
     post:
       operationId: begin
       tags: [swarm]
-      summary: Start the swarm with fewer deciding robots, or anew
-      description: With four robots that may decide, a swarm starts by itself. Only on an operator's node.
+      summary: Bootstrap the swarm with fewer voters, or re-bootstrap it
+      description: A swarm bootstraps automatically once it has four robots that may vote. Only on an operator's node.
       requestBody:
         required: true
         content:
@@ -1114,8 +1114,8 @@ paths:
     post:
       operationId: makePacks
       tags: [swarm]
-      summary: Make the packs from one release to another
-      description: Both releases must be served here. Only on an operator's node.
+      summary: Build the delta packs from one release to another
+      description: This node must serve both releases. Only on an operator's node.
       requestBody:
         required: true
         content:
@@ -1135,8 +1135,8 @@ paths:
     post:
       operationId: raiseLevel
       tags: [swarm]
-      summary: Ask for the next feature level
-      description: 'There is no way back: older builds cannot take part afterwards. Only on an operator''s node.'
+      summary: Raise the feature level
+      description: Cannot be undone. Older builds cannot participate afterwards. Only on an operator's node.
       requestBody:
         required: true
         content:
@@ -1158,8 +1158,8 @@ paths:
     post:
       operationId: handOver
       tags: [swarm]
-      summary: What another laptop needs to take over
-      description: For `starling key backup`. The answer is a secret. Only on an operator's node.
+      summary: Export the data that another laptop needs to take over
+      description: Used by `starling key backup`. The response is secret. Only on an operator's node.
       responses:
         "200":
           description: An encoded `node.Handover`.
@@ -1174,8 +1174,8 @@ paths:
     post:
       operationId: setOperatorKey
       tags: [swarm]
-      summary: Sign with another key from now on
-      description: For `starling key rotate`. The key must count already. Only on an operator's node.
+      summary: Replace the signing key
+      description: Used by `starling key rotate`. The key must already be authorized. Only on an operator's node.
       requestBody:
         description: An Ed25519 private key of 64 bytes.
         content:
@@ -1197,7 +1197,7 @@ components:
   responses:
     Problem:
       description: |-
-        Every answer that is no success. More codes may come; an unknown one is a failure.
+        The body of every error response. More codes may be added, so treat an unknown code as a failure.
 
         | code | status | meaning |
         |---|---|---|
@@ -1216,7 +1216,7 @@ components:
         | `missing` | 409 | decided and finished, but for robots that are off, held or failed |
         | `interrupted` | 499 | interrupted; what the swarm does is not affected |
 
-        The status of `usage` is 404 for a route, member, rollout, release or document that is not there, and 413 for a body that is too large. That of `refused` is 403 for what the group may not do and for a write by a web page of another origin, and 421 for another Host than localhost or a loopback address.
+        The status of `usage` is 404 for a route, member, rollout, release or document that does not exist, and 413 for a body that is too large. The status of `refused` is 403 for a request that the group may not send and for a cross-origin write, and 421 for a Host other than localhost or a loopback address.
       content:
         application/problem+json:
           schema:
@@ -1224,17 +1224,17 @@ components:
   schemas:
     Alert:
       type: object
-      description: An Alert is one thing that is wrong.
+      description: An Alert is one active problem.
       required: [rule, text, next, since]
       properties:
         rule:
           type: string
         member:
           type: string
-          description: whom it is about; empty is the swarm
+          description: the affected member; empty means the whole swarm
         name:
           type: string
-          description: 'which of several: a threshold, a rollout'
+          description: distinguishes alerts of one rule, such as a threshold or a rollout
         text:
           type: string
         next:
@@ -1242,13 +1242,13 @@ components:
         since:
           type: string
           format: date-time
-          description: when this node first saw it
+          description: when this node first observed the condition
         unknown:
           type: boolean
-          description: '`unknown` says that it cannot be looked at now: `text` is the last that was known.'
+          description: '`unknown` is true if the condition cannot be evaluated at present. `text` is then the last known state.'
     AlertTest:
       type: object
-      description: 'An AlertTest says how a test message fared by each way: Sent is 1, or Error says why not.'
+      description: An AlertTest is the result of a test message for each alert channel. Either Sent is 1, or Error holds the cause of the failure.
       required: [schema, ways]
       properties:
         schema:
@@ -1260,7 +1260,7 @@ components:
             $ref: '#/components/schemas/AlertWay'
     AlertWay:
       type: object
-      description: An AlertWay is how messages get out. Counts start with the node.
+      description: An AlertWay is the state of one alert channel. The counters start at zero when the node starts.
       required: [way, sent, lost, waiting]
       properties:
         way:
@@ -1268,22 +1268,22 @@ components:
           description: '"log", "command" or "webhook"'
         to:
           type: string
-          description: 'the program or the host: the rest may be a secret'
+          description: the program or host only, because the rest may be secret
         sent:
           type: integer
           format: int64
         lost:
           type: integer
           format: int64
-          description: were given up
+          description: number of messages that were dropped
         waiting:
           type: integer
         error:
           type: string
-          description: of the last try
+          description: error of the last attempt
     Alerts:
       type: object
-      description: Alerts is what is wrong as one node sees it, and how it tells people.
+      description: Alerts lists the active alerts of one node and the state of its alert channels ("ways").
       required: [schema, watches, rules, "on", left_out, ways, unasked, older]
       properties:
         schema:
@@ -1291,20 +1291,20 @@ components:
           const: starling.alerts/v1
         watches:
           type: string
-          description: '`watches` is "swarm", "self" on a robot, or "nothing".'
+          description: '`watches` is the scope of the rules: "swarm", "self" on a robot, or "nothing".'
         rules:
           type: array
           items:
             type: string
-          description: those that are on
+          description: the enabled rules
         "on":
           type: array
           items:
             $ref: '#/components/schemas/Alert'
-          description: by rule and member
+          description: the active alerts, sorted by rule and member
         left_out:
           type: integer
-          description: further conditions, for which there is no room
+          description: number of conditions dropped because the alert table is full
         ways:
           type: array
           items:
@@ -1313,34 +1313,34 @@ components:
           type: array
           items:
             type: string
-          description: '`unasked` are robots that are on, and whose battery, disk and thresholds are not known here; `older` those of them that run an older Starling.'
+          description: '`unasked` lists online robots whose battery, disk and thresholds are unknown to this node. `older` lists those among them that run an older Starling.'
         older:
           type: array
           items:
             type: string
-          description: '`unasked` are robots that are on, and whose battery, disk and thresholds are not known here; `older` those of them that run an older Starling.'
+          description: '`unasked` lists online robots whose battery, disk and thresholds are unknown to this node. `older` lists those among them that run an older Starling.'
     AuditHead:
       type: object
-      description: A AuditHead is a segment as it was when somebody asked.
+      description: A AuditHead describes a segment at the time of a request.
       required: [segment, bytes, sum, time_ms]
       properties:
         segment:
           type: integer
           format: int64
-          description: '0: this machine has no audit'
+          description: 0 if this machine has no audit log
         bytes:
           type: integer
           format: int64
         sum:
           type: string
-          description: of those bytes
+          description: digest of those bytes
         time_ms:
           type: integer
           format: int64
-          description: of the answer, by the recorder's clock
+          description: time of the response, by the recorder's clock
     AuditPage:
       type: object
-      description: A AuditPage is a part of a segment. The first has `head` and `signature`.
+      description: A AuditPage is a part of a segment. Only the first page has `head` and `signature`.
       required: [schema, head, signature, data]
       properties:
         schema:
@@ -1351,48 +1351,48 @@ components:
         signature:
           type: [string, "null"]
           contentEncoding: base64
-          description: Recorded, on the `head`'s Digest
+          description: on the `head`'s Digest, in domain Recorded
         data:
           type: [string, "null"]
           contentEncoding: base64
     AuditRequest:
       type: object
-      description: A AuditRequest asks first for the segment that covers a time, and then for its further pages.
+      description: A AuditRequest requests one page. The first request selects the segment that covers a time, and later requests fetch its remaining pages.
       additionalProperties: false
       properties:
         node:
           type: string
-          description: empty is the node that is asked
+          description: empty means the node that receives the request
         at_ms:
           type: integer
           format: int64
-          description: '`at_ms` is in Unix milliseconds. Who has nothing so old gives the oldest segment.'
+          description: '`at_ms` is in Unix milliseconds. A node without records that old returns its oldest segment.'
         segment:
           type: integer
           format: int64
-          description: '`segment` is that of the first page''s Head, and `offset` how many of its bytes have come.'
+          description: '`segment` is the number in the first page''s Head. `offset` is the number of bytes already received.'
         offset:
           type: integer
           format: int64
-          description: '`segment` is that of the first page''s Head, and `offset` how many of its bytes have come.'
+          description: '`segment` is the number in the first page''s Head. `offset` is the number of bytes already received.'
         seal:
           type: string
-          description: '`seal` asks the own node for nothing but its Collected signature on this digest.'
+          description: '`seal`, if set, requests only the local node''s Collected signature on this digest.'
     BeginRequest:
       type: object
-      description: A BeginRequest starts the swarm, or starts it anew.
+      description: A BeginRequest bootstraps or re-bootstraps the swarm.
       additionalProperties: false
       properties:
         voters:
           type: integer
-          description: how many robots decide
+          description: number of voters
         after:
           type: integer
           format: int64
-          description: the generation to end; 0 starts the first
+          description: the generation to end; 0 starts the first generation
         renew:
           type: boolean
-          description: begin the next one with the voters of this one
+          description: start the next generation with the current voters
     CheckedImage:
       type: object
       description: A CheckedImage is one image that was read.
@@ -1419,7 +1419,7 @@ components:
           type: string
     CollectRequest:
       type: object
-      description: A CollectRequest asks to remove the images that nobody needs.
+      description: A CollectRequest requests the removal of unneeded images.
       additionalProperties: false
       properties:
         dry_run:
@@ -1663,7 +1663,7 @@ components:
           description: why the rollout has this status
     EvidencePiece:
       type: object
-      description: A EvidencePiece is a part of the stream that package evidence reads.
+      description: A EvidencePiece is a part of the stream that package evidence decodes.
       required: [schema, data, total]
       properties:
         schema:
@@ -1675,35 +1675,35 @@ components:
         total:
           type: integer
           format: int64
-          description: '`total` is the length of the stream; 0 while it is gathered: ask again.'
+          description: '`total` is the length of the stream. It is 0 while collection is in progress, and the client should then retry.'
         gone:
           type: boolean
-          description: '`gone` says that the machine no longer has it, for it was started anew: begin again.'
+          description: '`gone` is true if the machine has discarded the archive, for example in a restart. The client must start again.'
     EvidenceRequest:
       type: object
-      description: A EvidenceRequest asks for a piece of a machine's evidence. The first, with `offset` 0, has it gathered.
+      description: A EvidenceRequest requests a piece of a machine's evidence archive. The first request, with `offset` 0, starts the collection.
       additionalProperties: false
       properties:
         node:
           type: string
-          description: '`node` is whom to ask; empty is this machine.'
+          description: '`node` is the member to query; empty means this machine.'
         of:
           type: string
-          description: '`of` asks this machine for what it knows of another member, in place of its own logs and metrics.'
+          description: '`of` requests this machine''s information about the named member, instead of its own logs and metrics.'
         seal:
           type: string
-          description: '`seal`, in place of all else, has this machine sign the list with this digest as evidence.Collected.'
+          description: '`seal` requests only a signature: this machine signs the file list with this digest as evidence.Collected.'
         id:
           type: string
-          description: '`id` is a random word, the same for all pieces.'
+          description: '`id` is a random string that is the same for all pieces of one archive.'
         offset:
           type: integer
           format: int64
-          description: '`offset` and `bytes` say which piece. Asking for the one at the end frees the machine of all.'
+          description: '`offset` and `bytes` select the piece. A request for the offset at the end frees the archive on the machine.'
         bytes:
           type: integer
           format: int64
-          description: '`offset` and `bytes` say which piece. Asking for the one at the end frees the machine of all.'
+          description: '`offset` and `bytes` select the piece. A request for the offset at the end frees the archive on the machine.'
     Explanation:
       type: object
       description: An Explanation says in one sentence why things stand as they do, and what to do.
@@ -1750,17 +1750,17 @@ components:
               type: string
     Gap:
       type: object
-      description: 'A Gap says that events were lost to this reader: it fell too far behind, or the history was.'
+      description: A Gap reports events that the client has missed, because it fell too far behind or the history was lost.
       required: [from, to]
       properties:
         from:
           type: integer
           format: int64
-          description: the first number that is missing
+          description: the first missing event number
         to:
           type: integer
           format: int64
-          description: the last one, 0 if nobody knows
+          description: the last missing event number; 0 if unknown
     GateRequest:
       type: object
       description: A GateRequest is an application's word on its gate.
@@ -1829,7 +1829,7 @@ components:
           description: '`apart` are those of `told` whose freeze service has answered; only daemon.Halt asks these.'
     Health:
       type: object
-      description: Health says whether the node's goroutines answer.
+      description: Health reports whether the node's goroutines are responsive.
       required: [schema, ok, joined, text]
       properties:
         schema:
@@ -1848,10 +1848,10 @@ components:
       properties:
         path:
           type: string
-          description: as the node finds it
+          description: path on the node's file system
     Imported:
       type: object
-      description: An Imported is the answer to an import.
+      description: An Imported is the response to an import request.
       required: [schema, release, packs, text]
       properties:
         schema:
@@ -1861,27 +1861,27 @@ components:
           $ref: '#/components/schemas/ReleaseName'
         packs:
           type: integer
-          description: of the file's, that are served
+          description: number of the file's delta packs that the node serves
         text:
           type: string
     Invite:
       type: object
-      description: 'An Invite lets robots in. Whoever holds the file can use it: keep it private.'
+      description: An Invite allows robots to join. Anyone who has the file can use it, so it must be kept secret.
       required: [format, id, swarm, trust_root, operator, addresses, token, labels, role, no_vote, expires, uses]
       properties:
         format:
           type: integer
         id:
           type: string
-          description: names the invite in the operator's book
+          description: identifies the invite in the operator's book
         swarm:
           type: string
         trust_root:
           type: string
-          description: of the swarm's first TUF root
+          description: digest of the swarm's first TUF root
         operator:
           type: string
-          description: key of the node that answers
+          description: key of the operator's node
         addresses:
           type: array
           items:
@@ -1906,7 +1906,7 @@ components:
           description: how many robots may use it
         profile:
           type: string
-          description: '`profile` is what the operator''s node calls its timers: "lan", "mesh", "narrow" or "local". All of a swarm must have the same; empty is not known.'
+          description: '`profile` is the timer profile of the operator''s node: "lan", "mesh", "narrow" or "local". All members of a swarm must use the same profile. Empty means unknown.'
     InviteRequest:
       type: object
       description: InviteRequest says what an invite shall be.
@@ -1943,7 +1943,7 @@ components:
           type: object
           additionalProperties:
             type: string
-          description: an empty value takes one away
+          description: an empty value removes the label
     LeaseView:
       type: object
       description: LeaseView is one application's word on a gate.
@@ -1957,7 +1957,7 @@ components:
           type: number
     LevelRequest:
       type: object
-      description: A LevelRequest asks for the next feature level.
+      description: A LevelRequest requests the next feature level.
       additionalProperties: false
       properties:
         level:
@@ -2061,7 +2061,7 @@ components:
           description: '`unavailable` explains why `node`''s own measurements are missing. It is absent if they are not.'
     LogLine:
       type: object
-      description: A LogLine is one that was printed, or with `gap` what Starling says of lines that are missing here.
+      description: A LogLine is one line of output. If `gap` is set, it is instead a note from Starling about missing lines.
       required: [text]
       properties:
         text:
@@ -2069,39 +2069,39 @@ components:
         unix_ms:
           type: integer
           format: int64
-          description: by the machine's clock; 0 where nobody notes it
+          description: by the machine's clock; 0 if the source has no timestamps
         gap:
           type: boolean
     LogPage:
       type: object
-      description: A LogPage is a page of what one program has printed.
+      description: A LogPage is one page of a program's output.
       required: [name, lines]
       properties:
         name:
           type: string
-          description: of the component, or Daemon
+          description: the component's name, or Daemon
         where:
           type: string
-          description: a file, or the command that shows it there
+          description: the log's path, or the command that shows it on that machine
         lines:
           type: array
           items:
             $ref: '#/components/schemas/LogLine'
         cursor:
           type: string
-          description: '`cursor` is where the next page begins; `more` says that one is there already.'
+          description: '`cursor` is the start of the next page. `more` is true if that page already has lines.'
         more:
           type: boolean
-          description: '`cursor` is where the next page begins; `more` says that one is there already.'
+          description: '`cursor` is the start of the next page. `more` is true if that page already has lines.'
         unread:
           type: string
-          description: '`unread` is why there are no lines; `failed` says that there should be some.'
+          description: '`unread` explains why there are no lines. `failed` is true if the cause is an error.'
         failed:
           type: boolean
-          description: '`unread` is why there are no lines; `failed` says that there should be some.'
+          description: '`unread` explains why there are no lines. `failed` is true if the cause is an error.'
     Logs:
       type: object
-      description: An Logs is a page of each log that was asked for.
+      description: An Logs holds one page of each requested log.
       required: [schema, node, logs, pause_ms]
       properties:
         schema:
@@ -2116,35 +2116,35 @@ components:
         pause_ms:
           type: integer
           format: int64
-          description: '`pause_ms` is how long whoever follows should wait before the next request, on this swarm''s links.'
+          description: '`pause_ms` is how long a follower should wait before its next request. It depends on the swarm''s network profile.'
     LogsRequest:
       type: object
-      description: A LogsRequest asks a machine for lines.
+      description: A LogsRequest requests log lines from a machine.
       additionalProperties: false
       properties:
         node:
           type: string
-          description: '`node` is whom to ask; empty is this machine.'
+          description: '`node` is the member to query; empty means this machine.'
         component:
           type: string
-          description: '`component` names one program; `program` is all of them, `daemon` the daemon. None of the three is everything.'
+          description: '`component` selects one program, `program` selects all programs, and `daemon` selects the daemon. If none is set, all logs are selected.'
         program:
           type: boolean
-          description: '`component` names one program; `program` is all of them, `daemon` the daemon. None of the three is everything.'
+          description: '`component` selects one program, `program` selects all programs, and `daemon` selects the daemon. If none is set, all logs are selected.'
         daemon:
           type: boolean
-          description: '`component` names one program; `program` is all of them, `daemon` the daemon. None of the three is everything.'
+          description: '`component` selects one program, `program` selects all programs, and `daemon` selects the daemon. If none is set, all logs are selected.'
         lines:
           type: integer
-          description: '`lines` is how far before its end a log begins for which there is no cursor.'
+          description: '`lines` is how many trailing lines to return from a log that has no cursor.'
         cursors:
           type: object
           additionalProperties:
             type: string
-          description: '`cursors` are those of the answer before, by the log''s name.'
+          description: '`cursors` holds the cursors of the previous response, by log name.'
         page_bytes:
           type: integer
-          description: '`page_bytes` is about how much text the answer may have; zero is the most. Slow links need less.'
+          description: '`page_bytes` is the approximate limit for the text in the response; zero means the maximum. Use a smaller value on slow links.'
     MemberCounts:
       type: object
       description: MemberCounts counts the unrevoked members of the roster by what gossip says of them here. `unheard` were never heard in this run.
@@ -2213,7 +2213,7 @@ components:
           description: if it was asked for, and has values
     MetricsRequest:
       type: object
-      description: MetricsRequest is the body of POST /v1/metrics. A null is no zero.
+      description: MetricsRequest is the body of POST /v1/metrics. A null value is ignored, not read as zero.
       additionalProperties: false
       properties:
         values:
@@ -2255,7 +2255,7 @@ components:
           description: '`breached` are the thresholds that are breached now, `failing` the sources that give no values.'
     NodeDocument:
       type: object
-      description: A NodeDocument is one member as a document.
+      description: A NodeDocument is the response that describes one member.
       required: [schema, id, index, role, labels, self, revoked, no_vote, voter, leader, state, since_seconds, too_old, held, halted, leaving, reports]
       properties:
         schema:
@@ -2407,7 +2407,7 @@ components:
           description: '`roster_before` is the roster that the order names, while the one here was made from it and the swarm has not decided on that: what a further one is to replace.'
     Outcome:
       type: object
-      description: An Outcome is the answer to a request that has nothing else to tell.
+      description: An Outcome is the response to a request that returns no other data.
       required: [schema, text]
       properties:
         schema:
@@ -2417,7 +2417,7 @@ components:
           type: string
         published:
           type: boolean
-          description: '`published`, for trust metadata, says that the voters have it.'
+          description: '`published` is true if the voters have received the trust metadata.'
     OwnLink:
       type: object
       description: An OwnLink is the way to another member.
@@ -2519,7 +2519,7 @@ components:
           description: '`metrics` are the newest values, by name.'
     PackRequest:
       type: object
-      description: PackRequest names two releases by their digests.
+      description: PackRequest identifies two releases by their digests.
       additionalProperties: false
       properties:
         from:
@@ -2528,7 +2528,7 @@ components:
           type: string
         beside:
           type: boolean
-          description: '`beside` has the answer come within a second, and the packs made after it.'
+          description: '`beside` builds the packs in the background, so that the response arrives within a second.'
     PackView:
       type: object
       description: A PackView says what robots of one variant save.
@@ -2639,7 +2639,7 @@ components:
           description: the same, as one sentence
     Problem:
       type: object
-      description: A Problem is an error with what a person can do about it. It is the body of every answer that is not a success.
+      description: A Problem is an error with a suggested next step. It is the body of every error response.
       required: [schema, code, reason, next]
       properties:
         schema:
@@ -2652,7 +2652,7 @@ components:
           description: what happened and why
         next:
           type: string
-          description: what to do; may be empty
+          description: suggested next step; may be empty
     ProgramRequest:
       type: object
       description: A ProgramRequest is a person's word on a component's program. A program that is a systemd unit can be stopped and started with systemctl as well.
@@ -2691,12 +2691,12 @@ components:
           description: '`text` is one sentence; if too few are there, it names who must be on.'
     ReachRequest:
       type: object
-      description: A ReachRequest names where a member is.
+      description: A ReachRequest holds the address of a member.
       additionalProperties: false
       properties:
         address:
           type: string
-          description: a host, or host:port of its gossip
+          description: a host, or the host:port of its gossip listener
     Reached:
       type: object
       description: Reached is what came of asking at an address.
@@ -2891,15 +2891,15 @@ components:
           description: '`lack_bytes` must be freed before the robot can fetch the release; 0 is room enough. `reserve_bytes` is what it keeps free of images.'
     RollbackRequest:
       type: object
-      description: A RollbackRequest sends a component of this robot back.
+      description: A RollbackRequest rolls back a component of this robot.
       additionalProperties: false
       properties:
         component:
           type: string
-          description: empty is the only one
+          description: may be empty if the robot has only one component
         reason:
           type: string
-          description: for people
+          description: free text for display
     RolloutCounts:
       type: object
       description: 'RolloutCounts are robots, as far as `seen_by` knows: it has reports of `heard` of them, the oldest from `oldest_seconds` ago. Voters and operators hear all robots, others only themselves.'
