@@ -7,19 +7,19 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// RetrySeconds is how long a stage that lacks evidence waits, after its last
-// batch opened, before it tries its deferred robots again.
+// RetrySeconds is how long a stage that lacks evidence waits, after its last batch opened, before
+// it retries its deferred robots.
 const RetrySeconds = 600
 
-// advanceOne does whatever the state itself says is due in s.Rollout: judge the gates, close the
-// batch, open the next, enter the next stage, end. If nothing is due it returns
-// ErrNotYet with what it waits for.
+// advanceOne performs every transition that is due in s.Rollout: evaluating the gates, closing or
+// opening a batch, entering the next stage, or ending. If none is due it returns ErrNotYet with the
+// reason.
 func (s *State) advanceOne() error {
 	r := s.Rollout
 	if r == nil || r.Status.Final() {
 		return fmt.Errorf("%w: nothing is rolling out", ErrNoRollout)
 	}
-	moved := s.judge()
+	moved := s.enforceGates()
 	if r.Status == order.RollingOff {
 		return s.finishRollback(moved)
 	}
@@ -36,11 +36,11 @@ func (s *State) advanceOne() error {
 	}
 }
 
-// step does one thing that is due, or says what it waits for. Each step opens a
-// batch, enters a stage or changes the status, so that steps end.
+// step performs one transition, or returns the reason for waiting. Each transition opens a batch,
+// enters a stage or changes the status, so repeated calls terminate.
 func (s *State) step() (wait string) {
 	r := s.Rollout
-	s.settle()
+	s.updateDeferred()
 	switch {
 	case s.expired():
 		s.expire()
@@ -65,7 +65,7 @@ func (s *State) step() (wait string) {
 		return fmt.Sprintf("%s: %s of the open batch on the way", stageName(r.Stage, r.Wave), robots(open))
 	}
 	if why := s.stalled(); why != "" {
-		r.Open = nil // its robots had their time: resume excuses them
+		r.Open = nil // the batch has timed out; a resume excuses its robots
 		s.hold(ByStall, why)
 		return ""
 	}
@@ -84,9 +84,9 @@ func (s *State) step() (wait string) {
 	return s.passStage()
 }
 
-// settle keeps Deferred true: robots of closed or closing batches that could not
-// switch, less those that did after all.
-func (s *State) settle() {
+// updateDeferred recomputes Deferred: the robots of closed or closing batches that have not been
+// able to switch.
+func (s *State) updateDeferred() {
 	r := s.Rollout
 	s.releaseRecalled()
 	r.Deferred = s.robotsWith(r.Opened, deferred)
@@ -95,8 +95,8 @@ func (s *State) settle() {
 	}
 }
 
-// nextBatch chooses the batch to open now. If there is none, why says what it
-// waits for; "" if the stage needs no more. closed is that it has closed another rollout's.
+// nextBatch selects the batch to open. If there is none, why is the reason for waiting, or "" if
+// the stage needs no more batches. closed reports that another rollout's batch was closed.
 func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	r := s.Rollout
 	if r.Stage == order.Soak || s.Time > r.Plan.Expires {
@@ -107,12 +107,12 @@ func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	}
 	candidates := minus(r.cohort(), r.Opened)
 	if len(candidates) == 0 && (r.Stage == order.Canary || r.Stage == order.Wave) && s.Clock-r.BatchAt >= RetrySeconds && s.lacksEvidence() {
-		candidates = s.retry()
+		candidates = s.retryCandidates()
 	}
 	if len(candidates) == 0 {
 		return nil, "", false
 	}
-	if why, closed := s.takeLane(); why != "" || closed {
+	if why, closed := s.takeTurn(); why != "" || closed {
 		return nil, why, closed
 	}
 	switching := s.switchingFor()
@@ -122,8 +122,8 @@ func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	return batch, why, false
 }
 
-// retry are the deferred robots of the stage that have not left.
-func (s *State) retry() member.Set {
+// retryCandidates returns the stage's deferred robots that are neither excused nor shut down.
+func (s *State) retryCandidates() member.Set {
 	r := s.Rollout
 	var out member.Set
 	for _, i := range members(minus(intersect(r.Deferred, r.cohort()), r.Excused)) {
@@ -134,7 +134,7 @@ func (s *State) retry() member.Set {
 	return normalize(out)
 }
 
-// openBatch lets the robots of a batch arm. What they deferred before is forgotten.
+// openBatch allows the robots of a batch to arm, and clears their earlier deferrals.
 func (s *State) openBatch(batch member.Set) {
 	r := s.Rollout
 	r.Open, r.Opened, r.Deferred = batch, union(r.Opened, batch), minus(r.Deferred, batch)
@@ -149,7 +149,7 @@ func (s *State) openBatch(batch member.Set) {
 	}
 }
 
-// passStage leaves the open stage if its gate, or its report, allows it.
+// passStage leaves the current stage if its gate or its signed report allows that.
 func (s *State) passStage() (wait string) {
 	r := s.Rollout
 	onPass := Advance
@@ -160,7 +160,7 @@ func (s *State) passStage() (wait string) {
 		}
 	default:
 		g := r.gateOf(r.Stage, r.Wave)
-		if wait := s.mayPass(g); wait != "" {
+		if wait := s.passBlocker(g); wait != "" {
 			return wait
 		}
 		if wait, passed := s.compare(g); !passed {
@@ -179,14 +179,14 @@ func (s *State) passStage() (wait string) {
 	return ""
 }
 
-// enterStage begins a stage; done ends the rollout.
+// enterStage starts a stage. Entering order.Done completes the rollout.
 func (s *State) enterStage(stage order.Stage, wave uint8) {
 	r := s.Rollout
 	r.Stage, r.Wave, r.StageAt, r.BatchAt, r.Open = stage, wave, s.Clock, s.Clock, nil
 	if stage != order.Done {
 		return
 	}
-	if len(r.Plan.Choice.Only) == 0 { // else the others keep theirs
+	if len(r.Plan.Choice.Only) == 0 { // a partial rollout does not change the active release
 		c := s.component(r.Plan.Component)
 		c.Previous, c.Active, c.Floor = c.Active, r.Plan.Release, max(c.Floor, r.Floor)
 		s.setFallbacks(c.Name, r.Fallbacks)
@@ -197,30 +197,30 @@ func (s *State) enterStage(stage order.Stage, wave uint8) {
 	s.end(order.Finished, "")
 }
 
-// hold stops new robots from starting. Those in flight finish.
+// hold prevents further robots from switching. Robots that are already switching finish.
 func (s *State) hold(by HeldBy, why string) { s.Rollout.hold(by, why) }
 
 func (r *Rollout) hold(by HeldBy, why string) {
 	r.Status, r.Held, r.Reason = order.Held, by, truncate(why)
 }
 
-// startRollback sends every robot back that has the release, and blocks it, unless no
-// robot has met it.
+// startRollback rolls back every robot that has the release. It blocks the release unless no robot
+// can have installed it.
 func (s *State) startRollback(why string) {
 	r := s.Rollout
-	if len(r.Opened) > 0 || (s.Level >= ChoiceLevel && r.Batch > 0) { // who was in a batch that was closed may have it
+	if len(r.Opened) > 0 || (s.Level >= ChoiceLevel && r.Batch > 0) { // a robot of a recalled batch may have it
 		s.quarantine(r.Plan.Component, r.Plan.Release)
 	}
 	r.Status, r.Held, r.Reason = order.RollingOff, Nobody, truncate(why)
 	r.Open, r.StageAt = nil, s.Clock
 }
 
-// finishRollback ends going back once no robot in reach has the release any more.
-// Who is away goes back when it returns: the release stays quarantined.
+// finishRollback ends the rollback once no reachable robot runs the release. The release stays
+// blocked, so offline robots roll back when they return.
 func (s *State) finishRollback(moved bool) error {
 	r := s.Rollout
 	var left member.Set
-	var stays member.Set // with nothing to go back to: they keep it until another release comes
+	var stays member.Set // no previous release: they keep this one until the next release
 	for _, rec := range r.Records {
 		switching := rec.Phase == member.Armed || rec.Phase == member.Trial || rec.Phase == member.Reverting
 		switch {
@@ -248,7 +248,7 @@ func (s *State) finishRollback(moved bool) error {
 	return nil
 }
 
-// end makes the status final. Of the records only failures stay, for people.
+// end sets a final status. Only the records of failed robots are kept, for display.
 func (s *State) end(status order.Status, why string) {
 	r := s.Rollout
 	r.Status, r.Held, r.Reason, r.Open = status, Nobody, truncate(why), nil

@@ -8,12 +8,11 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// maxTime is the end of year 9999: a time above it is no time.
+// maxTime is the end of the year 9999, in Unix seconds. Later timestamps are invalid.
 const maxTime = 253402300799
 
-// ApplyLog decodes a log entry and applies it. Bytes that are no decision are an
-// entry like any other that does not hold: they move Index and nothing else. A
-// format above that of the swarm's level is such bytes, for every build alike.
+// ApplyLog decodes a log entry and applies it. An entry that cannot be decoded is rejected and
+// advances only Index. Every build treats a format above the swarm's feature level this way.
 func (s *State) ApplyLog(index uint64, data []byte) error {
 	d, err := DecodeDecision(data)
 	if err == nil {
@@ -26,8 +25,8 @@ func (s *State) ApplyLog(index uint64, data []byte) error {
 	return fmt.Errorf("%w: %w", ErrDecision, err)
 }
 
-// mayApply refuses an index that is not next, and a level that this build does not
-// know. It changes nothing.
+// mayApply rejects an index that was already applied and a feature level that this build does not
+// support. It does not modify s.
 func (s *State) mayApply(index uint64) error {
 	if index <= s.Index {
 		return fmt.Errorf("%w: %d, the state is at %d", ErrApplied, index, s.Index)
@@ -38,25 +37,25 @@ func (s *State) mayApply(index uint64) error {
 	return nil
 }
 
-// Apply carries out the decision at a log index. It is total and deterministic: a
-// decision that does not hold returns the reason and changes Index, Time and Clock
-// only. It keeps parts of d.
+// Apply executes the decision at a log index. It is deterministic and defined for all inputs. An
+// invalid decision returns an error and changes only Index, Time and Clock. Apply retains parts of
+// d.
 //
-// Two errors change not even those: ErrApplied, and ErrTooNew, after which the
-// replica must stop, for the others go on with what it cannot follow.
+// Two errors leave the state entirely unchanged: ErrApplied and ErrTooNew. After ErrTooNew the
+// replica must stop, because it cannot follow the other replicas.
 //
-// What became due by the time alone is done with every decision, and undone if an
-// earlier leader's time was wrong: see applyTimeouts.
+// Every accepted decision also applies the timeouts that are due. They are undone if an earlier
+// leader's clock proves to have been wrong; see applyTimeouts.
 func (s *State) Apply(index uint64, d *Decision) error {
 	if err := s.mayApply(index); err != nil {
 		return err
 	}
 	before := *s
 	s.Index = index
-	if err := d.form(); err != nil {
+	if err := d.checkForm(); err != nil {
 		return err
 	}
-	if d.Kind == KindSample && s.Level < MetricsLevel { // as builds do that do not know it: before the stamp
+	if d.Kind == KindSample && s.Level < MetricsLevel { // reject before stamping, as older builds do
 		return fmt.Errorf("%w: samples need feature level %d, the swarm is at %d", ErrDecision, MetricsLevel, s.Level)
 	}
 	s.stamp(d.Time)
@@ -69,16 +68,16 @@ func (s *State) Apply(index uint64, d *Decision) error {
 		return err
 	}
 	next.applyTimeouts()
-	next.choose()
-	next.noteOrder(s, d.Kind)
+	next.chooseDisplayed()
+	next.updateOrderIndex(s, d.Kind)
 	*s = *next
 	return nil
 }
 
-// stamp takes a leader's time. Time follows it forward, and back as well when it is
-// further back than honest clocks differ: then an earlier leader was wrong, and
-// without a way back no honest voter could ever sign again. Clock, which deadlines
-// of robots run on, only gains, MaxGapSeconds at most.
+// stamp applies a leader's timestamp. Time follows it forward. Time also follows it backward if the
+// difference exceeds the allowed clock skew: an earlier leader's clock was wrong, and no honest
+// voter could otherwise sign again. Clock, which drives robot deadlines, only increases, by at most
+// MaxGapSeconds.
 func (s *State) stamp(t int64) {
 	switch {
 	case t > s.Time:
@@ -89,7 +88,7 @@ func (s *State) stamp(t int64) {
 	s.Time = t
 }
 
-// apply changes s, a copy, even where it then returns an error.
+// apply dispatches d by its kind. It may modify s before it fails, so s must be a copy.
 func (s *State) apply(d *Decision) error {
 	switch d.Kind {
 	case KindStart:
@@ -116,8 +115,8 @@ func (s *State) apply(d *Decision) error {
 	return fmt.Errorf("%w: %s", ErrDecision, d.Kind)
 }
 
-// form checks that just the field of its kind is set.
-func (d *Decision) form() error {
+// checkForm checks d's format and time, and that only the field for its kind is set.
+func (d *Decision) checkForm() error {
 	if d == nil || d.Format != DecisionFormat || d.Time < 0 || d.Time > maxTime {
 		return fmt.Errorf("%w: no format or time", ErrDecision)
 	}
@@ -141,18 +140,17 @@ func (d *Decision) form() error {
 	return nil
 }
 
-// content is the digest of the order without the numbers that change with every
-// order.
-func (s *State) content() manifest.Digest {
+// orderContent returns the digest of the order without the fields that change in every order.
+func (s *State) orderContent() manifest.Digest {
 	o := s.Order()
 	o.Index, o.Time, o.Parent = 0, 0, manifest.Digest{}
 	return o.Digest()
 }
 
-// noteOrder gives the order of s a new index if it differs from that of before, or
-// if the time of that one turned out to be wrong: no voter signs it.
-func (s *State) noteOrder(before *State, k Kind) {
-	if k != KindCheckpoint && s.OrderTime <= s.Time && s.content() == before.content() {
+// updateOrderIndex gives the order a new index if its content differs from the order in before. It
+// also does so if the earlier order's time was in the future, because no voter would sign it.
+func (s *State) updateOrderIndex(before *State, k Kind) {
+	if k != KindCheckpoint && s.OrderTime <= s.Time && s.orderContent() == before.orderContent() {
 		return
 	}
 	s.OrderIndex, s.OrderTime = s.Index, s.Time
@@ -164,9 +162,9 @@ func (s *State) noteOrder(before *State, k Kind) {
 	}
 }
 
-// fits reports whether the order stays within order.MaxBytes whatever comes of
-// the rollout: a failure must never be refused for want of room.
-func (s *State) fits() error {
+// checkOrderSize returns ErrFull unless the order stays within order.MaxBytes for every outcome of
+// the rollout. A failure must never be rejected because the order is too large.
+func (s *State) checkOrderSize() error {
 	o := s.Order()
 	o.Quarantine = make([]manifest.Digest, order.MaxQuarantine)
 	if o.Rollout != nil {

@@ -21,10 +21,10 @@ func (p *Plan) batchSize(n int) int {
 	return max(size, 1)
 }
 
-// chooseBatch chooses the next batch from candidates, while the robots in switching are
-// switching. A batch is as large as the plan and every floor allow, those in
-// flight counted. Robots that do not vote come first; a voter goes alone, and not
-// while another voter is in flight. It returns nil if nobody may go now.
+// chooseBatch selects the next batch from candidates. The batch is as large as the plan and the
+// availability floors allow, counting the robots in switching. Non-voters go first. A voter
+// switches alone, and never while another voter is switching. The result is nil if no robot may
+// switch yet.
 func (r *Rollout) chooseBatch(candidates, switching member.Set, e *order.Electorate) member.Set {
 	if len(r.Plan.Choice.Together) > 0 {
 		if group := r.together(candidates, e); group.Count() > 1 {
@@ -60,7 +60,8 @@ func (r *Rollout) chooseBatch(candidates, switching member.Set, e *order.Elector
 	return normalize(batch)
 }
 
-// floorsAllow reports whether robot i may switch while those in away do.
+// floorsAllow reports whether the availability floors let robot i switch while the robots in away
+// are unavailable.
 func (r *Rollout) floorsAllow(away member.Set, i int) bool {
 	for f, covered := range r.Extract.Floors {
 		if covered.Has(i) && covered.Count()-intersect(away, covered).Count() <= int(r.Plan.Floors[f].MinAvailable) {
@@ -70,7 +71,7 @@ func (r *Rollout) floorsAllow(away member.Set, i int) bool {
 	return true
 }
 
-// votersIn reports whether one of the robots votes.
+// votersIn reports whether robots includes a voter.
 func votersIn(robots member.Set, e *order.Electorate) bool {
 	for _, v := range e.Voters {
 		if robots.Has(int(v.Member)) {
@@ -80,8 +81,7 @@ func votersIn(robots member.Set, e *order.Electorate) bool {
 	return false
 }
 
-// all are the robots of all cohorts: those that the release is for, without the
-// bench.
+// all returns the robots of all cohorts: the targets of the release, excluding bench robots.
 func (r *Rollout) all() member.Set {
 	var all member.Set
 	for _, c := range r.Cohorts {
@@ -90,7 +90,7 @@ func (r *Rollout) all() member.Set {
 	return all
 }
 
-// cohortOf are the robots of a stage; nil for a stage that switches none.
+// cohortOf returns the robots of a stage, or nil for a stage without robots.
 func (r *Rollout) cohortOf(stage order.Stage, wave uint8) member.Set {
 	switch stage {
 	case order.HIL:
@@ -105,10 +105,10 @@ func (r *Rollout) cohortOf(stage order.Stage, wave uint8) member.Set {
 	return nil
 }
 
-// cohort are the robots of the stage that is open.
+// cohort returns the robots of the current stage.
 func (r *Rollout) cohort() member.Set { return r.cohortOf(r.Stage, r.Wave) }
 
-// nextStage is the next stage that the plan wants and that has robots.
+// nextStage returns the next stage that the plan requires, skipping empty cohorts.
 func (r *Rollout) nextStage(stage order.Stage, wave uint8) (order.Stage, uint8) {
 	for {
 		switch {
@@ -129,7 +129,7 @@ func (r *Rollout) nextStage(stage order.Stage, wave uint8) (order.Stage, uint8) 
 	}
 }
 
-// mayFetch are the robots that may fetch the release now.
+// mayFetch returns the robots that may download the release at this point.
 func (r *Rollout) mayFetch() member.Set {
 	if r.Status != order.Running && r.Status != order.Held {
 		return nil

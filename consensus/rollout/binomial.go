@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// Bound is the highest failure rate, in per mille rounded up, that failed of n
-// robots do not yet contradict: the one-sided 95 % Clopper-Pearson bound. None of
-// 5 failed leaves 451. It is for people; no decision is made by it, so that floats
-// may differ between machines. Without robots it is 1000.
+// Bound returns the highest failure rate, in per mille rounded up, that is consistent with failed
+// failures among n robots. It is the one-sided 95 % Clopper-Pearson bound: 0 failures among 5
+// robots give 451, and n = 0 gives 1000.
+//
+// The result is for display only, so floating-point differences between machines do not matter.
 func Bound(failed, n int) int {
 	if n <= 0 || failed >= n || failed < 0 {
 		return 1000
@@ -16,8 +17,7 @@ func Bound(failed, n int) int {
 	return min(1000, int(math.Ceil(rate(failed, n)*1000-1e-9)))
 }
 
-// rate is the failure rate at which so few of n robots would fail in only 5 % of all tries:
-// P(X <= failed | n, rate) = 0.05, falling in rate.
+// rate solves P(X <= failed | n, rate) = 0.05 by bisection. The probability falls as rate rises.
 func rate(failed, n int) float64 {
 	low, high := 0.0, 1.0
 	for range 60 {
@@ -30,18 +30,19 @@ func rate(failed, n int) float64 {
 	return high
 }
 
-// moments are as many as a watched time is cut into: each has a failure or none.
-const moments = 1_000_000
+// intervals is the number of slices that a soak time is divided into, each with at most one
+// failure.
+const intervals = 1_000_000
 
-// between is the longest mean time between failures of one robot that shows as more than failed
-// failures in watched, the time of all robots together, in 95 % of all tries. Without a failure
-// that is a third of it, the rule of three.
-func between(failed int, watched time.Duration) time.Duration {
-	return time.Duration(float64(watched) / (rate(failed, moments) * moments))
+// detectableMTBF returns the longest per-robot mean time between failures that causes more than
+// failed failures with 95 % probability. watched is the total soak time of all robots. For failed =
+// 0 the result is a third of watched (the rule of three).
+func detectableMTBF(failed int, watched time.Duration) time.Duration {
+	return time.Duration(float64(watched) / (rate(failed, intervals) * intervals))
 }
 
-// binomialCDF is the chance of at most k failures among n robots that each fail with
-// chance p, 0 < p < 1.
+// binomialCDF returns the probability of at most k failures among n robots that each fail with
+// probability p, 0 < p < 1.
 func binomialCDF(k, n int, p float64) float64 {
 	sum := 0.0
 	for i := 0; i <= k; i++ {

@@ -7,10 +7,10 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// maxBlocked bounds State.Blocked, and State.Kept; beyond it the oldest falls out.
+// maxBlocked bounds State.Blocked and State.Kept. At the bound the oldest entry is dropped.
 const maxBlocked = 256
 
-// Blocked is a release that failed, and may not run unless a plan says so with a reason.
+// Blocked is a failed release. It may run again only if a plan overrides the block with a reason.
 type Blocked struct {
 	_         struct{} `cbor:",toarray"`
 	Component string
@@ -18,7 +18,7 @@ type Blocked struct {
 	Digest    manifest.Digest
 }
 
-// quarantine blocks a release, newest last; beyond the bound the oldest falls out.
+// quarantine blocks a release. If the list is full, the oldest entry is dropped.
 func (s *State) quarantine(component string, r manifest.Ref) {
 	s.Kept = slices.DeleteFunc(s.Kept, func(k Kept) bool { return k.Digest == r.Digest })
 	if s.quarantined(r.Digest) {
@@ -35,18 +35,18 @@ func (s *State) quarantine(component string, r manifest.Ref) {
 	}
 }
 
-// Kept is a release above the active one that some robots run all the same.
+// Kept is a release that some robots run although it is newer than the active release.
 type Kept struct {
 	_         struct{} `cbor:",toarray"`
 	Component string
 	Counter   uint64
 	Digest    manifest.Digest
-	// Meant says that its rollout was for some robots only, and has finished.
+	// Meant is true if the release came from a completed partial rollout (Choice.Only).
 	Meant bool
 }
 
-// keep notes that robots stay on the release of r though another one is active: it was for some
-// robots only, or another rollout took its place, or its plan ran out.
+// keep records that some robots stay on r's release although it is not active. This happens when r
+// was a partial rollout, was replaced, or expired.
 func (s *State) keep(r *Rollout) {
 	if s.Level < ChoiceLevel || r.Batch == 0 || s.quarantined(r.Plan.Release.Digest) {
 		return
@@ -55,13 +55,14 @@ func (s *State) keep(r *Rollout) {
 	s.Kept = slices.Clone(s.Kept[max(0, len(s.Kept)-maxBlocked):])
 }
 
-// dropKept forgets what robots leave by themselves now that something newer is active.
+// dropKept removes c's kept releases that are not newer than its active release. Robots leave those
+// by themselves.
 func (s *State) dropKept(c *order.Component) {
 	s.Kept = slices.DeleteFunc(s.Kept, func(k Kept) bool { return k.Component == c.Name && k.Counter <= c.Active.Counter })
 }
 
-// blockKept sends robots of a component back to the active release that run one above it: all, or
-// only those whose rollout did not finish.
+// blockKept blocks the kept releases of a component, which returns their robots to the active
+// release. Unless all is set, it spares the releases of completed partial rollouts.
 func (s *State) blockKept(component string, all bool) {
 	for _, k := range slices.Clone(s.Kept) {
 		if k.Component == component && (all || !k.Meant) {
@@ -70,7 +71,7 @@ func (s *State) blockKept(component string, all bool) {
 	}
 }
 
-// unblock lets a release out again.
+// unblock allows a blocked release to run again.
 func (s *State) unblock(d manifest.Digest) {
 	s.Quarantine = slices.DeleteFunc(s.Quarantine, func(q manifest.Digest) bool { return q == d })
 	s.Blocked = slices.DeleteFunc(s.Blocked, func(b Blocked) bool { return b.Digest == d })
@@ -80,9 +81,10 @@ func (s *State) quarantined(d manifest.Digest) bool {
 	return slices.Contains(s.Quarantine, d) || slices.ContainsFunc(s.Blocked, func(b Blocked) bool { return b.Digest == d })
 }
 
-// blockedDigests are the releases that orders name as blocked: as many of the newest as have
-// room. A robot leaves what is older than the active release in any case; of what is newer none may
-// be forgotten. If one must be, a zero digest stands first, and robots keep nothing that is newer.
+// blockedDigests returns the blocked releases that orders list, keeping the latest that fit.
+// Releases newer than the active one have priority, because robots leave older ones anyway. If the
+// newer ones do not all fit, the list starts with a zero digest, which makes robots leave every
+// release that is newer than the active one.
 func (s *State) blockedDigests() []manifest.Digest {
 	if len(s.Blocked) == 0 {
 		return s.Quarantine

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// check states what is true of every state, whatever was applied to it. Tests call
-// it after each decision, and DecodeState before it believes a snapshot's form.
+// check verifies the invariants of a state. Tests call it after each decision, and DecodeState
+// calls it on every snapshot.
 func (s *State) check() error {
 	if s.Format != stateFormat(s.Level) || s.Clock < 1 || s.Time < 0 || s.OrderTime < 0 || s.OrderIndex > s.Index {
 		return fmt.Errorf("format %d, clock %d, time %d, order of index %d at %d, index %d", s.Format, s.Clock, s.Time, s.OrderIndex, s.OrderTime, s.Index)
@@ -55,17 +55,17 @@ func (s *State) check() error {
 		return nil
 	}
 	for i, r := range s.Beside {
-		if r.over() || (i > 0 && s.Beside[i-1].ID >= r.ID) || r.ID == s.Rollout.ID || s.Level < ChoiceLevel {
+		if r.ended() || (i > 0 && s.Beside[i-1].ID >= r.ID) || r.ID == s.Rollout.ID || s.Level < ChoiceLevel {
 			return fmt.Errorf("rollout %d is beside others and %s", r.ID, r.Status)
 		}
-		if err := s.seen(r).checkRollout(); err != nil {
+		if err := s.withRollout(r).checkRollout(); err != nil {
 			return err
 		}
 	}
 	return s.checkRollout()
 }
 
-// checkForm checks the numbers that everything else indexes by.
+// checkForm checks the values that other code uses as indexes.
 func (r *Rollout) checkForm() error {
 	if err := r.Plan.Check(); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (r *Rollout) checkForm() error {
 	return r.checkComparison()
 }
 
-// checkRollout checks what the machine promises of a rollout.
+// checkRollout verifies the invariants of s.Rollout.
 func (s *State) checkRollout() error {
 	r := s.Rollout
 	if s.component(r.Plan.Component) == nil || len(r.Fallbacks) > manifest.MaxFrom || r.ID > s.Rollouts || (r.ID != s.Rollouts && s.Level < ChoiceLevel) {
@@ -127,7 +127,7 @@ func (s *State) checkRollout() error {
 		return fmt.Errorf("held by %d while %s", r.Held, r.Status)
 	case r.Batch == 0 && len(r.Opened) > 0:
 		return errors.New("robots were opened in no batch")
-	case r.crowdsVoters(r.Open, &s.Electorate):
+	case r.violatesVoterRule(r.Open, &s.Electorate):
 		return errors.New("a voter may switch together with others")
 	}
 	return nil

@@ -7,44 +7,43 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// ChoiceLevel is the feature level from which on people decide more of a rollout than its
-// numbers: a plan may have a Choice, components roll out beside each other, and robots may be
-// skipped. Below it voters may be of builds that know nothing of this.
+// ChoiceLevel is the feature level that enables a plan's Choice, concurrent rollouts, and skipping
+// robots. Below it, voters may run builds without these features.
 const ChoiceLevel = 3
 
-// A Choice is what a person has decided of one rollout that is otherwise drawn by lot. The zero
-// value decides nothing.
+// A Choice holds the operator's manual selections for a rollout, whose cohorts are otherwise
+// random. The zero value selects nothing.
 type Choice struct {
-	// Generation is that of the swarm whose robots are meant: the next one may give their
-	// places in the roster to others.
+	// Generation is the swarm generation that the sets refer to. A later generation may assign the
+	// same roster indexes to other robots.
 	Generation uint32 `cbor:"0,keyasint" json:"generation"`
-	// First are the canaries, Last go after all others, and Only, unless it is empty, are those
-	// that take part.
+	// First are the canaries. Last are updated after all other robots. If Only is not empty, the
+	// rollout is limited to those robots.
 	First member.Set `cbor:"1,keyasint" json:"-"`
 	Last  member.Set `cbor:"2,keyasint" json:"-"`
 	Only  member.Set `cbor:"3,keyasint" json:"-"`
-	// Together switch at one moment, in a batch of their own after all others: they could not
-	// talk to each other while some run the old release and some the new.
+	// Together are robots that switch simultaneously, in a final batch of their own. It is for
+	// robots that cannot communicate across different releases.
 	Together member.Set `cbor:"4,keyasint" json:"-"`
-	// Replaces is an unfinished rollout of the component that ends as this one starts.
+	// Replaces is the ID of an unfinished rollout of the component that this rollout ends.
 	Replaces uint64 `cbor:"5,keyasint" json:"replaces"`
-	// InUse has seconds of watching count only while a robot is in use.
+	// InUse makes soak time count only while a robot is in use.
 	InUse bool `cbor:"6,keyasint" json:"in_use"`
 }
 
-// IsZero reports whether c decides nothing; a plan's encoding leaves it out then.
+// IsZero reports whether c selects nothing. A zero Choice is omitted from the plan's encoding.
 func (c Choice) IsZero() bool {
 	return c.Generation == 0 && len(c.First)+len(c.Last)+len(c.Only)+len(c.Together) == 0 && c.Replaces == 0 && !c.InUse
 }
 
-// Choose makes c the plan's Choice, and the plan's format the one that it needs.
+// Choose sets the plan's Choice and updates its Format to match.
 func (p *Plan) Choose(c Choice) {
 	p.Choice = c
-	p.Format = p.needs()
+	p.Format = p.minFormat()
 }
 
-// needs is the lowest format that can say what p says.
-func (p *Plan) needs() uint {
+// minFormat returns the lowest format that can represent p.
+func (p *Plan) minFormat() uint {
 	switch {
 	case len(p.Metrics) > 0:
 		return WatchedPlanFormat
@@ -56,7 +55,7 @@ func (p *Plan) needs() uint {
 	return PlanFormat
 }
 
-// check says what of c makes no sense.
+// check calls bad for each inconsistency in c.
 func (c *Choice) check(bad func(string, ...any)) {
 	if c.IsZero() {
 		return
@@ -77,10 +76,10 @@ func (c *Choice) check(bad func(string, ...any)) {
 	}
 }
 
-// takes reports whether robot i takes part.
-func (c *Choice) takes(i int) bool { return len(c.Only) == 0 || c.Only.Has(i) }
+// includes reports whether robot i takes part in the rollout.
+func (c *Choice) includes(i int) bool { return len(c.Only) == 0 || c.Only.Has(i) }
 
-// mayChoose says why the swarm cannot do what a plan decides; nil if it can.
+// mayChoose returns an error if the swarm cannot carry out c.
 func (s *State) mayChoose(c *Choice, x *Extract) error {
 	switch {
 	case c.IsZero():
@@ -96,9 +95,9 @@ func (s *State) mayChoose(c *Choice, x *Extract) error {
 	return nil
 }
 
-// crowdsVoters reports whether a batch would take a voter away together with others that do not
-// have to switch with it, or two voters.
-func (r *Rollout) crowdsVoters(batch member.Set, e *order.Electorate) bool {
+// violatesVoterRule reports whether batch contains two voters, or a voter and other robots that are
+// not required to switch together with it.
+func (r *Rollout) violatesVoterRule(batch member.Set, e *order.Electorate) bool {
 	n := 0
 	for _, v := range e.Voters {
 		if batch.Has(int(v.Member)) {

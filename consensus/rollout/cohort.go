@@ -11,25 +11,25 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// candidate is a robot on its way into a cohort.
+// candidate is a robot that is being assigned to a cohort.
 type candidate struct {
 	robot   member.Index
 	variant string
 	voter   bool
-	late    int // 1: after all others
+	late    int // 1 if the robot is in Choice.Last, else 0
 	rank    manifest.Digest
 }
 
-// cohorts splits the robots that have a variant into the canaries and one set for
-// each wave, and those of the bench apart. What the plan does not choose, nobody does: robots are
-// ranked by SHA-256 of the plan, its seed and their key.
+// cohorts splits the robots that have a variant into the canaries and one set per wave. Bench
+// robots are returned separately. Except for the plan's Choice, nobody selects the robots: they are
+// ranked by the SHA-256 of the plan digest, the seed and their key.
 func cohorts(p *Plan, plan manifest.Digest, x *Extract, e *order.Electorate) (sets []member.Set, bench member.Set) {
 	var field []candidate
 	var together member.Set
 	for _, n := range x.Robots.All() {
 		i := member.Index(n)
 		switch st := x.stratum(i); {
-		case st.Variant == "" || !p.Choice.takes(n):
+		case st.Variant == "" || !p.Choice.includes(n):
 		case st.Bench:
 			bench = bench.With(n)
 		case p.Choice.Together.Has(n):
@@ -70,7 +70,7 @@ func cohorts(p *Plan, plan manifest.Digest, x *Extract, e *order.Electorate) (se
 	return sets, normalize(bench)
 }
 
-// Canaries are the robots that go first by a plan: its seed draws them.
+// Canaries returns the canaries that p's seed and Choice select.
 func Canaries(p *Plan, x Extract, e order.Electorate) member.Set {
 	sets, _ := cohorts(p, p.Seal().Digest(), &x, &e)
 	return sets[0]
@@ -83,12 +83,12 @@ func rank(plan manifest.Digest, seed [16]byte, key [32]byte) manifest.Digest {
 	return manifest.Sum(slices.Concat(plan[:], seed[:], key[:]))
 }
 
-// ceilPermille is n × share / 1000, rounded up.
+// ceilPermille returns n × share / 1000, rounded up.
 func ceilPermille(n int, share uint16) int { return (n*int(share) + 999) / 1000 }
 
-// pickCanaries takes the canaries from a ranked field, as many of each variant as
-// quotas says. Robots that do not vote come first. At most one voter is a canary,
-// unless a variant has nobody else. Those that a plan puts last are the last choice.
+// pickCanaries selects each variant's quota of canaries from the ranked candidates. It prefers
+// non-voters, and takes robots in Choice.Last only as a last resort. At most one voter is a canary,
+// unless a variant has only voters.
 func pickCanaries(p *Plan, field []candidate) member.Set {
 	var canaries member.Set
 	voters := 0
@@ -96,12 +96,12 @@ func pickCanaries(p *Plan, field []candidate) member.Set {
 		taken := 0
 		for _, late := range []int{0, 1} {
 			for _, c := range field {
-				if c.late == late && c.variant == q.variant && !c.voter && taken < q.seats {
+				if c.late == late && c.variant == q.variant && !c.voter && taken < q.canaries {
 					canaries, taken = canaries.With(int(c.robot)), taken+1
 				}
 			}
 			for _, c := range field {
-				if c.late == late && c.variant == q.variant && c.voter && taken < q.seats && (taken == 0 || voters == 0) {
+				if c.late == late && c.variant == q.variant && c.voter && taken < q.canaries && (taken == 0 || voters == 0) {
 					canaries, taken, voters = canaries.With(int(c.robot)), taken+1, voters+1
 				}
 			}
@@ -110,14 +110,14 @@ func pickCanaries(p *Plan, field []candidate) member.Set {
 	return normalize(canaries)
 }
 
-// quota is how many canaries a variant gives.
+// quota is the number of canaries for one variant.
 type quota struct {
-	variant             string
-	robots, seats, rest int
+	variant                     string
+	robots, canaries, remainder int
 }
 
-// quotas shares the canaries over the variants by largest remainder, at least one
-// for each even above the total. Variants are in order of name.
+// quotas distributes the canaries over the variants by the largest remainder method. Each variant
+// gets at least one, even if that exceeds the total. The result is sorted by variant name.
 func quotas(p *Plan, field []candidate) []quota {
 	if p.CanaryMin == 0 && p.CanaryPermille == 0 || len(field) == 0 {
 		return nil
@@ -133,19 +133,19 @@ func quotas(p *Plan, field []candidate) []quota {
 	total := min(max(int(p.CanaryMin), ceilPermille(len(field), p.CanaryPermille)), len(field))
 	left := total
 	for i := range out {
-		out[i].seats, out[i].rest = total*out[i].robots/len(field), total*out[i].robots%len(field)
-		left -= out[i].seats
+		out[i].canaries, out[i].remainder = total*out[i].robots/len(field), total*out[i].robots%len(field)
+		left -= out[i].canaries
 	}
 	byRest := make([]int, len(out))
 	for i := range byRest {
 		byRest[i] = i
 	}
-	slices.SortStableFunc(byRest, func(a, b int) int { return cmp.Compare(out[b].rest, out[a].rest) })
+	slices.SortStableFunc(byRest, func(a, b int) int { return cmp.Compare(out[b].remainder, out[a].remainder) })
 	for _, i := range byRest[:left] {
-		out[i].seats++
+		out[i].canaries++
 	}
 	for i := range out {
-		out[i].seats = max(out[i].seats, 1)
+		out[i].canaries = max(out[i].canaries, 1)
 	}
 	return out
 }

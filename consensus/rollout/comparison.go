@@ -14,43 +14,45 @@ import (
 )
 
 const (
-	// MaxCompared bounds the robots of a comparison that run the release, and those that do not.
+	// MaxCompared bounds the size of a comparison's trial group and of its control group.
 	MaxCompared = stats.MaxGroup
-	// Week is how many seconds before a release a robot is compared with, and the most of it.
+	// Week is the length in seconds of a robot's baseline before a release. It also bounds the
+	// measurement window.
 	Week = 7 * 24 * 3600
-	// answerShare of the silence deadline is how long samples are waited for.
-	answerShare = 4
-	// comparisonBytes is what a Comparison takes of a state at most.
+	// sampleTimeoutDivisor divides the silence deadline to give the timeout for samples.
+	sampleTimeoutDivisor = 4
+	// comparisonBytes is the maximum encoded size of a Comparison.
 	comparisonBytes = 12 << 10
 )
 
-// A Comparison holds the metrics of a stage's robots against their own from before, and against those of
-// robots like them that still run the release before. It begins when the stage's gate would pass, and
-// is judged once. It is replaced, never changed in place.
+// A Comparison compares the metrics of a stage's robots with their own baseline and with similar
+// robots that still run the previous release. It starts when the stage's gate would pass and is
+// evaluated once. It is replaced, never modified in place.
 type Comparison struct {
 	Stage   order.Stage `cbor:"0,keyasint"`
 	Wave    uint8       `cbor:"1,keyasint"`
-	Seconds uint32      `cbor:"2,keyasint"` // for how long all of Trial have been healthy on the release
-	Until   int64       `cbor:"3,keyasint"` // State.Clock at which it is judged with what has come
-	// Trial run the release, Control do not.
+	Seconds uint32      `cbor:"2,keyasint"` // shortest healthy time on the release among Trial
+	Until   int64       `cbor:"3,keyasint"` // State.Clock at which waiting for samples ends
+	// Trial are robots that run the new release. Control are robots that do not.
 	Trial   member.Set `cbor:"4,keyasint"`
 	Control member.Set `cbor:"5,keyasint"`
-	Answers []Answer   `cbor:"6,keyasint"` // as they came; none once it is judged
+	Answers []Answer   `cbor:"6,keyasint"` // in order of arrival; cleared by the evaluation
 	Judged  bool       `cbor:"7,keyasint"`
-	// Silent are those without whose sample the stage cannot pass, and Findings, indexed as
-	// Plan.Metrics, the gravest of each metric among the kinds of robots.
+	// Silent are the robots whose missing samples keep the stage from passing. Findings is indexed
+	// like Plan.Metrics and holds each metric's most severe finding over all kinds of robots.
 	Silent   member.Set `cbor:"8,keyasint"`
 	Findings []Finding  `cbor:"9,keyasint"`
 }
 
-// An Answer is what the state keeps of a Sample.
+// An Answer is the part of a Sample that the state stores.
 type Answer struct {
 	_        struct{} `cbor:",toarray"`
 	Robot    member.Index
 	Measures []Measure
 }
 
-// ComparisonOf is the newest comparison of a rollout; nil if it has had none, or is forgotten.
+// ComparisonOf returns a rollout's latest comparison. It returns nil if there is none or the
+// rollout is not in the state.
 func (s *State) ComparisonOf(id uint64) *Comparison {
 	for _, r := range append(slices.Clip(s.Beside), s.Rollout) {
 		if r != nil && r.ID == id {
@@ -60,13 +62,13 @@ func (s *State) ComparisonOf(id uint64) *Comparison {
 	return nil
 }
 
-// comparing reports whether r takes samples.
+// comparing reports whether r is collecting samples.
 func (r *Rollout) comparing() bool {
 	c := r.Comparison
-	return c != nil && !c.Judged && c.Stage == r.Stage && c.Wave == r.Wave && r.unfinished() == nil
+	return c != nil && !c.Judged && c.Stage == r.Stage && c.Wave == r.Wave && r.checkInProgress() == nil
 }
 
-// answered are the robots whose sample is there.
+// answered returns the robots whose samples have arrived.
 func (c *Comparison) answered() (out member.Set) {
 	for _, a := range c.Answers {
 		out = out.With(int(a.Robot))
@@ -74,8 +76,8 @@ func (c *Comparison) answered() (out member.Set) {
 	return normalize(out)
 }
 
-// unanswered are those whose sample is waited for: not who has said goodbye since it was drawn, nor
-// whom the operator has skipped or excused, unless nobody else runs the release.
+// unanswered returns the robots whose samples are still expected. It excludes trial robots that
+// have failed, shut down, or been skipped or excused, unless no trial robot would remain.
 func (r *Rollout) unanswered() member.Set {
 	c := r.Comparison
 	trial := minus(c.Trial, union(r.Skipped, r.Excused))
@@ -90,33 +92,34 @@ func (r *Rollout) unanswered() member.Set {
 	return minus(union(trial, minus(c.Control, r.Skipped)), c.answered())
 }
 
-// compare does what is due for the metrics of a stage whose gate would pass. It reports whether the
-// stage may be left; if not, wait says why, or is "" as something was done.
+// compare starts or evaluates the metric comparison of a stage whose gate would pass. passed
+// reports whether the stage may end. Otherwise wait is the reason, or "" if the state changed.
 func (s *State) compare(g gate) (wait string, passed bool) {
 	r := s.Rollout
 	switch c := r.Comparison; {
-	case len(r.Plan.Metrics) == 0 || !g.watches():
+	case len(r.Plan.Metrics) == 0 || !g.hasSoakTime():
 		return "", true
 	case c == nil || c.Stage != r.Stage || c.Wave != r.Wave:
-		if c = s.draw(g); c == nil {
+		if c = s.newComparison(g); c == nil {
 			return "", true
 		}
 		r.Comparison = c
-	case c.Judged: // and found good, or a person has resumed
+	case c.Judged: // it passed, or the operator has resumed
 		return "", true
 	case len(r.unanswered()) > 0 && s.Clock < c.Until:
 		return fmt.Sprintf("%s: waiting for the metrics of %s", g.name, robots(r.unanswered())), false
 	default:
-		r.Comparison = r.judged()
-		if why := r.Comparison.objection(&r.Plan); why != "" {
+		r.Comparison = r.evaluateComparison()
+		if why := r.Comparison.holdReason(&r.Plan); why != "" {
 			s.hold(ByMetrics, g.name+": "+why)
 		}
 	}
 	return "", false
 }
 
-// draw begins the comparison of the open stage; nil if no robot of it runs the release.
-func (s *State) draw(g gate) *Comparison {
+// newComparison selects the trial and control groups of the current stage. It returns nil if no
+// robot of the stage has soaked.
+func (s *State) newComparison(g gate) *Comparison {
 	r := s.Rollout
 	var ran, there member.Set
 	for _, i := range members(minus(s.robotsWith(intersect(g.cohort, r.Opened), committed, silent), r.Excused)) {
@@ -128,11 +131,11 @@ func (s *State) draw(g gate) *Comparison {
 		}
 	}
 	if len(there) == 0 {
-		there = ran // they are asked all the same: who does not answer is named
+		there = ran // poll them anyway, so that missing samples are reported
 	}
 	c := &Comparison{
-		Stage: r.Stage, Wave: r.Wave, Seconds: Week, Trial: r.share(there),
-		Until: s.Clock + max(MinGapSeconds, int64(r.Plan.SilenceDeadlineSeconds)/answerShare),
+		Stage: r.Stage, Wave: r.Wave, Seconds: Week, Trial: r.pickCompared(there),
+		Until: s.Clock + max(MinGapSeconds, int64(r.Plan.SilenceDeadlineSeconds)/sampleTimeoutDivisor),
 	}
 	if len(c.Trial) == 0 {
 		return nil
@@ -141,14 +144,14 @@ func (s *State) draw(g gate) *Comparison {
 	for _, i := range members(c.Trial) {
 		at, _ := r.record(i)
 		c.Seconds = max(1, min(c.Seconds, r.Records[at].healthy()))
-		others = union(others, r.like(i, r.Extract.Robots))
+		others = union(others, r.sameKind(i, r.Extract.Robots))
 	}
-	c.Control = r.share(minus(others, union(union(r.Opened, r.Bench), union(r.Skipped, r.Plan.Choice.Last))))
+	c.Control = r.pickCompared(minus(others, union(union(r.Opened, r.Bench), union(r.Skipped, r.Plan.Choice.Last))))
 	return c
 }
 
-// like are those of a set that have the variant and the model of robot i.
-func (r *Rollout) like(i member.Index, set member.Set) (out member.Set) {
+// sameKind returns the robots in set that have the same variant and model as robot i.
+func (r *Rollout) sameKind(i member.Index, set member.Set) (out member.Set) {
 	a := r.Extract.stratum(i)
 	for _, k := range members(set) {
 		if b := r.Extract.stratum(k); a.Variant == b.Variant && a.Model == b.Model {
@@ -158,16 +161,17 @@ func (r *Rollout) like(i member.Index, set member.Set) (out member.Set) {
 	return normalize(out)
 }
 
-// kinds splits a set into robots that are like each other.
+// kinds groups a set by variant and model.
 func (r *Rollout) kinds(set member.Set) (out []member.Set) {
 	for set = normalize(set); len(set) > 0; set = minus(set, out[len(out)-1]) {
-		out = append(out, r.like(members(set)[0], set))
+		out = append(out, r.sameKind(members(set)[0], set))
 	}
 	return out
 }
 
-// share is MaxCompared robots of a set at most: of each kind in turn the next by the plan's lot.
-func (r *Rollout) share(set member.Set) member.Set {
+// pickCompared selects at most MaxCompared robots from set, round-robin over the kinds and by rank
+// within each kind.
+func (r *Rollout) pickCompared(set member.Set) member.Set {
 	type drawn struct {
 		robot member.Index
 		rank  manifest.Digest
@@ -192,7 +196,7 @@ func (r *Rollout) share(set member.Set) member.Set {
 	return normalize(out)
 }
 
-// checkComparison checks what a comparison is indexed by.
+// checkComparison checks the values in r.Comparison that other code uses as indexes.
 func (r *Rollout) checkComparison() error {
 	c := r.Comparison
 	if c == nil {
@@ -204,7 +208,7 @@ func (r *Rollout) checkComparison() error {
 		return errors.New("a comparison of nothing, or of too many robots")
 	case !isNormalized(c.Trial) || !isNormalized(c.Control) || !subset(both, r.Extract.Robots) || len(intersect(c.Trial, c.Control)) > 0:
 		return errors.New("a robot is compared that is not in the roster, or with itself")
-	case slices.ContainsFunc(c.Answers, func(a Answer) bool { return !both.Has(int(a.Robot)) || !wellMeasured(a.Measures, &r.Plan) }), c.answered().Count() != len(c.Answers):
+	case slices.ContainsFunc(c.Answers, func(a Answer) bool { return !both.Has(int(a.Robot)) || !validMeasures(a.Measures, &r.Plan) }), c.answered().Count() != len(c.Answers):
 		return errors.New("a sample that nobody asked for")
 	case c.Judged && len(c.Findings) != len(r.Plan.Metrics), !c.Judged && len(c.Findings) > 0:
 		return fmt.Errorf("%d findings for %d metrics", len(c.Findings), len(r.Plan.Metrics))

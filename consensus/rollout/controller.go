@@ -10,41 +10,39 @@ import (
 )
 
 const (
-	// BatchDelay is how long the first report worth observing waits for others.
+	// BatchDelay is how long the first relevant report is delayed to batch it with others.
 	BatchDelay = 200 * time.Millisecond
-	// ProposalTimeout is how long a proposal is waited for: then it was lost, and is
-	// made again if it still makes sense.
+	// ProposalTimeout is when a proposal counts as lost. It is then repeated if still needed.
 	ProposalTimeout = 5 * time.Second
-	// PollInterval is how often a rollout is looked at while nothing is reported.
+	// PollInterval is how often a rollout is re-evaluated when no reports arrive.
 	PollInterval = 5 * time.Second
-	// PulseInterval is how long the log may be quiet while a robot's deadline runs, if
-	// that is half of what the next decision may add to State.Clock or less, so that
-	// the clock loses nothing.
+	// PulseInterval is the longest time between log entries while a robot's deadline is running.
+	// The interval is also limited to half of the maximum step of State.Clock, so that the clock
+	// loses no time.
 	PulseInterval = 2 * time.Minute
 )
 
-// An Event is something that a Controller is told. The set is closed.
+// An Event is an input to a Controller. Only this package defines events.
 type Event interface {
 	fmt.Stringer
 	event()
 }
 
-// StateChanged says that a decision was applied. The first event of a Controller
-// must be one. It keeps State and does not change it; nobody else may either.
+// StateChanged signals that a decision was applied. It must be a Controller's first event. The
+// Controller retains State, so the caller must not modify it afterwards.
 type StateChanged struct{ State *State }
 
-// Reported brings a robot's report, verified, with the envelope that proves it. A
-// new leader brings all that its table holds.
+// Reported delivers a robot's verified health report and its signed envelope. A new leader delivers
+// every report in its table.
 type Reported struct {
 	Health *member.Health
 	Sealed []byte
 }
 
-// SnapshotDue says that the log has grown so long that it should be compacted,
-// which takes a certified index.
+// SnapshotDue signals that the log should be compacted, which requires a certified index.
 type SnapshotDue struct{}
 
-// Tick says that time has passed: see Controller.Deadline.
+// Tick signals that time has passed; see Controller.Deadline.
 type Tick struct{}
 
 func (StateChanged) event() {}
@@ -59,37 +57,36 @@ func (e Reported) String() string {
 func (SnapshotDue) String() string { return "snapshot due" }
 func (Tick) String() string        { return "tick" }
 
-// Controller proposes what should be decided next. Only the leader has one. It
-// does no I/O and reads no clock; the caller brings events and time in and carries
-// decisions out. Equal events in equal order give equal decisions. It is not safe
-// for concurrent use: one goroutine owns it.
+// Controller proposes the next decisions. It runs only on the leader. It does no I/O and reads no
+// clock: the caller passes in events and the time, and submits the returned decisions. It is
+// deterministic and not safe for concurrent use.
 //
-// It is trusted with nothing: the worst that a wrong one can do is to propose
-// what Apply refuses, or nothing. Of each kind it has one proposal out at a time,
-// until the state changes or ProposalTimeout has passed.
+// The Controller is untrusted. At worst, a faulty one proposes nothing, or proposes decisions that
+// Apply rejects. It has at most one outstanding proposal of each kind, until the state changes or
+// ProposalTimeout passes.
 type Controller struct {
 	state       *State
 	inbox       inbox
-	proposedAt  map[Kind]time.Time // when the open proposal of a kind was made
-	since       time.Time          // when the first report worth observing came; zero is none
-	emptyAt     int64              // the clock at the last selection of reports, if that found none
+	proposedAt  map[Kind]time.Time // time of the outstanding proposal of each kind
+	since       time.Time          // arrival of the first relevant report; zero if none
+	emptyAt     int64              // timestamp of the last report selection, if it was empty
 	lastAdvance time.Time          // when an advance was last tried
 	lastChange  time.Time          // when the state last changed
-	due         bool               // a checkpoint is wanted: for a snapshot, or as voters may not sign the order
+	due         bool               // a checkpoint is needed, for a snapshot or an unsignable order
 
-	// baseTime is State.Time when the local time was baseAt: the swarm's time runs
-	// on from there, while it is within MaxAheadSeconds of the local one.
+	// baseTime is the State.Time observed at local time baseAt. The swarm's time is extrapolated
+	// from it while the result is within MaxAheadSeconds of the local time.
 	baseTime int64
 	baseAt   time.Time
 }
 
-// NewController returns a controller that knows nothing yet.
+// NewController returns a Controller that has no state yet.
 func NewController() *Controller {
 	return &Controller{inbox: newInbox(), proposedAt: map[Kind]time.Time{}}
 }
 
-// Step records e and returns the decisions it leads to, oldest first. now is the
-// node's best idea of the time, not below that of the newest certified order.
+// Step records e and returns the resulting decisions in order. now is the node's best estimate of
+// the time, and must not be earlier than the newest certified order.
 func (c *Controller) Step(now time.Time, e Event) []Decision {
 	switch e := e.(type) {
 	case StateChanged:
@@ -118,7 +115,7 @@ func (c *Controller) Step(now time.Time, e Event) []Decision {
 	return out
 }
 
-// changed takes a newer state.
+// changed handles a newer state.
 func (c *Controller) changed(now time.Time, s *State) {
 	switch {
 	case c.state == nil:
@@ -129,7 +126,7 @@ func (c *Controller) changed(now time.Time, s *State) {
 		c.due = true
 	}
 	if s.live() && (!c.live() || s.batches() != c.state.batches()) {
-		c.inbox.opened = s.OrderIndex // or later: a new leader cannot tell, and robots say soon what they have seen
+		c.inbox.opened = s.OrderIndex // may be too late on a new leader; robots soon report again
 	}
 	if local := now.Unix(); s.Time > c.clock(now) && s.Time <= local+MaxAheadSeconds {
 		c.baseTime, c.baseAt = s.Time, now
@@ -139,8 +136,8 @@ func (c *Controller) changed(now time.Time, s *State) {
 	clear(c.proposedAt)
 }
 
-// clock is the time to stamp: the local one, or the swarm's if that is ahead by no
-// more than honest clocks may differ.
+// clock returns the timestamp for a proposal. It is the swarm's time if that is ahead within the
+// allowed clock skew, and the local time otherwise.
 func (c *Controller) clock(now time.Time) int64 {
 	local, swarm := now.Unix(), c.baseTime+int64(now.Sub(c.baseAt)/time.Second)
 	if swarm > local+MaxAheadSeconds {
@@ -149,7 +146,7 @@ func (c *Controller) clock(now time.Time) int64 {
 	return max(local, swarm)
 }
 
-// noneProposed reports whether no proposal of the kind is on its way.
+// noneProposed reports whether no proposal of kind k is outstanding.
 func (c *Controller) noneProposed(now time.Time, k Kind) bool {
 	at, found := c.proposedAt[k]
 	return !found || now.Sub(at) >= ProposalTimeout
@@ -161,12 +158,12 @@ func (c *Controller) propose(now time.Time, d Decision) Decision {
 	return d
 }
 
-// live reports whether there is a rollout to watch.
+// live reports whether any rollout is unfinished.
 func (c *Controller) live() bool { return c.state != nil && c.state.live() }
 
-func (s *State) live() bool { return !s.Rollout.over() || len(s.Beside) > 0 }
+func (s *State) live() bool { return !s.Rollout.ended() || len(s.Beside) > 0 }
 
-// batches is a number that changes when any rollout opens a batch, or starts.
+// batches returns a number that changes whenever a rollout starts or opens a batch.
 func (s *State) batches() uint64 {
 	n := s.Rollouts << 32
 	for _, r := range s.unfinishedRollouts() {
@@ -175,8 +172,7 @@ func (s *State) batches() uint64 {
 	return n
 }
 
-// observe proposes the reports worth observing, once the first has waited a moment
-// for others.
+// observe proposes the relevant reports once the first has waited for BatchDelay.
 func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 	if !c.live() {
 		c.since = time.Time{}
@@ -184,7 +180,7 @@ func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 	}
 	t := c.clock(now)
 	if e, is := e.(Reported); is && c.emptyAt == t && !c.inbox.mayMatter(c.state, e.Health.Robot, t) {
-		return Decision{}, false // they come by the dozen, and each selection looks at all robots
+		return Decision{}, false // reports are frequent, and a selection scans all robots
 	}
 	worth := c.inbox.selectReports(c.state, t)
 	c.emptyAt = 0
@@ -202,9 +198,8 @@ func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 	return c.propose(now, Decision{Kind: KindObserve, Observe: worth}), true
 }
 
-// advance proposes an advance if a trial of it on a copy changes the state, or if
-// the log has been quiet for PulseInterval while a deadline runs. Reports that wait to be observed go
-// first, but no longer than PollInterval.
+// advance proposes an advance if a dry run on a copy changes the state, or if the log has been idle
+// for pulse() while a deadline is running. Pending reports take priority for up to PollInterval.
 func (c *Controller) advance(now time.Time, changed bool) (Decision, bool) {
 	soon := now.Sub(c.lastAdvance) < PollInterval
 	if !c.live() || !c.noneProposed(now, KindAdvance) || (soon && (!changed || !c.since.IsZero())) {
@@ -215,25 +210,25 @@ func (c *Controller) advance(now time.Time, changed bool) (Decision, bool) {
 	quiet := now.Sub(c.lastChange) >= c.pulse() && c.ticking()
 	next := c.state.Clone()
 	err := next.Apply(c.state.Index+1, &d)
-	early := err == nil && c.state.early(next)
+	early := err == nil && c.state.premature(next)
 	switch {
 	case !quiet && (err != nil || early):
 		return Decision{}, false
 	case early:
-		d.Kind = KindCheckpoint // only the time goes on
+		d.Kind = KindCheckpoint // only advance the clock
 	}
 	return c.propose(now, d), true
 }
 
-// early reports whether next has left the open stage though nobody there has kept the
-// release yet, and somebody still tries it. Apply lets that pass when robots that were off
-// on their trial are back: its gate misses only those that have not come back. A leader
-// that waits for them needs nobody's consent. It does not for longer than a stage may lack
-// evidence: who tries it may be stopped by hand.
-func (s *State) early(next *State) bool {
+// premature reports whether next has left the current stage although no robot of it has committed
+// and one is still on trial. Apply allows this when robots that shut down during their trial have
+// returned, because the gate waits only for those that are still offline. A leader may always
+// delay, so the Controller waits instead. The wait is limited to StallSeconds, because the program
+// on trial may have been stopped manually.
+func (s *State) premature(next *State) bool {
 	for _, r := range s.unfinishedRollouts() {
 		for _, n := range append(next.unfinishedRollouts(), next.Rollout) {
-			if n != nil && n.ID == r.ID && s.seen(r).earlyOne(n) {
+			if n != nil && n.ID == r.ID && s.withRollout(r).prematureOne(n) {
 				return true
 			}
 		}
@@ -241,9 +236,9 @@ func (s *State) early(next *State) bool {
 	return false
 }
 
-func (s *State) earlyOne(n *Rollout) bool {
+func (s *State) prematureOne(n *Rollout) bool {
 	r := s.Rollout
-	g, watched := r.watched()
+	g, watched := r.currentGate()
 	if !watched || (n.Stage == r.Stage && n.Wave == r.Wave) || s.Clock-r.BatchAt >= r.Plan.StallSeconds() {
 		return false
 	}
@@ -259,7 +254,7 @@ func (s *State) earlyOne(n *Rollout) bool {
 	return false
 }
 
-// pulse is how long the log may be quiet now.
+// pulse returns how long the log may stay idle.
 func (c *Controller) pulse() time.Duration {
 	return min(PulseInterval, time.Duration(c.state.maxClockStep())*time.Second/2)
 }
@@ -267,11 +262,11 @@ func (c *Controller) pulse() time.Duration {
 // ticking reports whether some robot's deadline may be running.
 func (c *Controller) ticking() bool {
 	return slices.ContainsFunc(c.state.unfinishedRollouts(), func(r *Rollout) bool {
-		return r.Status == order.RollingOff || (r.Status == order.Running && r.Stage > order.Sim) || len(c.state.seen(r).switching()) > 0
+		return r.Status == order.RollingOff || (r.Status == order.Running && r.Stage > order.Sim) || len(c.state.withRollout(r).switching()) > 0
 	})
 }
 
-// Deadline is when Step next wants a Tick though nothing happens; zero is never.
+// Deadline returns when Step next needs a Tick, or the zero time if it needs none.
 func (c *Controller) Deadline() time.Time {
 	var at time.Time
 	sooner := func(t time.Time) {
@@ -299,28 +294,28 @@ func (c *Controller) Deadline() time.Time {
 	return at
 }
 
-// inFlightShare and restShare say how often a robot is observed though it says
-// nothing new: that part of the silence deadline.
+// inFlightDivisor and idleDivisor divide the silence deadline to give the interval at which an
+// unchanged report is written to the log again.
 const (
-	inFlightShare = 4
-	restShare     = 2
+	inFlightDivisor = 4
+	idleDivisor     = 2
 )
 
-// refresh is after how many seconds of State.Clock a robot is to be observed again.
-func refresh(p *Plan, switching bool) int64 {
+// refreshInterval returns the seconds of State.Clock after which a robot's report is logged again.
+func refreshInterval(p *Plan, switching bool) int64 {
 	if switching {
-		return max(int64(p.SilenceDeadlineSeconds)/inFlightShare, 1)
+		return max(int64(p.SilenceDeadlineSeconds)/inFlightDivisor, 1)
 	}
-	return max(int64(p.SilenceDeadlineSeconds)/restShare, 1)
+	return max(int64(p.SilenceDeadlineSeconds)/idleDivisor, 1)
 }
 
-// clockAt is what Clock will be when a decision stamped t is applied.
+// clockAt returns the value of Clock after a decision with timestamp t.
 func (s *State) clockAt(t int64) int64 {
 	return s.Clock + max(0, min(t-s.Time, s.maxClockStep()))
 }
 
-// watched is the gate that reports are weighed against now, and whether there is one.
-func (r *Rollout) watched() (gate, bool) {
+// currentGate returns the gate of the current stage, if the stage has one.
+func (r *Rollout) currentGate() (gate, bool) {
 	if r.Stage < order.Canary || r.Stage > order.Soak {
 		return gate{}, false
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A Course is the way of a rollout, for people to look at. Nothing is decided by it.
+// A Course lists the stages and metrics of a rollout. It is for display only.
 type Course struct {
 	_       struct{} `cbor:",toarray"`
 	Stages  []CourseStage
@@ -28,7 +28,7 @@ type CourseStage struct {
 	ExposureSeconds uint64
 }
 
-// A CourseMetric is a metric that the plan watches, and what the newest comparison says of it.
+// A CourseMetric is a metric that the plan watches, with its result in the latest comparison.
 type CourseMetric struct {
 	_       struct{} `cbor:",toarray"`
 	Watch   Watch
@@ -36,7 +36,7 @@ type CourseMetric struct {
 	Holds   bool
 }
 
-// CourseOf is the course of a rollout, over or not; nil if it is forgotten.
+// CourseOf returns the course of a running or ended rollout, or nil if it is not in the state.
 func (s *State) CourseOf(id uint64) *Course {
 	for _, r := range append(slices.Clip(s.Beside), s.Rollout) {
 		if r != nil && r.ID == id {
@@ -85,8 +85,8 @@ func (r *Rollout) courseMetrics() (out []CourseMetric) {
 	return out
 }
 
-// Check refuses a course from another member that no rollout could have. Findings are still its own words.
-// Its error wraps canonical.ErrMalformed.
+// Check validates a course received from another member. The finding texts remain untrusted. The
+// error wraps canonical.ErrMalformed.
 func (c *Course) Check() error {
 	bad := len(c.Metrics) > MaxWatched
 	last := 0

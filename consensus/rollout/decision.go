@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// SkipIntentFormat is that of an intent that names robots.
+	// SkipIntentFormat is the format of an intent that lists robots to skip.
 	SkipIntentFormat = 2
 	// IntentFormat, PublishFormat, ReportFormat and DecisionFormat are the newest
 	// formats this build reads and writes.
@@ -26,21 +26,21 @@ const (
 	// MaxObserved bounds the reports of one observe, and MaxObservedBytes their sum.
 	MaxObserved      = 64
 	MaxObservedBytes = 32 << 10
-	// MaxStrata bounds the kinds of robots that cohorts are shared over.
+	// MaxStrata bounds the kinds of robots that cohorts are distributed over.
 	MaxStrata = 64
 )
 
-// A Verb is what an operator wants of a rollout.
+// A Verb is the operation that an operator requests for a rollout.
 type Verb string
 
 // The verbs of intents.
 const (
 	VerbStart    Verb = "start"
 	VerbPause    Verb = "pause"
-	VerbResume   Verb = "resume"   // also past a gate that holds after passing
-	VerbRollback Verb = "rollback" // everybody back, also after done
-	VerbRenew    Verb = "renew"    // the operator is still there
-	VerbSkip     Verb = "skip"     // go on without these robots; from ChoiceLevel on
+	VerbResume   Verb = "resume"   // also continues past a gate that holds after passing
+	VerbRollback Verb = "rollback" // rolls back all robots, even after completion
+	VerbRenew    Verb = "renew"    // renews the operator's lease
+	VerbSkip     Verb = "skip"     // continues without some robots; requires ChoiceLevel
 )
 
 // An Intent is an operator's command, signed by role plan.
@@ -50,15 +50,14 @@ type Intent struct {
 	// Counter is above every counter this key has used before.
 	Counter uint64          `cbor:"2,keyasint"`
 	Verb    Verb            `cbor:"3,keyasint"`
-	Rollout uint64          `cbor:"4,keyasint"` // which; 0 for start
+	Rollout uint64          `cbor:"4,keyasint"` // rollout ID; 0 for start
 	Plan    manifest.Digest `cbor:"5,keyasint"` // for start
-	// To is where a rollback goes; zero is what was active before.
+	// To is the target of a rollback. Zero means the previously active release.
 	To     manifest.Ref `cbor:"6,keyasint"`
-	Reason string       `cbor:"7,keyasint"` // for people, at most 200 bytes
-	// Extract is what Extract.Digest says of the extract that a start carries; zero
-	// for all other verbs.
+	Reason string       `cbor:"7,keyasint"` // free text, at most 200 bytes
+	// Extract is the digest of the extract that a start carries. It is zero for other verbs.
 	Extract manifest.Digest `cbor:"8,keyasint"`
-	// Robots are those to skip; only with SkipIntentFormat.
+	// Robots are the robots to skip. It requires SkipIntentFormat.
 	Robots *member.Set `cbor:"9,keyasint,omitempty"`
 }
 
@@ -67,19 +66,19 @@ func (i *Intent) Seal() *envelope.Envelope {
 	return envelope.New(envelope.Intent, max(i.Format, IntentFormat), envelope.SwarmScope(i.Swarm), i)
 }
 
-// A Publish makes a new roster or new trust metadata the swarm's, signed by role
-// plan. It is compare-and-swap: the second of two operators is told who was first.
+// A Publish replaces the swarm's roster or trust metadata. It is signed by the plan role. It is a
+// compare-and-swap, so the second of two concurrent operators gets an error.
 type Publish struct {
 	Format uint   `cbor:"0,keyasint"`
 	Swarm  string `cbor:"1,keyasint"`
 	// ExpectTrust and ExpectRoster are the digests that must be current.
 	ExpectTrust  manifest.Digest `cbor:"2,keyasint"`
 	ExpectRoster manifest.Digest `cbor:"3,keyasint"`
-	// Trust and Roster are what shall be; either may be what is.
+	// Trust and Roster are the new values. Either may be unchanged.
 	Trust  order.TrustRef  `cbor:"4,keyasint"`
 	Roster order.RosterRef `cbor:"5,keyasint"`
-	// Roles are the keys that the new trust metadata delegates to. A voter signs
-	// only if it has verified the metadata and found just these.
+	// Roles are the keys that the new trust metadata delegates to. A voter signs only after it has
+	// verified that the metadata lists exactly these keys.
 	Roles order.Roles `cbor:"6,keyasint"`
 }
 
@@ -88,51 +87,50 @@ func (p *Publish) Seal() *envelope.Envelope {
 	return envelope.New(envelope.Publish, PublishFormat, envelope.SwarmScope(p.Swarm), p)
 }
 
-// A Report opens a plan's sim or hil stage, signed by role report. Its envelope
-// is scoped to the trust root, for one report may serve several swarms.
+// A Report is the result of a plan's sim or hil (hardware-in-the-loop) stage, signed by the report
+// role. Its envelope is scoped to the trust root, so one report can serve several swarms.
 type Report struct {
 	Format  uint            `cbor:"0,keyasint"`
 	Stage   order.Stage     `cbor:"1,keyasint"` // Sim or HIL
 	Release manifest.Digest `cbor:"2,keyasint"`
 	Passed  bool            `cbor:"3,keyasint"`
-	By      string          `cbor:"4,keyasint"` // which tool or bench, at most 64 bytes
-	Runs    uint32          `cbor:"5,keyasint"` // how many runs, and how many of them
-	Failed  uint32          `cbor:"6,keyasint"` // failed
-	Summary string          `cbor:"7,keyasint"` // for people, at most 1,000 bytes
-	Details manifest.Digest `cbor:"8,keyasint"` // of the full report, if kept
+	By      string          `cbor:"4,keyasint"` // name of the tool or bench, at most 64 bytes
+	Runs    uint32          `cbor:"5,keyasint"` // total runs
+	Failed  uint32          `cbor:"6,keyasint"` // failed runs
+	Summary string          `cbor:"7,keyasint"` // free text, at most 1,000 bytes
+	Details manifest.Digest `cbor:"8,keyasint"` // digest of the full report, if kept
 }
 
-// A Stratum is a kind of robot: cohorts are shared over strata.
+// A Stratum is a kind of robot. Cohorts are distributed over strata.
 type Stratum struct {
 	_       struct{} `cbor:",toarray"`
-	Variant string   // of the release; empty: the release is not for these robots
+	Variant string   // release variant; empty if none matches these robots
 	Model   string   // labels, empty if the robot has none
 	Site    string
 	Role    string
-	Bench   bool // labelled role=hil: these take part in no canary and no wave
+	Bench   bool // labelled role=hil; excluded from canaries and waves
 }
 
-// An Extract is what the state must know of the roster to run one rollout. The
-// operator makes it from the roster and the release (see NewExtract) and signs its
-// digest with the intent to start, so that no leader can attach another; Apply
-// checks that it is well-formed and of what is current, and a voter signs only if
-// its own is equal.
+// An Extract is the part of the roster that the state needs for one rollout. The operator builds it
+// with NewExtract and signs its digest in the start intent, so a leader cannot substitute another.
+// Apply checks that it is well-formed and current. A voter signs only if it computes the same
+// extract itself.
 type Extract struct {
 	Roster order.RosterRef `cbor:"0,keyasint"`
 	Robots member.Set      `cbor:"1,keyasint"` // members with role robot, unrevoked
-	// Keys are the robots' keys, one after the other, by ascending index.
+	// Keys are the robots' public keys, concatenated in order of member index.
 	Keys []byte `cbor:"2,keyasint"`
-	// Strata has one byte per robot, by ascending index: its place in Table.
+	// Strata has one byte per robot, in order of member index. Each is an index into Table.
 	Strata []byte    `cbor:"3,keyasint"`
 	Table  []Stratum `cbor:"4,keyasint"`
 	// Floors has, for each Plan.Floors, the robots that it covers.
 	Floors []member.Set `cbor:"5,keyasint"`
-	// Trust is the trust metadata that lists the release. A start that waited until
-	// other metadata was published, which may list it no more, is refused.
+	// Trust is the digest of the trust metadata that lists the release. The start is rejected if
+	// newer metadata was published, because that may have withdrawn the release.
 	Trust manifest.Digest `cbor:"6,keyasint"`
 }
 
-// Digest names the extract, for Intent.Extract.
+// Digest returns the digest of x, for Intent.Extract.
 func (x *Extract) Digest() manifest.Digest { return manifest.Sum(canonical.Encode(x)) }
 
 // A Start opens a rollout.
@@ -141,12 +139,12 @@ type Start struct {
 	Plan    []byte  `cbor:"1,keyasint"` // envelope
 	Release []byte  `cbor:"2,keyasint"` // encoded manifest.Release
 	Extract Extract `cbor:"3,keyasint"`
-	// From is the encoded release that is active. Only going to a lower counter
-	// needs it: the active release must list the older one as a fallback.
+	// From is the encoded active release. Only a downgrade needs it, to prove that the active
+	// release lists the older one as a fallback.
 	From []byte `cbor:"4,keyasint,omitempty"`
 }
 
-// A Kind says which decision it is.
+// A Kind is the type of a decision.
 type Kind uint8
 
 // The kinds of decisions. Numbers are part of the log's format.
@@ -154,18 +152,18 @@ const (
 	KindStart      Kind = 1
 	KindIntent     Kind = 2 // pause, resume, rollback, renew
 	KindObserve    Kind = 3
-	KindAdvance    Kind = 4 // look at the gate again; carries nothing
+	KindAdvance    Kind = 4 // re-evaluates the gates; has no payload
 	KindPublish    Kind = 5
 	KindSetVoters  Kind = 6
 	KindLevel      Kind = 7
 	KindCheckpoint Kind = 8  // a new order index, so that a snapshot can be certified
 	KindReport     Kind = 9  // of a sim or hil stage
-	KindSample     Kind = 10 // robots' metrics; from MetricsLevel on
+	KindSample     Kind = 10 // robots' metrics; requires MetricsLevel
 )
 
 var kindNames = [...]string{"?", "start", "intent", "observe", "advance", "publish", "set-voters", "level", "checkpoint", "report", "sample"}
 
-// String is the kind's name.
+// String returns the name of k.
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {
 		return kindNames[k]
@@ -173,15 +171,15 @@ func (k Kind) String() string {
 	return fmt.Sprintf("decision %d", uint8(k))
 }
 
-// A Decision is one entry of the replicated log. Just the field of its Kind is set.
+// A Decision is one entry of the replicated log. Only the field for its Kind is set.
 type Decision struct {
 	Format uint   `cbor:"0,keyasint"`
 	Kind   Kind   `cbor:"1,keyasint"`
 	Time   int64  `cbor:"2,keyasint"` // Unix seconds, stamped by the leader: see State.Time
 	Start  *Start `cbor:"3,keyasint,omitempty"`
 	Intent []byte `cbor:"4,keyasint,omitempty"` // envelope
-	// Observe holds envelopes of health reports; for a level, one of each voter
-	// that announces it. For KindSample it holds those of samples.
+	// Observe holds envelopes of health reports. For KindLevel it holds one report from each voter,
+	// announcing support for the level. For KindSample it holds envelopes of samples.
 	Observe   [][]byte   `cbor:"5,keyasint,omitempty"`
 	Publish   []byte     `cbor:"6,keyasint,omitempty"` // envelope
 	SetVoters *SetVoters `cbor:"7,keyasint,omitempty"`

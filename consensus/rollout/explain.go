@@ -10,11 +10,11 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// FinishedWords are how Explain says that a rollout has passed all its stages. Robots that were
-// away then may still follow.
+// FinishedWords is the phrase that Explain uses for a rollout that has passed all its stages.
+// Robots that were offline may still be pending.
 const FinishedWords = "is finished"
 
-// Explain says in one sentence where the rollout of an order stands and why:
+// Explain describes the status of an order's rollout, and the reason for it, in one sentence:
 //
 //	rollout 3 of app 1.5.0 is held in canary: canary failed: 1 of 2 robots …
 //
@@ -25,17 +25,17 @@ func Explain(o *order.Order) string {
 		return "no rollout has been started"
 	}
 	head := fmt.Sprintf("rollout %d of %s %s", r.ID, r.Component, r.Release.Version)
-	at := stageWords(r.Stage, r.Wave)
+	at := stageDisplayName(r.Stage, r.Wave)
 	if r.Stage == order.Soak {
 		at = "its " + at
 	}
 	switch r.Status {
 	case order.Running:
 		if r.Stage == order.Sim || r.Stage == order.HIL {
-			return withReason(head+fmt.Sprintf(" waits for the signed result of a %s", at), shown(r.Reason))
+			return withReason(head+fmt.Sprintf(" waits for the signed result of a %s", at), displayReason(r.Reason))
 		}
 		if r.Stage == order.Verify {
-			return withReason(head+" has started", shown(r.Reason))
+			return withReason(head+" has started", displayReason(r.Reason))
 		}
 		head += fmt.Sprintf(" is in %s", at)
 		switch n := r.Open.Count(); {
@@ -59,7 +59,7 @@ func Explain(o *order.Order) string {
 	default:
 		head += fmt.Sprintf(" is %s in %s", r.Status, at)
 	}
-	return withReason(head, shown(r.Reason))
+	return withReason(head, displayReason(r.Reason))
 }
 
 func active(o *order.Order, component string) string {
@@ -69,8 +69,8 @@ func active(o *order.Order, component string) string {
 	return "nothing"
 }
 
-// ExplainState is Explain with what only a voter knows: how many robots of the
-// open stage switched and failed, what that proves, and what is waited for.
+// ExplainState extends Explain with details that only a voter has: how many robots of the current
+// stage switched and failed, the bound on the failure rate, and the reason for waiting.
 func (s *State) ExplainState() []string {
 	out := []string{Explain(s.Order())}
 	r := s.Rollout
@@ -79,7 +79,7 @@ func (s *State) ExplainState() []string {
 	}
 	if cohort := intersect(r.cohort(), r.Opened); len(cohort) > 0 && r.Stage >= order.Canary {
 		good, bad := s.robotsWith(cohort, committed, silent).Count(), s.robotsWith(cohort, failed, lost).Count()
-		line := fmt.Sprintf("%s: %d of %d robots run it, %d failed", stageWords(r.Stage, r.Wave), good, r.cohort().Count(), bad)
+		line := fmt.Sprintf("%s: %d of %d robots run it, %d failed", stageDisplayName(r.Stage, r.Wave), good, r.cohort().Count(), bad)
 		if good+bad > 0 {
 			line += fmt.Sprintf("; %d of %d failed: true rate ≤ %s %%", bad, good+bad, percent(Bound(bad, good+bad)))
 		}
@@ -94,24 +94,24 @@ func (s *State) ExplainState() []string {
 		zero  bool
 	}{{order.Sim, r.Plan.Sim, r.SimReport.IsZero()}, {order.HIL, r.Plan.HIL, r.HILReport.IsZero()}} {
 		if rep.wants && !rep.zero {
-			out = append(out, fmt.Sprintf("%s: passed, says a signed result", stageWords(rep.stage, 0)))
+			out = append(out, fmt.Sprintf("%s: passed, says a signed result", stageDisplayName(rep.stage, 0)))
 		}
 	}
 	if err := s.Clone().advanceOne(); err != nil && r.Status != order.Held {
-		out = append(out, "waits: "+shown(strings.TrimPrefix(err.Error(), ErrNotYet.Error()+": ")))
+		out = append(out, "waits: "+displayReason(strings.TrimPrefix(err.Error(), ErrNotYet.Error()+": ")))
 	}
 	for _, o := range s.Beside {
-		out = append(out, "beside it, "+Explain(s.seen(o).Order()))
+		out = append(out, "beside it, "+Explain(s.withRollout(o).Order()))
 	}
 	return out
 }
 
 var robotWord = regexp.MustCompile(`\brobot (\d{1,4})\b`)
 
-// Named puts names in the places of "robot 3" in a sentence of this package, and people's
-// words in the place of the log's.
+// Named prepares a message of this package for display. It replaces indexes such as "robot 3" with
+// robot names, and the log's fixed wording with user-facing terms.
 func Named(sentence string, r *member.Roster) string {
-	return robotWord.ReplaceAllStringFunc(shown(sentence), func(word string) string {
+	return robotWord.ReplaceAllStringFunc(displayReason(sentence), func(word string) string {
 		i, err := strconv.Atoi(robotWord.FindStringSubmatch(word)[1])
 		if err != nil || i >= len(r.Members) {
 			return word

@@ -13,11 +13,13 @@ import (
 // maxLabelBytes bounds a label's value in a stratum, as in a roster.
 const maxLabelBytes = 64
 
-// NewExtract makes the extract that plan needs of roster r, named by ref, for
-// release rel, which the trust metadata with the digest trust lists. Both must be
-// those of the newest order, or the start is refused. Its errors wrap ErrImpossible: no robot has a variant, or there
-// are more kinds of robots than MaxStrata. Where labels alone make too many kinds,
-// role, site and then model are left out.
+// NewExtract builds the extract of roster r for plan and release rel. ref identifies the roster,
+// and trust is the digest of the trust metadata that lists rel. Both must match the newest order,
+// or the start is rejected.
+//
+// If the labels produce more than MaxStrata kinds of robots, role, site and model are dropped in
+// that order. Errors wrap ErrImpossible: either no robot has a variant, or there are still too many
+// kinds.
 func NewExtract(plan *Plan, rel *manifest.Release, r *member.Roster, ref order.RosterRef, trust manifest.Digest) (Extract, error) {
 	x := Extract{Roster: ref, Trust: trust, Floors: make([]member.Set, len(plan.Floors))}
 	robots := r.Robots()
@@ -81,7 +83,7 @@ func compareStrata(a, b Stratum) int {
 	return slices.Compare([]string{a.Variant, a.Model, a.Site, a.Role, bench(a)}, []string{b.Variant, b.Model, b.Site, b.Role, bench(b)})
 }
 
-// only is x without the robots that are not in set.
+// only returns a copy of x restricted to the robots in set.
 func (x *Extract) only(set member.Set) Extract {
 	out := *x
 	out.Robots, out.Keys, out.Strata, out.Floors = intersect(x.Robots, set), nil, nil, slices.Clone(x.Floors)
@@ -97,8 +99,8 @@ func (x *Extract) only(set member.Set) Extract {
 	return out
 }
 
-// check reports the first thing that makes x unusable for the plan. Whether it is
-// what the roster says, voters check: Apply has no roster.
+// check returns the first problem that makes x unusable for the plan. Apply has no roster, so
+// voters separately check that x matches it.
 func (x *Extract) check(p *Plan, rel *manifest.Release, s *State) error {
 	if x.Roster != s.Roster {
 		return fmt.Errorf("%w: the extract is of roster %d, current is %d; start anew", ErrStale, x.Roster.Epoch, s.Roster.Epoch)
@@ -117,7 +119,7 @@ func (x *Extract) check(p *Plan, rel *manifest.Release, s *State) error {
 	return x.wellFormed()
 }
 
-// wellFormed checks what can be checked of x alone.
+// wellFormed checks the internal consistency of x.
 func (x *Extract) wellFormed() error {
 	n := x.Robots.Count()
 	if !isNormalized(x.Robots) || n == 0 || len(x.Keys) != n*len(envelope.Key{}) || len(x.Strata) != n {

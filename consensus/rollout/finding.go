@@ -9,71 +9,71 @@ import (
 )
 
 const (
-	// canaryAlphaPermille is how often the tests of the first stage may hold a release that is as good
-	// as the one before, all of them together, and laterAlphaPermille those of all later stages: less
-	// than one rollout in twenty. The canaries get most, for they are fewest, and stop the most harm.
+	// canaryAlphaPermille is the combined false-positive rate of the first stage's tests, and
+	// laterAlphaPermille that of all later stages. Together they hold fewer than one good rollout
+	// in twenty. The canaries get the largest share because they are few and prevent the most harm.
 	canaryAlphaPermille = 36
 	laterAlphaPermille  = 10
-	// provenShare of a Watch's limit holds a rollout where a test shows it.
-	provenShare = 4
-	// enoughControls is how many robots on the release before must answer, if twice as many were asked;
-	// else half. Others may be switched off.
+	// significantDivisor divides a Watch's limit to give the smallest statistically significant
+	// change that holds a rollout.
+	significantDivisor = 4
+	// enoughControls is the number of control robots that must respond, or half of the group if
+	// that is fewer. The others may be offline.
 	enoughControls = 5
 )
 
-// A Verdict is what a comparison says of one metric. Numbers are part of the state's format; the
-// higher, the graver.
+// A Verdict is a comparison's result for one metric. Higher values are more severe. The numbers are
+// part of the state's format.
 type Verdict uint8
 
 // The verdicts. The last two hold the rollout.
 const (
-	NotMeasured Verdict = 0 // by no robot of this kind, before or now
-	Alone       Verdict = 1 // there is nothing to compare it with
+	NotMeasured Verdict = 0 // no robot of this kind has a current or baseline value
+	Alone       Verdict = 1 // there is neither a baseline nor a control group
 	NotWorse    Verdict = 2
 	Lacking     Verdict = 3 // robots that run the release have no value
 	Worse       Verdict = 4
 )
 
-// String is the verdict in a word.
+// String returns the name of v.
 func (v Verdict) String() string {
 	return [...]string{"not_measured", "alone", "not_worse", "lacking", "worse", "unknown"}[min(v, Worse+1)]
 }
 
-// A Finding is how one metric stands on one kind of robots.
+// A Finding is the result for one metric on one kind of robot.
 type Finding struct {
 	_       struct{} `cbor:",toarray"`
 	Verdict Verdict
-	// Robots run the release: those that were compared, or with Lacking those without a value.
+	// Robots are the trial robots that were compared or, for Lacking, those without a value.
 	Robots []member.Index
-	// Now is their median, and Before that of their last week, if each of them has one.
+	// Now is their median. Before is their baseline median, if all of them have a baseline.
 	Now    Value
 	Before *Value
-	// Controls is how many robots on the release before they were compared with, and Low and High what
-	// these measure now.
+	// Controls is the number of control robots. Low and High are the range of their current values.
 	Controls  uint8
 	Low, High Value
-	// WorsePermille is the effect; below zero it is better. Where robots have a week before, it is
-	// their own change, less that of the controls.
+	// WorsePermille is the effect size; a negative value is an improvement. If baselines exist, it
+	// is the change of the trial robots minus the change of the controls.
 	WorsePermille int64
-	// OneIn says that so bad a result comes by chance once in so many times, and Provable that so
-	// many robots could show anything at all.
+	// OneIn is the reciprocal of the p-value. Provable reports whether the groups are large enough
+	// for any result to be significant.
 	OneIn    uint64
 	Provable bool
 }
 
-// judged is the comparison with its verdicts.
-func (r *Rollout) judged() *Comparison {
+// evaluateComparison returns a copy of r.Comparison with its findings filled in.
+func (r *Rollout) evaluateComparison() *Comparison {
 	c := *r.Comparison
 	kinds, missing, answered := r.kinds(c.Trial), r.unanswered(), c.answered()
 	c.Judged, c.Silent, c.Findings = true, intersect(missing, c.Trial), make([]Finding, len(r.Plan.Metrics))
 	alpha := r.alpha(len(kinds) * len(r.Plan.Metrics))
 	for _, trial := range kinds {
-		control := r.like(members(trial)[0], minus(c.Control, r.Skipped))
+		control := r.sameKind(members(trial)[0], minus(c.Control, r.Skipped))
 		if intersect(control, answered).Count() < min((control.Count()+1)/2, enoughControls) {
 			c.Silent = union(c.Silent, intersect(control, missing))
 		}
 		for m, w := range r.Plan.Metrics {
-			f, was := find(w, c.measures(trial, m), c.measures(control, m), alpha), &c.Findings[m]
+			f, was := evaluateMetric(w, c.measures(trial, m), c.measures(control, m), alpha), &c.Findings[m]
 			if f.Verdict > was.Verdict || (f.Verdict == was.Verdict && f.WorsePermille > was.WorsePermille) {
 				*was = f
 			}
@@ -81,14 +81,14 @@ func (r *Rollout) judged() *Comparison {
 	}
 	for m := range c.Findings {
 		if tried := intersect(c.Trial, answered); c.Findings[m].Verdict == NotMeasured && len(tried) > 0 {
-			c.Findings[m] = Finding{Verdict: Lacking, Robots: members(tried)} // nobody at all: its name may be misspelt
+			c.Findings[m] = Finding{Verdict: Lacking, Robots: members(tried)} // no robot has it; the name may be misspelt
 		}
 	}
 	c.Answers = nil
 	return &c
 }
 
-// alpha is how often each of so many tests of the open stage may object in vain (Bonferroni).
+// alpha returns the significance level of each test in the current stage (Bonferroni correction).
 func (r *Rollout) alpha(tests int) stats.Chance {
 	if first, wave := r.nextStage(order.HIL, 0); r.Stage == first && r.Wave == wave {
 		return stats.Chance{Cases: canaryAlphaPermille, Of: uint64(1000 * tests)}
@@ -96,13 +96,13 @@ func (r *Rollout) alpha(tests int) stats.Chance {
 	return stats.Chance{Cases: laterAlphaPermille, Of: uint64(1000 * tests * len(r.Plan.Waves))}
 }
 
-// measured is one metric of a robot that has answered.
+// measured is one metric from one robot's sample.
 type measured struct {
 	robot member.Index
 	Measure
 }
 
-// measures are metric m of those of a set that have answered, by index.
+// measures returns metric m of the robots in set that have responded, in index order.
 func (c *Comparison) measures(set member.Set, m int) (out []measured) {
 	for _, i := range members(set) {
 		if at := slices.IndexFunc(c.Answers, func(a Answer) bool { return a.Robot == i }); at >= 0 {
@@ -130,13 +130,13 @@ func now(m measured) int64    { return int64(*m.Now) }
 func before(m measured) int64 { return int64(*m.Before) }
 func change(m measured) int64 { return now(m) - before(m) }
 
-// find judges one metric on one kind of robots. Those without a value are named, unless the others
-// show that it is worse.
-func find(w Watch, trial, control []measured, alpha stats.Chance) Finding {
+// evaluateMetric evaluates one metric on one kind of robot. If some trial robots have no value, the
+// verdict is Lacking unless the remaining robots already show Worse.
+func evaluateMetric(w Watch, trial, control []measured, alpha stats.Chance) Finding {
 	control = without(control, noneNow)
 	var f Finding
 	if with := without(trial, noneNow); len(with) > 0 {
-		f = weigh(w, with, control, alpha)
+		f = compareGroups(w, with, control, alpha)
 	} else if len(control)+len(without(trial, noneBefore)) == 0 {
 		return f
 	}
@@ -154,9 +154,10 @@ func robotsOf(all []measured) (out []member.Index) {
 	return out
 }
 
-// weigh compares robots that all have a value now. Robots differ from each other more than from
-// themselves: so their changes are compared, if all on trial and half of the controls have a week before.
-func weigh(w Watch, trial, control []measured, alpha stats.Chance) Finding {
+// compareGroups compares robots that all have a current value. A metric varies more between robots
+// than over time on one robot. It therefore compares changes from the baseline if all trial robots
+// and half of the controls have one.
+func compareGroups(w Watch, trial, control []measured, alpha stats.Chance) Finding {
 	known, knownControl := without(trial, noneBefore), without(control, noneBefore)
 	paired := len(known) == len(trial) && 2*len(knownControl) >= len(control)
 	if len(control) == 0 && len(known) > 0 {
@@ -195,18 +196,20 @@ func weigh(w Watch, trial, control []measured, alpha stats.Chance) Finding {
 	return f
 }
 
-// byControls reports whether x is worse than y, both with the bad end up: by the limit and beyond all
-// of y, or by a part of it if that is no chance.
+// byControls reports whether x is worse than y, where higher values are worse. Either the
+// difference reaches the limit and x's median exceeds all of y, or the difference reaches a
+// fraction of the limit and is significant.
 func (f *Finding) byControls(x, y []int64, base, limit int64, alpha stats.Chance) bool {
 	p := stats.RankSum(x, y)
 	f.WorsePermille, f.OneIn = stats.Permille(stats.Median(x)-stats.Median(y), base), p.OneIn()
 	f.Provable = stats.Chance{Cases: 1, Of: p.Of}.AtMost(alpha.Cases, alpha.Of)
 	gross := f.WorsePermille >= limit && stats.Median(x) > slices.Max(y)
-	return gross || (f.WorsePermille*provenShare >= limit && p.AtMost(alpha.Cases, alpha.Of))
+	return gross || (f.WorsePermille*significantDivisor >= limit && p.AtMost(alpha.Cases, alpha.Of))
 }
 
-// byHistory reports whether changes, with the bad end up, are by the limit, and on three robots of four.
-// No test lowers that: weather and work change too, and nobody is there to show it.
+// byHistory reports whether the median change reaches the limit and three quarters of the robots
+// got worse. Higher changes are worse. Significance does not lower the limit, because without
+// controls the cause could be weather or workload.
 func (f *Finding) byHistory(changes []int64, base, limit int64, alpha stats.Chance) bool {
 	up, moved := countFunc(changes, func(c int64) bool { return c > 0 }), countFunc(changes, func(c int64) bool { return c != 0 })
 	f.WorsePermille, f.OneIn = stats.Permille(stats.Median(changes), base), stats.Sign(up, moved).OneIn()

@@ -64,7 +64,7 @@ func TestFind(t *testing.T) {
 		"this model has no such thing":  {200, "-", "- -", NotMeasured, ""},
 	} {
 		w := Watch{Name: "m", LimitPermille: c.limit}
-		f := find(w, group(t, c.trial), group(t, c.control), stats.Chance{Cases: 3, Of: 100})
+		f := evaluateMetric(w, group(t, c.trial), group(t, c.control), stats.Chance{Cases: 3, Of: 100})
 		require.Equal(t, c.want, f.Verdict, name)
 		require.Contains(t, (&Comparison{Judged: true, Findings: []Finding{f}}).Explain(&Plan{Metrics: []Watch{w}})[0], c.words, name)
 	}
@@ -120,7 +120,7 @@ func (f fleet) held(t *testing.T, p Plan, rollouts int, shift int64, canariesOnl
 	for r := *g.state.Rollout; len(stages) == 0 || !canariesOnly && r.Stage < order.Soak; stages = append(stages, r) {
 		r.Stage, r.Wave = r.nextStage(max(r.Stage, order.HIL), r.Wave)
 		r.Opened = union(r.Opened, r.cohort())
-		r.Comparison = &Comparison{Stage: r.Stage, Wave: r.Wave, Trial: r.share(r.cohort()), Control: r.share(minus(r.Extract.Robots, r.Opened))}
+		r.Comparison = &Comparison{Stage: r.Stage, Wave: r.Wave, Trial: r.pickCompared(r.cohort()), Control: r.pickCompared(minus(r.Extract.Robots, r.Opened))}
 	}
 	chance := rand.New(rand.NewPCG(uint64(f.robots), uint64(f.metrics)))
 	for range rollouts {
@@ -144,9 +144,9 @@ func (f fleet) held(t *testing.T, p Plan, rollouts int, shift int64, canariesOnl
 				c.Answers = append(c.Answers, a)
 			}
 			r.Comparison = &c
-			judged := r.judged()
+			judged := r.evaluateComparison()
 			found = manifest.Sum(fmt.Append(found[:], judged.Explain(&r.Plan)))
-			if judged.objection(&r.Plan) != "" {
+			if judged.holdReason(&r.Plan) != "" {
 				n++
 				break
 			}

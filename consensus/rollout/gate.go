@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Limit is how many of n robots may fail: one more fails the gate.
+// Limit returns how many of n robots may fail without failing the gate.
 func (g *Gate) Limit(n int) int {
 	limit := int(g.MaxFailures)
 	if g.MaxFailuresPermille > 0 {
@@ -17,7 +17,7 @@ func (g *Gate) Limit(n int) int {
 	return limit
 }
 
-// gate is a stage with the robots that it judges.
+// gate is a stage's Gate together with the cohort that it applies to.
 type gate struct {
 	Gate
 	name   string
@@ -25,7 +25,7 @@ type gate struct {
 	canary bool
 }
 
-// gateOf is the gate of a stage; the stage must have one: canary, wave or soak.
+// gateOf returns the gate of a stage, which must be canary, wave or soak.
 func (r *Rollout) gateOf(stage order.Stage, wave uint8) gate {
 	g := gate{name: stageName(stage, wave), cohort: r.cohortOf(stage, wave), canary: stage == order.Canary}
 	switch stage {
@@ -39,7 +39,7 @@ func (r *Rollout) gateOf(stage order.Stage, wave uint8) gate {
 	return g
 }
 
-// stageName is "canary" or "wave 2", for people.
+// stageName returns a stage's name as written to the log, such as "canary" or "wave 2".
 func stageName(stage order.Stage, wave uint8) string {
 	if stage == order.Wave {
 		return fmt.Sprintf("wave %d", wave)
@@ -47,8 +47,7 @@ func stageName(stage order.Stage, wave uint8) string {
 	return stage.String()
 }
 
-// gates are those that judge now: of the open stage, and of every stage before,
-// for a robot may fail late.
+// gates returns the gates of the current stage and all earlier stages, since a robot can fail late.
 func (r *Rollout) gates() []gate {
 	var out []gate
 	for stage, wave := r.nextStage(order.HIL, 0); stage < r.Stage || (stage == r.Stage && wave <= r.Wave && stage < order.Done); stage, wave = r.nextStage(stage, wave) {
@@ -57,11 +56,11 @@ func (r *Rollout) gates() []gate {
 	return out
 }
 
-// judge stops the rollout if a gate has failed, whether it runs or is held.
-// Apply calls it after each observe and advance. It reports whether it did.
-func (s *State) judge() bool {
+// enforceGates holds or rolls back a running or held rollout if a gate has failed, and reports
+// whether it did. Apply calls it for each observe and advance.
+func (s *State) enforceGates() bool {
 	r := s.Rollout
-	if r.unfinished() != nil {
+	if r.checkInProgress() != nil {
 		return false
 	}
 	for _, g := range r.gates() {
@@ -85,10 +84,9 @@ func (s *State) judge() bool {
 	return false
 }
 
-// mayRevert reports whether the evidence is enough to send every robot back that
-// has been in a batch. While only the open stage has been touched (and the bench),
-// one failure is, or a silence. After that it takes the signed reports of two robots,
-// so that no single one can undo the work of all.
+// mayRevert reports whether there is enough evidence to roll back automatically. One failed or lost
+// robot is enough while only the current stage and the bench have been updated. Later it takes
+// signed failures from two robots, so that a single robot cannot roll back the swarm.
 func (s *State) mayRevert() bool {
 	r := s.Rollout
 	touched := minus(r.Opened, r.Bench)
@@ -98,14 +96,13 @@ func (s *State) mayRevert() bool {
 	return s.robotsWith(touched, failed).Count() >= min(2, touched.Count())
 }
 
-// mayPass says what a stage still waits for; "" if nothing.
+// passBlocker returns the reason why gate g cannot pass yet, or "".
 //
-// Failures within the limit pass. A robot that committed and then fell silent can
-// not fail a gate, but counts as if it had when the gate asks whether it may
-// pass. One that left after its commit is not waited for, unless all did; nor is one
-// that left on its trial, unless nobody kept the release: an image that shuts robots
-// down in good order looks like dusk.
-func (s *State) mayPass(g gate) string {
+// Failures within the limit are tolerated. A robot that committed and then fell silent cannot fail
+// a gate, but it counts as failed here. The gate does not wait for a robot that shut down after its
+// commit, unless all did. Nor does it wait for a robot that shut down during its trial, unless no
+// robot has committed: a release that shuts robots down cleanly looks like the end of a shift.
+func (s *State) passBlocker(g gate) string {
 	r := s.Rollout
 	bad := minus(s.robotsWith(g.cohort, failed, lost), r.Excused)
 	good := s.robotsWith(intersect(g.cohort, r.Opened), committed, silent)
@@ -124,7 +121,7 @@ func (s *State) mayPass(g gate) string {
 			short = short.With(int(i))
 		}
 	}
-	missing := r.unproven(g.cohort, soaked)
+	missing := r.unprovenVariant(g.cohort, soaked)
 	switch {
 	case planted.Is("skip-gate") && g.canary:
 	case bad.Count()+quiet.Count() > g.Limit(g.cohort.Count()):
@@ -143,8 +140,8 @@ func (s *State) mayPass(g gate) string {
 	return ""
 }
 
-// exposure is how many seconds these robots have been healthy on the release together.
-// All of them have a record.
+// exposure returns the total seconds that the robots have been healthy on the release. Each robot
+// must have a record.
 func (s *State) exposure(robots member.Set) uint64 {
 	var sum uint64
 	for _, i := range members(robots) {
@@ -154,9 +151,9 @@ func (s *State) exposure(robots member.Set) uint64 {
 	return sum
 }
 
-// unproven is a variant of the cohort without a robot in soaked, unless all its
-// robots are excused; "" if there is none.
-func (r *Rollout) unproven(cohort, soaked member.Set) string {
+// unprovenVariant returns a variant in cohort that has no robot in soaked, or "". It ignores
+// variants whose robots are all excused.
+func (r *Rollout) unprovenVariant(cohort, soaked member.Set) string {
 	for v, st := range r.Extract.Table {
 		var of member.Set
 		for _, i := range members(cohort) {
@@ -171,17 +168,16 @@ func (r *Rollout) unproven(cohort, soaked member.Set) string {
 	return ""
 }
 
-// lacksEvidence reports whether the open stage lacks evidence that its deferred robots
-// could bring.
+// lacksEvidence reports whether the current stage lacks evidence that its deferred robots could
+// provide.
 func (s *State) lacksEvidence() bool {
 	r := s.Rollout
 	g := r.gateOf(r.Stage, r.Wave)
 	good := s.robotsWith(intersect(g.cohort, r.Opened), committed, silent)
-	return s.exposure(good) < g.ExposureSeconds || (g.canary && r.unproven(g.cohort, good) != "")
+	return s.exposure(good) < g.ExposureSeconds || (g.canary && r.unprovenVariant(g.cohort, good) != "")
 }
 
-// leftOnTrial are robots of a gate's cohort that said goodbye while they tried the
-// release, and are not excused.
+// leftOnTrial returns the unexcused robots of g's cohort that shut down during their trial.
 func (s *State) leftOnTrial(g gate) member.Set {
 	var out member.Set
 	for _, i := range members(minus(intersect(g.cohort, s.Rollout.Opened), s.Rollout.Excused)) {

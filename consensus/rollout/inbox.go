@@ -7,11 +7,11 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// inbox keeps, of each robot and component of the swarm, the newest report and the
-// newest that says failed: at most 2 × member.MaxMembers × order.MaxComponents.
+// inbox holds the newest report and the newest failure report for each robot and component. It has
+// at most 2 × member.MaxMembers × order.MaxComponents entries.
 type inbox struct {
 	newest, failed map[source]Reported
-	opened         uint64 // the order that opened the newest batch, or a later one
+	opened         uint64 // index of the order that opened the newest batch, or later
 }
 
 type source struct {
@@ -33,15 +33,15 @@ func (b *inbox) add(e Reported) {
 	}
 }
 
-// selectReports returns the envelopes of reports that would tell s something that matters
-// at time t: failures first, then by robot, within the bounds of one observe.
+// selectReports returns the envelopes of the reports that are relevant to s at time t. Failures
+// come first, then the rest by robot, up to the limits of one observe.
 func (b *inbox) selectReports(s *State, t int64) [][]byte {
 	var picked []Reported
 	for _, r := range s.unfinishedRollouts() {
-		s := s.seen(r)
-		exposed := b.exposed(s)
+		s := s.withRollout(r)
+		exposed := b.reachesExposure(s)
 		for _, i := range members(r.Opened) {
-			if e, found := b.worthOf(s, i, t, exposed); found {
+			if e, found := b.relevantReport(s, i, t, exposed); found {
 				picked = append(picked, e)
 			}
 		}
@@ -58,8 +58,8 @@ func (b *inbox) selectReports(s *State, t int64) [][]byte {
 	return out
 }
 
-// worthOf is the report of a robot that would tell the rollout that s shows something, if there is one.
-func (b *inbox) worthOf(s *State, i member.Index, t int64, exposed bool) (Reported, bool) {
+// relevantReport returns robot i's report if it is relevant to s.Rollout.
+func (b *inbox) relevantReport(s *State, i member.Index, t int64, exposed bool) (Reported, bool) {
 	k := source{i, s.Rollout.Plan.Component}
 	if e, found := b.failed[k]; found && s.lacks(e.Health) {
 		return e, true
@@ -68,36 +68,36 @@ func (b *inbox) worthOf(s *State, i member.Index, t int64, exposed bool) (Report
 	return e, found && s.concerns(e.Health) == nil && !b.outdated(s, e.Health) && s.matters(e.Health, t, exposed)
 }
 
-// mayMatter is false if selectReports, having found nothing at t, finds nothing after a report of this robot's.
+// mayMatter reports whether a new report from robot i could change an empty result of selectReports
+// at time t.
 func (b *inbox) mayMatter(s *State, i member.Index, t int64) bool {
 	for _, r := range s.unfinishedRollouts() {
 		if !r.Opened.Has(int(i)) {
 			continue
 		}
-		s := s.seen(r)
-		if _, found := b.worthOf(s, i, t, false); found || b.exposed(s) {
+		s := s.withRollout(r)
+		if _, found := b.relevantReport(s, i, t, false); found || b.reachesExposure(s) {
 			return true
 		}
 	}
 	return false
 }
 
-// outdated reports whether h defers a try that is over: its robot has not seen yet that its
-// batch is open again, and would be left out of this one too.
+// outdated reports whether h is a deferral from an earlier attempt. The robot has not yet seen that
+// its batch was reopened, and the old deferral would exclude it again.
 func (b *inbox) outdated(s *State, h *member.Health) bool {
 	return h.Result == member.Deferred && h.Phase < member.Armed && !h.Leaving && s.Rollout.Open.Has(int(h.Robot)) &&
 		h.Generation == s.Generation && h.Order < b.opened
 }
 
-// matters reports whether a report that concerns the rollout is worth a place in
-// the log.
+// matters reports whether a report about the rollout should be written to the log.
 func (s *State) matters(h *member.Health, t int64, exposed bool) bool {
 	r := s.Rollout
 	about := h.Release == r.Plan.Release.Digest
 	runs := h.Running == r.Plan.Release.Digest
 	at, found := r.record(h.Robot)
 	if !found {
-		back := r.Plan.Choice.Last.Has(int(h.Robot)) // else its batch takes it to be off: see absent
+		back := r.Plan.Choice.Last.Has(int(h.Robot)) // without a record it counts as offline; see absent
 		return runs || h.Leaving || (about && (h.Phase >= member.Armed || h.Result > member.Good || back))
 	}
 	rec := &r.Records[at]
@@ -107,21 +107,21 @@ func (s *State) matters(h *member.Health, t int64, exposed bool) bool {
 		return true
 	case max(after.Phase, member.Staged) != max(rec.Phase, member.Staged), after.committed() != rec.committed():
 		return true
-	case s.clockAt(t)-rec.SeenAt >= refresh(&r.Plan, s.statusOf(h.Robot) == inFlight):
+	case s.clockAt(t)-rec.SeenAt >= refreshInterval(&r.Plan, s.statusOf(h.Robot) == inFlight):
 		return after.Phase >= member.Armed || after.committed()
 	}
-	g, ok := r.watched()
+	g, ok := r.currentGate()
 	if !ok || !g.cohort.Has(int(h.Robot)) || !after.committed() {
 		return false
 	}
 	return (rec.healthy() < g.SoakSeconds && after.healthy() >= g.SoakSeconds) || (exposed && after.healthy() > rec.healthy())
 }
 
-// exposed reports whether the newest reports together reach the exposure that the
-// open stage still lacks.
-func (b *inbox) exposed(s *State) bool {
+// reachesExposure reports whether the newest reports would complete the exposure that the current
+// stage still lacks.
+func (b *inbox) reachesExposure(s *State) bool {
 	r := s.Rollout
-	g, ok := r.watched()
+	g, ok := r.currentGate()
 	if !ok || g.ExposureSeconds == 0 {
 		return false
 	}

@@ -12,8 +12,8 @@ import (
 // maxIntentReason bounds Intent.Reason.
 const maxIntentReason = 200
 
-// openIntent verifies an intent and that each key that signed it is used with a
-// new counter. It returns those keys for count.
+// openIntent verifies an intent and checks that its counter is new for every signing key. It
+// returns those keys for recordCounter.
 func (s *State) openIntent(data []byte) (*Intent, []envelope.Key, error) {
 	var in Intent
 	e, err := open(data, envelope.Intent, s.Swarm, s.Roles.Plan, SkipIntentFormat, &in)
@@ -46,9 +46,9 @@ func (s *State) counter(k envelope.Key) (int, bool) {
 	return slices.BinarySearchFunc(s.Counters, k, func(c order.Counter, k envelope.Key) int { return bytes.Compare(c.Key[:], k[:]) })
 }
 
-// count records that keys have used a counter. When the table is full, keys that
-// may not sign any more fall out: whatever they signed is refused without it.
-func (s *State) count(keys []envelope.Key, value uint64) error {
+// recordCounter records that keys have used a counter value. A full table drops keys that are not
+// in the plan role, since their intents are rejected anyway.
+func (s *State) recordCounter(keys []envelope.Key, value uint64) error {
 	for _, k := range keys {
 		at, found := s.counter(k)
 		if found {
@@ -67,14 +67,14 @@ func (s *State) count(keys []envelope.Key, value uint64) error {
 	return nil
 }
 
-// intent carries out an operator's command for the rollout that it names. A command that
-// asks for what is already so is accepted: its counter counts.
+// intent executes an operator's command. A command that changes nothing is still accepted and
+// consumes its counter.
 func (s *State) intent(data []byte) error {
 	in, keys, err := s.openIntent(data)
 	if err != nil {
 		return err
 	}
-	if err := s.find(in); err != nil {
+	if err := s.selectRollout(in); err != nil {
 		return err
 	}
 	switch in.Verb {
@@ -85,7 +85,7 @@ func (s *State) intent(data []byte) error {
 	case VerbRollback:
 		err = s.rollback(in)
 	case VerbRenew:
-		err = s.Rollout.unfinished()
+		err = s.Rollout.checkInProgress()
 	case VerbSkip:
 		if in.Robots == nil {
 			return fmt.Errorf("%w: to skip takes robots", ErrDecision)
@@ -98,13 +98,13 @@ func (s *State) intent(data []byte) error {
 		return err
 	}
 	s.renewLease()
-	return s.count(keys, in.Counter)
+	return s.recordCounter(keys, in.Counter)
 }
 
-// find makes the rollout that an intent names s.Rollout. One that has ended beside another is
-// forgotten: what it brought can be taken back all the same, by a word that names the last rollout
-// and where to go.
-func (s *State) find(in *Intent) error {
+// selectRollout makes the rollout that the intent names s.Rollout. A concurrent rollout is dropped
+// from the state when it ends. Its release can still be rolled back by an intent that names the
+// latest rollout and a target release.
+func (s *State) selectRollout(in *Intent) error {
 	for _, r := range s.openRollouts() {
 		if r.ID == in.Rollout {
 			s.display(r)
@@ -120,26 +120,26 @@ func (s *State) find(in *Intent) error {
 	return nil
 }
 
-// renewLease notes that the operator is there.
+// renewLease extends the operator's lease on s.Rollout.
 func (s *State) renewLease() {
 	if r := s.Rollout; r != nil && r.Plan.LeaseSeconds > 0 {
 		r.LeaseUntil = s.Time + int64(r.Plan.LeaseSeconds)
 	}
 }
 
-// unfinished says why nothing can be paused, resumed or renewed any more.
-func (r *Rollout) unfinished() error {
-	if r.Status.Final() || r.Status == order.RollingOff || r.leaves() {
+// checkInProgress returns ErrNoRollout if r cannot be paused, resumed or renewed any more.
+func (r *Rollout) checkInProgress() error {
+	if r.Status.Final() || r.Status == order.RollingOff || r.draining() {
 		return fmt.Errorf("%w: rollout %d is %s", ErrNoRollout, r.ID, r.Status)
 	}
 	return nil
 }
 
-// pause holds a rollout in the operator's name. One held by its gate, a stall or its metrics
-// stays so: that matters more to whoever looks.
+// pause holds the rollout for the operator. An existing hold by a gate, report, stall or metric is
+// kept, because its reason is more informative.
 func (s *State) pause(in *Intent) error {
 	r := s.Rollout
-	if err := r.unfinished(); err != nil {
+	if err := r.checkInProgress(); err != nil {
 		return err
 	}
 	known := r.Held == ByGate || r.Held == ByReport || r.Held == ByStall || r.Held == ByMetrics || (r.Held == ByOperator && in.Reason == "")
@@ -149,13 +149,12 @@ func (s *State) pause(in *Intent) error {
 	return nil
 }
 
-// resume lets a rollout go on. The operator has seen what stood in the way, so
-// robots of the cohorts so far that failed, fell silent or could not switch are
-// excused from every gate; a stage that has passed and waits is left. To resume
-// what runs is to insist, too: it excuses whoever is waited for.
+// resume continues a rollout. The operator has seen the problems so far, so robots that failed,
+// fell silent or could not switch are excused from all gates. A stage that is held after passing
+// ends. Resuming a running rollout excuses the same robots.
 func (s *State) resume() error {
 	r := s.Rollout
-	if err := r.unfinished(); err != nil {
+	if err := r.checkInProgress(); err != nil {
 		return err
 	}
 	for _, i := range members(r.Opened) {
@@ -164,7 +163,7 @@ func (s *State) resume() error {
 		}
 	}
 	passed := r.Held == ByPass
-	r.BatchAt, r.StageAt = s.Clock, s.Clock // the open batch gets its time again, and the stage
+	r.BatchAt, r.StageAt = s.Clock, s.Clock // restart the batch and stage deadlines
 	r.Status, r.Held, r.Reason = order.Running, Nobody, ""
 	if passed {
 		s.enterStage(r.nextStage(r.Stage, r.Wave))

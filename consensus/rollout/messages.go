@@ -10,8 +10,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// singleLine makes foreign text fit one line of a terminal: no control characters, and
-// nothing that is not UTF-8.
+// singleLine replaces control characters and invalid UTF-8 in untrusted text with spaces.
 func singleLine(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) || r == utf8.RuneError {
@@ -21,7 +20,7 @@ func singleLine(s string) string {
 	}, strings.ToValidUTF8(s, " "))
 }
 
-// truncate shortens s to order.MaxReasonBytes, at the end of a character.
+// truncate shortens s to order.MaxReasonBytes at a character boundary.
 func truncate(s string) string {
 	s = singleLine(s)
 	if len(s) <= order.MaxReasonBytes {
@@ -34,8 +33,8 @@ func truncate(s string) string {
 	return s[:n] + "…"
 }
 
-// stageWords is what people call a stage; its name in the log is stageName.
-func stageWords(stage order.Stage, wave uint8) string {
+// stageDisplayName returns a stage's name for users. The log uses stageName.
+func stageDisplayName(stage order.Stage, wave uint8) string {
 	switch stage {
 	case order.Sim:
 		return "simulation"
@@ -47,9 +46,9 @@ func stageWords(stage order.Stage, wave uint8) string {
 	return stageName(stage, wave)
 }
 
-// shown puts people's words in the place of the log's at the start of a reason. The log keeps
-// its own: all replicas must write the same.
-func shown(reason string) string {
+// displayReason replaces the log's wording at the start of a reason with user-facing terms. The
+// log's wording is fixed, because all replicas must write the same bytes.
+func displayReason(reason string) string {
 	for _, w := range [...][2]string{
 		{"sim report by ", "simulation result by "}, {"hil report by ", "bench result by "}, {"sim: ", "simulation: "}, {"hil: ", "bench test: "}, {"soak", "final watch"},
 		{"no word of the operator for the length of the lease", "the operator was not heard for the length of the lease"},
@@ -61,7 +60,7 @@ func shown(reason string) string {
 	return reason
 }
 
-// withReason joins a fact and somebody's reason for it, if they gave one.
+// withReason appends an optional reason to a statement.
 func withReason(fact, reason string) string {
 	if reason == "" {
 		return fact
@@ -69,8 +68,8 @@ func withReason(fact, reason string) string {
 	return fact + ": " + reason
 }
 
-// robots names robots by index, the first few of many: "robot 3", "robots 1, 2 and
-// 4 more". Who knows the roster puts names in their places (see Named).
+// robots formats a set by index, abbreviating long lists: "robot 3", or "robot 1, robot 2 and 4
+// more". Named replaces the indexes with names.
 func robots(set member.Set) string {
 	list := set.All()
 	switch n := len(list); {
@@ -89,7 +88,7 @@ func robots(set member.Set) string {
 	}
 }
 
-// failure is the sentence that says why a gate failed.
+// failure returns the message that explains why a gate failed.
 func (s *State) failure(g gate, bad member.Set) string {
 	why := fmt.Sprintf("%s failed: %d of %d robots failed (limit %d)", g.name, bad.Count(), g.cohort.Count(), g.Limit(g.cohort.Count()))
 	for _, i := range members(bad) {

@@ -10,23 +10,23 @@ import (
 )
 
 const (
-	// MetricsLevel is the feature level from which on a plan may watch metrics.
+	// MetricsLevel is the feature level that enables Plan.Metrics.
 	MetricsLevel = 4
 	// MaxMetricName bounds the name of a metric, and MaxWatched the metrics of a plan.
 	MaxMetricName = 64
 	MaxWatched    = 8
-	// DefaultLimitPermille is by how much a metric may get worse unless a plan says otherwise.
+	// DefaultLimitPermille is how much a metric may worsen unless the plan sets a limit.
 	DefaultLimitPermille = 200
-	// maxLimitPermille is a metric that may grow to eleven times its size.
+	// maxLimitPermille is the highest limit. It lets a metric grow to eleven times its value.
 	maxLimitPermille = 10_000
 
-	// metricScale is how many of a Value are 1, and maxValue the largest: differences of
-	// differences must fit.
+	// metricScale is the Value that represents 1. maxValue is the largest Value, chosen so that
+	// differences of differences do not overflow.
 	metricScale = 1_000_000
 	maxValue    = 1 << 60
 )
 
-// CheckMetricName says why a metric cannot be called so. Names are those of Prometheus, without the colon.
+// CheckMetricName validates a metric name. The rules are those of Prometheus, without the colon.
 func CheckMetricName(name string) error {
 	odd := func(r rune) bool {
 		return r != '_' && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9')
@@ -41,12 +41,12 @@ func CheckMetricName(name string) error {
 type Watch struct {
 	_    struct{} `cbor:",toarray"`
 	Name string   `json:"name"`
-	// LimitPermille is by how much it may rise or, if negative, fall. A quarter of that holds a
-	// rollout too, where robots are enough to show that it is no chance.
+	// LimitPermille is how much the metric may rise or, if negative, fall. A quarter of this also
+	// holds a rollout if the change is statistically significant.
 	LimitPermille int16 `json:"limit_permille"`
 }
 
-// String is as the command line takes it: "path_error_m=+20%".
+// String returns w in command-line syntax: "path_error_m=+20%".
 func (w Watch) String() string {
 	if w.LimitPermille < 0 {
 		return fmt.Sprintf("%s=-%s%%", w.Name, Value(-int64(w.LimitPermille)*metricScale/10))
@@ -72,13 +72,13 @@ func ParseWatch(text string) (Watch, error) {
 	return w, nil
 }
 
-// Watch makes these the plan's metrics, and the plan's format the one that it needs.
+// Watch sets the plan's Metrics and updates its Format to match.
 func (p *Plan) Watch(metrics []Watch) {
 	p.Metrics = metrics
-	p.Format = p.needs()
+	p.Format = p.minFormat()
 }
 
-// checkMetrics says what of them makes no sense.
+// checkMetrics calls bad for each problem in p.Metrics.
 func (p *Plan) checkMetrics(bad func(string, ...any)) {
 	if len(p.Metrics) > MaxWatched {
 		bad("%d metrics are watched, the limit is %d", len(p.Metrics), MaxWatched)
@@ -94,26 +94,27 @@ func (p *Plan) checkMetrics(bad func(string, ...any)) {
 			bad("metric %s is watched twice", w.Name)
 		}
 	}
-	if len(p.Metrics) > 0 && !p.CanaryGate.watches() && !p.WaveGate.watches() && !p.SoakGate.watches() {
+	if len(p.Metrics) > 0 && !p.CanaryGate.hasSoakTime() && !p.WaveGate.hasSoakTime() && !p.SoakGate.hasSoakTime() {
 		bad("metrics are watched, and no stage has a watch time in which to measure them")
 	}
 }
 
-// watches reports whether robots stay behind g for any time.
-func (g *Gate) watches() bool { return g.SoakSeconds > 0 || g.ExposureSeconds > 0 }
+// hasSoakTime reports whether g requires any soak time or exposure.
+func (g *Gate) hasSoakTime() bool { return g.SoakSeconds > 0 || g.ExposureSeconds > 0 }
 
-// A Value is a metric in millionths, as voters count with it.
+// A Value is a metric value in millionths. Voters compute with integers only.
 type Value int64
 
-// ValueOf is the nearest Value; beyond ± 1.15e12 that is the last there is.
+// ValueOf returns the nearest Value. It saturates at about ±1.15e12.
 func ValueOf(number float64) Value {
 	return Value(max(-maxValue, min(maxValue, math.Round(number*metricScale))))
 }
 
-// Float is v as it was measured.
+// Float returns v in the metric's own unit.
 func (v Value) Float() float64 { return float64(v) / metricScale }
 
-// String has three digits that count, and all before the point. It uses no float: the log holds it.
+// String formats v with three significant digits, keeping all integer digits. It avoids floats
+// because the result is stored in the replicated state.
 func (v Value) String() string {
 	if v < 0 {
 		return "-" + (-v).String()

@@ -10,14 +10,13 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// errNotOurs marks a report that says nothing of this rollout.
+// errNotOurs marks a report that does not apply to this rollout.
 var errNotOurs = errors.New("not about this rollout")
 
-// observe merges signed health reports into the records. One that is not signed by
-// its robot refuses the whole decision: an honest leader verified them all. One
-// that is old, or not about a robot of this rollout, is skipped; if all are, the
-// decision is ErrOldNews. A failure beyond a gate's limit stops the rollout at
-// once, without waiting for an advance.
+// observe merges signed health reports into the records. One bad signature rejects the whole
+// decision, because an honest leader verifies every report. Old or unrelated reports are skipped;
+// if all are skipped, the error is ErrOldNews. A failure beyond a gate's limit stops the rollout
+// immediately, without an advance.
 func (s *State) observe(reports [][]byte) error {
 	if !s.live() {
 		return fmt.Errorf("%w: nothing is rolling out", ErrNoRollout)
@@ -35,7 +34,7 @@ func (s *State) observe(reports [][]byte) error {
 		if err != nil {
 			return fmt.Errorf("report %d of %d: %w", i+1, len(reports), err)
 		}
-		s.inTurn(func() {
+		s.forEachRollout(func() {
 			if s.concerns(h) == nil {
 				s.merge(h)
 				merged++
@@ -45,11 +44,11 @@ func (s *State) observe(reports [][]byte) error {
 	if merged == 0 {
 		return fmt.Errorf("%w: %d reports, all of them old or of robots that are in no batch", ErrOldNews, len(reports))
 	}
-	s.inTurn(func() { s.judge() })
+	s.forEachRollout(func() { s.enforceGates() })
 	return nil
 }
 
-// robotKey is the key of a robot in the newest rollout that knows it.
+// robotKey returns robot i's key from the newest rollout that includes it.
 func (s *State) robotKey(i member.Index) (k envelope.Key) {
 	for _, r := range s.unfinishedRollouts() {
 		if k = r.Extract.Key(i); !k.IsZero() {
@@ -59,8 +58,8 @@ func (s *State) robotKey(i member.Index) (k envelope.Key) {
 	return k
 }
 
-// concerns returns nil if h is a newer report of a robot that was in a batch, given
-// since the rollout started.
+// concerns returns nil if h comes from a robot that has been in a batch, was made after the rollout
+// started, and is newer than the robot's record.
 func (s *State) concerns(h *member.Health) error {
 	r := s.Rollout
 	if h.Component != r.Plan.Component || !r.Opened.Has(int(h.Robot)) {
@@ -75,12 +74,12 @@ func (s *State) concerns(h *member.Health) error {
 	return nil
 }
 
-// Lacks reports whether h, verified, is evidence that the state should have had: a
-// failure that it does not count, or a sign of life of a robot that it counts as
-// lost. A voter that holds such a report does not sign an order until the leader
-// has had it observed: so a leader can neither hide a failure nor invent one.
+// Lacks reports whether the verified report h is evidence that the state is missing: an uncounted
+// failure, or a sign of life from a robot counted as lost. A voter that holds such a report signs
+// no order until the leader has logged it. A leader can therefore neither hide nor invent a
+// failure.
 func (s *State) Lacks(h *member.Health) bool {
-	return slices.ContainsFunc(s.unfinishedRollouts(), func(r *Rollout) bool { return s.seen(r).lacks(h) })
+	return slices.ContainsFunc(s.unfinishedRollouts(), func(r *Rollout) bool { return s.withRollout(r).lacks(h) })
 }
 
 func (s *State) lacks(h *member.Health) bool {
@@ -92,14 +91,14 @@ func (s *State) lacks(h *member.Health) bool {
 	return st == lost || (fails && st != failed)
 }
 
-// fillsGap reports whether s has observed what an older state lacked: see Lacks. A voter
-// that holds it never signs the order of that state. If what was observed does not
-// change the order, nobody would ever sign one again: it takes a checkpoint.
+// fillsGap reports whether s contains evidence that older lacked; see Lacks. A voter that holds the
+// evidence never signs older's order. If the evidence does not change the order, a checkpoint is
+// needed to produce an order that the voter can sign.
 func (s *State) fillsGap(older *State) bool {
 	now := s.unfinishedRollouts()
 	for _, was := range older.unfinishedRollouts() {
 		i := slices.IndexFunc(now, func(r *Rollout) bool { return r.ID == was.ID })
-		if i < 0 || s.seen(now[i]).fillsGapOf(older.seen(was)) { // of one that is over nothing is missing
+		if i < 0 || s.withRollout(now[i]).fillsGapOf(older.withRollout(was)) { // an ended rollout lacks nothing
 			return true
 		}
 	}
@@ -112,7 +111,7 @@ func (s *State) fillsGapOf(older *State) bool {
 		len(minus(older.robotsWith(opened, lost), s.robotsWith(opened, lost))) > 0
 }
 
-// merge takes a report that concerns the rollout into the robot's record.
+// merge updates the robot's record from a report that concerns the rollout.
 func (s *State) merge(h *member.Health) {
 	r := s.Rollout
 	rec := s.merged(h)
@@ -123,7 +122,7 @@ func (s *State) merge(h *member.Health) {
 	}
 }
 
-// merged is what the record of h's robot is to become. It changes nothing.
+// merged returns the robot's record as updated by h, without modifying s.
 func (s *State) merged(h *member.Health) Record {
 	r := s.Rollout
 	was := Record{Robot: h.Robot, Boot: uint16(h.Boot)}
@@ -146,8 +145,8 @@ func (s *State) merged(h *member.Health) Record {
 	return rec
 }
 
-// mergeHealthy counts seconds that the committed release was healthy. In one boot
-// the newest number holds, also if it is lower: a failed probe restarts it.
+// mergeHealthy counts the healthy seconds since the commit. Within one boot the newest value wins
+// even if it is lower, because a failed probe resets the count.
 func (rec *Record) mergeHealthy(h *member.Health) {
 	if b := uint16(h.Boot); b != rec.Boot {
 		rec.Boot = b
@@ -160,12 +159,12 @@ func (rec *Record) mergeHealthy(h *member.Health) {
 	}
 }
 
-// committed reports whether the robot runs the release for good.
+// committed reports whether the robot runs the release and is past its trial.
 func (rec *Record) committed() bool {
 	return rec.Running && (rec.Phase < member.Armed || rec.Phase == member.Committed)
 }
 
-// healthy is how many seconds the release has been healthy since its commit.
+// healthy returns the seconds that the release has been healthy since its commit.
 func (rec *Record) healthy() uint32 { return satAdd(rec.Before, rec.Healthy) }
 
 func satAdd(a, b uint32) uint32 {
@@ -175,11 +174,11 @@ func satAdd(a, b uint32) uint32 {
 	return a + b
 }
 
-// mergeResult keeps the newest result; Failed stays. A robot fails by saying so, by
-// going back unasked, and by being back: it had the release and has it no more.
+// mergeResult stores the newest result, except that Failed is permanent. A robot has failed if it
+// reports a failure, rolls back on its own, or stops running the release.
 func (s *State) mergeResult(rec, was *Record, h *member.Health, about bool) {
 	had := was.Running
-	unasked := s.Rollout.unfinished() == nil
+	unasked := s.Rollout.checkInProgress() == nil
 	why := ""
 	switch {
 	case was.Result == member.Failed:

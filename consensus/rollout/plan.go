@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// PlanFormat is that of a plan with neither Transfer nor Choice, which every build reads;
-	// LimitedPlanFormat that of one with a Transfer, ChosenPlanFormat that of one with a Choice.
-	// A build that does not read the format refuses the plan and asks for an update.
+	// PlanFormat, which every build reads, is the format of a plan without Transfer and Choice.
+	// LimitedPlanFormat adds Transfer, and ChosenPlanFormat adds Choice. A build that cannot read a
+	// format rejects the plan with a hint to update.
 	PlanFormat, LimitedPlanFormat, ChosenPlanFormat = 1, 2, 3
-	// WatchedPlanFormat is that of a plan with Metrics.
+	// WatchedPlanFormat is the format of a plan with Metrics.
 	WatchedPlanFormat = 4
 	// MaxWaves bounds the waves of a plan.
 	MaxWaves = 16
@@ -21,20 +21,20 @@ const (
 	MaxFloors = 8
 )
 
-// ErrPlan is wrapped by every complaint about a plan's contents.
+// ErrPlan is wrapped by every error about a plan's contents.
 var ErrPlan = errors.New("rollout: plan")
 
-// Prefetch says which robots may fetch a release before their batch opens.
+// Prefetch selects the robots that may download a release before their batch opens.
 type Prefetch uint8
 
 // The choices of Plan.Prefetch.
 const (
-	FetchStage Prefetch = 0 // the robots of the stage that is open
-	FetchNext  Prefetch = 1 // and those of the next
+	FetchStage Prefetch = 0 // the robots of the current stage
+	FetchNext  Prefetch = 1 // the robots of the current and the next stage
 	FetchAll   Prefetch = 2 // every robot, from the start
 )
 
-// Then says what happens at the end of a stage or lease, or on a failed gate.
+// Then is the action to take when a stage passes, a gate fails or a lease expires.
 type Then uint8
 
 // The choices of the plan's On… fields.
@@ -45,51 +45,50 @@ const (
 	FinishHold Then = 3 // finish the open stage, then hold
 )
 
-// A Gate says how many robots of a stage may fail, and how long the others must
-// be well.
+// A Gate defines how many robots of a stage may fail and how long the others must stay healthy.
 type Gate struct {
 	_ struct{} `cbor:",toarray"`
-	// MaxFailures is how many robots may fail; one more fails the gate. With
-	// MaxFailuresPermille of the stage's robots, the lower of both counts;
-	// a permille of 0 means that only MaxFailures counts.
+	// MaxFailures is how many robots may fail without failing the gate. MaxFailuresPermille is the
+	// same limit as a share of the stage's robots. The lower limit applies; a share of 0 is
+	// ignored.
 	MaxFailures         uint16
 	MaxFailuresPermille uint16
 	// SoakSeconds is how long each robot must have been healthy on the new
 	// release, after its commit, by its own clock.
 	SoakSeconds uint32
-	// ExposureSeconds is how many robot-seconds all must have together.
+	// ExposureSeconds is the required sum of healthy seconds over all robots.
 	ExposureSeconds uint64
 	OnFail          Then // Hold or Revert
 	OnPass          Then // Advance or Hold
 }
 
-// A Floor keeps robots of one kind in service.
+// A Floor is an availability floor: it keeps a minimum number of matching robots in service.
 type Floor struct {
 	_            struct{} `cbor:",toarray"`
-	Label, Value string   // which robots: a label and its value
+	Label, Value string   // selects robots by label
 	MinAvailable uint16   // how many must not be switching
 }
 
-// A Plan is the signed bounds of one rollout. Which robots, in which order, and
-// when is left to the swarm, inside these bounds. Zero of a limit means what its
-// comment says; Default fills in what a careful operator would.
+// A Plan holds the signed limits of one rollout. Within them, the swarm decides which robots are
+// updated and when. Each field documents its zero value. DefaultPlan returns cautious settings.
 type Plan struct {
 	Format    uint         `cbor:"0,keyasint" json:"format"`
 	Swarm     string       `cbor:"1,keyasint" json:"swarm"`
 	Component string       `cbor:"2,keyasint" json:"component"`
 	Release   manifest.Ref `cbor:"3,keyasint" json:"release"`
-	// From is what was active when the plan was made; it may be zero. A plan
-	// made against something else is refused.
+	// From is the release that was active when the plan was made; it may be zero. The plan is
+	// rejected if another release is active.
 	From manifest.Ref `cbor:"4,keyasint" json:"from"`
-	// Seed makes the choice of cohorts the operator's, not the leader's.
+	// Seed determines the cohorts, so that the leader cannot influence them.
 	Seed    [16]byte `cbor:"5,keyasint" json:"seed"`
 	Created int64    `cbor:"6,keyasint" json:"created"` // Unix seconds
 	Expires int64    `cbor:"7,keyasint" json:"expires"` // Unix seconds; nothing starts after it
 
-	// Sim and HIL say whether the stage needs a signed report.
+	// Sim and HIL enable the simulation and hardware-in-the-loop stages. Each needs a signed
+	// Report.
 	Sim bool `cbor:"8,keyasint" json:"sim"`
 	HIL bool `cbor:"9,keyasint" json:"hil"`
-	// Waived says why a report that the swarm's habit asks for is not needed.
+	// Waived is the reason for omitting a report that the swarm normally requires.
 	Waived string `cbor:"10,keyasint" json:"waived"`
 
 	// CanaryPermille of the robots, at least CanaryMin and one per variant, are
@@ -101,47 +100,47 @@ type Plan struct {
 	// is 1000.
 	Waves    []uint16 `cbor:"14,keyasint" json:"waves"`
 	WaveGate Gate     `cbor:"15,keyasint" json:"wave_gate"`
-	// SoakGate judges all robots after the last wave.
+	// SoakGate applies to all robots after the last wave.
 	SoakGate Gate `cbor:"16,keyasint" json:"soak_gate"`
 
-	// BatchPermille of the robots may switch at once, and BatchMax at most (0:
-	// no such limit); at least one.
+	// BatchPermille is the share of robots that may switch at once. BatchMax caps their number; 0
+	// means no cap. A batch has at least one robot.
 	BatchPermille uint16  `cbor:"17,keyasint" json:"batch_permille"`
 	BatchMax      uint16  `cbor:"18,keyasint" json:"batch_max"`
 	Floors        []Floor `cbor:"19,keyasint" json:"floors"`
 
-	// MinHealthySeconds of trial without a failed probe commit a robot.
+	// MinHealthySeconds is how long a trial must run without a failed probe before it commits.
 	MinHealthySeconds uint32 `cbor:"20,keyasint" json:"min_healthy_seconds"`
-	// HealthyDeadlineSeconds after its activation a robot that has not
-	// committed reverts.
+	// HealthyDeadlineSeconds is the time after activation at which an uncommitted robot rolls back.
 	HealthyDeadlineSeconds uint32 `cbor:"21,keyasint" json:"healthy_deadline_seconds"`
-	// InstallDeadlineSeconds after its batch opened a robot that is not armed is
+	// InstallDeadlineSeconds is the time after its batch opens at which an unarmed robot is
 	// deferred.
 	InstallDeadlineSeconds uint32 `cbor:"22,keyasint" json:"install_deadline_seconds"`
-	// SilenceDeadlineSeconds after a robot armed its silence counts as failure. It
-	// exceeds HealthyDeadlineSeconds: by then its own watchdog has reverted it.
+	// SilenceDeadlineSeconds is how long a robot may be silent after arming before it counts as
+	// failed. It exceeds HealthyDeadlineSeconds, so the robot has rolled itself back by then.
 	SilenceDeadlineSeconds uint32 `cbor:"23,keyasint" json:"silence_deadline_seconds"`
 
 	Prefetch Prefetch `cbor:"24,keyasint" json:"prefetch"`
-	// LeaseSeconds without a command of the operator make OnOperatorLost happen;
-	// 0 is as long as the plan.
+	// LeaseSeconds is the time without an operator command after which OnOperatorLost applies. With
+	// 0 the lease lasts as long as the plan.
 	LeaseSeconds   uint32 `cbor:"25,keyasint" json:"lease_seconds"`
 	OnOperatorLost Then   `cbor:"26,keyasint" json:"on_operator_lost"`
-	// DespiteQuarantine lets a quarantined release out again; Reason says why.
+	// DespiteQuarantine allows a blocked release to roll out again. It requires a Reason.
 	DespiteQuarantine bool   `cbor:"27,keyasint" json:"despite_quarantine"`
-	Reason            string `cbor:"28,keyasint" json:"reason"` // for people, at most 200 bytes
+	Reason            string `cbor:"28,keyasint" json:"reason"` // free text, at most 200 bytes
 
-	// Transfer narrows how images may use links meanwhile; from LimitedPlanFormat on.
+	// Transfer limits image transfers during the rollout. It requires LimitedPlanFormat.
 	Transfer Transfer `cbor:"29,keyasint,omitzero" json:"transfer,omitzero"`
-	// Choice is what a person has decided of the robots; from ChosenPlanFormat on.
+	// Choice holds the operator's manual selections. It requires ChosenPlanFormat.
 	Choice Choice `cbor:"30,keyasint,omitzero" json:"choice,omitzero"`
-	// Metrics are compared at the end of each stage that has a watch time; only with WatchedPlanFormat.
+	// Metrics are compared at the end of each stage with a soak time. They require
+	// WatchedPlanFormat.
 	Metrics []Watch `cbor:"31,keyasint,omitempty" json:"metrics,omitempty"`
 }
 
-// DefaultPlan returns the plan that reference values and a careful operator
-// would choose: 5 % canaries for 2 hours and 20 robot-hours, waves of 10, 20, 40
-// and 100 %, a quarter of the robots at once, 14 days.
+// DefaultPlan returns a cautious plan: 5 % canaries that soak for 2 hours and 20 robot-hours, waves
+// of 10, 20, 40 and 100 %, and batches of a quarter of the robots. The caller sets the release and
+// the expiry.
 func DefaultPlan() Plan {
 	const minute, hour = 60, 3600
 	return Plan{
@@ -157,15 +156,15 @@ func DefaultPlan() Plan {
 	}
 }
 
-// Check reports everything that makes p impossible by itself, each error wrapping
-// ErrPlan. Whether the swarm can satisfy it is another question: see Preview.
+// Check returns all problems that make p invalid, each wrapping ErrPlan. NewPreview checks whether
+// a particular swarm can satisfy the plan.
 func (p *Plan) Check() error {
 	var errs []error
 	bad := func(format string, args ...any) {
 		errs = append(errs, fmt.Errorf("%w: "+format, append([]any{ErrPlan}, args...)...))
 	}
-	if p.Format != p.needs() {
-		bad("format %d; what it says is of format %d", p.Format, p.needs())
+	if p.Format != p.minFormat() {
+		bad("format %d; what it says is of format %d", p.Format, p.minFormat())
 	}
 	p.Transfer.check(bad)
 	p.Choice.check(bad)

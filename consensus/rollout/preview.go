@@ -10,41 +10,40 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A StagePreview is what one stage will be for this swarm.
+// A StagePreview predicts one stage for a particular swarm.
 type StagePreview struct {
 	Stage order.Stage
 	Wave  uint8
-	// Robots are those that switch in this stage; in soak, all.
+	// Robots are the robots that switch in this stage. For the soak stage they are all robots.
 	Robots member.Set
-	// Batches are how many it takes, and Largest the robots of the largest.
+	// Batches is the number of batches, and Largest the size of the largest.
 	Batches, Largest int
-	// Limit is how many may fail: one more fails the gate.
+	// Limit is how many robots may fail without failing the gate.
 	Limit int
-	// Soak and Exposure are what the gate asks for.
+	// Soak and Exposure are the gate's requirements.
 	Soak, Exposure time.Duration
-	// Opens and Ends are the earliest times after the start, if every robot
-	// switches at once and the trial is all that takes time.
+	// Opens and Ends are the earliest times after the start, assuming that only trials and soaking
+	// take time.
 	Opens, Ends time.Duration
 }
 
-// A Preview is a plan in the whole numbers that this swarm makes of it.
+// A Preview shows a plan in concrete numbers for a particular swarm.
 type Preview struct {
-	Robots        int // that the release is for, without the bench
+	Robots        int // robots to update, excluding the bench
 	NotApplicable member.Set
-	Apart         member.Set // that the plan leaves out
+	Apart         member.Set // robots that the plan excludes
 	Bench         member.Set
 	Canaries      member.Set
 	BatchSize     int
-	Stages        []StagePreview // those with robots
-	Earliest      time.Duration  // from start to done
-	// Warnings are sentences for people: checks that can never fail, small cohorts.
+	Stages        []StagePreview // only stages that have robots
+	Earliest      time.Duration  // shortest time from start to completion
+	// Warnings are messages for the operator, such as gates that cannot fail or small cohorts.
 	Warnings []string
 }
 
-// NewPreview says what plan would be on the robots of x with these voters. It
-// returns ErrImpossible, and the preview with it, if a stage can never be
-// satisfied: a floor that lets nobody switch, or a plan that ends before its last
-// batch could open.
+// NewPreview predicts how plan would run on the robots of x with voters e. It returns ErrImpossible
+// together with the preview if a stage can never be satisfied: a floor lets no robot switch, or the
+// plan expires before its last batch can open.
 func NewPreview(plan *Plan, x Extract, e order.Electorate) (*Preview, error) {
 	if err := errors.Join(plan.Check(), x.wellFormed()); err != nil {
 		return nil, err
@@ -62,16 +61,16 @@ func NewPreview(plan *Plan, x Extract, e order.Electorate) (*Preview, error) {
 	if p.Robots == 0 {
 		return p, fmt.Errorf("%w: no robot has a variant of %s", ErrImpossible, plan.Release)
 	}
-	if err := r.reachable(); err != nil {
+	if err := r.checkFloors(); err != nil {
 		return p, err
 	}
 	p.simulate(r, &e)
 	p.warn(r)
 	p.warnMetrics(r)
-	return p, p.possible(plan)
+	return p, p.checkExpiry(plan)
 }
 
-// simulate plays the rollout with robots that switch at once and stay well.
+// simulate runs the rollout with robots that switch instantly and stay healthy.
 func (p *Preview) simulate(r *Rollout, e *order.Electorate) {
 	trial := time.Duration(r.Plan.MinHealthySeconds) * time.Second
 	at := map[member.Index]time.Duration{} // when each robot commits
@@ -84,7 +83,7 @@ func (p *Preview) simulate(r *Rollout, e *order.Electorate) {
 		for left := st.Robots; stage != order.Soak && len(left) > 0; {
 			batch := r.chooseBatch(left, nil, e)
 			if len(batch) == 0 {
-				break // no floor allows it: reachable has said so
+				break // blocked by a floor; checkFloors reports that
 			}
 			now += trial
 			for _, i := range members(batch) {
@@ -96,7 +95,7 @@ func (p *Preview) simulate(r *Rollout, e *order.Electorate) {
 		if stage != order.HIL {
 			g := r.gateOf(stage, wave)
 			st.Limit, st.Soak, st.Exposure = g.Limit(g.cohort.Count()), time.Duration(g.SoakSeconds)*time.Second, time.Duration(g.ExposureSeconds)*time.Second
-			now = passes(now, g, at)
+			now = earliestPass(now, g, at)
 		}
 		st.Ends = now
 		p.Stages = append(p.Stages, st)
@@ -104,9 +103,9 @@ func (p *Preview) simulate(r *Rollout, e *order.Electorate) {
 	p.Earliest = now
 }
 
-// passes is the earliest time from now at which every robot of the gate has soaked
-// and their seconds together reach the exposure, at being when each committed.
-func passes(now time.Duration, g gate, at map[member.Index]time.Duration) time.Duration {
+// earliestPass returns the earliest time, not before now, at which g's soak time and exposure are
+// met. at holds each robot's commit time.
+func earliestPass(now time.Duration, g gate, at map[member.Index]time.Duration) time.Duration {
 	var sum time.Duration
 	robots := members(g.cohort)
 	for _, i := range robots {
@@ -121,14 +120,14 @@ func passes(now time.Duration, g gate, at map[member.Index]time.Duration) time.D
 	return now
 }
 
-// possible refuses a plan that expires before its last batch could open.
-func (p *Preview) possible(plan *Plan) error {
+// checkExpiry rejects a plan that expires before its last batch can open.
+func (p *Preview) checkExpiry(plan *Plan) error {
 	life := time.Duration(plan.Expires-plan.Created) * time.Second
 	var errs []error
 	for _, st := range p.Stages {
 		if st.Stage != order.Soak && st.Opens > life {
 			errs = append(errs, fmt.Errorf("%w: %s can open %s after the start at the earliest, and the plan ends after %s: give it longer, or ask for less watch time and fewer robot-hours before",
-				ErrImpossible, stageWords(st.Stage, st.Wave), st.Opens, life))
+				ErrImpossible, stageDisplayName(st.Stage, st.Wave), st.Opens, life))
 		}
 	}
 	return errors.Join(errs...)
@@ -137,12 +136,12 @@ func (p *Preview) possible(plan *Plan) error {
 // warn collects what an operator should know before signing.
 func (p *Preview) warn(r *Rollout) {
 	say := func(format string, args ...any) { p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...)) }
-	p.Warnings = append(p.Warnings, p.shows()...)
+	p.Warnings = append(p.Warnings, p.detectionNotes()...)
 	for _, st := range p.Stages {
 		if st.Stage == order.HIL {
 			continue
 		}
-		n, name := st.Robots.Count(), stageWords(st.Stage, st.Wave)
+		n, name := st.Robots.Count(), stageDisplayName(st.Stage, st.Wave)
 		if st.Limit >= n {
 			say("%s: its check can never fail: %d of %d robots may", name, st.Limit, n)
 		}
@@ -169,7 +168,7 @@ func (p *Preview) warn(r *Rollout) {
 	}
 }
 
-// percent prints per mille as per cent.
+// percent formats a per mille value as a percentage.
 func percent(permille int) string {
 	if permille%10 == 0 {
 		return fmt.Sprint(permille / 10)
@@ -177,22 +176,22 @@ func percent(permille int) string {
 	return fmt.Sprintf("%d.%d", permille/10, permille%10)
 }
 
-// warnMetrics says which of the first robots are too few for a test of their metrics.
+// warnMetrics warns if the first stage has too few robots for a significance test of the metrics.
 func (p *Preview) warnMetrics(r *Rollout) {
 	first := *r
 	first.Stage, first.Wave = r.nextStage(order.HIL, 0)
-	g, ok := first.watched()
+	g, ok := first.currentGate()
 	if len(r.Plan.Metrics) == 0 || !ok {
 		return
 	}
-	if !g.watches() {
-		p.Warnings = append(p.Warnings, stageWords(first.Stage, first.Wave)+" has no watch time: its metrics are not compared")
+	if !g.hasSoakTime() {
+		p.Warnings = append(p.Warnings, stageDisplayName(first.Stage, first.Wave)+" has no watch time: its metrics are not compared")
 		return
 	}
-	kinds, controls := r.kinds(r.share(g.cohort)), minus(r.Extract.Robots, union(union(g.cohort, r.Bench), r.Plan.Choice.Last))
+	kinds, controls := r.kinds(r.pickCompared(g.cohort)), minus(r.Extract.Robots, union(union(g.cohort, r.Bench), r.Plan.Choice.Last))
 	alpha := first.alpha(len(kinds) * len(r.Plan.Metrics))
 	for _, trial := range kinds {
-		m, n := trial.Count(), min(r.like(members(trial)[0], controls).Count(), MaxCompared/len(kinds))
+		m, n := trial.Count(), min(r.sameKind(members(trial)[0], controls).Count(), MaxCompared/len(kinds))
 		if !(stats.Chance{Cases: 1, Of: stats.Choose(m+n, m)}).AtMost(alpha.Cases, alpha.Of) {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("metrics of %s: %d against %d robots of the model are too few for a test, so only a change beyond the limit holds it", robots(trial), m, n))
 		}

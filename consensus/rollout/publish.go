@@ -10,8 +10,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// publish makes a new roster or new trust metadata the swarm's, if what the
-// operator expected is still current.
+// publish replaces the roster or the trust metadata if the operator's expected values are current.
 func (s *State) publish(data []byte) error {
 	var p Publish
 	if _, err := open(data, envelope.Publish, s.Swarm, s.Roles.Plan, PublishFormat, &p); err != nil {
@@ -28,11 +27,11 @@ func (s *State) publish(data []byte) error {
 		return err
 	}
 	s.Trust, s.Roster, s.Roles = p.Trust, p.Roster, p.Roles
-	return s.fits()
+	return s.checkOrderSize()
 }
 
-// mayPublish refuses to go back to lower versions, to have two documents under one
-// version, and to lock everybody out.
+// mayPublish rejects lower versions, a different document under the same version, and roles that
+// would lock out all operators.
 func (s *State) mayPublish(p *Publish) error {
 	t, u := s.Trust, p.Trust
 	if u.Root < t.Root || u.Timestamp < t.Timestamp || u.Snapshot < t.Snapshot || u.Targets < t.Targets || p.Roster.Epoch < s.Roster.Epoch {
@@ -65,8 +64,8 @@ func (s *State) mayPublish(p *Publish) error {
 
 func bytesEqual(a, b any) bool { return slices.Equal(canonical.Encode(a), canonical.Encode(b)) }
 
-// raiseLevel raises the feature level by one, if every voter has announced that it
-// can read it: reports holds a health report of each.
+// raiseLevel raises the feature level by one. reports must hold a health report from every voter
+// that announces support for the level.
 func (s *State) raiseLevel(level uint, reports [][]byte) error {
 	if level != s.Level+1 {
 		return fmt.Errorf("%w: level %d after %d", ErrDecision, level, s.Level)

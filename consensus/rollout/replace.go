@@ -7,7 +7,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// replaced is the rollout that a plan ends, or nil.
+// replaced returns the rollout that p replaces, or nil.
 func (s *State) replaced(p *Plan) *Rollout {
 	if r := s.unfinishedOf(p.Component); r != nil && r.ID == p.Choice.Replaces && r.Status != order.RollingOff {
 		return r
@@ -15,9 +15,9 @@ func (s *State) replaced(p *Plan) *Rollout {
 	return nil
 }
 
-// from says what a plan for component starts from, and so what its From must be: the active
-// release, or that of the rollout it replaces, if all robots of that have had their turn. Then both
-// are right, for orders may not have shown yet that they had.
+// from returns the component state that p starts from; p.From must equal its Active release. If p
+// replaces a rollout that has reached all its robots, p may start from either the active release or
+// that rollout's release. Both are valid because the operator's order may be slightly out of date.
 func (s *State) from(p *Plan) (active order.Component) {
 	if c := s.component(p.Component); c != nil {
 		active = *c
@@ -28,14 +28,14 @@ func (s *State) from(p *Plan) (active order.Component) {
 	return active
 }
 
-// reachedAll reports whether a rollout only watches any more, and all is well.
+// reachedAll reports whether r covers the whole swarm and is running its final soak stage.
 func (r *Rollout) reachedAll() bool {
 	return r.Stage == order.Soak && r.Status == order.Running && len(r.Plan.Choice.Only) == 0
 }
 
-// supersede ends the rollout that a plan replaces. If all its robots have had their turn, its
-// release is the active one from here on; else robots that run it keep it until their turn comes.
-// It stays beside the new one while robots switch for it.
+// supersede ends the rollout that p replaces. If p starts from that rollout's release, the release
+// becomes active. Otherwise robots that run it keep it until their next batch. The old rollout
+// stays in Beside while robots are switching for it.
 func (s *State) supersede(p *Plan) {
 	r := s.replaced(p)
 	if r == nil {
@@ -49,10 +49,10 @@ func (s *State) supersede(p *Plan) {
 		s.keep(r)
 	}
 	beside := slices.DeleteFunc(slices.Clone(s.Beside), func(o *Rollout) bool { return o == r })
-	switching := s.seen(r).switching()
-	s.seen(r).withdraw()
+	switching := s.withRollout(r).switching()
+	s.withRollout(r).recallBatch()
 	if last := union(switching, r.Recalled); len(last) > 0 {
-		r.leaveTo(last)
+		r.drainTo(last)
 		beside = append(beside, r)
 	}
 	s.setBeside(beside)
@@ -61,8 +61,9 @@ func (s *State) supersede(p *Plan) {
 	}
 }
 
-// leaveTo keeps of a rollout that is replaced what its last robots take: states must stay small.
-func (r *Rollout) leaveTo(last member.Set) {
+// drainTo shrinks a replaced rollout to the robots that may still be switching, to keep the state
+// small.
+func (r *Rollout) drainTo(last member.Set) {
 	r.hold(ByNext, "another rollout has taken its place")
 	r.Extract = r.Extract.only(last)
 	r.Cohorts = slices.Clone(r.Cohorts)

@@ -33,15 +33,15 @@ func OpenReport(data []byte, trustScope string, keys envelope.Keys) (*Report, *e
 	return &r, e, nil
 }
 
-// report notes what a simulator or bench says of the release. It may come before
-// its stage opens. One that says failed holds the rollout.
+// report records a simulator's or bench's result for the release. It may arrive before its stage
+// starts. A failed result holds the rollout.
 func (s *State) report(data []byte) error {
 	rep, e, err := OpenReport(data, envelope.TrustScope(s.TrustRoot), s.Roles.Report)
 	if err != nil {
 		return err
 	}
 	of := slices.IndexFunc(s.unfinishedRollouts(), func(r *Rollout) bool {
-		return r.unfinished() == nil && rep.Release == r.Plan.Release.Digest
+		return r.checkInProgress() == nil && rep.Release == r.Plan.Release.Digest
 	})
 	if of < 0 {
 		return fmt.Errorf("%w: no rollout of %s waits for a report", ErrNoRollout, rep.Release.Short())

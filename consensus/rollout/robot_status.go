@@ -5,22 +5,22 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A robotStatus is how one robot of a batch stands, in the light of its record, the
-// plan's deadlines and State.Clock.
+// A robotStatus is the status of one robot of a batch, derived from its record, the plan's
+// deadlines and State.Clock.
 type robotStatus uint8
 
 const (
 	waiting   robotStatus = iota // has not armed
-	inFlight                     // armed, on trial or going back
-	committed                    // runs the release for good, and was heard of lately
-	silent                       // committed, not heard of since: nobody knows
-	deferred                     // cannot switch now: busy, off, full or out of reach
-	failed                       // said so, or is back on the old release
-	lost                         // not heard of since it armed, or never came out of its trial
+	inFlight                     // armed, on trial or rolling back
+	committed                    // committed the release and reported recently
+	silent                       // committed, but has stopped reporting
+	deferred                     // cannot switch yet: busy, offline, disk full or unreachable
+	failed                       // reported a failure or is back on the old release
+	lost                         // silent since it armed, or never finished its trial
 )
 
-// statusOf judges robot i. Silence means something only after a robot has armed.
-// A robot that said it is leaving is missed by nobody.
+// statusOf returns the status of robot i. Silence counts only after the robot has armed, and never
+// for a robot that announced a shutdown.
 func (s *State) statusOf(i member.Index) robotStatus {
 	r := s.Rollout
 	at, found := r.record(i)
@@ -38,17 +38,17 @@ func (s *State) statusOf(i member.Index) robotStatus {
 	case rec.committed():
 		return committed
 	case !rec.Leaving && r.Open.Has(int(i)) && r.gathers():
-		return waiting // for the others: see together.go
+		return waiting // for the rest of its group; see together.go
 	case rec.Leaving || rec.Result == member.Deferred:
 		return deferred
 	case rec.Phase == member.Armed && quiet:
 		return lost
 	case rec.Phase == member.Armed && since >= int64(r.Plan.InstallDeadlineSeconds):
-		return deferred // it asks, but its gate or the voters do not let it
+		return deferred // its gate or the voters have not allowed the switch
 	case rec.Phase == member.Armed:
 		return inFlight
 	case rec.Phase == member.Trial || rec.Phase == member.Reverting:
-		// Its own watchdog ends a trial before the silence deadline, heard or not.
+		// The robot's own watchdog ends a trial before the silence deadline, even when offline.
 		if since >= int64(r.Plan.SilenceDeadlineSeconds) {
 			return lost
 		}
@@ -57,10 +57,11 @@ func (s *State) statusOf(i member.Index) robotStatus {
 	return s.notArmed(i)
 }
 
-// absentSeconds is how long a batch waits for a robot that was off when the plan was made.
+// absentSeconds is how long a batch waits for a robot that was offline when the plan was made.
 const absentSeconds = 300
 
-// SecondsWaitedFor is how long a batch waits for robot i if it says nothing of the release.
+// SecondsWaitedFor returns how long a batch waits for robot i if it reports nothing about the
+// release.
 func (p *Plan) SecondsWaitedFor(i member.Index) uint32 {
 	if p.Choice.Last.Has(int(i)) {
 		return min(absentSeconds, p.InstallDeadlineSeconds)
@@ -68,15 +69,16 @@ func (p *Plan) SecondsWaitedFor(i member.Index) uint32 {
 	return p.InstallDeadlineSeconds
 }
 
-// absent reports whether robot i was off when the plan was made, and is not heard of since its batch
-// opened.
+// absent reports whether robot i was offline when the plan was made and has not reported within
+// absentSeconds of the batch opening.
 func (s *State) absent(i member.Index) bool {
 	r := s.Rollout
 	_, found := r.record(i)
 	return !found && r.Plan.Choice.Last.Has(int(i)) && s.Clock-r.BatchAt >= absentSeconds
 }
 
-// notArmed is waiting until the install deadline of the open batch, then deferred.
+// notArmed returns the status of an unarmed robot: waiting until the install deadline, then
+// deferred.
 func (s *State) notArmed(i member.Index) robotStatus {
 	r := s.Rollout
 	if s.absent(i) {
@@ -88,12 +90,12 @@ func (s *State) notArmed(i member.Index) robotStatus {
 	return deferred
 }
 
-// switching are the robots that are switching, of whatever batch.
+// switching returns the robots of any batch that are in flight.
 func (s *State) switching() member.Set {
 	return s.robotsWith(s.Rollout.Opened, inFlight)
 }
 
-// robotsWith are the robots of a set that stand so.
+// robotsWith returns the robots in set that have one of the wanted statuses.
 func (s *State) robotsWith(set member.Set, want ...robotStatus) member.Set {
 	var out member.Set
 	for _, i := range members(set) {
@@ -107,5 +109,5 @@ func (s *State) robotsWith(set member.Set, want ...robotStatus) member.Set {
 	return normalize(out)
 }
 
-// unsettled are the robots of the open batch that keep it open.
+// unsettled returns the robots of the open batch that are waiting or in flight.
 func (s *State) unsettled() member.Set { return s.robotsWith(s.Rollout.Open, waiting, inFlight) }

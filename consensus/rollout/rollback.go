@@ -9,20 +9,20 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// rollback sends everybody back: from an unfinished rollout to what was active
-// before it; else as takeBack says. A release that any robot has met is quarantined.
+// rollback rolls an unfinished rollout back to the previously active release. Ended rollouts are
+// handled by rollbackActive. The release is blocked if any robot may have installed it.
 func (s *State) rollback(in *Intent) error {
 	r := s.Rollout
 	why := withReason("rolled back by the operator", in.Reason)
-	c := s.listing(in.To)
+	c := s.componentListing(in.To)
 	switch {
-	case r != nil && c != nil && c.Name != r.Plan.Component && s.Level >= ChoiceLevel: // about a rollout that ended beside r
+	case r != nil && c != nil && c.Name != r.Plan.Component && s.Level >= ChoiceLevel: // targets an ended concurrent rollout
 		if o := s.unfinishedOf(c.Name); o != nil {
 			return fmt.Errorf("%w: rollout %d of %s is unfinished: take that one back first", ErrBusy, o.ID, c.Name)
 		}
-		return s.takeBack(in, why)
+		return s.rollbackActive(in, why)
 	case r == nil || r.Status == order.Finished || r.Status == order.Reverted:
-		return s.takeBack(in, why)
+		return s.rollbackActive(in, why)
 	case !in.To.IsZero() && in.To != r.Plan.From:
 		return fmt.Errorf("%w: rollout %d is not finished, so it goes back to %s, not to %s; after that, say it again", ErrForbidden, r.ID, r.Plan.From, in.To)
 	case r.Status == order.RollingOff:
@@ -33,30 +33,29 @@ func (s *State) rollback(in *Intent) error {
 	return nil
 }
 
-// takeBack changes what is active, after the last rollout has ended: to the release
-// before, or to a fallback that the active one lists. A rollback that names no
-// release is about the last rollout; one that does is about the component that could
-// go back to it, whichever rollout brought what is active there: the last one may
-// have failed, or be another component's.
-func (s *State) takeBack(in *Intent, why string) error {
+// rollbackActive replaces a component's active release with the previous release or with a fallback
+// that the active release lists. An intent without a target applies to the last rollout. An intent
+// with a target applies to the component that lists the target, because the last rollout may have
+// failed or belong to another component.
+func (s *State) rollbackActive(in *Intent, why string) error {
 	r, to := s.Rollout, in.To
 	if r != nil && r.Status == order.Finished && len(r.Plan.Choice.Only) > 0 && (to.IsZero() || to == r.Plan.From) {
-		s.quarantine(r.Plan.Component, r.Plan.Release) // the others never left what is active
+		s.quarantine(r.Plan.Component, r.Plan.Release) // the other robots still run the active release
 		r.Status, r.Reason = order.Reverted, truncate(why)
 		return nil
 	}
-	c := s.listing(to)
+	c := s.componentListing(to)
 	if c == nil && r != nil {
 		c = s.component(r.Plan.Component)
 	}
 	if c == nil {
 		return fmt.Errorf("%w: name the release to go back to", ErrNoRollout)
 	}
-	last := r != nil && r.Status == order.Finished && c.Name == r.Plan.Component // it brought what is active
+	last := r != nil && r.Status == order.Finished && c.Name == r.Plan.Component // r installed the active release
 	switch {
 	case !last && (to.IsZero() || to == c.Active):
 		s.blockKept(c.Name, !to.IsZero())
-		return nil // else so already
+		return nil // the active release stays
 	case to.IsZero():
 		to = c.Previous
 	}
@@ -78,16 +77,16 @@ func (s *State) takeBack(in *Intent, why string) error {
 	case r == nil:
 	case last:
 		r.Status, r.Reason = order.Reverted, why
-	case !r.over(): // its reason is its own
+	case !r.ended(): // keep its own reason
 	default:
 		r.Reason = truncate(fmt.Sprintf("%s %s was %s", c.Name, was.Version, why))
 	}
 	return nil
 }
 
-// listing is the component that runs to or could go back to it, or nil. A release is
-// of one component only.
-func (s *State) listing(to manifest.Ref) *order.Component {
+// componentListing returns the component that has to as its active, previous or fallback release,
+// or nil. A release belongs to only one component.
+func (s *State) componentListing(to manifest.Ref) *order.Component {
 	if to.IsZero() {
 		return nil
 	}
@@ -99,7 +98,7 @@ func (s *State) listing(to manifest.Ref) *order.Component {
 	return nil
 }
 
-// fallbacks are those of a component's active release.
+// fallbacks returns the fallbacks of a component's active release.
 func (s *State) fallbacks(component string) []manifest.Ref {
 	if i, found := s.fallbackEntry(component); found {
 		return s.Fallbacks[i].Releases
@@ -107,7 +106,7 @@ func (s *State) fallbacks(component string) []manifest.Ref {
 	return nil
 }
 
-// setFallbacks replaces them; none removes the entry.
+// setFallbacks replaces a component's fallbacks. An empty list removes the entry.
 func (s *State) setFallbacks(component string, to []manifest.Ref) {
 	i, found := s.fallbackEntry(component)
 	switch {

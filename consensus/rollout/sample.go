@@ -13,31 +13,31 @@ import (
 // SampleFormat is the newest format of samples that this build reads and writes.
 const SampleFormat = 1
 
-// A Question names one comparison, and what robots are asked for it.
+// A Question is the request for samples that identifies one comparison.
 type Question struct {
 	_          struct{} `cbor:",toarray"`
 	Generation uint32
 	Rollout    uint64
-	Plan       manifest.Digest // it names the metrics
+	Plan       manifest.Digest // the plan lists the metrics
 	Stage      order.Stage
 	Wave       uint8
-	Seconds    uint32 // how far back from now
+	Seconds    uint32 // length of the measurement window, which ends now
 }
 
-// A Measure is one metric of one robot, as medians. Nil is that it has measured nothing.
+// A Measure holds one robot's medians of one metric. A nil value means that there is no data.
 type Measure struct {
 	_ struct{} `cbor:",toarray"`
-	// Now is that of the seconds that were asked for. Before is that of the week before them or, on a
-	// robot that runs the rollout's release, before that began.
+	// Now is the median over the requested window. Before is the median over the preceding week or,
+	// on a robot that runs the rollout's release, over the week before that release started.
 	Now, Before *Value
 }
 
-// A Sample is a robot's answer to a Question, signed by it.
+// A Sample is a robot's signed response to a Question.
 type Sample struct {
 	Format   uint         `cbor:"0,keyasint"`
 	Robot    member.Index `cbor:"1,keyasint"`
 	Question Question     `cbor:"2,keyasint"`
-	// Running is the release that it runs, since RanSeconds.
+	// Running is the robot's current release, which it has run for RanSeconds.
 	Running    manifest.Digest `cbor:"3,keyasint"`
 	RanSeconds uint32          `cbor:"4,keyasint"`
 	Measures   []Measure       `cbor:"5,keyasint"` // indexed as Plan.Metrics
@@ -48,13 +48,13 @@ func (m *Sample) Seal(swarm string) *envelope.Envelope {
 	return envelope.New(envelope.Sample, SampleFormat, envelope.SwarmScope(swarm), m)
 }
 
-// A Poll is a Question, and who has not answered it yet.
+// A Poll is a Question together with the robots that have not responded yet.
 type Poll struct {
 	Question
 	Robots member.Set
 }
 
-// Polls are what the leader should ask now.
+// Polls returns the sample requests that the leader should send.
 func (s *State) Polls() (out []Poll) {
 	for _, r := range s.unfinishedRollouts() {
 		if r.comparing() && len(r.unanswered()) > 0 {
@@ -69,7 +69,8 @@ func (s *State) question(r *Rollout) Question {
 	return Question{Generation: s.Generation, Rollout: r.ID, Plan: r.PlanDigest, Stage: c.Stage, Wave: c.Wave, Seconds: c.Seconds}
 }
 
-// CheckSample says why what a robot has sent is no sample of its own that a comparison waits for; nil if it is.
+// CheckSample returns an error unless sealed is robot's own sample and a comparison is waiting for
+// it.
 func (s *State) CheckSample(robot member.Index, sealed []byte) error {
 	_, m, err := s.openSample(sealed)
 	if err == nil && m.Robot != robot {
@@ -97,23 +98,24 @@ func (s *State) openSample(sealed []byte) (*Rollout, *Sample, error) {
 	if err := e.Verify(envelope.SwarmScope(s.Swarm), envelope.Only(r.Extract.Key(m.Robot))); err != nil {
 		return nil, nil, err
 	}
-	if m.Format != SampleFormat || e.Format != SampleFormat || !wellMeasured(m.Measures, &r.Plan) {
+	if m.Format != SampleFormat || e.Format != SampleFormat || !validMeasures(m.Measures, &r.Plan) {
 		return nil, nil, fmt.Errorf("%w: the sample of robot %d has other metrics than the plan", ErrDecision, m.Robot)
 	}
-	// Else a leader could ask before the release has had time to show anything, and bring that later.
+	// Otherwise a leader could collect a sample before the release had any effect, and submit it
+	// later.
 	if r.Comparison.Trial.Has(int(m.Robot)) && (m.Running != r.Plan.Release.Digest || m.RanSeconds < m.Question.Seconds/2) {
 		return nil, nil, fmt.Errorf("%w: the sample of robot %d is not of %d s with the release", ErrDecision, m.Robot, m.Question.Seconds)
 	}
 	return r, &m, nil
 }
 
-func wellMeasured(all []Measure, p *Plan) bool {
+func validMeasures(all []Measure, p *Plan) bool {
 	beyond := func(v *Value) bool { return v != nil && (*v > maxValue || *v < -maxValue) }
 	return len(all) == len(p.Metrics) && !slices.ContainsFunc(all, func(m Measure) bool { return beyond(m.Now) || beyond(m.Before) })
 }
 
-// sample takes robots' samples into the comparisons that wait for them. One that none waits for
-// refuses the whole decision: an honest leader has looked at each.
+// sample adds samples to the comparisons that wait for them. One unexpected sample rejects the
+// whole decision, because an honest leader checks each one.
 func (s *State) sample(all [][]byte) error {
 	if len(all) > MaxObserved {
 		return fmt.Errorf("%w: %d samples, the limit is %d", ErrDecision, len(all), MaxObserved)
@@ -125,7 +127,7 @@ func (s *State) sample(all [][]byte) error {
 		}
 		c := *r.Comparison
 		if c.Control.Has(int(m.Robot)) && !r.Plan.From.IsZero() && m.Running != r.Plan.From.Digest {
-			m.Measures = make([]Measure, len(m.Measures)) // it has answered, and is no measure of the release before
+			m.Measures = make([]Measure, len(m.Measures)) // counts as a response, but not as control data
 		}
 		c.Answers = append(slices.Clip(c.Answers), Answer{Robot: m.Robot, Measures: m.Measures})
 		r.Comparison = &c

@@ -111,7 +111,7 @@ func (p *scriptRunner) state() string {
 		out += fmt.Sprintf("\n  active %s, previous %s, floor %d, %d blocked", version(c.Active), version(c.Previous), c.Floor, len(s.blockedDigests()))
 	}
 	for _, r := range s.Beside {
-		out += "\n  beside: " + Explain(s.seen(r).Order())
+		out += "\n  beside: " + Explain(s.withRollout(r).Order())
 	}
 	return out
 }

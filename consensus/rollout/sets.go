@@ -11,8 +11,8 @@ import (
 // maxSetBytes bounds a set of members.
 const maxSetBytes = member.MaxMembers / 8
 
-// normalize gives a set its one form: no zero byte at the end. An empty set may be nil
-// or not, for in a document both are the same: only its length tells.
+// normalize returns the canonical form of a set, without trailing zero bytes. Test for an empty set
+// with len: nil and empty sets have the same encoding.
 func normalize(b member.Set) member.Set {
 	if b = b.Trim(); len(b) == 0 {
 		return nil
@@ -33,7 +33,7 @@ func intersect(a, b member.Set) member.Set { return minus(a, a.Minus(b)) }
 
 func subset(a, b member.Set) bool { return len(minus(a, b)) == 0 }
 
-// setOf is the set of these members.
+// setOf returns the set of the given members.
 func setOf(robots ...member.Index) member.Set {
 	var s member.Set
 	for _, i := range robots {
@@ -51,12 +51,12 @@ func members(b member.Set) []member.Index {
 	return out
 }
 
-// record returns the place of a robot's record, and whether it has one.
+// record returns the index of robot i's record in Records, and whether it exists.
 func (r *Rollout) record(i member.Index) (int, bool) {
 	return slices.BinarySearchFunc(r.Records, i, func(rec Record, i member.Index) int { return cmp.Compare(rec.Robot, i) })
 }
 
-// position is the place of robot i in Keys and Strata, -1 if it is not in x.
+// position returns the index of robot i in Keys and Strata, or -1 if it is not in x.
 func (x *Extract) position(i member.Index) int {
 	if !x.Robots.Has(int(i)) {
 		return -1
@@ -66,7 +66,7 @@ func (x *Extract) position(i member.Index) int {
 	return below.Count()
 }
 
-// Key is the key of robot i, the zero key if it is not in x.
+// Key returns the key of robot i, or the zero key if it is not in x.
 func (x *Extract) Key(i member.Index) envelope.Key {
 	var k envelope.Key
 	if p := x.position(i); p >= 0 {
@@ -75,5 +75,5 @@ func (x *Extract) Key(i member.Index) envelope.Key {
 	return k
 }
 
-// stratum is what robot i is; i must be in x.
+// stratum returns the stratum of robot i, which must be in x.
 func (x *Extract) stratum(i member.Index) *Stratum { return &x.Table[x.Strata[x.position(i)]] }

@@ -9,12 +9,12 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// skip takes robots out of a rollout: nobody waits for them, no gate counts them, and they catch up
-// after its end. Another robot of the same variant is a canary in the place of one that is skipped
-// before the canaries are through.
+// skip removes robots from a rollout. No batch waits for them, no gate counts them, and they catch
+// up after the rollout ends. A canary that is skipped before the canary stage ends is replaced by
+// another robot of the same variant.
 func (s *State) skip(set member.Set) error {
 	r := s.Rollout
-	if err := r.unfinished(); err != nil {
+	if err := r.checkInProgress(); err != nil {
 		return err
 	}
 	if !isNormalized(set) || len(set) == 0 || !subset(set, r.Extract.Robots) {
@@ -36,14 +36,14 @@ func (s *State) skip(set member.Set) error {
 	r.Recalled = minus(r.Recalled, set)
 	r.Records = slices.DeleteFunc(r.Records, func(rec Record) bool { return set.Has(int(rec.Robot)) })
 	if r.Stage <= order.Canary && !planted.Is("skip-the-canaries") {
-		r.standIn(canaries, &s.Electorate)
+		r.replaceCanaries(canaries, &s.Electorate)
 	}
 	return nil
 }
 
-// standIn moves a robot of a later wave to the canaries for each that has left them, if there is
-// one of the same variant. Robots that vote are the last choice.
-func (r *Rollout) standIn(gone member.Set, e *order.Electorate) {
+// replaceCanaries promotes one robot of the same variant from a later wave for each robot in gone,
+// where possible. It prefers non-voters.
+func (r *Rollout) replaceCanaries(gone member.Set, e *order.Electorate) {
 	for _, i := range members(gone) {
 		best, from := -1, 0
 		for w := 1; w < len(r.Cohorts); w++ {

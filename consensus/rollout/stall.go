@@ -6,29 +6,28 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// stallTries is how many full tries a stage waits for nothing before it holds. A try is
-// the time that a robot has to arm, and then to be heard of.
+// stallTries is how many attempts a stage waits without progress before it holds. One attempt lasts
+// for the install deadline plus the silence deadline.
 const stallTries = 3
 
-// StallSeconds is how long a stage may lack evidence that nobody is bringing.
+// StallSeconds returns how long a stage may go without progress before it holds.
 func (p *Plan) StallSeconds() int64 {
 	return stallTries * (int64(p.InstallDeadlineSeconds) + int64(p.SilenceDeadlineSeconds))
 }
 
-// stalled says why the open stage holds: its gate lacks something, nobody who is there
-// can bring it, and that has been so for StallSeconds. It is "" for a stage that waits
-// for time alone, for a batch, or for a robot that said that it leaves: that one is
-// switched on again some day, and the rollout goes on.
+// stalled returns the reason to hold a stage whose gate lacks evidence that no available robot has
+// provided for StallSeconds. It returns "" if the stage is waiting only for time, for a batch, or
+// for a robot that announced a shutdown and can be expected to return.
 //
-// Without it a stage whose only canary is out of reach, or lies, would stay open until
-// the plan expires, and nobody would be told.
+// Without this check, a stage whose only canary is unreachable or lying would stay open until the
+// plan expires, and nobody would be alerted.
 func (s *State) stalled() string {
 	r := s.Rollout
 	if r.Stage < order.Canary || r.Stage > order.Soak || len(minus(r.cohort(), r.Opened))+len(r.Recalled) > 0 {
 		return ""
 	}
 	g := r.gateOf(r.Stage, r.Wave)
-	lacks := s.mayPass(g)
+	lacks := s.passBlocker(g)
 	if lacks == "" {
 		return ""
 	}
@@ -43,8 +42,8 @@ func (s *State) stalled() string {
 	return fmt.Sprintf("%s; nothing has moved for %d s: %s; resume to go on without, or take it back", lacks, s.Clock-since, who)
 }
 
-// quietSince is the Clock at which the last robot of a gate's cohort stopped bringing
-// evidence; idle is false if one still may.
+// quietSince returns the Clock at which the last robot of g's cohort stopped providing evidence.
+// idle is false if some robot may still provide evidence.
 func (s *State) quietSince(g gate) (since int64, idle bool) {
 	r := s.Rollout
 	since = r.StageAt

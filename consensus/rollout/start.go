@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// start opens a rollout, if the operator's plan and intent for it hold here and now.
+// start begins a rollout if the operator's plan and intent are valid in the current state.
 func (s *State) start(d *Start) error {
 	in, keys, err := s.openIntent(d.Intent)
 	if err != nil {
@@ -37,7 +37,7 @@ func (s *State) start(d *Start) error {
 	if err := errors.Join(d.Extract.check(plan, rel, s), s.mayChoose(&plan.Choice, &d.Extract)); err != nil {
 		return err
 	}
-	if err := s.count(keys, in.Counter); err != nil {
+	if err := s.recordCounter(keys, in.Counter); err != nil {
 		return err
 	}
 	return s.open(plan, env.Digest(), rel, d.Extract)
@@ -58,9 +58,9 @@ func decodeAs(data []byte, ref manifest.Ref, component string) (*manifest.Releas
 	return rel, nil
 }
 
-// mayStart says by which rule the plan cannot start now; nil if it can.
+// mayStart returns an error that names the rule which prevents p from starting, or nil.
 func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
-	if err := s.mayStartBeside(p); err != nil && !planted.Is("two-rollouts") {
+	if err := s.mayStartConcurrently(p); err != nil && !planted.Is("two-rollouts") {
 		return err
 	}
 	if !p.Transfer.IsZero() && s.Level < TransferLevel {
@@ -103,14 +103,13 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 		return fmt.Errorf("%w: %s replaces only %s, and some robots run %s; take rollout %d back first", ErrForbidden, p.Release, strings.Join(rel.From, ", "), r.Plan.Release, r.ID)
 	}
 	if !p.From.IsZero() && p.Release.Counter <= p.From.Counter {
-		return mayGoDown(p, from)
+		return mayDowngrade(p, from)
 	}
 	return nil
 }
 
-// mayGoDown checks that the active release, given encoded, lists the older one of
-// the plan as a fallback.
-func mayGoDown(p *Plan, from []byte) error {
+// mayDowngrade checks that the encoded active release lists the plan's older release as a fallback.
+func mayDowngrade(p *Plan, from []byte) error {
 	if len(from) == 0 {
 		return fmt.Errorf("%w: %s is not newer than %s (counter %d, %d); to go back, send the active release along", ErrForbidden, p.Release, p.From, p.Release.Counter, p.From.Counter)
 	}
@@ -124,7 +123,7 @@ func mayGoDown(p *Plan, from []byte) error {
 	return nil
 }
 
-// open puts the rollout into the state.
+// open adds the rollout to the state.
 func (s *State) open(p *Plan, plan manifest.Digest, rel *manifest.Release, x Extract) error {
 	r := &Rollout{
 		ID: s.Rollouts + 1, Plan: *p, PlanDigest: plan, Extract: x, Start: s.Index,
@@ -134,7 +133,7 @@ func (s *State) open(p *Plan, plan manifest.Digest, rel *manifest.Release, x Ext
 	if len(r.all()) == 0 {
 		return fmt.Errorf("%w: no robot of the roster has a variant of %s", ErrImpossible, p.Release)
 	}
-	if err := r.reachable(); err != nil {
+	if err := r.checkFloors(); err != nil {
 		return err
 	}
 	if s.component(p.Component) == nil {
@@ -146,11 +145,11 @@ func (s *State) open(p *Plan, plan manifest.Digest, rel *manifest.Release, x Ext
 	s.Rollouts = r.ID
 	s.display(r)
 	s.renewLease()
-	return errors.Join(s.fits(), s.fitsBeside())
+	return errors.Join(s.checkOrderSize(), s.checkStateSize())
 }
 
-// reachable reports the floors that would let no robot switch, ever.
-func (r *Rollout) reachable() error {
+// checkFloors returns an error for each availability floor that would block its robots for ever.
+func (r *Rollout) checkFloors() error {
 	var errs []error
 	for i, f := range r.Plan.Floors {
 		if n := r.Extract.Floors[i].Count(); n > 0 && n <= int(f.MinAvailable) && len(intersect(r.Extract.Floors[i], r.all())) > 0 {

@@ -1,14 +1,15 @@
-// Package rollout is the machine that carries a release through a swarm.
+// Package rollout implements the state machine that rolls a release out across a swarm.
 //
-// It has two halves. State is what all voters hold alike: Apply takes one
-// Decision of the log after the other, and every replica that applies the same
-// log has the same state, byte for byte. Controller is what only the leader runs:
-// it looks at the state and at the reports that came in and proposes decisions.
-// The Controller is not trusted. Whatever it proposes, Apply re-checks: an
-// intent by its signature, an advance by computing the gate again from signed
-// reports. A decision that does not hold changes nothing and says why.
+// State is replicated on all voters. Apply executes one Decision of the log at a time, and replicas
+// that apply the same log have byte-identical states.
 //
-// What robots see of the state is an order.Order, which State.Order derives.
+// Controller runs only on the leader. It proposes decisions based on the state and on incoming
+// health reports. It is untrusted: Apply verifies an intent by its signature, and an advance by
+// re-evaluating the gate from signed reports. An invalid decision has no effect and returns an
+// error.
+//
+// Robots see only an order.Order, which State.Order derives from the state. DESIGN.md describes the
+// rules.
 package rollout
 
 import (
@@ -25,23 +26,24 @@ const (
 	// StateFormat is the newest state format this build reads and writes. States below
 	// ChoiceLevel are of format 1, those below MetricsLevel of format 2.
 	StateFormat = 3
-	// MaxStateBytes bounds an encoded state, and so a snapshot: a larger one could
-	// not be sent over the slowest links before raft gives up.
+	// MaxStateBytes bounds an encoded state, and therefore a snapshot. A larger snapshot would
+	// exceed Raft's timeout on the slowest links.
 	MaxStateBytes = 128 << 10
 )
 
-// MaxGapSeconds is the most that one decision adds to State.Clock, and less than a
-// quarter of a plan's silence deadline while its rollout is the last one, but never
-// below MinGapSeconds. A leader that has a rollout to watch proposes something more
-// often than that (see Controller), so a longer gap means that nobody could decide:
-// everybody was switched off, or there was no quorum. Such time counts against no
-// robot: after the longest gap it has three quarters of its deadline to be heard.
+// MaxGapSeconds is the most that one decision adds to State.Clock. The step is also limited to a
+// quarter of the silence deadline of each plan in the state, but that limit is never below
+// MinGapSeconds.
+//
+// During a rollout the leader proposes decisions more often than that (see Controller). A longer
+// gap therefore means that all robots were off or there was no quorum. Such time does not count
+// against robots: after any gap they have three quarters of their deadline left.
 const (
 	MaxGapSeconds = 300
 	MinGapSeconds = 15
 )
 
-// maxClockStep is the most that the next decision adds to Clock.
+// maxClockStep returns the most that the next decision can add to Clock.
 func (s *State) maxClockStep() int64 {
 	step := int64(MaxGapSeconds)
 	for _, r := range append([]*Rollout{s.Rollout}, s.Beside...) {
@@ -52,52 +54,52 @@ func (s *State) maxClockStep() int64 {
 	return max(MinGapSeconds, step)
 }
 
-// MaxAheadSeconds is how far an honest leader's time may be ahead of a voter's, who
-// signs the order nevertheless. A stamp that is further below State.Time sets it back.
+// MaxAheadSeconds is the allowed clock skew: a voter signs orders up to this far ahead of its own
+// clock. A timestamp further than this below State.Time sets State.Time back.
 const MaxAheadSeconds = 300
 
-// MaxReasons bounds the records that keep a robot's own words. Later failures
-// are counted without them.
+// MaxReasons bounds the records that store a robot's failure message. Later failures are counted
+// without a message.
 const MaxReasons = 16
 
-// A Record is what the state keeps of one robot that was in a batch.
+// A Record is the stored status of one robot that has been in a batch.
 type Record struct {
 	_     struct{} `cbor:",toarray"`
 	Robot member.Index
-	// Boot is the low 16 bits of the boot id. Two boots that agree in them lose
-	// the seconds of the first: too little counts, never too much.
+	// Boot is the low 16 bits of the boot ID. If two boots collide, the first boot's healthy
+	// seconds are lost, so the total is never too high.
 	Boot     uint16
 	Sequence uint64
-	Phase    member.Phase  // with the rollout's release; Idle while it is busy with another
-	Result   member.Result // newest on the release, but Failed stays
+	Phase    member.Phase  // for the rollout's release; Idle while on another release
+	Result   member.Result // newest result for the release; Failed is permanent
 	Running  bool          // its current slot holds the release
-	Leaving  bool          // it said so last
-	// Healthy are seconds healthy on the release after its commit: Before those of
-	// earlier boots, Healthy of this one.
+	Leaving  bool          // its latest report announced a shutdown
+	// Before and Healthy are the healthy seconds since the commit, in earlier boots and in the
+	// current boot.
 	Before, Healthy uint32
 	ArmedAt         int64  // Clock when it was seen to arm or to enter its trial; 0 is never
 	SeenAt          int64  // Clock when its last report was observed
-	Reason          string // of a failure, for people; only MaxReasons records have one
+	Reason          string // failure message; at most MaxReasons records have one
 }
 
-// HeldBy says who or what holds a rollout.
+// HeldBy is the cause of a hold.
 type HeldBy uint8
 
-// What can hold a rollout.
+// The causes of a hold.
 const (
 	Nobody     HeldBy = 0
 	ByOperator HeldBy = 1 // pause
 	ByGate     HeldBy = 2 // too many failures; resume excuses those known so far
-	ByPass     HeldBy = 3 // the stage passed and its gate says hold
-	ByLease    HeldBy = 4 // the operator was not heard
-	ByReport   HeldBy = 5 // a sim or hil report says failed
-	ByStall    HeldBy = 6 // the stage came to no end: nobody is left who could bring what its gate lacks
-	ByNext     HeldBy = 7 // another rollout has taken its place; it goes when no robot switches for it any more
-	ByMetrics  HeldBy = 8 // a comparison has found a metric worse, or lacks data
+	ByPass     HeldBy = 3 // the stage passed and its OnPass is Hold
+	ByLease    HeldBy = 4 // the operator's lease expired
+	ByReport   HeldBy = 5 // a sim or hil report failed
+	ByStall    HeldBy = 6 // no available robot can provide the evidence that the gate needs
+	ByNext     HeldBy = 7 // replaced by another rollout; dropped once no robot is switching
+	ByMetrics  HeldBy = 8 // a metric got worse or has no data
 )
 
-// A Rollout is the last rollout started, with all that Apply needs to go on.
-// Sets have the form of normalize and are never changed in place.
+// A Rollout is the replicated state of one rollout. Its sets are normalized and never modified in
+// place.
 type Rollout struct {
 	ID         uint64          `cbor:"0,keyasint"`
 	Plan       Plan            `cbor:"1,keyasint"`
@@ -107,40 +109,40 @@ type Rollout struct {
 	Stage      order.Stage     `cbor:"5,keyasint"`
 	Wave       uint8           `cbor:"6,keyasint"`
 	Reason     string          `cbor:"7,keyasint"`
-	// Cohorts are the robots of the canary stage, then of each wave, computed
-	// once at the start. Bench are those of the hil stage.
+	// Cohorts are the robots of the canary stage and of each wave, computed at the start. Bench are
+	// the robots of the hil stage.
 	Cohorts []member.Set `cbor:"8,keyasint"`
 	Bench   member.Set   `cbor:"9,keyasint"`
-	Batch   uint16       `cbor:"10,keyasint"` // stays at its highest when it cannot rise
+	Batch   uint16       `cbor:"10,keyasint"` // saturates at its maximum
 	Open    member.Set   `cbor:"11,keyasint"`
 	Opened  member.Set   `cbor:"12,keyasint"`
-	// Deferred were in a batch and could not switch. They are tried again if the
-	// stage lacks evidence without them, else they catch up after the end.
+	// Deferred are robots that were in a batch but could not switch. They are retried if the stage
+	// lacks evidence. Otherwise they catch up after the rollout ends.
 	Deferred   member.Set `cbor:"13,keyasint"`
-	Start      uint64     `cbor:"14,keyasint"` // index of the start
+	Start      uint64     `cbor:"14,keyasint"` // log index of the start decision
 	StartedAt  int64      `cbor:"15,keyasint"` // State.Time
-	StageAt    int64      `cbor:"16,keyasint"` // State.Clock, also of the change to reverting
+	StageAt    int64      `cbor:"16,keyasint"` // State.Clock; reset when a rollback starts
 	BatchAt    int64      `cbor:"17,keyasint"` // State.Clock
 	LeaseUntil int64      `cbor:"18,keyasint"` // State.Time; 0 is never
-	Held       HeldBy     `cbor:"19,keyasint"` // not Nobody just while Status is Held
+	Held       HeldBy     `cbor:"19,keyasint"` // Nobody unless Status is Held
 	// Excused are robots whose failure or silence the operator has accepted by
 	// resuming: they count in no gate.
 	Excused   member.Set      `cbor:"20,keyasint"`
 	SimReport manifest.Digest `cbor:"21,keyasint"` // of the accepted reports' envelopes
 	HILReport manifest.Digest `cbor:"22,keyasint"`
-	Records   []Record        `cbor:"23,keyasint"` // sorted by Robot; all of them Opened
-	// Fallbacks and Floor are those of the release; its end makes them the component's.
+	Records   []Record        `cbor:"23,keyasint"` // sorted by Robot; only robots in Opened
+	// Fallbacks and Floor come from the release. They pass to the component on completion.
 	Fallbacks    []manifest.Ref  `cbor:"24,keyasint"`
 	Floor        uint64          `cbor:"25,keyasint"`
-	FailedReport manifest.Digest `cbor:"26,keyasint"` // last sim or hil report that said failed
+	FailedReport manifest.Digest `cbor:"26,keyasint"` // last failed sim or hil report
 	Lapsed       *Lapsed         `cbor:"27,keyasint,omitempty"`
 	// Skipped are robots that the operator has taken out of the rollout. They are in no cohort.
 	Skipped member.Set `cbor:"28,keyasint,omitempty"`
-	// Recalled are robots whose batch was closed before they were heard of: see withdraw.
+	// Recalled are robots whose batch was closed before they reported; see recallBatch.
 	Recalled member.Set `cbor:"29,keyasint,omitempty"`
-	// Gathered says that those of the open batch that switch together may.
+	// Gathered is true once the robots of a batch that switches together may switch.
 	Gathered bool `cbor:"30,keyasint,omitempty"`
-	// Comparison is that of the newest stage which had one.
+	// Comparison is the latest metric comparison, if any.
 	Comparison *Comparison `cbor:"31,keyasint,omitempty"`
 }
 
@@ -152,7 +154,7 @@ type State struct {
 	Index      uint64            `cbor:"3,keyasint"` // of the last decision applied
 	OrderIndex uint64            `cbor:"4,keyasint"` // of the last decision that changed the order
 	Level      uint              `cbor:"5,keyasint"`
-	Time       int64             `cbor:"6,keyasint"` // Unix seconds, as leaders say: see stamp
+	Time       int64             `cbor:"6,keyasint"` // Unix seconds, set by leaders; see stamp
 	Electorate order.Electorate  `cbor:"7,keyasint"`
 	Parent     manifest.Digest   `cbor:"8,keyasint"` // see order.Order.Parent
 	Roles      order.Roles       `cbor:"9,keyasint"`
@@ -165,35 +167,36 @@ type State struct {
 	Halt       uint64            `cbor:"16,keyasint"`
 	Rollouts   uint64            `cbor:"17,keyasint"`
 	Rollout    *Rollout          `cbor:"18,keyasint"`
-	OrderTime  int64             `cbor:"19,keyasint"` // Time at OrderIndex: the order's; voters judge this one
-	// Successor is the digest of the order at OrderIndex if that one changed the
-	// electorate: the Parent of the orders after it. Else zero.
+	OrderTime  int64             `cbor:"19,keyasint"` // Time at OrderIndex; voters check this value
+	// Successor is the digest of the order at OrderIndex if that order changed the voters, and zero
+	// otherwise. It becomes the Parent of later orders.
 	Successor manifest.Digest `cbor:"20,keyasint"`
-	// Clock counts the seconds in which somebody could decide: what Time gained,
-	// without gaps, see MaxGapSeconds. It never decreases. Deadlines of robots run on it; it starts at 1.
+	// Clock counts the seconds during which the swarm could make decisions: the increase of Time
+	// without long gaps (see MaxGapSeconds). It starts at 1 and never decreases. Robot deadlines
+	// are measured on it.
 	Clock int64 `cbor:"21,keyasint"`
-	// Fallbacks has one entry for each component whose active release a rollout
-	// brought and that lists any; sorted by component.
+	// Fallbacks has an entry for each component whose active release came from a rollout and lists
+	// fallbacks. It is sorted by component.
 	Fallbacks []Fallbacks `cbor:"22,keyasint"`
-	// Beside are the unfinished rollouts of other components, by ID, and Blocked the releases
-	// that were quarantined from ChoiceLevel on, oldest first; Quarantine has those from before.
+	// Beside holds the other concurrent rollouts, sorted by ID. Blocked holds the releases blocked
+	// at ChoiceLevel or above, oldest first. Quarantine holds those blocked at lower levels.
 	Beside  []*Rollout `cbor:"23,keyasint,omitempty"`
 	Blocked []Blocked  `cbor:"24,keyasint,omitempty"`
-	// Kept are releases above the active one that some robots run all the same, oldest first: see
+	// Kept holds the releases newer than the active one that some robots run, oldest first; see
 	// keep.
 	Kept []Kept `cbor:"25,keyasint,omitempty"`
 }
 
-// Fallbacks are the releases that a component may go back to, beside the previous
-// one: the active release lists them.
+// Fallbacks are the releases, in addition to the previous one, that a component may roll back to.
+// The active release lists them.
 type Fallbacks struct {
 	_         struct{} `cbor:",toarray"`
 	Component string
 	Releases  []manifest.Ref // at most manifest.MaxFrom; never changed in place
 }
 
-// NewState is the state that a generation starts with. digest is that of the
-// genesis envelope; trustRoot that of the swarm's first TUF root.
+// NewState returns the initial state of a generation. digest identifies the genesis envelope, and
+// trustRoot the swarm's first TUF root.
 func NewState(g *order.Genesis, digest, trustRoot manifest.Digest) *State {
 	o := &g.Order
 	return &State{
@@ -204,7 +207,7 @@ func NewState(g *order.Genesis, digest, trustRoot manifest.Digest) *State {
 	}
 }
 
-// stateFormat is that of a state at a feature level.
+// stateFormat returns the state format for a feature level.
 func stateFormat(level uint) uint {
 	switch {
 	case level < ChoiceLevel:
@@ -218,11 +221,11 @@ func stateFormat(level uint) uint {
 // Encode returns the state's bytes: a snapshot.
 func (s *State) Encode() []byte { return canonical.Encode(s) }
 
-// Digest names the state.
+// Digest returns the digest of the encoded state.
 func (s *State) Digest() manifest.Digest { return manifest.Sum(s.Encode()) }
 
-// DecodeState parses a snapshot. It checks the form; a certificate must vouch for
-// the contents.
+// DecodeState parses a snapshot and checks its invariants. The caller must authenticate the
+// contents with a certificate.
 func DecodeState(data []byte) (*State, error) {
 	var s State
 	if err := canonical.DecodeFormat(data, MaxStateBytes, "state", StateFormat, &s); err != nil {
@@ -234,8 +237,8 @@ func DecodeState(data []byte) (*State, error) {
 	return &s, nil
 }
 
-// Clone returns a copy that Apply can change without changing s. What Apply
-// replaces but never changes in place is shared: sets, keys, plans, roles, comparisons.
+// Clone returns a copy that Apply can modify without affecting s. Values that are never modified in
+// place are shared: sets, keys, plans, roles and comparisons.
 func (s *State) Clone() *State {
 	c := *s
 	c.Electorate.Voters = slices.Clone(s.Electorate.Voters)
@@ -261,7 +264,7 @@ func (r *Rollout) clone() *Rollout {
 	return &c
 }
 
-// Order is what robots see of the state.
+// Order returns the part of the state that robots see.
 func (s *State) Order() *order.Order {
 	o := &order.Order{
 		Format: order.Format, Swarm: s.Swarm, Generation: s.Generation, Index: s.OrderIndex, Level: s.Level, Time: s.OrderTime,
@@ -278,8 +281,8 @@ func (s *State) Order() *order.Order {
 	return o
 }
 
-// Statement is what a voter signs about s. It is meaningful only at the index
-// that changed the order: Index == OrderIndex.
+// Statement returns the statement that a voter signs about s. It is meaningful only if Index ==
+// OrderIndex.
 func (s *State) Statement() order.Statement {
 	o := s.Order()
 	return order.Statement{Swarm: s.Swarm, Generation: s.Generation, Index: s.OrderIndex, Order: o.Digest(), State: s.Digest()}

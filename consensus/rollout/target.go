@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A May says how far a robot may go towards its target.
+// A May is the furthest step that a robot may take towards its target.
 type May uint8
 
 // The steps. A robot that may arm may fetch.
@@ -24,15 +24,15 @@ func (m May) String() string {
 	return [...]string{"nothing", "fetch", "arm"}[min(m, MayArm)]
 }
 
-// A Cause says why a robot has a target.
+// A Cause is the reason for a robot's target.
 type Cause uint8
 
 // The causes.
 const (
-	Stay       Cause = 0 // it runs what it should
+	Stay       Cause = 0 // it already runs the right release
 	InRollout  Cause = 1 // it is in a batch of a rollout, or will be
-	CatchingUp Cause = 2 // it missed a rollout that is over
-	GoingBack  Cause = 3 // what it runs is quarantined
+	CatchingUp Cause = 2 // it missed a rollout that has ended
+	GoingBack  Cause = 3 // its release is blocked, so it rolls back
 )
 
 // String is "stay", "rollout", "catch up" or "go back".
@@ -43,29 +43,29 @@ func (c Cause) String() string {
 // A Target is what one robot should do about one component.
 type Target struct {
 	Cause Cause
-	// Release is what it should run. With Stay it is zero: nothing to do. With
-	// GoingBack it may be zero too: nothing ran before, so stop what runs.
+	// Release is the release that the robot should run. It is zero with Stay. With GoingBack, zero
+	// means that there is no previous release and the program should stop.
 	Release manifest.Ref
 	May     May
-	Reason  string // for people: why it may not do more, or why it should
+	Reason  string // explanation for users
 }
 
-// TargetOf is what member me should do about component while its committed slot
-// holds the release running (zero: none). Every robot decides by it, from an order
-// that it has verified, alone. A halt is no part of orders and lies over it.
+// TargetOf returns the target of member me for a component. running is the release in its committed
+// slot, or zero. Each robot computes its own target from a verified order. A freeze is not part of
+// orders and overrides the result.
 //
-// A quarantined release is left whatever else holds. Only the members of the open
-// batch, and only while the rollout runs, may switch to its release. Who missed a
-// rollout catches up with what is active, but not while the component reverts.
+// A robot always leaves a blocked release. It may switch to a rollout's release only while it is in
+// the open batch and the rollout is running. A robot that missed a rollout catches up with the
+// active release, except while the component is rolling back.
 //
-// What is newer than the active release a robot keeps, from ChoiceLevel on: another component may
-// be rolling out, or a rollout that reached it was replaced, or meant for some robots only. Until
-// then robots do not say so (see TargetFor).
+// From ChoiceLevel on, a robot keeps a release that is newer than the active one. Orders may be
+// showing another component's rollout, or its rollout may have been replaced or partial. That rule
+// needs the release counter, so use TargetFor for it.
 func TargetOf(o *order.Order, me member.Index, component string, running manifest.Digest) Target {
 	return TargetFor(o, me, component, manifest.Ref{Digest: running})
 }
 
-// TargetFor is TargetOf for a release of which all is known.
+// TargetFor is like TargetOf, but takes the full reference of the running release.
 func TargetFor(o *order.Order, me member.Index, component string, runs manifest.Ref) Target {
 	running := runs.Digest
 	c := o.Component(component)
@@ -82,7 +82,7 @@ func TargetFor(o *order.Order, me member.Index, component string, runs manifest.
 			return Target{Reason: "what it runs is blocked and active at once; waiting for the operator"}
 		}
 		if c.Active.IsZero() && r != nil && running != r.Release.Digest {
-			// There is nothing to go back to, and something else to take.
+			// There is no release to roll back to, but the rollout offers a new one.
 			if t, decided := inRollout(r, me, r.From.Digest); decided {
 				return t
 			}
@@ -107,8 +107,8 @@ func TargetFor(o *order.Order, me member.Index, component string, runs manifest.
 	return Target{Cause: CatchingUp, Release: c.Active, May: MayArm, Reason: "missed what the swarm runs"}
 }
 
-// Turn is the target of a robot whose turn it is in the rollout of a component, whatever it runs: for
-// one that is to go back, and cannot.
+// Turn returns the rollout's target for a robot in the open batch, regardless of the release it
+// runs. It is for robots that should roll back but cannot.
 func Turn(o *order.Order, me member.Index, component string) (Target, bool) {
 	r := o.Rollout
 	if r == nil || r.Component != component || r.Status != order.Running || !r.Open.Has(int(me)) {
@@ -117,15 +117,15 @@ func Turn(o *order.Order, me member.Index, component string) (Target, bool) {
 	return inRollout(r, me, r.From.Digest)
 }
 
-// GoesOn reports whether a robot that prepares or tries a release goes on with it though orders
-// show the rollout of another component: it switches to nothing meanwhile.
+// GoesOn reports whether a robot should continue to prepare or trial a release while orders show
+// another component's rollout. The robot does not start a switch during that time.
 func GoesOn(o *order.Order, component string, to manifest.Ref) bool {
 	c := o.Component(component)
 	return o.Level >= ChoiceLevel && c != nil && o.Rollout != nil && o.Rollout.Component != component &&
 		to.Counter > c.Active.Counter && !o.Quarantined(to.Digest) && !o.Quarantined(manifest.Digest{})
 }
 
-// inRollout is the target that a rollout sets, and whether it sets one.
+// inRollout returns the target that a rollout sets, and whether it sets one.
 func inRollout(r *order.Rollout, me member.Index, running manifest.Digest) (Target, bool) {
 	if running == r.Release.Digest {
 		return Target{Reason: "runs the release that is rolling out"}, r.Status != order.Finished
@@ -135,7 +135,7 @@ func inRollout(r *order.Rollout, me member.Index, running manifest.Digest) (Targ
 	case r.Status == order.Running && (r.Open.Has(int(me)) || (planted.Is("any-batch") && r.Fetch.Has(int(me)))):
 		t.May, t.Reason = MayArm, "is in the open batch"
 	case r.Status == order.Held && r.Open.Has(int(me)):
-		t.May, t.Reason = MayFetch, withReason("the rollout is held", shown(r.Reason))
+		t.May, t.Reason = MayFetch, withReason("the rollout is held", displayReason(r.Reason))
 	case (r.Status == order.Running || r.Status == order.Held) && r.Fetch.Has(int(me)) && running == r.From.Digest:
 		t.May, t.Reason = MayFetch, "its batch is not open"
 	default:

@@ -78,11 +78,11 @@ func TestFutureStampHeals(t *testing.T) {
 
 	g = started(t)
 	last := members(g.state.Rollout.Open)[0]
-	content := g.state.content()
+	content := g.state.orderContent()
 	require.NoError(t, g.stamped(g.now+3*86400, &Decision{Kind: KindCheckpoint}))
 	wrong = g.state.OrderIndex
 	require.NoError(t, g.observe(g.health(last, func(h *member.Health) { h.Phase = member.Armed })))
-	require.Equal(t, content, g.state.content())
+	require.Equal(t, content, g.state.orderContent())
 	require.Greater(t, g.state.OrderIndex, wrong, "the same order, with a time that can be signed")
 }
 

@@ -5,9 +5,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Lapsed is what a rollout was before State.Time alone ended or held it. A leader's
-// word is all that Time has behind it until voters have signed an order of that time,
-// so it can be undone.
+// Lapsed saves a rollout's status from before a timeout ended or held it. State.Time is only the
+// leader's claim until voters sign an order with that time, so a timeout must be reversible.
 type Lapsed struct {
 	At     int64        `cbor:"0,keyasint"` // State.Time
 	Status order.Status `cbor:"1,keyasint"` // Running or Held
@@ -16,25 +15,25 @@ type Lapsed struct {
 	Open   member.Set   `cbor:"4,keyasint"`
 }
 
-// applyTimeouts does what is due by Time alone, so that nothing which a leader brought
-// about under a time of its own making outlasts an order with a true time: a plan that
-// is over has no batch open, and no lease is longer than the plan says. A rollout that orders do not
-// show has none open, and ends when they do.
+// applyTimeouts applies the transitions that depend only on Time. An expired plan has no open
+// batch, and no lease is longer than the plan allows. Nothing that a leader achieved with a false
+// time therefore survives an order with a correct time. A rollout that orders do not show has no
+// open batch; it expires when it is shown.
 func (s *State) applyTimeouts() {
 	r := s.Rollout
-	if r == nil || r.unfinished() != nil {
+	if r == nil || r.checkInProgress() != nil {
 		return
 	}
 	r.LeaseUntil = min(r.LeaseUntil, s.Time+int64(r.Plan.LeaseSeconds))
 	if s.expired() {
-		s.settle()
+		s.updateDeferred()
 		s.expire()
 	}
 }
 
-// undoTimeouts lets a rollout go on that ended, or was held, at a time which proved
-// wrong: Time goes back only when an earlier leader's was too far ahead. No voter has
-// signed anything of that time, or the next order, which is older, could not be signed.
+// undoTimeouts restores a rollout that was ended or held at a time that proved to be wrong. Time
+// decreases only if an earlier leader's clock was too far ahead. No voter can have signed an order
+// with that time, or it would reject the next order as older.
 func (s *State) undoTimeouts() {
 	r := s.Rollout
 	if r == nil || r.Lapsed == nil || s.Time >= r.Lapsed.At {
@@ -43,34 +42,35 @@ func (s *State) undoTimeouts() {
 	was := r.Lapsed
 	r.Lapsed = nil
 	if r.Status != order.Expired && r.Held != ByLease {
-		return // people have decided since
+		return // an operator has acted since
 	}
 	r.Status, r.Held, r.Reason, r.Open = was.Status, was.Held, was.Reason, was.Open
-	if r.crowdsVoters(r.Open, &s.Electorate) {
-		r.Open = nil // one of them became a voter meanwhile; they get a batch alone
+	if r.violatesVoterRule(r.Open, &s.Electorate) {
+		r.Open = nil // a robot became a voter meanwhile and needs its own batch
 	}
 }
 
-// expired reports whether the plan is over and some robot has not been in a batch.
-// A rollout that only soaks goes on.
+// expired reports whether the plan has expired before every robot was in a batch. A rollout in its
+// final soak continues.
 func (s *State) expired() bool {
 	r := s.Rollout
 	return s.Time > r.Plan.Expires && r.Stage < order.Soak && !subset(r.all(), r.Opened)
 }
 
-// expire ends a rollout whose plan is over.
+// expire ends a rollout whose plan has expired.
 func (s *State) expire() {
 	s.recordTimeout()
 	s.end(order.Expired, "the plan expired before every robot had its turn; sign a new one to go on")
 }
 
-// holdByLease holds a rollout whose operator has not been heard of for too long.
+// holdByLease holds a rollout whose operator lease has expired.
 func (s *State) holdByLease(why string) {
 	s.recordTimeout()
 	s.hold(ByLease, why)
 }
 
-// recordTimeout keeps what the rollout is, or was before its lease ended.
+// recordTimeout saves the rollout's status in Lapsed. If the lease has already expired, it keeps
+// the status from before that.
 func (s *State) recordTimeout() {
 	r := s.Rollout
 	was := Lapsed{At: s.Time, Status: r.Status, Held: r.Held, Reason: r.Reason, Open: r.Open}

@@ -5,11 +5,12 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Robots that switch together are one batch. Each makes itself ready and asks; when all have, the log
-// says so, and they go. Until then none of them counts as switching, whatever it says.
+// Robots that switch together form one batch. Each prepares the release and arms. When all are
+// armed, the log records it and they switch. Until then none of them counts as switching, whatever
+// it reports.
 
-// together are those of a batch's candidates that switch at one moment, once nobody else is left.
-// One voter may be among them: the others follow one by one, or the swarm could not decide.
+// together returns the candidates that switch simultaneously, or nil while other candidates remain.
+// It includes at most one voter. Further voters follow one at a time to preserve the quorum.
 func (r *Rollout) together(candidates member.Set, e *order.Electorate) member.Set {
 	var out member.Set
 	voter := false
@@ -25,13 +26,13 @@ func (r *Rollout) together(candidates member.Set, e *order.Electorate) member.Se
 	return normalize(out)
 }
 
-// gathers reports whether robots of the open batch wait for each other before they switch.
+// gathers reports whether robots of the open batch are waiting for each other before they switch.
 func (r *Rollout) gathers() bool {
 	return !r.Gathered && len(r.Plan.Choice.Together) > 0 && intersect(r.Open, r.Plan.Choice.Together).Count() > 1
 }
 
-// gather lets the robots of a batch switch that wait for each other, once all are ready or have had
-// their time. It reports whether it did.
+// gather releases a batch that switches together, once all its robots are ready or the install
+// deadline has passed. It reports whether it did.
 func (s *State) gather() bool {
 	r := s.Rollout
 	if !r.gathers() || len(s.unready()) > 0 && s.Clock-r.BatchAt < int64(r.Plan.InstallDeadlineSeconds) {
@@ -40,14 +41,14 @@ func (s *State) gather() bool {
 	r.Gathered = true
 	for i := range r.Records {
 		if rec := &r.Records[i]; r.Open.Has(int(rec.Robot)) && rec.Phase == member.Armed {
-			rec.ArmedAt = s.Clock // its time begins now
+			rec.ArmedAt = s.Clock // restart its deadline
 		}
 	}
 	return true
 }
 
-// unready are the robots of the open batch that the others wait for. Who has said goodbye, or was
-// off when the plan was made and is not heard of, is not waited for.
+// unready returns the robots of the open batch that the others are waiting for. It excludes robots
+// that announced a shutdown or are absent.
 func (s *State) unready() member.Set {
 	r := s.Rollout
 	var out member.Set
@@ -68,9 +69,9 @@ func (s *State) unready() member.Set {
 	return normalize(out)
 }
 
-// Awaits are the robots that have to be ready before robot i switches for a rollout, as their batch
-// switches together. gathers is also true for the moment until the log says that all are; open is false
-// if robot i is in no open batch.
+// Awaits returns the robots that must be ready before robot i may switch in a batch that switches
+// together. gathers stays true until the log records that all are ready. open is false if robot i
+// is not in the rollout's open batch.
 func (s *State) Awaits(rollout uint64, i member.Index) (others member.Set, gathers, open bool) {
 	for _, r := range s.openRollouts() {
 		if r.ID != rollout || !r.Open.Has(int(i)) {
@@ -79,7 +80,7 @@ func (s *State) Awaits(rollout uint64, i member.Index) (others member.Set, gathe
 		if !r.gathers() {
 			return nil, false, true
 		}
-		return minus(s.seen(r).unready(), setOf(i)), true, true
+		return minus(s.withRollout(r).unready(), setOf(i)), true, true
 	}
 	return nil, false, false
 }

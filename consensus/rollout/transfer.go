@@ -10,27 +10,26 @@ import (
 )
 
 const (
-	// TransferLevel is the feature level from which on a plan may have a Transfer. Below
-	// it voters may be of builds that cannot read one: they would refuse the start that
-	// the others carry out, and their states would part.
+	// TransferLevel is the feature level that enables Plan.Transfer. Below it, some voters may be
+	// unable to decode such a plan. They would reject a start that the others accept, and the
+	// replicas would diverge.
 	TransferLevel = 2
-	// MinRateBytesPerSec is the lowest limit that a plan may set. Whoever serves many
-	// would be silent to each for longer than they wait, and nothing would arrive.
+	// MinRateBytesPerSec is the lowest rate limit that a plan may set. Below it, a node that
+	// uploads to many peers would exceed their timeouts, and no download would progress.
 	MinRateBytesPerSec = 4 << 10
 )
 
-// A Transfer says how images may use the links of machines while the plan's rollout is
-// running or held. It narrows what a machine's own configuration allows, and never
-// widens it. Which network interfaces images use is a matter of the machine, and not
-// for a plan. The zero value narrows nothing.
+// A Transfer limits image transfers while the plan's rollout is running or held. It can only
+// tighten a machine's own configuration. It does not select network interfaces; that is a machine
+// setting. The zero value limits nothing.
 type Transfer struct {
-	// Limits of image bytes of every machine that has the plan, per second: all that it
-	// sends, all that it takes in, and what it sends to any one member. 0 is none.
+	// Rate limits for image data on every machine that has the plan: total upload, total download,
+	// and upload to a single member. 0 means unlimited.
 	UpBytesPerSec   int64 `cbor:"0,keyasint" json:"up_bytes_per_sec"`
 	DownBytesPerSec int64 `cbor:"1,keyasint" json:"down_bytes_per_sec"`
 	PeerBytesPerSec int64 `cbor:"2,keyasint" json:"peer_bytes_per_sec"`
-	// OnlyWhen must all hold on a robot for it to fetch images of the plan's release.
-	// What it serves to others does not depend on it.
+	// OnlyWhen lists the conditions that must all hold for a robot to download the plan's release.
+	// It does not affect uploads.
 	OnlyWhen Conditions `cbor:"3,keyasint" json:"only_when"`
 }
 
@@ -60,8 +59,7 @@ func (c Conditions) Names() []string {
 	return out
 }
 
-// ConditionsOf is the set of these names. A name that there is not, or that stands
-// twice, is an error wrapping ErrPlan.
+// ConditionsOf parses condition names. An unknown or duplicate name is an error wrapping ErrPlan.
 func ConditionsOf(names []string) (c Conditions, err error) {
 	for _, name := range names {
 		i := slices.Index(conditionNames[:], name)
@@ -76,7 +74,7 @@ func ConditionsOf(names []string) (c Conditions, err error) {
 	return c, nil
 }
 
-// MarshalJSON makes a list of names.
+// MarshalJSON encodes c as a list of names.
 func (c Conditions) MarshalJSON() ([]byte, error) { return json.Marshal(c.Names()) }
 
 // UnmarshalJSON is the inverse of MarshalJSON.
@@ -89,10 +87,10 @@ func (c *Conditions) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// IsZero reports whether t narrows nothing; a plan's encoding leaves it out then.
+// IsZero reports whether t limits nothing. A zero Transfer is omitted from the plan's encoding.
 func (t Transfer) IsZero() bool { return t == Transfer{} }
 
-// check says what of t makes no sense.
+// check calls bad for each invalid value in t.
 func (t *Transfer) check(bad func(string, ...any)) {
 	for _, r := range []struct {
 		name string
@@ -107,13 +105,13 @@ func (t *Transfer) check(bad func(string, ...any)) {
 	}
 }
 
-// Limit makes t the plan's Transfer, and the plan's format the one that it needs.
+// Limit sets the plan's Transfer and updates its Format to match.
 func (p *Plan) Limit(t Transfer) {
 	p.Transfer = t
-	p.Format = p.needs()
+	p.Format = p.minFormat()
 }
 
-// String is t in words: "at most 200 KiB/s up, fetching only when charging and still".
+// String describes t, for example "at most 200 KiB/s up, fetching only when charging and still".
 func (t Transfer) String() string {
 	var out []string
 	for _, r := range []struct {
@@ -121,7 +119,7 @@ func (t Transfer) String() string {
 		way  string
 	}{{t.UpBytesPerSec, "up"}, {t.DownBytesPerSec, "down"}, {t.PeerBytesPerSec, "to any one member"}} {
 		if r.rate > 0 {
-			out = append(out, rateWords(r.rate)+" "+r.way)
+			out = append(out, formatRate(r.rate)+" "+r.way)
 		}
 	}
 	if len(out) > 0 {
@@ -133,8 +131,8 @@ func (t Transfer) String() string {
 	return strings.Join(out, ", ")
 }
 
-// rateWords is a rate for people: 200 KiB/s, 1.5 MiB/s.
-func rateWords(bytesPerSec int64) string {
+// formatRate formats a rate, for example as 200 KiB/s or 1.5 MiB/s.
+func formatRate(bytesPerSec int64) string {
 	unit, n := "KiB", float64(bytesPerSec)/(1<<10)
 	if n >= 1<<10 {
 		unit, n = "MiB", n/(1<<10)

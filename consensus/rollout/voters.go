@@ -15,34 +15,34 @@ import (
 
 const setVotersDomain = "starling/set-voters/1\x00"
 
-// SetVoters changes one seat: Remove leaves, Add enters; either may be absent.
+// SetVoters removes a voter, adds a voter, or does both.
 //
-// Nobody but the voters themselves may want it: the old and the new ones must
-// certify the order, and if a leader could make all replicas apply a change that
-// they then refuse to sign, nothing would ever be certified again. So they say
-// yes first, and Apply asks for it.
+// The voters must endorse the change in advance, and Apply checks their endorsements. Both the old
+// and the new voters have to certify the resulting order. If a leader could apply a change that
+// they then refuse to sign, no order could ever be certified again.
 type SetVoters struct {
 	Remove *member.Index `cbor:"0,keyasint"`
 	Add    *order.Voter  `cbor:"1,keyasint"`
-	// Endorsed are the signatures of at least order.Quorum of the voters that there are
-	// before the change, sorted by key, each key once: see Endorse.
+	// Endorsed holds signatures from at least order.Quorum of the current voters, sorted by key and
+	// without duplicates; see Endorse.
 	Endorsed []envelope.Signature `cbor:"2,keyasint"`
 }
 
-// Endorse adds the signature of the voter with key priv for this change of the voters
-// of s, or replaces it. It holds as long as s has these voters and this roster. A
-// voter gives it only for what it will sign once it is applied: the one that enters
-// may vote by that roster, is prepared and within reach, and s.Electorate is certified.
+// Endorse adds or replaces the endorsement of the voter with key priv. The endorsement is valid
+// while s has the same voters and roster.
+//
+// A voter must endorse only a change whose order it will sign: the roster allows the new member to
+// vote, that member is prepared and reachable, and s.Electorate is certified.
 func (c *SetVoters) Endorse(s *State, priv ed25519.PrivateKey) {
 	sig := envelope.Signature{Key: envelope.KeyOf(priv)}
 	copy(sig.Sig[:], ed25519.Sign(priv, c.signed(s)))
 	c.insert(sig)
 }
 
-// TakeEndorsement adds what a voter of s answered. It returns ErrElectorate for what
-// does not count: one wrong signature among the others would make Apply refuse all.
+// TakeEndorsement verifies and adds another voter's endorsement. It returns ErrElectorate for an
+// invalid one, which would make Apply reject the whole change.
 func (c *SetVoters) TakeEndorsement(s *State, sig envelope.Signature) error {
-	if err := c.counts(s, c.signed(s), sig); err != nil {
+	if err := c.verifyEndorsement(s, c.signed(s), sig); err != nil {
 		return err
 	}
 	c.insert(sig)
@@ -58,20 +58,21 @@ func (c *SetVoters) insert(sig envelope.Signature) {
 	}
 }
 
-// Endorsable says why s would refuse the change even if all voters endorsed it;
-// nil if it would not. It changes nothing.
-func (c *SetVoters) Endorsable(s *State) error { return s.Clone().changeSeat(c) }
+// Endorsable returns the error with which s would reject the change even if all voters endorsed it,
+// or nil. It does not modify s.
+func (c *SetVoters) Endorsable(s *State) error { return s.Clone().changeVoters(c) }
 
-// signed is what an endorsement covers: the change, and all that it was judged by.
+// signed returns the bytes that an endorsement signs: the change and the state it was checked
+// against.
 func (c *SetVoters) signed(s *State) []byte {
 	return append([]byte(setVotersDomain), canonical.Encode([]any{s.Swarm, s.Generation, s.Electorate.Version, s.Roster, c.Remove, c.Add})...)
 }
 
 func byKey(a, b envelope.Signature) int { return bytes.Compare(a.Key[:], b.Key[:]) }
 
-// endorsed reports why the voters of s have not endorsed the change. What does not
-// count may not be there: one wrong signature refuses all.
-func (c *SetVoters) endorsed(s *State) error {
+// checkEndorsements returns an error unless a quorum of the voters of s has endorsed the change. A
+// single invalid signature is an error.
+func (c *SetVoters) checkEndorsements(s *State) error {
 	if n := len(c.Endorsed); n > order.MaxVoters {
 		return fmt.Errorf("%w: %d endorsements, more than %d voters could give", ErrElectorate, n, order.MaxVoters)
 	}
@@ -80,7 +81,7 @@ func (c *SetVoters) endorsed(s *State) error {
 		if i > 0 && byKey(c.Endorsed[i-1], sig) >= 0 {
 			return fmt.Errorf("%w: an endorsement stands twice or out of order", ErrElectorate)
 		}
-		if err := c.counts(s, msg, sig); err != nil {
+		if err := c.verifyEndorsement(s, msg, sig); err != nil {
 			return err
 		}
 	}
@@ -90,8 +91,8 @@ func (c *SetVoters) endorsed(s *State) error {
 	return nil
 }
 
-// counts says why sig is no signature of a voter of s for msg, which c.signed returned.
-func (c *SetVoters) counts(s *State, msg []byte, sig envelope.Signature) error {
+// verifyEndorsement checks that sig is a voter's signature over msg, the result of c.signed.
+func (c *SetVoters) verifyEndorsement(s *State, msg []byte, sig envelope.Signature) error {
 	switch {
 	case s.Electorate.Seat(sig.Key) < 0:
 		return fmt.Errorf("%w: key %s endorses and has no seat", ErrElectorate, sig.Key.Short())
@@ -101,22 +102,21 @@ func (c *SetVoters) counts(s *State, msg []byte, sig envelope.Signature) error {
 	return nil
 }
 
-// minVoters is what an electorate may shrink to by removing alone: three survive
-// one crash. Smaller swarms swap, or start a new generation.
+// minVoters is the fewest voters that removals may leave; three tolerate one crash. Smaller swarms
+// must swap voters or start a new generation.
 const minVoters = 3
 
-// setVoters changes one seat. Adding alone grows the electorate up to
-// order.MaxVoters; removing alone shrinks it down to minVoters; both together
-// swap one seat, also for the same member under a new server id.
+// setVoters applies an endorsed voter change. Additions are limited by order.MaxVoters and removals
+// by minVoters. A swap may also re-add the same member under a new server ID.
 func (s *State) setVoters(d *SetVoters) error {
-	if err := d.endorsed(s); err != nil {
+	if err := d.checkEndorsements(s); err != nil {
 		return err
 	}
-	return s.changeSeat(d)
+	return s.changeVoters(d)
 }
 
-// changeSeat changes the seat, whoever asks for it.
-func (s *State) changeSeat(d *SetVoters) error {
+// changeVoters applies a voter change without checking its endorsements.
+func (s *State) changeVoters(d *SetVoters) error {
 	old := s.Electorate.Voters
 	voters := slices.Clone(old)
 	if d.Remove == nil && d.Add == nil {
@@ -139,10 +139,10 @@ func (s *State) changeSeat(d *SetVoters) error {
 		return fmt.Errorf("%w: from %d voters to %d; the bounds are %d and %d, and smaller ones only swap", ErrElectorate, len(old), len(voters), minVoters, order.MaxVoters)
 	}
 	s.Electorate = order.Electorate{Version: s.Electorate.Version + 1, Voters: voters}
-	return s.fits()
+	return s.checkOrderSize()
 }
 
-// mayVote says why v cannot take a seat beside voters.
+// mayVote returns an error if v cannot be added to voters.
 func (s *State) mayVote(v *order.Voter, old, voters []order.Voter) error {
 	if v.Key.IsZero() || v.Server == "" || len(v.Server) > 48 || v.Member >= member.MaxMembers {
 		return fmt.Errorf("%w: voter %d has no key or server id", ErrElectorate, v.Member)
@@ -158,7 +158,7 @@ func (s *State) mayVote(v *order.Voter, old, voters []order.Voter) error {
 		}
 	}
 	for _, r := range s.unfinishedRollouts() {
-		if !s.Electorate.Has(v.Member) && union(r.Open, s.seen(r).switching()).Has(int(v.Member)) {
+		if !s.Electorate.Has(v.Member) && union(r.Open, s.withRollout(r).switching()).Has(int(v.Member)) {
 			return busyRobot(fmt.Sprintf("member %d is switching releases and cannot become a voter now; take another", v.Member))
 		}
 	}

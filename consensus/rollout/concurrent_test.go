@@ -70,11 +70,11 @@ func TestRandomRolloutsBesideEachOther(t *testing.T) {
 // holdsOneLane checks that robots may switch for one rollout only, and that orders show it, unless
 // they say that another has just ended, or started.
 func holdsOneLane(t *testing.T, s *State) {
-	if s.Rollout.over() || s.isNew(s.Rollout) {
+	if s.Rollout.ended() || s.isNew(s.Rollout) {
 		return
 	}
 	for _, r := range s.Beside {
-		require.False(t, s.seen(r).hasLane(), "rollout %d has a batch open, and orders show %d", r.ID, s.Rollout.ID)
+		require.False(t, s.withRollout(r).hasTurn(), "rollout %d has a batch open, and orders show %d", r.ID, s.Rollout.ID)
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/internal/stats"
 )
 
-// objection says why a judged comparison holds the rollout, the gravest first; "" if it does not.
-func (c *Comparison) objection(p *Plan) string {
+// holdReason returns the most severe reason why an evaluated comparison holds the rollout, or "".
+func (c *Comparison) holdReason(p *Plan) string {
 	why, more := "", 0
 	add := func(words string) {
 		if why == "" {
@@ -19,7 +19,7 @@ func (c *Comparison) objection(p *Plan) string {
 	for _, v := range []Verdict{Worse, Lacking} {
 		for m := range c.Findings {
 			if f := &c.Findings[m]; f.Verdict == v {
-				add(f.words(p.Metrics[m], p))
+				add(f.describe(p.Metrics[m], p))
 			}
 		}
 	}
@@ -34,10 +34,10 @@ func (c *Comparison) objection(p *Plan) string {
 
 func (c *Comparison) silence() string { return "no metrics came from " + robots(c.Silent) }
 
-// words say what was found, without what it proves:
+// describe returns the finding as text, without its significance:
 //
 //	robot 3: path_error_m 0.21, before the release 0.12; 9 robots on 1.4: 0.11 to 0.14; worse by 75 %
-func (f *Finding) words(w Watch, p *Plan) string {
+func (f *Finding) describe(w Watch, p *Plan) string {
 	who := robots(setOf(f.Robots...))
 	switch f.Verdict {
 	case NotMeasured:
@@ -70,8 +70,8 @@ func (f *Finding) words(w Watch, p *Plan) string {
 	return text + "; not worse"
 }
 
-// proof says how much a finding shows.
-func (f *Finding) proof() string {
+// significance describes the statistical strength of f.
+func (f *Finding) significance() string {
 	switch {
 	case f.Verdict != Worse && f.Verdict != NotWorse:
 		return ""
@@ -93,17 +93,17 @@ func (f *Finding) proof() string {
 	return fmt.Sprintf("by chance once in %d", f.OneIn)
 }
 
-// Explain says in sentences what a comparison of plan p waits for or has found, one for each metric.
-// Robots are named by index; see Named. It takes a comparison that nobody has checked.
+// Explain describes a comparison of plan p: its progress, or one sentence per metric once it is
+// evaluated. Robots are named by index; see Named. It is safe to call on unvalidated input.
 func (c *Comparison) Explain(p *Plan) (out []string) {
-	at := stageWords(c.Stage, c.Wave) + ": "
+	at := stageDisplayName(c.Stage, c.Wave) + ": "
 	if !c.Judged {
 		return []string{fmt.Sprintf("%s%d of %d robots have sent their metrics", at, len(c.Answers), c.Trial.Count()+c.Control.Count())}
 	}
 	for m := range min(len(c.Findings), len(p.Metrics)) {
 		f := &c.Findings[m]
-		text := at + f.words(p.Metrics[m], p)
-		if proof := f.proof(); proof != "" {
+		text := at + f.describe(p.Metrics[m], p)
+		if proof := f.significance(); proof != "" {
 			text += " (" + proof + ")"
 		}
 		out = append(out, text)

@@ -50,7 +50,7 @@ func TestWhatChecksShow(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := &Preview{Stages: tt.stages, Robots: tt.stages[len(tt.stages)-1].Robots.Count()}
-			require.Equal(t, tt.want, p.shows())
+			require.Equal(t, tt.want, p.detectionNotes())
 		})
 	}
 }
@@ -58,6 +58,6 @@ func TestWhatChecksShow(t *testing.T) {
 // TestBetween compares with the upper limits of a Poisson mean: 2.996 without a failure, 4.744 with one.
 func TestBetween(t *testing.T) {
 	for failed, mean := range []float64{2.9957, 4.7439, 6.2958} {
-		require.InEpsilon(t, 1000/mean, between(failed, 1000*time.Hour).Hours(), 1e-4, "%d", failed)
+		require.InEpsilon(t, 1000/mean, detectableMTBF(failed, 1000*time.Hour).Hours(), 1e-4, "%d", failed)
 	}
 }

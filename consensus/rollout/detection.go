@@ -1,0 +1,69 @@
+package rollout
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/order"
+)
+
+// detectionNotes describes the faults that the most important gates detect with 95 % probability.
+// It covers the canary gate, the final soak, and the second-to-last wave if that is much more
+// sensitive than the canaries.
+func (p *Preview) detectionNotes() []string {
+	var out []string
+	found := 1000 // lowest failure rate mentioned so far, in per mille
+	for i, st := range p.Stages {
+		n := st.Robots.Count()
+		if st.Limit >= n {
+			continue // the gate cannot fail; warn reports that
+		}
+		last := i+2 < len(p.Stages) && p.Stages[i+2].Stage == order.Soak // before the last wave
+		switch share := Bound(st.Limit, n); {
+		case n < p.Robots && (st.Stage == order.Canary || st.Stage == order.Wave && last && share <= found/2):
+			found = share
+			out = append(out, st.detectionNote(percent(share)+" % of robots"))
+		case st.Stage == order.Soak && st.Soak > 0: // covers all robots, so no share applies
+			out = append(out, st.detectionNote(""))
+		}
+	}
+	return out
+}
+
+// detectionNote returns a sentence such as "canary: 1 robot watched for 20h shows faults that hit
+// 95 % of robots, or a robot every 6h40m; rarer ones can pass". who is the share of affected
+// robots. It may be empty if the stage has a soak time.
+func (st *StagePreview) detectionNote(who string) string {
+	n := st.Robots.Count()
+	robots, show := fmt.Sprintf("%d robots", n), "show"
+	if n == 1 {
+		robots, show = "1 robot", "shows"
+	}
+	if each := max(st.Soak, st.Exposure/time.Duration(n)); each > 0 {
+		robots += " watched for " + approxDuration(each)
+		if who != "" {
+			who += ", or "
+		}
+		who += "a robot every " + approxDuration(detectableMTBF(st.Limit, time.Duration(n)*each))
+	}
+	return fmt.Sprintf("%s: %s %s faults that hit %s; rarer ones can pass", stageDisplayName(st.Stage, st.Wave), robots, show, who)
+}
+
+// approxDuration formats d to about two significant digits: 45s, 30m, 6h40m, 32h, 12 days.
+func approxDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d >= 3*day:
+		return fmt.Sprintf("%d days", d.Round(day)/day)
+	case d >= 10*time.Hour:
+		d = d.Round(time.Hour)
+	case d >= time.Hour:
+		d = d.Round(10 * time.Minute)
+	case d >= 2*time.Minute:
+		d = d.Round(time.Minute)
+	default:
+		d = d.Round(time.Second)
+	}
+	return human.FormatDuration(d)
+}
