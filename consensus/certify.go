@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// certify assembles every certificate that the signatures allow. Errors are those
-// of learn.
+// certify assembles every certificate for which there are enough signatures. It returns errors from
+// learn.
 func (t *tally) certify() error {
 	for {
 		c, ok := t.certifiable()
@@ -23,8 +23,8 @@ func (t *tally) certify() error {
 	}
 }
 
-// certifiable returns the newest candidate that has signatures enough and whose
-// electorate is the certified one or the next.
+// certifiable returns the newest candidate that has enough signatures and whose electorate is the
+// certified one or its direct successor.
 func (t *tally) certifiable() (candidate, bool) {
 	e := t.ledger.Electorate()
 	for _, c := range slices.Backward(t.candidates) {
@@ -63,7 +63,7 @@ func (t *tally) signatureOf(k envelope.Key, s order.Statement) (envelope.Signatu
 	return envelope.Signature{}, false
 }
 
-// signatures are all on c by those whose signature counts for it.
+// signatures returns the signatures on c from the certified voters and from c's own voters.
 func (t *tally) signatures(c candidate) []envelope.Signature {
 	var out []envelope.Signature
 	have := map[envelope.Key]bool{}
@@ -78,8 +78,8 @@ func (t *tally) signatures(c candidate) []envelope.Signature {
 	return out
 }
 
-// learn takes a certified order, assembled here or elsewhere. Errors are those of
-// Ledger.Accept and ErrDiverged.
+// learn accepts a certified order, assembled locally or received. It returns ErrDiverged or an
+// error from Ledger.Accept.
 func (t *tally) learn(p order.Proven) error {
 	before := t.newest()
 	if err := t.ledger.Accept(p); err != nil {
@@ -97,7 +97,7 @@ func (t *tally) learn(p order.Proven) error {
 	t.candidates = slices.DeleteFunc(t.candidates, func(c candidate) bool { return c.order.Index <= at })
 	for k, of := range t.pool {
 		t.pool[k] = slices.DeleteFunc(of, func(s SignedStatement) bool { return s.Statement.Index < at })
-		if _, ok := t.seat(k); !ok || len(t.pool[k]) == 0 {
+		if _, ok := t.voter(k); !ok || len(t.pool[k]) == 0 {
 			delete(t.pool, k)
 		}
 	}
@@ -107,15 +107,15 @@ func (t *tally) learn(p order.Proven) error {
 	return nil
 }
 
-// countCertificate counts the signatures of a certificate that came from elsewhere, so
-// that a voter that signed otherwise here is found out.
+// countCertificate adds the signatures of a received certificate to the pool. This detects a voter
+// that sent this replica a conflicting signature.
 func (t *tally) countCertificate(c *order.Certificate) error {
 	g := t.ledger.Newest().Order
 	if s := &c.Statement; s.Swarm != g.Swarm || s.Generation != g.Generation || s.Index == 0 || s.Index < g.Index {
 		return nil
 	}
 	for _, sig := range c.Signatures {
-		if _, ok := t.seat(sig.Key); ok && c.Statement.Verify(sig) {
+		if _, ok := t.voter(sig.Key); ok && c.Statement.Verify(sig) {
 			if _, err := t.add(SignedStatement{Statement: c.Statement, Signature: sig}); err != nil {
 				return err
 			}
@@ -124,5 +124,5 @@ func (t *tally) countCertificate(c *order.Certificate) error {
 	return nil
 }
 
-// nothingNew reports whether an error of learn means that nothing new was said.
+// nothingNew reports whether an error from learn is nil or only means that the order is old.
 func nothingNew(err error) bool { return err == nil || errors.Is(err, order.ErrOld) }

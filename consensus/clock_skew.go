@@ -10,20 +10,21 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// yieldEvery is how many heartbeats a voter that led again after it had yielded
-// waits before it yields once more: an election and a decision take a few.
+// yieldEvery is the minimum number of heartbeats between two leadership transfers for clock skew.
+// It allows time for an election and a decision.
 const yieldEvery = 10
 
-// A voter signs no order whose time is ahead of its own. A leader whose clock is
-// ahead of a quorum's would so lead for ever, and nothing it proposes would count.
-// Nobody need be wrong on purpose, and nobody knows whose clock is right. So a voter
-// that refuses for the time says so, and a leader that hears it from so many that no
-// quorum is left gives the lead to one of them. An earlier time is one that all can
-// sign. The objection is not signed: it comes over the voter's own connection, it moves
-// the lead and nothing else, and fewer than a blocking part of the voters are not heard.
+// A voter does not sign an order whose time is too far ahead of its own clock. A leader whose clock
+// is ahead of a quorum's could therefore stay leader without any of its proposals being certified.
+// This can happen by accident, and no voter can tell whose clock is correct.
+//
+// A voter that rejects an order for its time sends an objection. If the objections rule out a
+// quorum, the leader transfers leadership to an objecting voter, whose earlier timestamps all
+// voters can sign. Objections are not signed: they arrive over the voter's authenticated
+// connection, affect only leadership, and are ignored until there are enough to block a quorum.
 
-// objection is this voter's statement that it does not sign the newest order for its
-// time, if that is so. The caller holds mu.
+// objection returns this voter's objection if it rejected the newest order for its time. The caller
+// must hold mu.
 func (r *Replica) objection() (SignedStatement, bool) {
 	n := len(r.tally.candidates)
 	if n == 0 || r.tally.candidates[n-1].order.Index != r.refusedForTime {
@@ -36,19 +37,19 @@ func (r *Replica) objection() (SignedStatement, bool) {
 	}, true
 }
 
-// object records the objection of a voter that an order's time is ahead of its own.
-func (r *Replica) object(from envelope.Key, s SignedStatement) error {
+// recordObjection records that a voter rejected an order because its time is in the future.
+func (r *Replica) recordObjection(from envelope.Key, s SignedStatement) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, seated := r.tally.seat(from); !seated || s.Signature.Key != from {
+	if _, seated := r.tally.voter(from); !seated || s.Signature.Key != from {
 		return fmt.Errorf("%w: an objection of %s from %s", ErrStranger, s.Signature.Key.Short(), from.Short())
 	}
 	r.objections[from] = s.Statement.Index
 	return nil
 }
 
-// objectors are the voters without whom there is no quorum for the newest order, if
-// so many object to its time; else nil.
+// objectors returns the voters that object to the time of an uncertified order, if there are enough
+// of them to block a quorum. Otherwise it returns nil.
 func (r *Replica) objectors() []order.Voter {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -70,8 +71,7 @@ func (r *Replica) objectors() []order.Voter {
 	return out
 }
 
-// yieldLead gives the lead to a voter that objects to the time, if so many do that
-// nothing this one proposes would be certified.
+// yieldLead transfers leadership to an objecting voter if objections block certification.
 func (r *Replica) yieldLead(ctx context.Context, e *engine) error {
 	to := r.objectors()
 	if len(to) == 0 || time.Since(r.yielded) < yieldEvery*r.cfg.Heartbeat {

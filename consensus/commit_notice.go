@@ -7,28 +7,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Followers sign an order when they have applied it, and raft tells them that an entry is committed
-// only with its next message, a tenth to a fifth of H later. A commit notice is that message, sent
-// at once: AppendEntries without entries. If it is lost, raft's own follows.
+// Followers sign an order after applying it. Raft sends them the commit index only with its next
+// message, 0.1 to 0.2 heartbeats later. A commit notice is an empty AppendEntries that delivers the
+// commit index immediately. If it is lost, Raft's own message still follows.
 
-// followers is what each server has acknowledged to this one as its leader, which raft tells nobody.
+// followers tracks the entries that each server has acknowledged to this leader. Raft does not
+// expose this.
 type followers struct {
-	news chan struct{} // depth 1: a notice may be due
+	wake chan struct{} // depth 1: a notice may be due
 
 	mu  sync.Mutex
-	all []*follower // in the order in which they were heard first, so that runs replay
+	all []*follower // in order of first response, for deterministic simulations
 }
 
 type follower struct {
 	id   raft.ServerID
 	addr raft.ServerAddress
-	// next is a request without entries that goes on from what the follower holds, with the
-	// commit index that it was told last.
+	// next is an empty request that continues from the follower's last entry. It holds the commit
+	// index that was last sent to the follower.
 	next    raft.AppendEntriesRequest
-	sending bool // a notice is under way
+	sending bool // a notice is in flight
 }
 
-// find returns a server's entry, or nil. mu is held.
+// find returns a server's entry, or nil. The caller must hold mu.
 func (fs *followers) find(id raft.ServerID) *follower {
 	for _, f := range fs.all {
 		if f.id == id {
@@ -38,7 +39,7 @@ func (fs *followers) find(id raft.ServerID) *follower {
 	return nil
 }
 
-// accepted records a request that a server has answered with success.
+// accepted records a request that a server has accepted.
 func (fs *followers) accepted(id raft.ServerID, addr raft.ServerAddress, q *raft.AppendEntriesRequest) {
 	next := *q
 	if n := len(q.Entries); n > 0 {
@@ -56,11 +57,11 @@ func (fs *followers) accepted(id raft.ServerID, addr raft.ServerAddress, q *raft
 	}
 	f.addr, f.next = addr, next
 	if next.LeaderCommitIndex < next.PrevLogEntry {
-		notify(fs.news)
+		notify(fs.wake)
 	}
 }
 
-// acknowledged is the last index that the server said it holds.
+// acknowledged returns the last index that the server has acknowledged.
 func (fs *followers) acknowledged(id raft.ServerID) uint64 {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -70,9 +71,9 @@ func (fs *followers) acknowledged(id raft.ServerID) uint64 {
 	return 0
 }
 
-// due returns the notices that the leader of term owes when all up to commit is committed. None
-// names an index beyond what its follower has acknowledged: after that its log may differ, and
-// raft would commit it all the same.
+// due returns the notices that the leader of term should send for the given commit index. A notice
+// never exceeds the follower's acknowledged index. The follower's log may differ beyond that point,
+// and Raft would commit those entries without checking.
 func (fs *followers) due(term, commit uint64) (notices []follower) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -85,24 +86,24 @@ func (fs *followers) due(term, commit uint64) (notices []follower) {
 	return notices
 }
 
-// sent records that a notice is no longer under way.
+// sent records that the notice to a server has completed.
 func (fs *followers) sent(id raft.ServerID) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.find(id).sending = false
-	notify(fs.news)
+	notify(fs.wake)
 }
 
-// sendCommitNotices sends them while this voter leads.
+// sendCommitNotices sends commit notices while this voter is the leader.
 func (r *Replica) sendCommitNotices(ctx context.Context, e *engine) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-r.wakeNotice:
-		case <-e.guard.news:
+		case <-e.guard.wake:
 		}
-		commit := e.raft.CommitIndex() // before the term: it must not be of a later one
+		commit := e.raft.CommitIndex() // read before the term, so that it is not from a later term
 		if !r.IsLeader() {
 			continue
 		}

@@ -58,7 +58,7 @@ func TestRecheckSignsAtOnceWhatTheCheckerLacked(t *testing.T) {
 }
 
 func TestCommitNoticesStayWithinWhatWasAcknowledged(t *testing.T) {
-	fs := followers{news: make(chan struct{}, 1)}
+	fs := followers{wake: make(chan struct{}, 1)}
 	fs.accepted("a", "", &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 2, LeaderCommitIndex: 4, Entries: []*raft.Log{{Index: 5, Term: 3}}})
 	fs.accepted("a", "", &raft.AppendEntriesRequest{Term: 3}) // a heartbeat says nothing of the log
 	require.Empty(t, fs.due(3, 4), "it knows")

@@ -10,21 +10,20 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// compact cuts the log: only at an index whose state is certified, for a snapshot
-// without a certificate would be the leader's claim. If none comes by itself, the
-// leader proposes a checkpoint and keeps other proposals back until it is certified,
-// for two heartbeats at most.
+// compact compacts the log. It snapshots only certified states, because a snapshot without a
+// certificate could be forged by the leader. If the current state is not certified, the leader
+// proposes a checkpoint and blocks other proposals for up to two heartbeats.
 func (r *Replica) compact(ctx context.Context, e *engine) error {
 	h := r.cfg.Heartbeat
-	again := time.NewTicker(h)
-	defer again.Stop()
+	ticker := time.NewTicker(h)
+	defer ticker.Stop()
 	var tried time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-r.wakeCompact:
-		case <-again.C:
+		case <-ticker.C:
 		}
 		switch {
 		case r.State().Index < r.lastSnapshot.Load()+r.cfg.SnapshotEvery:
@@ -38,7 +37,7 @@ func (r *Replica) compact(ctx context.Context, e *engine) error {
 	}
 }
 
-// atCertified reports whether the state can be snapshot right now.
+// atCertified reports whether the current state is certified and can be snapshotted.
 func (r *Replica) atCertified() bool {
 	c := r.Certified().Certificate
 	return c != nil && c.Statement.Index == r.State().Index
@@ -55,13 +54,13 @@ func (r *Replica) snapshot(ctx context.Context, e *engine) {
 		}
 		r.log.Info("log cut", "index", r.lastSnapshot.Load())
 	case errors.Is(err, raft.ErrNothingNewToSnapshot):
-	case ctx.Err() == nil: // a decision came in between, or a change of seats is under way
+	case ctx.Err() == nil: // a new decision arrived, or a voter change is in progress
 		r.log.Debug("log not cut, trying again", "index", index, "err", err)
 	}
 }
 
-// now is the time to stamp: the local one, but not below what is certified. The
-// state's own is not asked: an earlier leader may have been wrong.
+// now returns the timestamp for a proposal: the local time, but not earlier than the certified
+// order's time. It ignores State.Time, which an earlier leader may have set wrongly.
 func (r *Replica) now() int64 { return max(time.Now().Unix(), r.Certified().Order.Time) }
 
 // checkpoint proposes a new order index and waits until it is certified.

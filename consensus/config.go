@@ -21,55 +21,55 @@ const (
 	DefaultSnapshotEvery = 256
 )
 
-// Config says who this voter is and what it may ask of its node.
+// Config holds a voter's identity and the callbacks that its node provides.
 type Config struct {
-	// Dir holds the raft log, snapshots, certificates and the record of what was
-	// signed. It belongs to one seat in one generation and to one process; it is
-	// made if it does not exist.
+	// Dir holds the Raft log, snapshots, certificates and the signing log. It belongs to one voter
+	// in one generation, and to one process at a time. It is created if necessary.
 	Dir string
-	// Key signs; its public half is the key of the seat.
+	// Key is the voter's signing key. Its public key identifies the voter.
 	Key ed25519.PrivateKey
 	// Self is this robot's index in the roster.
 	Self member.Index
-	// Server is the raft server id of the seat, as in order.Voter. A seat that lost
-	// its Dir comes back under a new one.
+	// Server is the voter's Raft server ID, as in order.Voter. A voter that lost its Dir must
+	// rejoin under a new ID.
 	Server string
-	// Genesis starts the generation; it is verified already. GenesisDigest is that of
-	// its envelope and TrustRoot that of the swarm's first TUF root.
+	// Genesis is the verified start of the generation. GenesisDigest is the digest of its envelope,
+	// and TrustRoot is the digest of the swarm's first TUF root.
 	Genesis       *order.Genesis
 	GenesisDigest manifest.Digest
 	TrustRoot     manifest.Digest
-	// Known are certified orders that the node has verified before: changes of the
-	// electorate, oldest first, then the newest. A new voter finds in them whom it
-	// may listen to, and a seat whose log was lost is found out. It may be empty.
+	// Known are certified orders that the node has already verified: the voter changes, oldest
+	// first, and then the newest order. They identify the peers that a new voter may accept, and
+	// reveal a voter that has lost its log. Known may be empty.
 	Known []order.Proven
 	// Streams connects voters. Run closes it.
 	Streams Streams
-	// Checker says whether this voter may sign next, from what the node knows itself;
-	// nil means yes, an error why not yet: it is asked again every Heartbeat. prev is
-	// the newest state that is certified or that this voter signed, so that nothing
-	// refused once slips in with a later order; it may lie several decisions back.
-	// Neither may be changed. A nil Checker signs everything Apply let through.
+	// Checker decides, from the node's own information, whether this voter may sign next. It
+	// returns nil to allow it. After an error it is called again every Heartbeat.
+	//
+	// prev is the newest state that is certified or that this voter signed. It may be several
+	// decisions old, so a rejected change cannot pass as part of a later order. Checker must not
+	// modify either state. A nil Checker signs everything that Apply accepts.
 	Checker func(prev, next *rollout.State) error
-	// Push hands a signature of this voter, or one it knows of, to another voter,
-	// whose node calls AddSignature. It may be called for several voters at once.
+	// Push sends a signature, from this voter or another, to a voter whose node then calls
+	// AddSignature. It may be called concurrently for different voters.
 	Push func(ctx context.Context, to order.Voter, s SignedStatement) error
-	// Heartbeat is H, the time without a message from the leader after which a voter
-	// suspects it; all other times follow. Zero means DefaultHeartbeat. It must be
-	// equal on all voters and above twice the worst round trip.
+	// Heartbeat is how long a follower waits for the leader before it starts an election. All other
+	// timeouts derive from it. Zero means DefaultHeartbeat. It must be the same on all voters and
+	// more than twice the worst round-trip time.
 	Heartbeat time.Duration
-	// SnapshotEvery is after how many entries the log is cut; a quarter of them stay
-	// behind for voters that missed little. Zero means DefaultSnapshotEvery.
+	// SnapshotEvery is the number of entries between log compactions. A quarter of that number is
+	// retained for followers that lag slightly. Zero means DefaultSnapshotEvery.
 	SnapshotEvery uint64
-	// Log receives what happens; nil discards it.
+	// Log is the logger. Nil discards all output.
 	Log *slog.Logger
-	// Applied is told each entry of the log that holds, in their order, and after a start again
-	// those since the last snapshot. It may keep the bytes, and must neither change them nor
-	// block. Nil tells nobody.
+	// Applied, if not nil, is called in order for each accepted log entry. After a restart it is
+	// called again for the entries since the last snapshot. It may retain the bytes but must not
+	// modify them, and it must not block.
 	Applied func(index uint64, decision []byte)
 }
 
-// Validate reports every fault of c.
+// Validate returns all problems in c.
 func (c *Config) Validate() error {
 	var errs []error
 	bad := func(ok bool, format string, args ...any) {

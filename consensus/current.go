@@ -1,8 +1,7 @@
 package consensus
 
-// Current reports whether this voter has applied an entry of the term that it is in. Then it
-// has everything that was decided before: also what its own log, or those of others, held when
-// all voters were switched off together, and what no certificate tells of yet.
+// Current reports whether this voter has applied an entry of the current term. It then has all
+// earlier decisions, including entries that were still uncertified when all voters shut down.
 func (r *Replica) Current() bool {
 	e := r.engine.Load()
 	if e == nil {

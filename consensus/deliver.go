@@ -11,27 +11,26 @@ import (
 )
 
 const (
-	// maxRecipients bounds the voters that signatures go to: an old electorate and
-	// a new one.
+	// maxRecipients bounds the voters that signatures are sent to: one old and one new electorate.
 	maxRecipients = 2 * order.MaxVoters
-	// maxMissing bounds the certificates sent to one that lacks them, oldest first; it
-	// asks again for the rest.
+	// maxMissing bounds the certificates sent at once to a lagging voter, oldest first. The voter
+	// requests the rest later.
 	maxMissing = 4
 	// failuresPerDoubling is how many pushes in a row may fail before the backoff doubles. A fade
 	// of a few seconds must not raise it.
 	failuresPerDoubling = 3
 )
 
-// recipient is what deliver remembers of one voter.
+// recipient is the delivery state for one voter.
 type recipient struct {
-	busy     bool                 // a push is under way
-	sent     map[uint64]time.Time // when the signature for an index was handed over
+	busy     bool                 // a push is in flight
+	sent     map[uint64]time.Time // when the signature for each index was delivered
 	failures int
-	retry    time.Time // not before; zero is any time
+	retry    time.Time // earliest next push; zero means immediately
 	settled  time.Time // when certificates were last sent
 }
 
-// delivery is how a push ended.
+// delivery is the result of a push.
 type delivery struct {
 	to    envelope.Key
 	began time.Time
@@ -39,24 +38,24 @@ type delivery struct {
 	err   error
 }
 
-// deliver hands this voter's signatures to the others, again every H while they
-// wait for a certificate, and certificates to voters that turn out to lack them.
+// deliver sends this voter's signatures to the other voters, and resends them every heartbeat until
+// the order is certified. It also sends certificates to voters that lack them.
 func (r *Replica) deliver(ctx context.Context, e *engine) error {
 	h := r.cfg.Heartbeat
-	again := time.NewTicker(h)
-	defer again.Stop()
+	ticker := time.NewTicker(h)
+	defer ticker.Stop()
 	to := map[envelope.Key]*recipient{}
-	done := make(chan delivery) // from pushes to here
+	done := make(chan delivery) // results of the push goroutines
 	for {
 		tick := false
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-r.wakeDeliver:
-		case <-again.C:
+		case <-ticker.C:
 			tick = true
 		case d := <-done:
-			to[d.to].note(d, h)
+			to[d.to].record(d, h)
 		}
 		own, voters := r.outbox()
 		for _, v := range voters {
@@ -81,24 +80,24 @@ func (r *Replica) deliver(ctx context.Context, e *engine) error {
 	}
 }
 
-// forgetRecipients forgets voters that lost their seat.
+// forgetRecipients drops the delivery state of removed voters.
 func (r *Replica) forgetRecipients(to map[envelope.Key]*recipient, voters []order.Voter) {
 	if len(to) <= len(voters) {
 		return
 	}
 	for k, a := range to {
-		seated := false
+		isVoter := false
 		for _, v := range voters {
-			seated = seated || v.Key == k
+			isVoter = isVoter || v.Key == k
 		}
-		if !seated && !a.busy {
+		if !isVoter && !a.busy {
 			delete(to, k)
 		}
 	}
 }
 
-// note records how a push ended.
-func (a *recipient) note(d delivery, h time.Duration) {
+// record stores the result of a push and sets the backoff.
+func (a *recipient) record(d delivery, h time.Duration) {
 	a.busy = false
 	for _, s := range d.sent {
 		a.sent[s.Statement.Index] = time.Now()
@@ -107,12 +106,12 @@ func (a *recipient) note(d delivery, h time.Duration) {
 		a.failures, a.retry = 0, time.Time{}
 		return
 	}
-	// From the start of the push: one that timed out has waited already.
+	// Count from the start of the push, so that a timeout counts towards the backoff.
 	a.retry = d.began.Add(h << min(a.failures/failuresPerDoubling, 2))
 	a.failures++
 }
 
-// outbox is what this voter has to say and to whom.
+// outbox returns this voter's statements and the voters to send them to.
 func (r *Replica) outbox() ([]SignedStatement, []order.Voter) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,7 +119,7 @@ func (r *Replica) outbox() ([]SignedStatement, []order.Voter) {
 	seen := map[envelope.Key]bool{r.self.Key: true}
 	to := r.tally.electorates()
 	if f, chain := r.tally.former(), r.tally.ledger.Chain(); f != nil {
-		left := &order.Electorate{} // who left should have the certificate of that
+		left := &order.Electorate{} // removed voters need the certificate of their removal
 		for _, v := range f.Voters {
 			if _, asked := r.lackCertificate[v.Key]; asked || r.tally.newest() == chain[len(chain)-1].Order.Index {
 				left.Voters = append(left.Voters, v)
@@ -143,9 +142,9 @@ func (r *Replica) outbox() ([]SignedStatement, []order.Voter) {
 	return own, voters
 }
 
-// own are k's signatures for candidates that change the electorate and for the
-// newest that it signed; then the one for the newest certified order, which some may
-// not have yet.
+// own returns k's signatures on pending voter changes and on the newest candidate that k signed.
+// They are followed by k's signature on the newest certified order, which other voters may still
+// need.
 func (t *tally) own(k envelope.Key) []SignedStatement {
 	var out []SignedStatement
 	newest := true
@@ -165,10 +164,11 @@ func (t *tally) own(k envelope.Key) []SignedStatement {
 	return out
 }
 
-// settled reports whether the sender waits for nothing at this index.
+// settled reports whether the sender already has a certificate for this index.
 func (s SignedStatement) settled() bool { return s.Certified >= s.Statement.Index }
 
-// due is what a wants now. It forgets what no longer waits. tick reports that H has passed.
+// due returns the statements to send to a, and prunes a.sent. tick is true if a heartbeat interval
+// has passed.
 func (r *Replica) due(a *recipient, v order.Voter, own []SignedStatement, tick bool) []SignedStatement {
 	now, h := time.Now(), r.cfg.Heartbeat
 	if a.busy || now.Before(a.retry) {
@@ -181,11 +181,11 @@ func (r *Replica) due(a *recipient, v order.Voter, own []SignedStatement, tick b
 		if ok {
 			waiting[s.Statement.Index] = at
 		}
-		// What is settled is said once, unless there is nothing else to say while
-		// something waits for others' signatures: then it is a question. Questions wait for the
-		// tick, or one would hold up the signature that follows a moment later for a round trip.
-		question := tick && i == 0 && s.settled() && r.awaitsCertificate()
-		if question || (!ok && (!s.settled() || a.failures == 0)) || (!s.settled() && now.Sub(at) >= h) {
+		// A settled signature is sent once. It is resent as a poll if this voter has nothing else
+		// to send while an order awaits other signatures. Polls wait for the tick; otherwise a poll
+		// would delay the next signature by a round trip.
+		poll := tick && i == 0 && s.settled() && r.awaitsCertificate()
+		if poll || (!ok && (!s.settled() || a.failures == 0)) || (!s.settled() && now.Sub(at) >= h) {
 			list = append(list, s)
 		}
 	}
@@ -213,8 +213,7 @@ func (r *Replica) awaitsCertificate() bool {
 	return len(r.tally.candidates) > 0
 }
 
-// lacking are the signatures of the certificates that somebody lacks who has those
-// up to index since.
+// lacking returns the signatures of the certificates after index since.
 func (t *tally) lacking(since uint64) []SignedStatement {
 	var lacks []*order.Certificate
 	for _, p := range append(slices.Clone(t.ledger.Chain()), t.ledger.Newest()) {
@@ -232,7 +231,7 @@ func (t *tally) lacking(since uint64) []SignedStatement {
 	return out
 }
 
-// push hands over one signature after the other until one cannot be.
+// push sends the signatures in order and stops at the first error.
 func (r *Replica) push(ctx context.Context, to order.Voter, list []SignedStatement) delivery {
 	d := delivery{to: to.Key, began: time.Now()}
 	ctx, cancel := context.WithTimeout(ctx, rpcTimeout(r.cfg.Heartbeat))

@@ -16,7 +16,7 @@ func TestSignatureBackoffOutlastsAFade(t *testing.T) {
 	var waits []time.Duration
 	began := time.Unix(1e9, 0)
 	for range 10 {
-		a.note(delivery{began: began, err: context.DeadlineExceeded}, h)
+		a.record(delivery{began: began, err: context.DeadlineExceeded}, h)
 		waits = append(waits, a.retry.Sub(began)/h)
 	}
 	require.Equal(t, []time.Duration{1, 1, 1, 2, 2, 2, 4, 4, 4, 4}, waits)

@@ -24,27 +24,26 @@ const (
 	proofFile      = "certified"
 )
 
-// Exists reports whether a raft log is in dir: whether this seat has ever run there.
+// Exists reports whether dir contains a Raft log, which means that a voter has run there.
 func Exists(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, logFile))
 	return err == nil
 }
 
-// disk is raft's log store and stable store over a journal. Raft panics where it
-// cannot save its term; disk ends just that goroutine of raft instead and reports the
-// reason, so that Run can end in order while the robot goes on.
+// disk implements Raft's log store and stable store on a journal. Raft panics if it cannot save its
+// term. disk instead ends that Raft goroutine and reports the error, so that Run returns cleanly
+// and the robot keeps running.
 type disk struct {
 	*journal
 	fail func(error)
 	log  *slog.Logger
-	// applied is the last index applied, and restored that of the snapshot it
-	// started from.
+	// applied returns the last applied index. restored returns the index of the snapshot that the
+	// state was restored from.
 	applied, restored func() uint64
-	armed             atomic.Bool // raft's goroutines run; before, start reports errors itself
+	running           atomic.Bool // Raft is running; before that, start reports errors itself
 }
 
-// errNoKey is what raft expects of a stable store that has no such key: it compares
-// the text.
+// errNoKey is the error that Raft expects for a missing key. Raft compares the text.
 var errNoKey = errors.New("not found")
 
 func openDisk(dir string, log *slog.Logger, fail func(error)) (*disk, error) {
@@ -92,7 +91,7 @@ func (d *disk) IsMonotonic() bool { return true }
 // StoreLog implements raft.LogStore.
 func (d *disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. After an error raft steps back and tries again.
+// StoreLogs implements raft.LogStore. After an error Raft steps down or retries.
 func (d *disk) StoreLogs(logs []*raft.Log) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
@@ -118,9 +117,9 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// DeleteRange implements raft.LogStore: raft cuts the head behind a snapshot, and the
-// tail when a new leader holds other entries there. None of those can have been
-// applied, unless somebody lied about what was committed.
+// DeleteRange implements raft.LogStore. Raft deletes the head after a snapshot, and the tail when
+// it conflicts with a new leader's log. Tail entries cannot have been applied unless a leader lied
+// about the commit index.
 func (d *disk) DeleteRange(from, to uint64) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
@@ -142,14 +141,14 @@ func (d *disk) DeleteRange(from, to uint64) error {
 	d.mu.Lock()
 	d.drop(from)
 	d.mu.Unlock()
-	whole := from <= first && d.applied() == d.restored() // making room for a snapshot
-	if d.armed.Load() && from <= d.applied() && !whole {
+	whole := from <= first && d.applied() == d.restored() // the log is being replaced by a snapshot
+	if d.running.Load() && from <= d.applied() && !whole {
 		d.fail(fmt.Errorf("%w: entries from %d on were replaced, and %d was applied", ErrDiverged, from, d.applied()))
 	}
 	return nil
 }
 
-// truncateHead makes first the first entry; the caller holds writing.
+// truncateHead deletes the entries before first. The caller must hold writing.
 func (d *disk) truncateHead(first uint64) error {
 	d.mu.RLock()
 	rest := slices.Clone(d.entries[first-d.first:])
@@ -179,10 +178,10 @@ func (d *disk) Set(key, value []byte) error {
 	d.stable[string(key)] = slices.Clone(value)
 	log, stable := d.entries, maps.Clone(d.stable)
 	d.mu.Unlock()
-	if d.size > d.live+slackBytes { // terms and cuts that count no more
+	if d.size > d.live+slackBytes { // obsolete terms and truncated entries have piled up
 		if err := d.rewrite(log, stable); err != nil {
 			d.log.Warn("log not written anew, trying again; is the disk full?", "err", err)
-			return d.broken // what was to be saved is
+			return d.broken // the value itself was saved
 		}
 	}
 	return nil
@@ -202,10 +201,10 @@ func (d *disk) Get(key []byte) ([]byte, error) {
 // SetUint64 implements raft.StableStore.
 func (d *disk) SetUint64(key []byte, v uint64) error {
 	if old, err := d.GetUint64(key); err == nil && old == v {
-		return nil // raft saves the term that it has read, and a full disk must not stop that
+		return nil // Raft rewrites the term at startup, which must work on a full disk
 	}
 	err := d.Set(key, binary.BigEndian.AppendUint64(nil, v))
-	if err != nil && d.armed.Load() {
+	if err != nil && d.running.Load() {
 		d.fail(fmt.Errorf("%w: save %s: %v", ErrDamaged, key, err))
 		runtime.Goexit()
 	}
@@ -224,12 +223,12 @@ func (d *disk) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(v), nil
 }
 
-// failRun ends Run if err means that nothing can be written any more.
+// failRun ends Run if err means that the journal cannot be written any more.
 func (d *disk) failRun(err error) {
 	if errors.Is(err, ErrDamaged) {
 		d.fail(err)
 	}
 }
 
-// Close gives the file back.
+// Close closes the journal.
 func (d *disk) Close() error { return d.close() }

@@ -8,21 +8,21 @@ import (
 )
 
 var (
-	// ErrRefused is returned by Propose for a decision that does not hold. It wraps
-	// the reason that Apply gave. Proposing the same again changes nothing.
+	// ErrRefused is returned by Propose for a rejected decision. It wraps the error from Apply.
+	// Repeating the proposal does not help.
 	ErrRefused = errors.New("consensus: the decision does not hold")
-	// ErrUnsure is returned by Propose when leadership was lost before the decision
-	// was known to be applied: it may still be. Look at State, then propose again.
+	// ErrUnsure is returned by Propose if leadership was lost before the outcome was known. The
+	// decision may still be applied. Check State before proposing it again.
 	ErrUnsure = errors.New("consensus: leadership was lost on the way, the decision may or may not be applied")
-	// ErrStopped is returned by everything that needs Run to be running.
+	// ErrStopped is returned by methods that require Run to be running.
 	ErrStopped = errors.New("consensus: the replica does not run")
-	// ErrNotCertified is returned by a snapshot of a state that voters have not
-	// certified yet. The replica tries again after the next certificate.
+	// ErrNotCertified is returned by an attempt to snapshot an uncertified state. The replica
+	// retries after the next certificate.
 	ErrNotCertified = errors.New("consensus: the state is not certified")
-	// ErrForged is returned for a snapshot whose contents its certificate does not
-	// prove, or that carries none. Whoever sent it is captured or broken.
+	// ErrForged is returned for a snapshot that has no certificate or does not match it. The sender
+	// is compromised or faulty.
 	ErrForged = errors.New("consensus: the snapshot is not what voters certified")
-	// ErrStranger is returned for a connection to or from somebody who has no seat.
+	// ErrStranger is returned for a connection to or from a peer that is not a voter.
 	ErrStranger = errors.New("consensus: no seat in the electorate")
 	// ErrBusy is returned by New while another process uses the directory: stop
 	// that process first.
@@ -30,34 +30,33 @@ var (
 	// ErrOther is returned by New for a directory of another swarm or generation:
 	// give each generation its own directory.
 	ErrOther = errors.New("consensus: the directory belongs to another genesis")
-	// ErrLost is returned by New when this seat has voted before and its log is
-	// gone. Voting again with an empty memory could break promises: resign the seat
-	// and be added again under a new server id.
+	// ErrLost is returned by New if this voter has voted before and its log is missing. Voting
+	// again could contradict its earlier votes. Remove the voter and add it under a new server ID.
 	ErrLost = errors.New("consensus: the log of this seat is gone; resign and be added under a new server id")
-	// ErrDamaged ends Run when the directory cannot be read or written. If it is
-	// not a full disk, remove the directory, resign the seat and be added under a new
-	// server id.
+	// ErrDamaged ends Run if the directory cannot be read or written. Unless the disk is merely
+	// full, delete the directory, remove the voter and add it under a new server ID.
 	ErrDamaged = errors.New("consensus: the directory is damaged")
-	// ErrDiverged ends Run when this replica applied what the swarm did not: voters
-	// certified another state, or raft replaced entries that were applied already. A
-	// hostile leader fed it. Close it and start again on the same directory: the state
-	// is built again from the last certified snapshot and the log, which raft has put
-	// right by then. If it comes again, remove the directory, resign the seat and be
-	// added under a new server id.
+	// ErrDiverged ends Run if this replica applied entries that the swarm did not, which a
+	// malicious leader can cause. Either the voters certified a different state, or Raft replaced
+	// entries that were already applied.
+	//
+	// Close the replica and reopen the same directory. The state is rebuilt from the last certified
+	// snapshot and the log, which Raft has repaired by then. If the error recurs, delete the
+	// directory, remove the voter and add it under a new server ID.
 	ErrDiverged = errors.New("consensus: this replica's log is not the swarm's")
-	// ErrAhead is wrapped by a Checker that refuses an order for its time alone, which
-	// is ahead of its own: a leader that hears it from too many gives up the lead.
+	// ErrAhead is wrapped by a Checker that rejects an order only because its time is in the
+	// future. A leader that receives this objection from too many voters transfers leadership.
 	ErrAhead = errors.New("consensus: the order's time is ahead of this voter's")
-	// ErrNotHere is wrapped by a Checker that waits for a document. That is usual, and
-	// logged only if it lasts.
+	// ErrNotHere is wrapped by a Checker that is waiting for a document. This is normal, and is
+	// logged only if it persists.
 	ErrNotHere = errors.New("not here yet")
-	// ErrVow is wrapped when a signature is refused because another one was, or may
-	// have been, given for the same index.
+	// ErrVow is wrapped when the voter refuses to sign because it has, or may have, signed a
+	// different statement for the same index.
 	ErrVow = errors.New("consensus: may have signed otherwise before")
 )
 
-// ErrNotLeader is returned by what only the leader can do. Leader tells whom to
-// ask; its Server is empty while nobody leads: wait for Changed.
+// ErrNotLeader is returned by leader-only methods on other voters. Leader is the current leader. If
+// its Server is empty there is no leader; wait for Changed.
 type ErrNotLeader struct{ Leader order.Voter }
 
 func (e ErrNotLeader) Error() string {

@@ -16,22 +16,23 @@ import (
 )
 
 const (
-	// maxTermLeap bounds how far one message, or one answer, may raise the term. Terms rise
-	// by one an election; a captured voter that raised it to the highest number would end
-	// all elections.
+	// maxTermLeap bounds how far one request or response may raise the term. Terms normally rise by
+	// one per election. A compromised voter could otherwise set the maximum term and prevent all
+	// future elections.
 	maxTermLeap = 1 << 20
-	// maxFirstTerm is the bound for who has no term yet: the others may have come far.
+	// maxFirstTerm is the bound for a new voter, which has no term yet and may be far behind.
 	maxFirstTerm = 1 << 40
 )
 
-// errGuard refuses an RPC that raft would choke on or believe.
+// errGuard rejects an RPC that would crash or mislead Raft.
 var errGuard = errors.New("consensus: refused by the guard")
 
-// guard stands between the network and raft, for raft believes what voters send:
-// it panics on a configuration it cannot parse and on an unknown type of entry,
-// and takes any configuration and any term, in requests and in answers. The guard refuses
-// those. It lets a snapshot through when all of it is here, for raft does nothing else
-// while it reads one. It also notes what each server has acknowledged.
+// guard is a Raft transport that validates what other voters send. Raft itself panics on a
+// malformed configuration or an unknown entry type, and accepts any configuration and any term in
+// requests and responses. The guard rejects those.
+//
+// The guard also buffers a snapshot completely before passing it on, because Raft blocks while it
+// reads one, and it records what each server has acknowledged.
 type guard struct {
 	*raft.NetworkTransport
 	term  func() uint64
@@ -42,7 +43,7 @@ type guard struct {
 }
 
 func newGuard(t *raft.NetworkTransport, term func() uint64, fits func(raft.Configuration) error, spawn func(func()) bool) *guard {
-	return &guard{NetworkTransport: t, term: term, fits: fits, spawn: spawn, calls: make(chan raft.RPC), followers: followers{news: make(chan struct{}, 1)}}
+	return &guard{NetworkTransport: t, term: term, fits: fits, spawn: spawn, calls: make(chan raft.RPC), followers: followers{wake: make(chan struct{}, 1)}}
 }
 
 // Consumer implements raft.Transport.
@@ -63,7 +64,7 @@ func (g *guard) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
-// watch passes on what check lets through, until ctx ends.
+// watch forwards valid requests to Raft until ctx ends.
 func (g *guard) watch(ctx context.Context) error {
 	for {
 		select {
@@ -92,9 +93,9 @@ func (g *guard) forward(ctx context.Context, call raft.RPC) {
 	}
 }
 
-// receive reads a snapshot, until its connection ends if need be, and passes it on.
+// receive buffers a snapshot and forwards it. It may block until the connection closes.
 func (g *guard) receive(ctx context.Context, call raft.RPC) {
-	var all bytes.Buffer // grows with what has come: the size is only said
+	var all bytes.Buffer // not preallocated: the declared size is untrusted
 	_, err := all.ReadFrom(call.Reader)
 	if want := call.Command.(*raft.InstallSnapshotRequest).Size; err == nil && int64(all.Len()) < want {
 		err = fmt.Errorf("%d of %d bytes: %w", all.Len(), want, io.ErrUnexpectedEOF)
@@ -107,18 +108,18 @@ func (g *guard) receive(ctx context.Context, call raft.RPC) {
 	g.forward(ctx, call)
 }
 
-// check says what is wrong with a request.
+// check validates an incoming request.
 func (g *guard) check(command any) error {
 	switch c := command.(type) {
 	case *raft.AppendEntriesRequest:
-		if err := g.leap(c.Term); err != nil {
+		if err := g.checkTerm(c.Term); err != nil {
 			return err
 		}
 		for i, e := range c.Entries {
 			if e == nil || e.Index != c.PrevLogEntry+uint64(i)+1 {
 				return fmt.Errorf("%w: entries out of order", errGuard)
 			}
-			if err := g.entry(e); err != nil {
+			if err := g.checkEntry(e); err != nil {
 				return err
 			}
 		}
@@ -129,16 +130,16 @@ func (g *guard) check(command any) error {
 		if _, err := decodeConfiguration(c.Configuration); err != nil {
 			return err // store.Create and Close check the rest of it
 		}
-		return g.leap(c.Term)
+		return g.checkTerm(c.Term)
 	case *raft.RequestVoteRequest:
-		return g.leap(c.Term)
+		return g.checkTerm(c.Term)
 	case *raft.RequestPreVoteRequest:
-		return g.leap(c.Term)
+		return g.checkTerm(c.Term)
 	}
 	return nil
 }
 
-func (g *guard) leap(term uint64) error {
+func (g *guard) checkTerm(term uint64) error {
 	now, most := g.term(), uint64(maxTermLeap)
 	if now == 0 {
 		most = maxFirstTerm
@@ -149,7 +150,7 @@ func (g *guard) leap(term uint64) error {
 	return nil
 }
 
-func (g *guard) entry(e *raft.Log) error {
+func (g *guard) checkEntry(e *raft.Log) error {
 	switch e.Type {
 	case raft.LogCommand, raft.LogNoop, raft.LogBarrier:
 		if len(e.Data) > rollout.MaxDecisionBytes || len(e.Extensions) > 0 {
@@ -167,7 +168,7 @@ func (g *guard) entry(e *raft.Log) error {
 	return nil
 }
 
-// decodeConfiguration is raft.DecodeConfiguration for bytes that nobody vouches for.
+// decodeConfiguration is raft.DecodeConfiguration for untrusted bytes.
 func decodeConfiguration(b []byte) (c raft.Configuration, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -180,8 +181,8 @@ func decodeConfiguration(b []byte) (c raft.Configuration, err error) {
 	return raft.DecodeConfiguration(b), nil
 }
 
-// isTransitional reports whether c is the raft configuration of electorate e or on the way
-// from or to it: at most one seat is missing and at most two servers are others.
+// isTransitional reports whether c is the Raft configuration of e or a step of a change to or from
+// e. At most one voter of e may be missing, and at most two other servers may be present.
 func isTransitional(c raft.Configuration, e *order.Electorate) bool {
 	seats := map[raft.ServerAddress]bool{}
 	for _, v := range e.Voters {
@@ -196,7 +197,7 @@ func isTransitional(c raft.Configuration, e *order.Electorate) bool {
 	return have > 0 && have >= len(e.Voters)-1 && len(c.Servers)-have <= 2
 }
 
-// wellFormed reports what makes c unusable by raft.
+// wellFormed returns an error if Raft cannot use c.
 func wellFormed(c raft.Configuration) error {
 	ids, voters := map[raft.ServerID]bool{}, 0
 	for _, s := range c.Servers {
@@ -218,15 +219,15 @@ func wellFormed(c raft.Configuration) error {
 	return nil
 }
 
-// EncodePeer implements raft.Transport. Raft names the sender twice in each message
-// and only compares it: the server id does, and halves what an idle voter costs.
+// EncodePeer implements raft.Transport. Raft puts the sender's address into each message twice but
+// only compares it. Using the short server ID halves an idle voter's traffic.
 func (g *guard) EncodePeer(id raft.ServerID, _ raft.ServerAddress) []byte { return []byte(id) }
 
 // AppendEntries implements raft.Transport.
 func (g *guard) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	err := g.NetworkTransport.AppendEntries(id, to, args, resp)
 	if err == nil {
-		err = g.leap(resp.Term)
+		err = g.checkTerm(resp.Term)
 	}
 	if err == nil && resp.Success {
 		g.accepted(id, to, args)
@@ -239,7 +240,7 @@ func (g *guard) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *r
 	if err := g.NetworkTransport.InstallSnapshot(id, to, args, resp, data); err != nil {
 		return err
 	}
-	return g.leap(resp.Term)
+	return g.checkTerm(resp.Term)
 }
 
 // RequestVote implements raft.Transport.
@@ -247,7 +248,7 @@ func (g *guard) RequestVote(id raft.ServerID, to raft.ServerAddress, args *raft.
 	if err := g.NetworkTransport.RequestVote(id, to, args, resp); err != nil {
 		return err
 	}
-	return g.leap(resp.Term)
+	return g.checkTerm(resp.Term)
 }
 
 // RequestPreVote implements raft.WithPreVote.
@@ -255,10 +256,9 @@ func (g *guard) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *ra
 	if err := g.NetworkTransport.RequestPreVote(id, to, args, resp); err != nil {
 		return err
 	}
-	return g.leap(resp.Term)
+	return g.checkTerm(resp.Term)
 }
 
-// rpcTimeout is how long one message of raft may take: long enough for the largest
-// decision on a slow link, short enough that a connection that died in a partition
-// is found out soon after it heals.
+// rpcTimeout returns the timeout of one Raft RPC. It is long enough for the largest decision on a
+// slow link, and short enough to detect a dead connection soon after a partition heals.
 func rpcTimeout(h time.Duration) time.Duration { return max(5*h, 500*time.Millisecond) }

@@ -34,7 +34,7 @@ type capturedLayer struct {
 }
 
 func (l capturedLayer) Accept() (net.Conn, error) { <-l.done; return nil, net.ErrClosed }
-func (l capturedLayer) Addr() net.Addr            { return seatAddr("mole") }
+func (l capturedLayer) Addr() net.Addr            { return voterAddr("mole") }
 func (l capturedLayer) Dial(to raft.ServerAddress, d time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()

@@ -19,39 +19,39 @@ import (
 
 const (
 	journalMagic = "starling/log/1\x00"
-	// maxRecordBytes bounds a record: a decision and its numbers.
+	// maxRecordBytes bounds a record: a decision plus its header.
 	maxRecordBytes = rollout.MaxDecisionBytes + 64
-	// slackBytes is by how much the journal may grow before it is rewritten.
+	// slackBytes is how much the journal may grow before it is rewritten.
 	slackBytes = 1 << 20
 
 	recordEntry  = 1 // index, term, type, data
-	recordCut    = 2 // index: this entry and all after it are gone
+	recordCut    = 2 // index; deletes this entry and all later ones
 	recordStable = 3 // key, value
 )
 
-// A journal is raft's log, term and vote in one file to which records are only
-// added, each { length, crc32c, payload } and on the disk before raft hears of it. All of
-// it is in memory too, for the log is a few hundred short entries; when its head is
-// cut the file is rewritten.
+// A journal stores Raft's log, term and vote in one append-only file. Each record is { length,
+// crc32c, payload } and is synced before the write returns. The contents are also kept in memory,
+// since the log has only a few hundred short entries. Truncating the head rewrites the file.
 //
-// Of the last write a power failure may have left any part, for a disk writes pages in
-// its own order. Nobody was told of it, and it is dropped from the first record on that is
-// not whole (see torn). Anything else that cannot be read is ErrDamaged.
+// Disks reorder page writes, so a power failure can leave any part of the last write. That write
+// was never acknowledged, and it is dropped from its first incomplete record on (see torn). Any
+// other corruption is ErrDamaged.
 //
-// (raft-wal v0.4.0 cannot open a log again whose tail was cut, hashicorp/raft-wal#31,
-// finds entries that were cut off at the head, and never closes its bbolt file.)
+// raft-wal v0.4.0 is not an alternative: it cannot reopen a log whose tail was truncated
+// (hashicorp/raft-wal#31), returns entries that were truncated from the head, and never closes its
+// bbolt file.
 type journal struct {
 	path string
 
 	writing sync.Mutex // one writer at a time; held over writes to the file
-	file    *os.File   // guarded by writing, as is what follows
+	file    *os.File   // this field and the next three are guarded by writing
 	size    int64
 	live    int64 // size when the file was last opened or rewritten
-	broken  error // what the disk holds is not known any more
+	broken  error // set once the file's contents are unknown
 
 	mu      sync.RWMutex // guards the rest, never held over I/O
 	first   uint64       // index of entries[0]; zero if there are none
-	entries []raft.Log   // contiguous by index; one in it is not changed
+	entries []raft.Log   // contiguous by index; elements are immutable
 	stable  map[string][]byte
 }
 
@@ -68,7 +68,7 @@ func openJournal(path string) (*journal, error) {
 	if err := j.replay(data); err != nil {
 		return nil, fmt.Errorf("%w: %s: %v", ErrDamaged, path, err)
 	}
-	if err := durable.SyncDir(filepath.Dir(path)); err != nil { // its name may be newer than the last sync that worked
+	if err := durable.SyncDir(filepath.Dir(path)); err != nil { // an earlier rename may not have been synced
 		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
 	}
 	if j.file, err = os.OpenFile(path, os.O_RDWR, 0o600); err != nil {
@@ -80,7 +80,7 @@ func openJournal(path string) (*journal, error) {
 	return j, nil
 }
 
-// replay rebuilds the memory from the file and sets size to what of it is whole.
+// replay loads the records in data, and sets size to the length of the intact part.
 func (j *journal) replay(data []byte) error {
 	if len(data) < len(journalMagic) || string(data[:len(journalMagic)]) != journalMagic {
 		return errors.New("it does not begin like a log")
@@ -94,7 +94,7 @@ func (j *journal) replay(data []byte) error {
 		}
 		if err == nil {
 			marked = marked || isMark(payload)
-			err = j.take(payload)
+			err = j.applyRecord(payload)
 		}
 		if err != nil {
 			return fmt.Errorf("at byte %d: %w", j.size, err)
@@ -105,8 +105,8 @@ func (j *journal) replay(data []byte) error {
 	return nil
 }
 
-// take carries out one record on the memory.
-func (j *journal) take(p []byte) error {
+// applyRecord applies one record to the in-memory state.
+func (j *journal) applyRecord(p []byte) error {
 	kind, p := p[0], p[1:]
 	switch {
 	case kind == recordEntry && len(p) >= 17:
@@ -135,7 +135,7 @@ func (j *journal) push(l raft.Log) {
 	j.entries = append(j.entries, l)
 }
 
-// drop forgets the entry at index from and all after it.
+// drop removes the entries from index from on.
 func (j *journal) drop(from uint64) {
 	if len(j.entries) == 0 || from >= j.first+uint64(len(j.entries)) {
 		return
@@ -167,8 +167,8 @@ func appendStable(b []byte, key string, value []byte) []byte {
 	return appendRecord(b, []byte{recordStable, byte(len(key))}, []byte(key), value)
 }
 
-// write adds records durably; the caller holds writing. After an error the file
-// is as before, or the journal is broken.
+// write appends records and syncs them. After an error, either the file is unchanged or broken is
+// set. The caller must hold writing.
 func (j *journal) write(b []byte) error {
 	if j.broken != nil {
 		return j.broken
@@ -193,8 +193,8 @@ func (j *journal) write(b []byte) error {
 	return nil
 }
 
-// rewrite replaces the file by one that holds just log and stable; the caller holds
-// writing, or is alone.
+// rewrite atomically replaces the file with one that contains only log and stable. The caller must
+// hold writing or have exclusive access.
 func (j *journal) rewrite(log []raft.Log, stable map[string][]byte) error {
 	if j.broken != nil {
 		return j.broken
@@ -219,13 +219,13 @@ func (j *journal) rewrite(log []raft.Log, stable map[string][]byte) error {
 		return j.broken
 	}
 	if j.file != nil {
-		err = j.file.Close() // of a file that has no name any more
+		err = j.file.Close() // the replaced file
 	}
 	j.file, j.size, j.live = f, int64(len(b)), int64(len(b))
 	return err
 }
 
-// sameFile reports whether f is what path names.
+// sameFile reports whether path refers to the open file f.
 func sameFile(path string, f *os.File) bool {
 	named, err := os.Stat(path)
 	if err != nil {
@@ -235,7 +235,7 @@ func sameFile(path string, f *os.File) bool {
 	return err == nil && os.SameFile(named, open)
 }
 
-// close gives the file back.
+// close closes the file.
 func (j *journal) close() error {
 	j.writing.Lock()
 	defer j.writing.Unlock()

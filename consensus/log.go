@@ -9,10 +9,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// bridge hands what raft and its log store say to slog. A raft error is one
-// missed heartbeat or a refused vote, several a second while a voter is switched
-// off, so everything is for debugging here; what a person must know is logged by
-// this package.
+// bridge adapts Raft's hclog output to slog. Everything is logged at debug level or below, because
+// Raft logs several errors per second while a voter is offline. This package logs the events that
+// users need to see.
 type bridge struct {
 	log  *slog.Logger
 	args []any
@@ -29,7 +28,7 @@ var bridged = map[hclog.Level]slog.Level{
 // Log implements hclog.Logger.
 func (b *bridge) Log(level hclog.Level, msg string, args ...any) {
 	at, ok := bridged[level]
-	if !ok || !b.log.Enabled(context.Background(), at) { // hclog hands no context on
+	if !ok || !b.log.Enabled(context.Background(), at) { // hclog passes no context
 		return
 	}
 	b.log.Log(context.Background(), at, b.name+": "+msg, args...)
@@ -67,7 +66,7 @@ func (b *bridge) StandardLogger(o *hclog.StandardLoggerOptions) *log.Logger {
 }
 func (b *bridge) StandardWriter(*hclog.StandardLoggerOptions) io.Writer { return lines{b} }
 
-// lines is the io.Writer for libraries that know no levels.
+// lines is an io.Writer that logs each write, for libraries without log levels.
 type lines struct{ b *bridge }
 
 func (w lines) Write(p []byte) (int, error) {

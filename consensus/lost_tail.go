@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// maxLostTail is for how many heartbeats raft may believe in entries that are gone: it
-// stores others in their place at once, if the disk takes them.
+// maxLostTail is for how many heartbeats Raft's last index may exceed the stored log. Normally Raft
+// replaces truncated entries immediately.
 const maxLostTail = 3
 
-// checkLogTail ends Run when raft believes in entries at the end of the log that are not
-// there: it cut them off, and then could not store what should follow, or a snapshot took
-// their place. It would refuse every entry until it reads the log again, at its next start.
+// checkLogTail ends Run if Raft's cached last index refers to entries that are missing. This
+// happens if Raft truncated them and then failed to store their replacements, or if a snapshot
+// replaced them. Raft would reject every new entry until it is restarted.
 func (r *Replica) checkLogTail(ctx context.Context, e *engine) error {
-	again := time.NewTicker(r.cfg.Heartbeat)
-	defer again.Stop()
+	ticker := time.NewTicker(r.cfg.Heartbeat)
+	defer ticker.Stop()
 	for n := 0; ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-again.C:
+		case <-ticker.C:
 		}
 		believed, held := e.raft.LastIndex(), max(e.disk.end(), r.restored.Load(), r.lastSnapshot.Load())
 		if believed <= held {
@@ -33,7 +33,7 @@ func (r *Replica) checkLogTail(ctx context.Context, e *engine) error {
 	}
 }
 
-// end is the last index, between two writes.
+// end returns the last index after waiting for any write in progress.
 func (d *disk) end() uint64 {
 	d.writing.Lock()
 	defer d.writing.Unlock()

@@ -13,10 +13,10 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// machine is raft's view of the Replica: three short methods around rollout.State.
+// machine implements raft.FSM for a Replica, on top of rollout.State.
 type machine Replica
 
-// Apply implements raft.FSM. What it returns is why the decision does not hold.
+// Apply implements raft.FSM. It returns the error of a rejected decision, or nil.
 func (m *machine) Apply(l *raft.Log) any {
 	r := (*Replica)(m)
 	notify(r.wakeNotice)
@@ -46,7 +46,7 @@ func (m *machine) Apply(l *raft.Log) any {
 	notify(r.wakeCompact)
 	notify(r.changed)
 	if err != nil {
-		return err // a nil error in an any would not be nil
+		return err
 	}
 	return nil
 }
@@ -61,11 +61,10 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	if newest.Certificate == nil || s.Index != s.OrderIndex || s.Statement() != newest.Certificate.Statement {
 		return nil, fmt.Errorf("%w: it is at %d, the newest certificate is for %s", ErrNotCertified, s.Index, newest.Order.Pointer())
 	}
-	return frozen(canonical.Encode(snapshot{Format: SnapshotFormat, Proof: newProof(chain, newest), State: s.Encode()})), nil
+	return encodedSnapshot(canonical.Encode(snapshot{Format: SnapshotFormat, Proof: newProof(chain, newest), State: s.Encode()})), nil
 }
 
-// Restore implements raft.FSM. The state stays as it is if the snapshot is not what
-// voters certified.
+// Restore implements raft.FSM. It leaves the state unchanged if the snapshot is not certified.
 func (m *machine) Restore(from io.ReadCloser) error {
 	r := (*Replica)(m)
 	data, err := io.ReadAll(io.LimitReader(from, int64(MaxSnapshotBytes)+1))
@@ -80,13 +79,12 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	r.state.Store(s)
 	r.lastSnapshot.Store(s.Index)
 	r.restored.Store(s.Index)
-	notify(r.wakeKeep)
+	notify(r.wakeSave)
 	notify(r.changed)
 	return nil
 }
 
-// updateTally lets f change the tally, then assembles the certificates that became
-// possible.
+// updateTally calls f with the locked tally, then assembles any new certificates.
 func (r *Replica) updateTally(f func(*tally) error) {
 	r.mu.Lock()
 	accused := len(r.tally.evidence)
@@ -105,23 +103,23 @@ func (r *Replica) updateTally(f func(*tally) error) {
 		r.fail(err)
 	}
 	if moved {
-		notify(r.wakeKeep)
+		notify(r.wakeSave)
 		notify(r.wakeDeliver)
 	}
 }
 
-// seated reports whether the key k has a seat that is certified: only such may
-// speak raft.
-func (r *Replica) seated(k envelope.Key) bool {
+// isVoter reports whether k belongs to the certified electorate. Only such keys may send Raft RPCs.
+func (r *Replica) isVoter(k envelope.Key) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.tally.ledger.Electorate().Seat(k) >= 0
 }
 
-// AddSignature takes a signature that a voter handed over. The signature may be
-// another voter's. Errors are ErrStranger, order.ErrUncertified for a wrong
-// signature, and order.ErrInvalid for one of another swarm or generation: drop it.
-// One for an older order is not kept, but answered with the certificates that from
+// AddSignature accepts a signature from the voter from, which may be relaying another voter's
+// signature. It returns ErrStranger for a non-voter, order.ErrUncertified for a bad signature, and
+// order.ErrInvalid for another swarm or generation. None of these is worth retrying.
+//
+// A signature on an older order is not stored. Instead, the sender is sent the certificates it
 // lacks.
 func (r *Replica) AddSignature(from envelope.Key, s SignedStatement) error {
 	g := &r.cfg.Genesis.Order
@@ -129,14 +127,14 @@ func (r *Replica) AddSignature(from envelope.Key, s SignedStatement) error {
 		return fmt.Errorf("%w: a signature for %q g%d/%d", order.ErrInvalid, s.Statement.Swarm, s.Statement.Generation, s.Statement.Index)
 	}
 	if s.Ahead {
-		return r.object(from, s)
+		return r.recordObjection(from, s)
 	}
 	r.mu.Lock()
-	_, sender := r.tally.seat(from)
-	_, signer := r.tally.seat(s.Signature.Key)
+	_, sender := r.tally.voter(from)
+	_, signer := r.tally.voter(s.Signature.Key)
 	newest := r.tally.newest()
 	if f := r.tally.former(); f != nil && f.Seat(from) >= 0 && s.Statement.Index <= newest {
-		sender, signer = true, signer || s.Signature.Key == from // it may ask for the certificate that unseated it
+		sender, signer = true, signer || s.Signature.Key == from // a removed voter may request the certificate of its removal
 	}
 	r.mu.Unlock()
 	if !sender || !signer {
@@ -162,10 +160,10 @@ func (r *Replica) AddSignature(from envelope.Key, s SignedStatement) error {
 	return nil
 }
 
-// AddCertified takes an order that the node learned elsewhere, with its proof;
-// changes of the electorate come first, oldest first. Without it a voter that was
-// away while others took the seats it knew would listen to nobody. Errors are those
-// of order.Ledger.Accept; ErrOld is none.
+// AddCertified accepts a certified order that the node received from elsewhere. Voter changes must
+// be added first, oldest first. Without this, a voter that was offline while its peers were
+// replaced would reject all connections. Errors are those of order.Ledger.Accept, except that
+// ErrOld is ignored.
 func (r *Replica) AddCertified(p order.Proven) error {
 	if p.Order == nil || p.Certificate == nil {
 		return fmt.Errorf("%w: no certificate", order.ErrUncertified)

@@ -4,14 +4,13 @@ import (
 	"context"
 )
 
-// Ping returns nil when raft's main goroutine has answered, on a leader, a follower and a
-// candidate alike, and ctx's error if it does not. A replica that does not run is not
-// asked.
+// Ping checks that Raft's main goroutine is responsive, in any Raft state. It returns ctx's error
+// if ctx ends first, and nil if the replica is not running.
 func (r *Replica) Ping(ctx context.Context) error {
 	e := r.engine.Load()
 	if e == nil {
 		return nil
 	}
-	_ = e.await(ctx, e.raft.VerifyLeader()) // that this is no leader, or no longer, is an answer as well
+	_ = e.await(ctx, e.raft.VerifyLeader()) // "not the leader" also proves responsiveness
 	return ctx.Err()
 }

@@ -11,10 +11,12 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// Propose puts a decision into the log and waits until it is applied here; on the
-// leader only, ErrNotLeader elsewhere. It stamps nothing. ErrRefused wraps why the
-// decision does not hold; ErrUnsure says that nobody knows yet; ErrStopped that Run does not run. If
-// ctx ends first, the decision may still be applied. d must not be changed meanwhile.
+// Propose appends a decision to the log and waits until it is applied locally. The caller sets
+// d.Time and must not modify d during the call. If ctx ends first, the decision may still be
+// applied.
+//
+// It returns ErrNotLeader on a follower, ErrRefused for a rejected decision, ErrUnsure if the
+// outcome is unknown, and ErrStopped if Run is not running.
 func (r *Replica) Propose(ctx context.Context, d *rollout.Decision) error {
 	e := r.engine.Load()
 	if e == nil {
@@ -47,7 +49,7 @@ func (r *Replica) propose(ctx context.Context, e *engine, d *rollout.Decision) e
 		return fmt.Errorf("%w: it has %d bytes, the limit is %d", ErrRefused, len(data), rollout.MaxDecisionBytes)
 	}
 	f := e.raft.Apply(data, r.cfg.Heartbeat)
-	if err := r.leading(e.await(ctx, f)); err != nil {
+	if err := r.leadershipError(e.await(ctx, f)); err != nil {
 		return fmt.Errorf("propose %s: %w", d.Kind, err)
 	}
 	if reason, ok := f.Response().(error); ok {
@@ -56,8 +58,8 @@ func (r *Replica) propose(ctx context.Context, e *engine, d *rollout.Decision) e
 	return nil
 }
 
-// leading puts raft's errors of those who do not lead into our words.
-func (r *Replica) leading(err error) error {
+// leadershipError translates Raft's leadership errors into this package's errors.
+func (r *Replica) leadershipError(err error) error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return r.notLeader()
@@ -75,9 +77,9 @@ func (r *Replica) notLeader() error {
 	return ErrNotLeader{Leader: v}
 }
 
-// HandOver gives the lead to the voter whose log is the newest: before this robot
-// updates, leaves, or loses its seat. On a follower it does nothing. If no other voter can lead it
-// returns why, and this one still does.
+// HandOver transfers leadership to the most up-to-date voter. Call it before this robot updates,
+// shuts down or stops being a voter. It does nothing on a follower. If the transfer fails, this
+// voter remains the leader.
 func (r *Replica) HandOver(ctx context.Context) error {
 	e := r.engine.Load()
 	if e == nil {
@@ -92,8 +94,8 @@ func (r *Replica) HandOver(ctx context.Context) error {
 	return nil
 }
 
-// transfer moves the lead to the seated voter that has acknowledged most, of those
-// that may: raft itself could choose one that is only prepared, whom nobody would follow.
+// transfer moves leadership to the most up-to-date certified voter that may accepts. Raft's own
+// choice could be a server that is only prepared, which the other voters would reject.
 func (r *Replica) transfer(ctx context.Context, e *engine, may func(order.Voter) bool) error {
 	var to order.Voter
 	for _, v := range r.Certified().Order.Electorate.Voters {

@@ -1,16 +1,14 @@
-// Package consensus is a voter's copy of what the swarm decides.
+// Package consensus implements a voter's replica of the swarm's decisions.
 //
-// Decisions go through a log that hashicorp/raft replicates among the voters.
-// Raft orders, it never authorises: it believes whoever leads. So the Replica
-// believes nothing that raft brings. Each decision is checked by rollout.State; each
-// voter that applied a decision which changed the order asks its own Checker, writes
-// down what it is about to sign, signs, and sends the signature to the others. A quorum
-// of signatures makes an order.Certificate, and only a certified order counts with
-// robots. A captured leader can thereby delay, and nothing else.
+// Decisions are replicated among the voters with hashicorp/raft. Raft trusts its leader, so it is
+// used only to order decisions, never to authorize them. rollout.State validates each decision.
+// When a decision changes the order, each voter consults its Checker, records the statement on
+// disk, signs it and sends the signature to the other voters. A quorum of signatures forms an
+// order.Certificate, and robots act only on certified orders. A compromised leader can therefore
+// only cause delay.
 //
-// The same holds inside: only keys with a certified seat may speak raft to a
-// Replica, entries that raft would choke on are refused, and a snapshot is accepted
-// only if its certificate, followed from the genesis on, proves it.
+// Raft traffic is also untrusted. Only certified voters may connect, entries that would crash Raft
+// are rejected, and a snapshot is accepted only with a certificate chain from the genesis.
 //
 //	r, err := consensus.New(consensus.Config{Dir: dir, Key: key, Genesis: g, …})
 //	go r.Run(ctx)
@@ -41,8 +39,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// Replica is one voter. Its methods may be called from any goroutine; what they
-// return is shared and must not be changed.
+// Replica is one voter. Its methods are safe for concurrent use. Returned values are shared and
+// must not be modified.
 type Replica struct {
 	cfg        Config
 	log        *slog.Logger
@@ -50,40 +48,40 @@ type Replica struct {
 	lock       *flock.Flock
 	signingLog *signingLog // owned by Run
 
-	yielded time.Time // when the lead was last given up for the time; owned by reconfigure
+	yielded time.Time // last leadership transfer for clock skew; owned by reconfigure
 
 	state        atomic.Pointer[rollout.State]
 	proven       atomic.Pointer[provenance]
-	engine       atomic.Pointer[engine] // nil unless Run runs
+	engine       atomic.Pointer[engine] // nil unless Run is running
 	lastSnapshot atomic.Uint64          // index of the last snapshot
-	// restored is the index of the snapshot that the state started from.
+	// restored is the index of the snapshot that the state was restored from.
 	restored atomic.Uint64
 
-	// Signals, each of capacity 1: a full one is merged with the next. Nobody closes them.
+	// Wake-up channels of capacity 1. Signals coalesce, and the channels are never closed.
 	changed, fresh                                           chan struct{}
-	wakeSign, wakeKeep, wakeDeliver, wakeCompact, wakeNotice chan struct{}
-	ran                                                      chan struct{} // closed when Run has ended, or can no longer start
+	wakeSign, wakeSave, wakeDeliver, wakeCompact, wakeNotice chan struct{}
+	ran                                                      chan struct{} // closed when Run has ended, or by Close if it never ran
 
 	mu              sync.Mutex // guards what follows; never held over I/O, channels or callbacks
 	tally           *tally
-	lackCertificate map[envelope.Key]uint64 // voters that lack the certificate of this index
-	refusedForTime  uint64                  // highest index that this voter refused for its time
-	// objections are the indexes that voters, by key, refused for their time.
+	lackCertificate map[envelope.Key]uint64 // newest certified index of each lagging voter
+	refusedForTime  uint64                  // highest index that this voter rejected for clock skew
+	// objections holds the index that each voter rejected for clock skew.
 	objections map[envelope.Key]uint64
-	prepared   map[string]time.Time    // server ids that PrepareVoter works on, until when
-	paused     chan struct{}           // proposals wait until it closes; nil is none
-	stop       context.CancelCauseFunc // ends Run; nil before
+	prepared   map[string]time.Time    // server IDs reserved by PrepareVoter, with their expiry
+	paused     chan struct{}           // if not nil, proposals wait until it is closed
+	stop       context.CancelCauseFunc // ends Run; nil before Run starts
 	closed     bool
 }
 
-// provenance is what is certified, on the disk, and therefore published.
+// provenance holds the certified orders that are saved on disk and may therefore be published.
 type provenance struct {
 	newest order.Proven
 	chain  []order.Proven
 }
 
-// New checks the config, takes the directory and reads what was certified before.
-// Errors are those of Validate, ErrBusy, ErrOther, ErrLost and ErrDamaged.
+// New validates cfg, locks the directory and loads the saved certificates. It returns an error from
+// Validate, or ErrBusy, ErrOther, ErrLost or ErrDamaged.
 func New(cfg Config) (*Replica, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -103,7 +101,7 @@ func New(cfg Config) (*Replica, error) {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
 	r := &Replica{
 		cfg: cfg, log: cfg.Log, self: order.Voter{Member: cfg.Self, Key: envelope.KeyOf(cfg.Key), Server: cfg.Server},
-		changed: signal(), fresh: signal(), wakeSign: signal(), wakeKeep: signal(), wakeDeliver: signal(), wakeCompact: signal(), wakeNotice: signal(),
+		changed: signal(), fresh: signal(), wakeSign: signal(), wakeSave: signal(), wakeDeliver: signal(), wakeCompact: signal(), wakeNotice: signal(),
 		ran: make(chan struct{}), lackCertificate: map[envelope.Key]uint64{}, prepared: map[string]time.Time{}, objections: map[envelope.Key]uint64{},
 	}
 	start := rollout.NewState(cfg.Genesis, cfg.GenesisDigest, cfg.TrustRoot)
@@ -119,7 +117,7 @@ func (r *Replica) freshLedger() *order.Ledger {
 	return order.NewLedger(r.cfg.Genesis, r.cfg.Genesis.Seal())
 }
 
-// open takes the directory and loads what this seat promised and proved.
+// open locks the directory and loads the signing log and the certificates.
 func (r *Replica) open() error {
 	if err := os.MkdirAll(r.cfg.Dir, 0o700); err != nil {
 		return fmt.Errorf("%w: %v", ErrDamaged, err)
@@ -149,8 +147,8 @@ func (r *Replica) open() error {
 	return nil
 }
 
-// loadProof takes up the file of certificates. One that cannot be read is no loss: the
-// others have it, and everything in it proves itself.
+// loadProof loads the certificate file. An unreadable file is ignored, because other voters can
+// resend the certificates.
 func (r *Replica) loadProof() {
 	data, err := readLimited(filepath.Join(r.cfg.Dir, proofFile), int64(maxProofBytes))
 	if errors.Is(err, os.ErrNotExist) {
@@ -173,8 +171,8 @@ func (r *Replica) loadProof() {
 	r.publish()
 }
 
-// lost returns ErrLost if this very seat has taken part in something certified. The
-// caller holds mu, or is New.
+// lost returns ErrLost if this voter belonged to an electorate of a generation that has certified
+// an order. The caller must hold mu or have exclusive access.
 func (r *Replica) lost() error {
 	seat := func(e *order.Electorate) bool { return slices.Contains(e.Voters, r.self) }
 	l := r.tally.ledger
@@ -191,12 +189,12 @@ func (r *Replica) lost() error {
 	return nil
 }
 
-// publish makes what the ledger holds visible.
+// publish makes the ledger's contents visible through Certified and Chain.
 func (r *Replica) publish() {
 	r.proven.Store(&provenance{newest: r.tally.ledger.Newest(), chain: slices.Clone(r.tally.ledger.Chain())})
 }
 
-// Close ends Run, waits for it, and gives the directory back.
+// Close stops Run, waits for it, and unlocks the directory.
 func (r *Replica) Close() error {
 	r.mu.Lock()
 	first, stop := !r.closed, r.stop
@@ -226,42 +224,44 @@ func (r *Replica) release() error {
 	return errors.Join(errs...)
 }
 
-// State is the state after the last decision applied, certified or not.
+// State returns the state after the last applied decision, certified or not.
 func (r *Replica) State() *rollout.State { return r.state.Load() }
 
-// Certified is the newest certified order; its Certificate is nil before the first.
+// Certified returns the newest certified order. For the genesis order, Certificate is nil.
 func (r *Replica) Certified() order.Proven { return r.proven.Load().newest }
 
-// Chain are the certified orders that changed the electorate, oldest first.
+// Chain returns the certified orders that changed the electorate, oldest first.
 func (r *Replica) Chain() []order.Proven { return r.proven.Load().chain }
 
-// Changed receives when the state, the leader or the raft configuration may have changed.
+// Changed returns a channel that is signalled when the state, the leader or the Raft configuration
+// may have changed.
 func (r *Replica) Changed() <-chan struct{} { return r.changed }
 
-// NewCertificate receives when Certified has a newer order, already on the disk.
+// NewCertificate returns a channel that is signalled when Certified has a newer order. The order is
+// on disk by then.
 func (r *Replica) NewCertificate() <-chan struct{} { return r.fresh }
 
-// Evidence is proof against hostile voters, at most one entry for each voter and index.
+// Evidence returns the proofs of equivocation, at most one per voter and index.
 func (r *Replica) Evidence() []Evidence {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.tally.evidence)
 }
 
-// Signatures are this voter's own signatures that wait for a certificate.
+// Signatures returns this voter's signatures on orders that are not certified yet.
 func (r *Replica) Signatures() []SignedStatement {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.DeleteFunc(r.tally.own(r.self.Key), SignedStatement.settled)
 }
 
-// IsLeader reports whether this voter leads, as far as it knows.
+// IsLeader reports whether this voter believes that it is the leader.
 func (r *Replica) IsLeader() bool {
 	e := r.engine.Load()
 	return e != nil && e.raft.State() == raft.Leader
 }
 
-// Term is raft's current term, zero before Run.
+// Term returns Raft's current term, or zero if Run is not running.
 func (r *Replica) Term() uint64 {
 	if e := r.engine.Load(); e != nil {
 		return e.raft.CurrentTerm()
@@ -269,7 +269,7 @@ func (r *Replica) Term() uint64 {
 	return 0
 }
 
-// Leader is the voter that leads, and whether there is one that this voter knows of.
+// Leader returns the current leader, and whether one is known.
 func (r *Replica) Leader() (order.Voter, bool) {
 	e := r.engine.Load()
 	if e == nil {
@@ -288,10 +288,10 @@ func (r *Replica) Leader() (order.Voter, bool) {
 	return order.Voter{}, false
 }
 
-// notify wakes whoever listens to a signal of capacity 1.
+// notify signals a channel of capacity 1 without blocking.
 func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
-	default: // it has not looked yet since the last time
+	default: // a signal is already pending
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 )
 
-// engine is what lives while Run runs.
+// engine holds the resources that exist only during Run.
 type engine struct {
 	raft  *raft.Raft
 	guard *guard
@@ -25,14 +25,14 @@ type engine struct {
 	tasks *tasks
 }
 
-// tasks are goroutines that come and go: a wait for raft, a hello.
+// tasks tracks short-lived goroutines, such as waits for Raft futures and handshakes.
 type tasks struct {
 	mu   sync.Mutex
 	open bool // guarded by mu
 	wg   sync.WaitGroup
 }
 
-// spawn runs f, unless everything is about to end.
+// spawn runs f in a goroutine, and reports false if shutdown has begun.
 func (t *tasks) spawn(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -47,7 +47,7 @@ func (t *tasks) spawn(f func()) bool {
 	return true
 }
 
-// end lets no more begin, and waits for those that run, limit at most.
+// end rejects new tasks and waits up to limit for the running ones.
 func (t *tasks) end(limit time.Duration) {
 	t.mu.Lock()
 	t.open = false
@@ -65,10 +65,11 @@ func (t *tasks) end(limit time.Duration) {
 	}
 }
 
-// Run takes part in consensus until ctx ends, then returns nil. Other ends are
-// ErrDamaged, ErrLost, ErrDiverged, order.ErrFork (two orders were certified for one
-// index: suspend updates and tell a person), rollout.ErrTooNew (the swarm is at a higher
-// feature level: update this robot), or that Streams.Accept failed. It can be called once.
+// Run takes part in consensus until ctx ends, then returns nil. It may be called only once.
+//
+// It ends early with ErrDamaged, ErrLost, ErrDiverged, or an error from Streams.Accept.
+// order.ErrFork means that two orders were certified for one index: suspend updates and alert an
+// operator. rollout.ErrTooNew means that the swarm has a higher feature level: update this robot.
 func (r *Replica) Run(parent context.Context) error {
 	ctx, stop := context.WithCancelCause(parent)
 	defer stop(nil)
@@ -98,12 +99,12 @@ func (r *Replica) Run(parent context.Context) error {
 	g.Go(func() error { return r.compact(ctx, e) })
 	g.Go(func() error { return r.reconfigure(ctx, e) })
 	g.Go(func() error { return r.checkLogTail(ctx, e) })
-	g.Go(func() error { // the last: ends what the others wait for
+	g.Go(func() error { // shutdown: unblocks the goroutines above
 		<-ctx.Done()
 		r.engine.Store(nil)
 		err := e.layer.Close()
-		// Raft forgets to answer what it has taken up when it shuts down; cut off as
-		// it is now, it answers everything within the lease.
+		// Raft does not resolve accepted futures when it shuts down. With its connections closed,
+		// it resolves them all within the leader lease, so wait for that first.
 		e.tasks.end(2 * r.cfg.Heartbeat)
 		return errors.Join(err, e.raft.Shutdown().Error())
 	})
@@ -127,7 +128,7 @@ func (r *Replica) fail(err error) {
 	}
 }
 
-// watchElections tells Changed of elections.
+// watchElections logs elections and signals Changed.
 func (r *Replica) watchElections(ctx context.Context, notices <-chan raft.Observation) error {
 	for {
 		select {
@@ -145,16 +146,16 @@ func (r *Replica) watchElections(ctx context.Context, notices <-chan raft.Observ
 	}
 }
 
-// saveCertified saves what is certified, then publishes it.
+// saveCertified writes new certificates to disk and then publishes them.
 func (r *Replica) saveCertified(ctx context.Context, e *engine) error {
-	again := time.NewTicker(r.cfg.Heartbeat)
-	defer again.Stop()
+	ticker := time.NewTicker(r.cfg.Heartbeat)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-r.wakeKeep:
-		case <-again.C: // a full disk may have space again
+		case <-r.wakeSave:
+		case <-ticker.C: // a full disk may have space again
 		}
 		r.mu.Lock()
 		newest, chain := r.tally.ledger.Newest(), slices.Clone(r.tally.ledger.Chain())
@@ -175,8 +176,8 @@ func (r *Replica) saveCertified(ctx context.Context, e *engine) error {
 	}
 }
 
-// await waits for a raft future. Raft answers each within an election timeout, or
-// when it shuts down, so that the goroutine ends though ctx may end first.
+// await waits for a Raft future or for ctx. The waiting goroutine does not leak, because Raft
+// resolves each future within an election timeout or at shutdown.
 func (e *engine) await(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	if !e.tasks.spawn(func() { done <- f.Error() }) {

@@ -7,41 +7,41 @@ import (
 	"time"
 )
 
-// signAhead is how many of the newest orders are signed one by one. Voters that fall
-// further behind sign the newest ones only, and so meet each other again.
+// signAhead is how many of the newest orders a voter signs. Lagging voters skip older orders, so
+// that all voters converge on the same ones.
 const signAhead = 16
 
-// documentBeats is for how many heartbeats a document may be on its way before that is worth a warning.
+// documentBeats is how many heartbeats a document may be missing before a warning is logged.
 const documentBeats = 3
 
-// sign signs as this voter what it applied and could check.
+// sign signs the applied orders that pass the Checker, until ctx ends.
 func (r *Replica) sign(ctx context.Context) error {
-	again := time.NewTicker(r.cfg.Heartbeat)
-	defer again.Stop()
-	told := uint64(0)   // the last index whose refusal was logged
-	var lacks time.Time // since when every round has lacked a document
+	ticker := time.NewTicker(r.cfg.Heartbeat)
+	defer ticker.Stop()
+	logged := uint64(0)        // last index whose rejection was logged
+	var missingSince time.Time // since when a document has been missing
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-r.wakeSign:
-		case <-again.C: // the Checker may know more by now
+		case <-ticker.C: // the Checker may have new information
 		}
 		todo := r.unsigned()
-		since := cmp.Or(lacks, time.Now())
-		lacks = time.Time{}
+		since := cmp.Or(missingSince, time.Now())
+		missingSince = time.Time{}
 		for _, c := range todo {
 			if ctx.Err() != nil {
 				return nil
 			}
 			err := r.signOne(c)
 			if errors.Is(err, ErrNotHere) {
-				if lacks = since; time.Since(since) < documentBeats*r.cfg.Heartbeat {
+				if missingSince = since; time.Since(since) < documentBeats*r.cfg.Heartbeat {
 					continue
 				}
 			}
-			if err != nil && c.order.Index > told {
-				told = c.order.Index
+			if err != nil && c.order.Index > logged {
+				logged = c.order.Index
 				r.log.Warn("order not signed", "index", c.order.Index, "err", err)
 			}
 		}
@@ -51,11 +51,11 @@ func (r *Replica) sign(ctx context.Context) error {
 	}
 }
 
-// Recheck says that the Checker knows more than before: what it has refused is looked at again
-// now, not after H.
+// Recheck makes the replica retry rejected orders immediately instead of at the next heartbeat.
+// Call it when the Checker has new information.
 func (r *Replica) Recheck() { notify(r.wakeSign) }
 
-// unsigned are the candidates that want this voter's signature, by ascending index.
+// unsigned returns the candidates that need this voter's signature, by ascending index.
 func (r *Replica) unsigned() []candidate {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,13 +71,13 @@ func (r *Replica) unsigned() []candidate {
 	return out
 }
 
-// signOne checks, records in the signing log, signs and counts.
+// signOne checks c, records it in the signing log, signs it and adds the signature to the tally.
 func (r *Replica) signOne(c candidate) error {
 	r.mu.Lock()
 	prev := r.tally.accepted
 	r.mu.Unlock()
 	if prev.Index >= c.state.Index {
-		return nil // overtaken by a certificate, or by a later signature
+		return nil // superseded by a certificate or a later signature
 	}
 	if err := r.cfg.Checker(prev, c.state); err != nil {
 		if errors.Is(err, ErrAhead) {

@@ -25,25 +25,25 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// signingLog is the memory of what this voter has signed in one generation: one
-// statement for each index, for good. It is a file to which records are only
-// added, each on the disk before the signature leaves the robot:
+// signingLog records what this voter has signed in one generation, so that it never signs two
+// statements for one index. It is an append-only file, and each record is synced before its
+// signature is sent:
 //
 //	magic, genesis digest, crc32c
 //	{ index, digest of the statement, crc32c } …
 //
-// Indexes rise. A record that was cut off by a power failure was never synced, so
-// its signature was never given, and is dropped. Anything else that cannot be read,
-// or a file that is not there, may have been a signature: record refuses everything
-// until raiseFloor has been told the highest index that the raft log could have asked
-// about, and everything new up to that index for good.
-// It is not safe for concurrent use.
+// Indexes increase. A record truncated by a power failure was never synced, so its signature was
+// never sent, and it is dropped. Any other corruption, or a missing file, may hide a signature. In
+// that case record fails until raiseFloor is called with the highest index of the Raft log. New
+// statements up to that index are then refused permanently.
+//
+// A signingLog is not safe for concurrent use.
 type signingLog struct {
 	path    string
 	genesis manifest.Digest
 	file    *os.File
 	size    int64
-	damaged bool // entries may be missing: raiseFloor comes before record
+	damaged bool // entries may be missing; call raiseFloor before record
 	highest uint64
 	entries []signedEntry // the newest records, ascending; at most maxSignedEntries
 }
@@ -79,8 +79,8 @@ func openSigningLog(path string, genesis manifest.Digest) (*signingLog, error) {
 	return v, nil
 }
 
-// parse reads what is readable of data and sets size to it. It marks the log
-// damaged if whole records are not readable or the head is not.
+// parse loads the readable records and sets size. It marks the log as damaged if the header or a
+// complete record is corrupt.
 func (v *signingLog) parse(data []byte) error {
 	if len(data) < signingHeadBytes || !sealed(data[:signingHeadBytes]) || string(data[:len(signingMagic)]) != signingMagic {
 		v.damaged = true
@@ -118,9 +118,9 @@ func (w signedEntry) encode() []byte {
 	return seal(append(b, w.statement[:]...))
 }
 
-// raiseFloor forbids new signatures at or below index if records may be missing. It
-// must be called once before record, with the highest index that this seat could
-// have been asked to sign. What it forbids is on the disk as an entry for nothing.
+// raiseFloor forbids new signatures at or below index if records may be missing. Call it once
+// before record, with the highest index that this voter could have signed. The floor is stored as
+// an entry with a zero digest.
 func (v *signingLog) raiseFloor(index uint64) error {
 	if !v.damaged {
 		return nil
@@ -136,9 +136,8 @@ func (v *signingLog) raiseFloor(index uint64) error {
 	return nil
 }
 
-// record adds s: nil means that it is on the disk and may be signed, now and
-// again. It returns ErrVow if another statement may have been signed for the
-// index, ErrDamaged if the disk fails.
+// record durably adds s. After a nil result s may be signed any number of times. It returns ErrVow
+// if another statement may have been signed for the index, and ErrDamaged if the disk fails.
 func (v *signingLog) record(s order.Statement) error {
 	if v.damaged {
 		return fmt.Errorf("%w: the memory of it is damaged", ErrVow)
@@ -175,7 +174,7 @@ func (v *signingLog) append(w signedEntry) error {
 		return fmt.Errorf("%w: write a vow: %v", ErrDamaged, err)
 	}
 	if err := v.file.Sync(); err != nil {
-		// What the disk holds now is unknown: read it back before the next.
+		// The file's contents are unknown. Close it, so that the next append rewrites it.
 		return errors.Join(fmt.Errorf("%w: sync vows: %v", ErrDamaged, err), v.close())
 	}
 	v.size += int64(signingEntryBytes)
@@ -184,7 +183,7 @@ func (v *signingLog) append(w signedEntry) error {
 	return nil
 }
 
-// rewrite replaces the file by one with the records kept.
+// rewrite atomically replaces the file with the entries in memory.
 func (v *signingLog) rewrite() error {
 	b := seal(append([]byte(signingMagic), v.genesis[:]...))
 	for _, w := range v.entries {

@@ -20,10 +20,10 @@ import (
 const (
 	// SnapshotFormat is the newest format of snapshots this build reads and writes.
 	SnapshotFormat = 1
-	// MaxChain bounds the changes of electorate in one generation; at the bound
-	// Propose refuses more, and a new genesis starts a short chain.
+	// MaxChain bounds the voter changes in one generation. At the bound Propose rejects further
+	// changes, and a new genesis is needed.
 	MaxChain = 128
-	// MaxSnapshotBytes bounds a snapshot. A usual one is below 64 KiB.
+	// MaxSnapshotBytes bounds a snapshot. A typical snapshot is below 64 KiB.
 	MaxSnapshotBytes = rollout.MaxStateBytes + (MaxChain+1)*(order.MaxBytes+order.MaxCertificateBytes) + 1<<10
 
 	maxProofBytes = MaxSnapshotBytes - rollout.MaxStateBytes
@@ -37,16 +37,17 @@ type certifiedOrder struct {
 	Certificate []byte
 }
 
-// proof is what leads from the genesis to the newest certified order. It is also
-// the file "certified".
+// proof is the certificate chain from the genesis to the newest certified order. It is also the
+// content of the file "certified".
 type proof struct {
 	Format uint             `cbor:"0,keyasint"`
 	Chain  []certifiedOrder `cbor:"1,keyasint"`
-	// Newest is absent while only the genesis is known, and if the chain ends there.
+	// Newest is nil if only the genesis is known. It may also be nil if Chain ends with the newest
+	// order.
 	Newest *certifiedOrder `cbor:"2,keyasint"`
 }
 
-// A snapshot is a certified state and what proves it.
+// A snapshot is a certified state together with its proof.
 type snapshot struct {
 	Format uint   `cbor:"0,keyasint"`
 	Proof  proof  `cbor:"1,keyasint"`
@@ -64,8 +65,8 @@ func newProof(chain []order.Proven, newest order.Proven) proof {
 	return p
 }
 
-// open follows the proof from the genesis that fresh starts at; every certificate
-// is verified.
+// open verifies every certificate of the proof, starting from the genesis ledger that fresh
+// returns.
 func (p *proof) open(fresh func() *order.Ledger) (*order.Ledger, error) {
 	if p.Format != SnapshotFormat || len(p.Chain) > MaxChain {
 		return nil, fmt.Errorf("proof: %w: %d changes of electorate", canonical.ErrTooLarge, len(p.Chain))
@@ -91,8 +92,8 @@ func (p *proof) open(fresh func() *order.Ledger) (*order.Ledger, error) {
 	return l, nil
 }
 
-// openSnapshot verifies a snapshot from the genesis on and returns the state with
-// the ledger that vouches for it. Errors wrap ErrForged.
+// openSnapshot verifies a snapshot from the genesis on, and returns its state and ledger. Errors
+// wrap ErrForged.
 func openSnapshot(data []byte, fresh func() *order.Ledger) (*rollout.State, *order.Ledger, error) {
 	forged := func(err error) (*rollout.State, *order.Ledger, error) {
 		return nil, nil, fmt.Errorf("%w: %w", ErrForged, err)
@@ -119,8 +120,8 @@ func openSnapshot(data []byte, fresh func() *order.Ledger) (*rollout.State, *ord
 	return state, l, nil
 }
 
-// store keeps snapshots in files and lets none in that it cannot verify. Raft
-// would keep a snapshot that Restore refuses, and fail over it at the next start.
+// store is a file snapshot store that accepts only verified snapshots. Raft's own store would keep
+// a snapshot that Restore rejects, and then fail on it at the next start.
 type store struct {
 	raft.SnapshotStore
 	fresh func() *order.Ledger
@@ -138,8 +139,8 @@ func openStore(dir string, log hclog.Logger, fresh func() *order.Ledger, fits fu
 	return &store{SnapshotStore: files, fresh: fresh, fits: fits}, nil
 }
 
-// sweepSnapshots removes snapshots that were being written when power was lost: raft passes
-// them over, and keeps them.
+// sweepSnapshots removes partial snapshots left by a power failure. Raft ignores them but never
+// deletes them.
 func sweepSnapshots(dir string) error {
 	dir = filepath.Join(dir, "snapshots")
 	entries, err := os.ReadDir(dir)
@@ -166,14 +167,14 @@ func (s *store) Create(v raft.SnapshotVersion, index, term uint64, c raft.Config
 	return &checkedSink{SnapshotSink: sink, store: s, index: index, configuration: c}, nil
 }
 
-// checkedSink verifies a snapshot before it counts.
+// checkedSink verifies a snapshot before committing it.
 type checkedSink struct {
 	raft.SnapshotSink
 	store         *store
 	index         uint64
 	configuration raft.Configuration
 	data          bytes.Buffer
-	closed        bool // raft closes what Persist has closed already
+	closed        bool // Raft closes the sink again after Persist
 }
 
 // Write implements io.Writer.
@@ -185,7 +186,7 @@ func (k *checkedSink) Write(p []byte) (int, error) {
 	return k.SnapshotSink.Write(p)
 }
 
-// Close makes the snapshot durable, or refuses it and leaves nothing behind.
+// Close commits the snapshot if it is valid, and discards it otherwise.
 func (k *checkedSink) Close() error {
 	if k.closed {
 		return nil
@@ -204,11 +205,11 @@ func (k *checkedSink) Close() error {
 	return k.SnapshotSink.Close()
 }
 
-// frozen is a snapshot on its way to the disk.
-type frozen []byte
+// encodedSnapshot is a snapshot that is ready to be written.
+type encodedSnapshot []byte
 
 // Persist implements raft.FSMSnapshot.
-func (f frozen) Persist(sink raft.SnapshotSink) error {
+func (f encodedSnapshot) Persist(sink raft.SnapshotSink) error {
 	if _, err := io.Copy(sink, bytes.NewReader(f)); err != nil {
 		return err
 	}
@@ -216,4 +217,4 @@ func (f frozen) Persist(sink raft.SnapshotSink) error {
 }
 
 // Release implements raft.FSMSnapshot.
-func (f frozen) Release() {}
+func (f encodedSnapshot) Release() {}

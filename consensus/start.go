@@ -12,29 +12,28 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// raftConfig derives all of raft's times from H.
+// raftConfig derives all of Raft's timeouts from the heartbeat interval h.
 func (r *Replica) raftConfig() *raft.Config {
 	h := r.cfg.Heartbeat
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(r.cfg.Server)
-	// A leader gives up when it has not heard a quorum for as long as they wait for it.
-	// It need not be sooner, as raft's own h/2 is: nothing here is read under a lease, and
-	// on a full radio an answer takes seconds.
+	// The leader steps down after h without a quorum. Raft's default of h/2 is unnecessary, because
+	// no reads rely on the lease, and it is too short for a congested radio.
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = h, h, h
-	// Followers that miss a commit notice learn of it within twice this time. Raft sends a message
-	// each time even if nothing happens: h/20 would be half of an idle voter's traffic.
+	// A follower that misses a commit notice catches up within twice this time. Raft sends a
+	// message at this interval even when idle, so h/20 would be half of an idle voter's traffic.
 	c.CommitTimeout = h / 10
 	c.MaxAppendEntries = 16
 	c.TrailingLogs = r.cfg.SnapshotEvery / 4
-	// Only this package knows when a snapshot can be certified: compact takes them.
+	// Disable automatic snapshots. compact takes them when the state is certified.
 	c.SnapshotThreshold, c.SnapshotInterval = 1<<62, 365*24*time.Hour
-	c.ShutdownOnRemove = false // a voter without a seat waits for its node to close it
+	c.ShutdownOnRemove = false // a removed voter waits for its node to close it
 	c.NoLegacyTelemetry = true
 	c.Logger = newBridge(r.log)
 	return c
 }
 
-// start opens the log, brings the memory of signatures up to it, and starts raft.
+// start opens the log, reconciles the signing log with it, and starts Raft.
 func (r *Replica) start(ctx context.Context) (_ *engine, _ chan raft.Observation, err error) {
 	conf := r.raftConfig()
 	e := &engine{tasks: &tasks{open: true}}
@@ -56,20 +55,21 @@ func (r *Replica) start(ctx context.Context) (_ *engine, _ chan raft.Observation
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %v", ErrDamaged, err)
 	}
-	if err = r.remember(e, has); err != nil {
+	if err = r.reconcile(e, has); err != nil {
 		return nil, nil, err
 	}
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		// A stream each for heartbeats, entries and commit notices: opening one costs a round trip.
+		// Pool one stream each for heartbeats, entries and commit notices. A new one costs a round
+		// trip.
 		Stream: e.layer, MaxPool: 3, MaxRPCsInFlight: 1, Timeout: timeout, Logger: conf.Logger,
 	})
-	t.TimeoutScale = 4 << 10 // a snapshot may take the timeout for each 4 KiB
+	t.TimeoutScale = 4 << 10 // a snapshot gets one timeout per 4 KiB
 	e.guard = newGuard(t, r.Term, r.fits, e.tasks.spawn)
-	if err = r.begin(conf, e, has); err != nil {
+	if err = r.startRaft(conf, e, has); err != nil {
 		return nil, nil, errors.Join(err, t.Close())
 	}
-	e.disk.armed.Store(true)
-	notices := make(chan raft.Observation, 64) // from raft, which drops what does not fit
+	e.disk.running.Store(true)
+	notices := make(chan raft.Observation, 64) // Raft drops observations if this is full
 	e.raft.RegisterObserver(raft.NewObserver(notices, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.RaftState, raft.LeaderObservation, raft.PeerObservation:
@@ -80,8 +80,8 @@ func (r *Replica) start(ctx context.Context) (_ *engine, _ chan raft.Observation
 	return e, notices, nil
 }
 
-// begin starts raft, which panics over a log that does not go with its snapshots.
-func (r *Replica) begin(conf *raft.Config, e *engine, has bool) (err error) {
+// startRaft starts Raft. It recovers from Raft's panic on a log that does not match the snapshots.
+func (r *Replica) startRaft(conf *raft.Config, e *engine, has bool) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: start raft: %v", ErrDamaged, p)
@@ -98,8 +98,9 @@ func (r *Replica) begin(conf *raft.Config, e *engine, has bool) (err error) {
 	return nil
 }
 
-// remember compares the memory of signatures and of snapshots with the log.
-func (r *Replica) remember(e *engine, has bool) error {
+// reconcile checks for a lost log, loads the last snapshot index, and raises the floor of a damaged
+// signing log. has is true if Raft has existing state.
+func (r *Replica) reconcile(e *engine, has bool) error {
 	r.mu.Lock()
 	lost, newest := r.lost(), r.tally.newest()
 	r.mu.Unlock()
@@ -124,7 +125,7 @@ func (r *Replica) remember(e *engine, has bool) error {
 	return r.signingLog.raiseFloor(max(last, newest))
 }
 
-// configuration is raft's view of an electorate.
+// configuration converts an electorate to a Raft configuration.
 func configuration(e order.Electorate) raft.Configuration {
 	var c raft.Configuration
 	for _, v := range e.Voters {
@@ -133,8 +134,7 @@ func configuration(e order.Electorate) raft.Configuration {
 	return c
 }
 
-// fitsLedger reports whether c can be the configuration of a voter that has
-// verified this much: near one of the electorates so far.
+// fitsLedger returns an error unless c is well-formed and transitional for an electorate in l.
 func fitsLedger(c raft.Configuration, l *order.Ledger) error {
 	if err := wellFormed(c); err != nil {
 		return err
@@ -150,7 +150,7 @@ func fitsLedger(c raft.Configuration, l *order.Ledger) error {
 	return fmt.Errorf("%w: a configuration of %d servers that no electorate had", errGuard, len(c.Servers))
 }
 
-// fits is fitsLedger for what this replica knows, certified or not.
+// fits is like fitsLedger, but also accepts electorates that are not certified yet.
 func (r *Replica) fits(c raft.Configuration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -15,16 +15,16 @@ const (
 	MaxSignedBytes = 512
 )
 
-// A SignedStatement is one voter's signature on its way to another voter.
+// A SignedStatement is the message that carries a voter's signature to another voter.
 type SignedStatement struct {
 	Statement order.Statement
 	Signature envelope.Signature
-	// Certified is the index of the newest order that the sender holds a certificate
-	// for; who knows a newer one answers. It is not signed: a lie costs or saves
-	// the liar a few messages.
+	// Certified is the index of the sender's newest certified order. A receiver with a newer one
+	// replies with it. The field is not signed, since a false value affects only what the sender
+	// receives.
 	Certified uint64
-	// Ahead says instead that the sender does not sign an order at this index, for its
-	// time: the rest of Statement and the signature are then empty but for the key.
+	// Ahead marks an objection: the sender rejects the order at this index because its time is in
+	// the future. The digests and the signature are then zero; only the key is set.
 	Ahead bool
 }
 
@@ -42,7 +42,7 @@ func (s SignedStatement) Encode() []byte {
 	return canonical.Encode(signedWire{Format: SignedFormat, Statement: s.Statement, Signature: s.Signature, Certified: s.Certified, Ahead: s.Ahead})
 }
 
-// DecodeSigned parses a signature; nothing in it is verified: AddSignature does that.
+// DecodeSigned parses a SignedStatement without verifying it. AddSignature verifies it.
 func DecodeSigned(data []byte) (SignedStatement, error) {
 	var w signedWire
 	if err := canonical.DecodeFormat(data, MaxSignedBytes, "signed statement", SignedFormat, &w); err != nil {
@@ -51,14 +51,14 @@ func DecodeSigned(data []byte) (SignedStatement, error) {
 	return SignedStatement{Statement: w.Statement, Signature: w.Signature, Certified: w.Certified, Ahead: w.Ahead}, nil
 }
 
-// Evidence is proof that a voter is hostile: two statements for one index, both
-// with its signature. It may hold at most one such voter of 4.
+// Evidence proves that a voter equivocated: it signed two statements for one index. Four voters
+// tolerate one such voter.
 type Evidence struct {
 	Voter order.Voter
 	A, B  SignedStatement
 }
 
-// String is for people: who, where, and the two orders.
+// String names the voter, the two orders and their index.
 func (e Evidence) String() string {
 	return fmt.Sprintf("member %d signed both %s and %s at g%d/%d", e.Voter.Member,
 		e.A.Statement.Order.Short(), e.B.Statement.Order.Short(), e.A.Statement.Generation, e.A.Statement.Index)

@@ -21,29 +21,29 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// Streams opens and accepts connections between voters. It proves the other
-// side's key; who may talk is decided here.
+// Streams opens and accepts connections between voters. It must authenticate the peer's key. The
+// replica decides which keys are allowed.
 type Streams interface {
 	// Dial connects to the voter with key to.
 	Dial(ctx context.Context, to envelope.Key) (net.Conn, error)
-	// Accept waits for a connection and says whose it is. It fails for good once
-	// Close was called.
+	// Accept waits for a connection and returns it with the peer's key. It always fails after
+	// Close.
 	Accept() (net.Conn, envelope.Key, error)
-	// Close ends Accept. The replica calls it when Run ends; it may come twice.
+	// Close unblocks Accept. The replica calls it when Run ends, possibly twice.
 	Close() error
 }
 
 const (
-	// maxInbound bounds the connections of one voter; raft uses three. More are
-	// closed at once.
+	// maxInbound bounds the connections from one voter; Raft uses three. Further connections are
+	// closed immediately.
 	maxInbound = 8
-	// helloTag opens every connection, then come genesis and the server id that the
-	// dialer means: one robot must never answer for two seats.
+	// helloTag starts every connection. It is followed by the genesis digest and the server ID
+	// being dialled, so that one robot never acts as two Raft servers.
 	helloTag = "starling/raft/1\x00"
 	maxHello = len(helloTag) + manifest.DigestBytes + 1 + 255
 )
 
-// address is what raft knows of a seat: its key and server id, no network address.
+// address returns a voter's Raft address, which is its key and server ID, not a network address.
 func address(v order.Voter) raft.ServerAddress {
 	return raft.ServerAddress(v.Key.String() + "/" + v.Server)
 }
@@ -61,24 +61,24 @@ func parseAddress(a raft.ServerAddress) (envelope.Key, string, error) {
 	return k, server, nil
 }
 
-// streamLayer is raft's stream layer over Streams. Only keys with a seat get through,
-// in both directions, and only connections for this genesis and this server id.
+// streamLayer implements raft.StreamLayer over Streams. It accepts only connections from voters,
+// and only for this genesis and this server ID.
 type streamLayer struct {
-	ctx          context.Context // ends with Run; raft's interface has none to hand on
+	ctx          context.Context // ends with Run; Raft's interface passes no context
 	streams      Streams
 	self         raft.ServerAddress
 	genesis      manifest.Digest
 	server       string
-	seated       func(envelope.Key) bool
-	helloTimeout time.Duration // for one hello
+	isVoter      func(envelope.Key) bool
+	helloTimeout time.Duration // for reading the handshake
 	ready        chan net.Conn // from readHello to Accept; unbuffered, never closed
 
 	mu    sync.Mutex
-	conns []*conn // open ones, oldest first
+	conns []*conn // open connections, oldest first
 	shut  bool
 }
 
-// conn is a connection that the layer can find again.
+// conn is a connection that a streamLayer tracks.
 type conn struct {
 	net.Conn
 	key     envelope.Key
@@ -86,20 +86,20 @@ type conn struct {
 	layer   *streamLayer
 }
 
-func newStreamLayer(ctx context.Context, r *Replica, patient time.Duration) *streamLayer {
+func newStreamLayer(ctx context.Context, r *Replica, helloTimeout time.Duration) *streamLayer {
 	return &streamLayer{
 		ctx: ctx, streams: r.cfg.Streams, self: address(r.self), genesis: r.cfg.GenesisDigest, server: r.cfg.Server,
-		seated: r.seated, helloTimeout: patient, ready: make(chan net.Conn),
+		isVoter: r.isVoter, helloTimeout: helloTimeout, ready: make(chan net.Conn),
 	}
 }
 
-// hello is what the dialer of a connection to server says first.
+// hello returns the handshake that starts a connection to server.
 func (l *streamLayer) hello(server string) []byte {
 	b := append([]byte(helloTag), l.genesis[:]...)
 	return append(append(b, byte(len(server))), server...)
 }
 
-// track keeps c for Close and prune; it reports whether c may live.
+// track registers c for Close and prune. It reports false if c must be closed instead.
 func (l *streamLayer) track(c *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,13 +124,13 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// accept takes connections until Streams is closed. spawn runs each hello.
+// accept accepts connections until Streams is closed. It uses spawn to read each handshake.
 func (l *streamLayer) accept(spawn func(func())) error {
 	for {
 		raw, key, err := l.streams.Accept()
 		if l.ctx.Err() != nil {
 			if err == nil {
-				_ = raw.Close() // the layer is closing; nobody is there to be told
+				_ = raw.Close() // shutting down
 			}
 			return nil
 		}
@@ -138,15 +138,15 @@ func (l *streamLayer) accept(spawn func(func())) error {
 			return fmt.Errorf("consensus: accept connections of voters: %w", err)
 		}
 		c := &conn{Conn: raw, key: key, inbound: true, layer: l}
-		if !l.seated(key) || !l.track(c) {
-			_ = raw.Close() // before a byte of it is read; the stranger learns nothing
+		if !l.isVoter(key) || !l.track(c) {
+			_ = raw.Close() // rejected without reading or replying
 			continue
 		}
 		spawn(func() { l.readHello(c) })
 	}
 }
 
-// readHello reads the hello and hands the connection to raft.
+// readHello checks the handshake and passes the connection to Raft.
 func (l *streamLayer) readHello(c *conn) {
 	want := l.hello(l.server)
 	got := make([]byte, len(want))
@@ -155,7 +155,7 @@ func (l *streamLayer) readHello(c *conn) {
 		_, err = io.ReadFull(c, got)
 	}
 	if err != nil || !bytes.Equal(got, want) || c.SetReadDeadline(time.Time{}) != nil {
-		_ = c.Close() // another generation, another seat, or too slow: the dialer tries again
+		_ = c.Close() // wrong generation or server ID, or timed out; the dialer retries
 		return
 	}
 	select {
@@ -204,9 +204,9 @@ func (l *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 	return c, nil
 }
 
-// prune closes the connections of those who lost their seat.
+// prune closes inbound connections from removed voters.
 func (l *streamLayer) prune() {
-	l.closeIf(func(c *conn) bool { return c.inbound && !l.seated(c.key) })
+	l.closeIf(func(c *conn) bool { return c.inbound && !l.isVoter(c.key) })
 }
 
 func (l *streamLayer) closeIf(f func(*conn) bool) {
@@ -215,12 +215,12 @@ func (l *streamLayer) closeIf(f func(*conn) bool) {
 	l.mu.Unlock()
 	for _, c := range out {
 		if f(c) {
-			_ = c.Close() // whoever reads it learns
+			_ = c.Close() // its reader gets an error
 		}
 	}
 }
 
-// Close implements net.Listener: it ends every connection.
+// Close implements net.Listener. It also closes every connection.
 func (l *streamLayer) Close() error {
 	l.mu.Lock()
 	shut := l.shut
@@ -234,9 +234,9 @@ func (l *streamLayer) Close() error {
 }
 
 // Addr implements net.Listener.
-func (l *streamLayer) Addr() net.Addr { return seatAddr(l.self) }
+func (l *streamLayer) Addr() net.Addr { return voterAddr(l.self) }
 
-type seatAddr string
+type voterAddr string
 
-func (seatAddr) Network() string  { return "starling" }
-func (a seatAddr) String() string { return string(a) }
+func (voterAddr) Network() string  { return "starling" }
+func (a voterAddr) String() string { return string(a) }

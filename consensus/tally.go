@@ -10,14 +10,13 @@ import (
 )
 
 const (
-	// maxCandidates bounds the orders applied and not certified. At the bound the
-	// oldest that leaves the electorate alone is forgotten: a newer one stands for it.
+	// maxCandidates bounds the applied orders that are not certified. At the bound the oldest one
+	// that does not change the electorate is dropped; a newer order supersedes it.
 	maxCandidates = 64
-	// maxPerVoter bounds the signatures kept of one voter; at the bound the one for
-	// the lowest index is forgotten. A voter that floods harms its own seat only,
-	// and repeats what still counts.
+	// maxPerVoter bounds the stored signatures per voter. At the bound the lowest index is dropped.
+	// A flooding voter displaces only its own signatures, and voters resend those still needed.
 	maxPerVoter = 16
-	// maxEvidence bounds the equivocations kept; the first ones stay.
+	// maxEvidence bounds the stored equivocations. Later ones are dropped.
 	maxEvidence = 8
 )
 
@@ -26,19 +25,19 @@ type candidate struct {
 	state     *rollout.State // right after the decision; immutable
 	order     *order.Order
 	statement order.Statement
-	change    bool // of the electorate
+	change    bool // it changes the electorate
 }
 
-// A tally counts voters' signatures on orders and turns a quorum of them into a
-// certificate. It does no I/O, reads no clock and is not safe for concurrent use.
+// A tally counts voters' signatures on orders and turns a quorum of them into a certificate. It
+// does no I/O, reads no clock and is not safe for concurrent use.
 //
-// Signatures may come before the order they are for, and an order may be passed
-// over by a newer one; but an order that changes the electorate stays until it is
-// certified, for nothing after it can be.
+// A signature may arrive before its order, and a newer order may supersede an older one. An order
+// that changes the electorate is kept until it is certified, because no later order can be
+// certified before it.
 type tally struct {
 	ledger     *order.Ledger
 	applied    uint64                             // index of the last decision applied
-	forgotten  uint64                             // candidates up to here may be missing
+	forgotten  uint64                             // candidates up to this index may have been dropped
 	accepted   *rollout.State                     // newest state that is certified or that this voter signed
 	candidates []candidate                        // by ascending index
 	pool       map[envelope.Key][]SignedStatement // by ascending index
@@ -49,12 +48,11 @@ func newTally(l *order.Ledger, start *rollout.State) *tally {
 	return &tally{ledger: l, accepted: start, applied: start.Index, forgotten: start.Index, pool: map[envelope.Key][]SignedStatement{}}
 }
 
-// newest is the index of the newest certified order.
+// newest returns the index of the newest certified order.
 func (t *tally) newest() uint64 { return t.ledger.Newest().Order.Index }
 
-// seat finds the voter with key k in the certified electorate or in one that waits
-// for its certificate.
-func (t *tally) seat(k envelope.Key) (order.Voter, bool) {
+// voter looks up key k in the certified electorate and in the pending ones.
+func (t *tally) voter(k envelope.Key) (order.Voter, bool) {
 	for _, e := range t.electorates() {
 		if i := e.Seat(k); i >= 0 {
 			return e.Voters[i], true
@@ -63,7 +61,7 @@ func (t *tally) seat(k envelope.Key) (order.Voter, bool) {
 	return order.Voter{}, false
 }
 
-// electorates are the certified one, then those that wait for their certificate.
+// electorates returns the certified electorate, followed by the pending ones.
 func (t *tally) electorates() []*order.Electorate {
 	out := []*order.Electorate{t.ledger.Electorate()}
 	for i := range t.candidates {
@@ -74,7 +72,7 @@ func (t *tally) electorates() []*order.Electorate {
 	return out
 }
 
-// former is the electorate before the last certified change, or nil.
+// former returns the electorate before the last certified change, or nil.
 func (t *tally) former() *order.Electorate {
 	switch chain := t.ledger.Chain(); len(chain) {
 	case 0:
@@ -86,9 +84,8 @@ func (t *tally) former() *order.Electorate {
 	}
 }
 
-// apply records that a decision was applied and left this state. It reports
-// whether the order changed and waits for signatures; ErrDiverged says that
-// voters have certified something else at this index.
+// apply records the state after the decision at index. It reports whether there is a new order to
+// sign. It returns ErrDiverged if the voters certified something else at this index.
 func (t *tally) apply(s *rollout.State, index uint64) (bool, error) {
 	before := t.applied
 	t.applied = index
@@ -121,16 +118,15 @@ func (t *tally) apply(s *rollout.State, index uint64) (bool, error) {
 	return true, t.contradicted(index, &c.statement)
 }
 
-// forget drops the oldest candidate that leaves the electorate alone, or the
-// oldest of all.
+// forget drops the oldest candidate that does not change the electorate or, if all do, the oldest.
 func (t *tally) forget() {
 	i := max(0, slices.IndexFunc(t.candidates, func(c candidate) bool { return !c.change }))
 	t.forgotten = max(t.forgotten, t.candidates[i].order.Index)
 	t.candidates = slices.Delete(t.candidates, i, i+1)
 }
 
-// contradicted says ErrDiverged if a quorum signed another statement at index
-// than mine; nil is no order at all.
+// contradicted returns ErrDiverged if a quorum signed a statement other than mine at index. mine is
+// nil if this replica has no order at that index.
 func (t *tally) contradicted(index uint64, mine *order.Statement) error {
 	count := map[order.Statement]int{}
 	for k, of := range t.pool {
@@ -155,8 +151,8 @@ func diverged(index uint64) error {
 	return fmt.Errorf("%w: at index %d voters certified another one", ErrDiverged, index)
 }
 
-// add takes a signature that is known to be right, by a voter with a seat. It
-// reports whether it was new. ErrDiverged is as for apply.
+// add stores a voter's verified signature and reports whether it was new. It returns ErrDiverged
+// like apply.
 func (t *tally) add(s SignedStatement) (bool, error) {
 	k := s.Signature.Key
 	of := t.pool[k]
@@ -185,7 +181,7 @@ func (t *tally) add(s SignedStatement) (bool, error) {
 	return true, nil
 }
 
-// ownStatement is what this replica would say at an index it has applied.
+// ownStatement returns this replica's statement for the candidate at index, or nil.
 func (t *tally) ownStatement(index uint64) *order.Statement {
 	for i := range t.candidates {
 		if t.candidates[i].order.Index == index {
@@ -195,9 +191,9 @@ func (t *tally) ownStatement(index uint64) *order.Statement {
 	return nil
 }
 
-// recordEquivocation keeps two statements of one voter for one index.
+// recordEquivocation stores two conflicting statements from one voter as evidence.
 func (t *tally) recordEquivocation(a, b SignedStatement) {
-	v, _ := t.seat(a.Signature.Key)
+	v, _ := t.voter(a.Signature.Key)
 	known := slices.ContainsFunc(t.evidence, func(e Evidence) bool {
 		return e.A.Signature.Key == a.Signature.Key && e.A.Statement.Index == a.Statement.Index
 	})
@@ -206,7 +202,7 @@ func (t *tally) recordEquivocation(a, b SignedStatement) {
 	}
 }
 
-// reset starts over at a state that a snapshot brought, certified by p.
+// reset restarts the tally from a snapshot's state s, which l certifies.
 func (t *tally) reset(s *rollout.State, l *order.Ledger) error {
 	if t.ledger.Newest().Order.Pointer().Before(l.Newest().Order.Pointer()) {
 		t.ledger = l
@@ -217,8 +213,7 @@ func (t *tally) reset(s *rollout.State, l *order.Ledger) error {
 	return nil
 }
 
-// waiting are the candidates that want signatures: every change of electorate and
-// the newest n.
+// waiting returns the candidates that need signatures: all voter changes and the newest n.
 func (t *tally) waiting(n int) []candidate {
 	var out []candidate
 	for i, c := range t.candidates {
@@ -229,7 +224,7 @@ func (t *tally) waiting(n int) []candidate {
 	return out
 }
 
-// signed notes that this voter signed c: the next check starts from there.
+// signed records that this voter signed c, which becomes the Checker's previous state.
 func (t *tally) signed(c candidate) {
 	if c.state.Index > t.accepted.Index {
 		t.accepted = c.state

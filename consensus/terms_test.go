@@ -38,7 +38,7 @@ func TestHeartbeatsRaiseNoTermFar(t *testing.T) {
 // termInflater accepts connections for a captured voter, which opens none.
 type termInflater struct{ *port }
 
-func (a termInflater) Addr() net.Addr { return seatAddr("termTeller") }
+func (a termInflater) Addr() net.Addr { return voterAddr("termTeller") }
 func (a termInflater) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 	return nil, net.ErrClosed
 }
@@ -107,10 +107,10 @@ func TestAnswersRaiseNoTermFar(t *testing.T) {
 // Whoever is new learns of a term that has come far.
 func TestANewVoterFollowsAHighTerm(t *testing.T) {
 	g := newGuard(nil, func() uint64 { return 0 }, nil, nil)
-	require.NoError(t, g.leap(30*maxTermLeap))
-	require.Error(t, g.leap(math.MaxUint64/4))
+	require.NoError(t, g.checkTerm(30*maxTermLeap))
+	require.Error(t, g.checkTerm(math.MaxUint64/4))
 	g.term = func() uint64 { return 1 }
-	require.Error(t, g.leap(30*maxTermLeap))
+	require.Error(t, g.checkTerm(30*maxTermLeap))
 }
 
 // partialSnapshot is a snapshot of which a part comes, until it is closed.

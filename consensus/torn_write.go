@@ -9,9 +9,9 @@ import (
 	"slices"
 )
 
-// markKey is the key of a record that begins every write: its value is the place of the
-// record in the file. A write begins when the one before is on the disk, so that nothing
-// before a mark can have been torn by a power failure. Raft has no such key.
+// markKey is the key of the marker record that starts every write. Its value is the record's own
+// file offset. A write starts only after the previous one is synced, so a power failure cannot tear
+// data before a marker. Raft does not use this key.
 const markKey = "@"
 
 func appendMark(b []byte, at int64) []byte {
@@ -22,18 +22,18 @@ func isMark(payload []byte) bool {
 	return bytes.HasPrefix(payload, []byte{recordStable, byte(len(markKey)), markKey[0]})
 }
 
-// errTorn is a record at the end of the file that is not whole.
+// errTorn indicates an incomplete record at the end of the file.
 var errTorn = errors.New("torn")
 
-// torn reports whether the record at byte at of a log, which cannot be read for the reason
-// why, belongs to the last write. marked says that there was a mark before it; where there
-// is none only a record that ends with the file counts as torn.
+// torn reports whether the record at offset at, which failed to parse with error why, belongs to
+// the last write. marked is true if a marker precedes it. Without a marker, only a record that
+// reaches the end of the file counts as torn.
 func torn(data []byte, at int64, marked bool, why error) bool {
-	return (marked || errors.Is(why, errTorn)) && !marks(data, at+1)
+	return (marked || errors.Is(why, errTorn)) && !hasMark(data, at+1)
 }
 
-// marks reports whether a write begins at byte from or after it.
-func marks(data []byte, from int64) bool {
+// hasMark reports whether there is a marker at or after offset from.
+func hasMark(data []byte, from int64) bool {
 	head := appendMark(nil, 0)
 	for at := from; at+int64(len(head)) <= int64(len(data)); at++ {
 		n := bytes.Index(data[at:], head[:4])
@@ -56,7 +56,7 @@ func readRecord(data []byte) ([]byte, int, error) {
 	size := int64(binary.BigEndian.Uint32(data))
 	if size == 0 || size > maxRecordBytes {
 		if zero(data) {
-			return nil, 0, errTorn // the file grew before its bytes arrived
+			return nil, 0, errTorn // the file was extended before its data was written
 		}
 		return nil, 0, fmt.Errorf("a record of %d bytes", size)
 	}

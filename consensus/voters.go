@@ -12,26 +12,27 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// preparedFor is how many heartbeats a prepared voter keeps its place in raft while
-// its set-voters decision is awaited.
+// preparedFor is for how many heartbeats a prepared voter stays in the Raft configuration while its
+// set-voters decision is pending.
 const preparedFor = 60
 
-// A seat changes hands in this order, so that raft never counts on somebody who
-// is not there and no certificate is ever out of reach:
+// A voter is replaced in these steps, so that Raft never depends on an absent server and a
+// certificate is always possible:
 //
-//	PrepareVoter   the new one catches up without a vote, then gets one in raft
-//	Endorse        a quorum of the voters sign that they want it: rollout.SetVoters
-//	set-voters     the decision; certified by a quorum of the old and of the new
-//	reconfigure    the one that left is removed from raft
+//	PrepareVoter   the new server catches up as a non-voter, then becomes a Raft voter
+//	Endorse        a quorum of the voters signs the change; see rollout.SetVoters
+//	set-voters     the decision is certified by quorums of the old and the new voters
+//	reconfigure    the old server is removed from Raft
 //
-// Apply asks for the endorsements, so that a captured leader cannot have a change
-// applied that the others would never certify. One that it proposes too early, with
-// genuine endorsements, is brought to its end by reconfigure under the next leader.
+// Apply requires the endorsements, so a compromised leader cannot apply a change that the other
+// voters would never certify. If it proposes a properly endorsed change too early, reconfigure
+// completes the change under the next leader.
 
-// PrepareVoter lets v catch up and makes it a voter of raft, so that a set-voters
-// decision can seat it: before voters are asked to endorse that. v's replica must run. On the leader only, ErrNotLeader elsewhere.
-// It waits until v has caught up; if ctx ends first, v stays without a vote and is
-// removed after a while. It may be repeated.
+// PrepareVoter adds v to Raft, waits until it has caught up, and promotes it to a Raft voter. Call
+// it before collecting endorsements for v, while v's replica is running. It may be repeated.
+//
+// It returns ErrNotLeader on a follower. If ctx ends first, v remains a non-voter and is removed
+// later.
 func (r *Replica) PrepareVoter(ctx context.Context, v order.Voter) error {
 	e := r.engine.Load()
 	if e == nil {
@@ -55,21 +56,21 @@ func (r *Replica) PrepareVoter(ctx context.Context, v order.Voter) error {
 	if len(c.Servers) > len(r.State().Electorate.Voters)+1 {
 		return fmt.Errorf("%w: another seat is changing hands, wait until it has", ErrRefused)
 	}
-	if err := r.leading(e.await(ctx, e.raft.AddNonvoter(id, addr, 0, r.cfg.Heartbeat))); err != nil {
+	if err := r.leadershipError(e.await(ctx, e.raft.AddNonvoter(id, addr, 0, r.cfg.Heartbeat))); err != nil {
 		return fmt.Errorf("add member %d without a vote: %w", v.Member, err)
 	}
 	if err := r.caughtUp(ctx, e, v); err != nil {
 		return err
 	}
-	if err := r.leading(e.await(ctx, e.raft.AddVoter(id, addr, 0, r.cfg.Heartbeat))); err != nil {
+	if err := r.leadershipError(e.await(ctx, e.raft.AddVoter(id, addr, 0, r.cfg.Heartbeat))); err != nil {
 		return fmt.Errorf("give member %d a vote: %w", v.Member, err)
 	}
 	r.holdServer(v.Server)
 	return nil
 }
 
-// Prepared reports whether v has a vote in raft, as far as this voter knows: before
-// that a voter endorses nothing that seats v.
+// Prepared reports whether v is a voter in this replica's Raft configuration. Voters endorse adding
+// v only after that.
 func (r *Replica) Prepared(v order.Voter) bool {
 	e := r.engine.Load()
 	return e != nil && suffrage(e.raft.GetConfiguration().Configuration(), v) == raft.Voter
@@ -82,15 +83,15 @@ func (r *Replica) holdServer(server string) {
 	r.prepared[server] = time.Now().Add(preparedFor * r.cfg.Heartbeat)
 }
 
-// caughtUp waits until v has acknowledged all that is in the log now.
+// caughtUp waits until v has acknowledged the log's current last index.
 func (r *Replica) caughtUp(ctx context.Context, e *engine, v order.Voter) error {
 	goal := e.raft.LastIndex()
-	look := time.NewTicker(max(r.cfg.Heartbeat/4, 5*time.Millisecond))
-	defer look.Stop()
+	ticker := time.NewTicker(max(r.cfg.Heartbeat/4, 5*time.Millisecond))
+	defer ticker.Stop()
 	for e.guard.acknowledged(raft.ServerID(v.Server)) < goal {
 		r.holdServer(v.Server)
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return fmt.Errorf("member %d has caught up to %d of %d: %w", v.Member, e.guard.acknowledged(raft.ServerID(v.Server)), goal, ctx.Err())
 		}
@@ -109,8 +110,7 @@ func (r *Replica) raftServers(ctx context.Context, e *engine) (raft.Configuratio
 	return f.Configuration(), nil
 }
 
-// suffrage is what v may do in c; raft.Staging, which raft no longer uses, stands
-// for nothing.
+// suffrage returns v's suffrage in c. It returns the obsolete raft.Staging if v is absent.
 func suffrage(c raft.Configuration, v order.Voter) raft.ServerSuffrage {
 	for _, s := range c.Servers {
 		if s.ID == raft.ServerID(v.Server) && s.Address == address(v) {
@@ -120,9 +120,8 @@ func suffrage(c raft.Configuration, v order.Voter) raft.ServerSuffrage {
 	return raft.Staging
 }
 
-// mayChange refuses a change of seats that could not be certified or that raft is
-// not ready for. It binds honest leaders only; what all replicas rely on, Apply
-// checks itself.
+// mayChange rejects a voter change that could not be certified or that Raft is not ready for. It
+// constrains only honest leaders; Apply enforces the rules that all replicas depend on.
 func (r *Replica) mayChange(ctx context.Context, e *engine, d *rollout.SetVoters) error {
 	r.mu.Lock()
 	certified, length := r.tally.ledger.Electorate().Version, len(r.tally.ledger.Chain())
@@ -146,16 +145,16 @@ func (r *Replica) mayChange(ctx context.Context, e *engine, d *rollout.SetVoters
 	return nil
 }
 
-// reconfigure brings raft's configuration in line with the certified electorate, while
-// this voter leads.
+// reconfigure keeps Raft's configuration in line with the certified electorate while this voter is
+// the leader.
 func (r *Replica) reconfigure(ctx context.Context, e *engine) error {
-	again := time.NewTicker(r.cfg.Heartbeat)
-	defer again.Stop()
+	ticker := time.NewTicker(r.cfg.Heartbeat)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-again.C:
+		case <-ticker.C:
 		}
 		if !r.IsLeader() {
 			continue
@@ -175,28 +174,28 @@ func (r *Replica) reconfigureOnce(ctx context.Context, e *engine) error {
 	if err != nil {
 		return err
 	}
-	// Who is to certify a change must apply it first, and have a vote in raft by the
-	// time that the one which leaves is listened to no more: that is at the certificate.
+	// A new voter must apply the change before it can sign it. It also needs its Raft vote before
+	// the certificate exists, because the removed voter is disconnected at that point.
 	for _, v := range applied.Voters {
 		if suffrage(c, v) != raft.Voter {
 			r.log.Info("voter added to raft", "member", v.Member, "server", v.Server)
-			return r.leading(e.await(ctx, e.raft.AddVoter(raft.ServerID(v.Server), address(v), 0, r.cfg.Heartbeat)))
+			return r.leadershipError(e.await(ctx, e.raft.AddVoter(raft.ServerID(v.Server), address(v), 0, r.cfg.Heartbeat)))
 		}
 	}
 	if applied.Version != want.Version {
-		return nil // a change is under way: both sides still count
+		return nil // a change is pending; old and new voters are both needed
 	}
 	for _, s := range c.Servers {
 		_, server, err := parseAddress(s.Address)
-		seated := slices.ContainsFunc(want.Voters, func(v order.Voter) bool { return v.Server == server && address(v) == s.Address })
-		if err != nil || seated || r.isHeld(server) {
+		isVoter := slices.ContainsFunc(want.Voters, func(v order.Voter) bool { return v.Server == server && address(v) == s.Address })
+		if err != nil || isVoter || r.isHeld(server) {
 			continue
 		}
 		if server == r.cfg.Server {
 			return r.HandOver(ctx) // the next leader removes this one
 		}
 		r.log.Info("voter removed from raft", "server", server)
-		return r.leading(e.await(ctx, e.raft.RemoveServer(s.ID, 0, r.cfg.Heartbeat)))
+		return r.leadershipError(e.await(ctx, e.raft.RemoveServer(s.ID, 0, r.cfg.Heartbeat)))
 	}
 	return nil
 }

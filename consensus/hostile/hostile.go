@@ -1,5 +1,4 @@
-// Package hostile speaks raft as a captured voter may, for simulations of what the other
-// voters must bear.
+// Package hostile acts as a compromised Raft voter, for simulations that test the honest voters.
 package hostile
 
 import (
@@ -20,26 +19,27 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// Streams are the connections of the captured seat with other voters, as a replica has them.
+// Streams connects the compromised voter to the other voters, like consensus.Streams.
 type Streams interface {
 	Dial(ctx context.Context, to envelope.Key) (net.Conn, error)
 	Accept() (net.Conn, envelope.Key, error)
 	Close() error
 }
 
-// A Voter is a seat in the wrong hands.
+// A Voter is a compromised voter.
 type Voter struct {
 	Key        envelope.Key
 	Streams    Streams
 	Genesis    manifest.Digest
 	Electorate *order.Electorate
-	Call       time.Duration // one message and its answer
-	Every      time.Duration // between two rounds of lies
-	Lies       func() bool   // asked before each heartbeat and answer
+	Call       time.Duration // timeout of one RPC
+	Every      time.Duration // interval between forged heartbeats
+	Lies       func() bool   // called before each heartbeat and response; false skips a heartbeat
 }
 
-// ClaimLastTerm tells the other voters, in every way that raft has, of a term after which no
-// election can come, and begins to send each a snapshot that never ends. It returns when ctx ends.
+// ClaimLastTerm sends the maximum term, which would prevent further elections, in heartbeats and in
+// all responses. It also sends each voter a snapshot that never completes. It returns when ctx
+// ends.
 func (v *Voter) ClaimLastTerm(ctx context.Context) error {
 	at := v.Electorate.Seat(v.Key)
 	if at < 0 {
@@ -49,7 +49,7 @@ func (v *Voter) ClaimLastTerm(ctx context.Context) error {
 	me := v.Electorate.Voters[at]
 	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(me.Server), Addr: []byte(address(me))}
 	var all sync.WaitGroup
-	all.Go(func() { v.answer(ctx, t) })
+	all.Go(func() { v.respond(ctx, t) })
 	for _, to := range v.Electorate.Voters {
 		if to.Key == v.Key {
 			continue
@@ -66,10 +66,10 @@ func (v *Voter) ClaimLastTerm(ctx context.Context) error {
 	return t.Close()
 }
 
-// beat sends one voter heartbeats. That they are refused is what the simulation is about.
+// beat sends forged heartbeats to one voter, which is expected to reject them.
 func (v *Voter) beat(ctx context.Context, t *raft.NetworkTransport, to order.Voter, head raft.RPCHeader) {
-	again := time.NewTicker(v.Every)
-	defer again.Stop()
+	ticker := time.NewTicker(v.Every)
+	defer ticker.Stop()
 	for {
 		if v.Lies() {
 			_ = t.AppendEntries(raft.ServerID(to.Server), address(to), &raft.AppendEntriesRequest{RPCHeader: head, Term: math.MaxUint64}, &raft.AppendEntriesResponse{})
@@ -77,13 +77,13 @@ func (v *Voter) beat(ctx context.Context, t *raft.NetworkTransport, to order.Vot
 		select {
 		case <-ctx.Done():
 			return
-		case <-again.C:
+		case <-ticker.C:
 		}
 	}
 }
 
-// answer answers who asks for a vote, or leads.
-func (v *Voter) answer(ctx context.Context, t *raft.NetworkTransport) {
+// respond replies to vote requests and AppendEntries with the maximum term.
+func (v *Voter) respond(ctx context.Context, t *raft.NetworkTransport) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -104,7 +104,7 @@ func (v *Voter) answer(ctx context.Context, t *raft.NetworkTransport) {
 	}
 }
 
-// endless is a reader of which nothing comes until ctx ends.
+// endless is a reader that blocks until ctx ends.
 type endless struct{ ctx context.Context }
 
 func (e endless) Read([]byte) (int, error) {
@@ -112,16 +112,16 @@ func (e endless) Read([]byte) (int, error) {
 	return 0, io.ErrUnexpectedEOF
 }
 
-// layer is raft's stream layer over the seat's connections.
+// layer implements raft.StreamLayer over the voter's Streams.
 type layer struct{ *Voter }
 
-// hello is how each connection between voters begins.
+// hello returns the handshake that starts a connection between voters.
 func (l layer) hello(server string) []byte {
 	b := append([]byte("starling/raft/1\x00"), l.Genesis[:]...)
 	return append(append(b, byte(len(server))), server...)
 }
 
-// Accept takes a connection and its hello.
+// Accept accepts a connection and discards its handshake.
 func (l layer) Accept() (net.Conn, error) {
 	c, _, err := l.Streams.Accept()
 	if err != nil {
@@ -163,7 +163,7 @@ func (l layer) Close() error { return l.Streams.Close() }
 // Addr implements net.Listener.
 func (l layer) Addr() net.Addr { return &net.UnixAddr{Name: l.Key.Short(), Net: "starling"} }
 
-// address is what raft calls a seat.
+// address returns a voter's Raft address.
 func address(v order.Voter) raft.ServerAddress {
 	return raft.ServerAddress(v.Key.String() + "/" + v.Server)
 }

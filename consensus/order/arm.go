@@ -11,8 +11,8 @@ import (
 // ArmFormat is the newest format of Armed and Ack this build reads and writes.
 const ArmFormat = 1
 
-// Armed is a robot's word that it is about to switch, and its question whether
-// its order is still the newest. It is signed by the robot.
+// Armed is a robot's signed request to switch. It announces the switch and checks that the robot's
+// order is still the newest.
 type Armed struct {
 	Format     uint            `cbor:"0,keyasint"`
 	Robot      member.Index    `cbor:"1,keyasint"`
@@ -23,21 +23,21 @@ type Armed struct {
 	Component  string          `cbor:"6,keyasint"`
 	Release    manifest.Digest `cbor:"7,keyasint"`
 	Empty      bool            `cbor:"8,keyasint"` // the robot runs nothing of this component yet
-	// Sequence is that of the robot's last health report before the question: a later
-	// one that says it is at rest ends what was granted.
+	// Sequence is the sequence number of the robot's last health report before the request. A later
+	// report that shows the robot idle ends the grant.
 	Sequence uint64 `cbor:"9,keyasint"`
 }
 
-// Ack is one voter's answer to Armed. It is signed by the voter.
+// Ack is a voter's signed response to Armed.
 type Ack struct {
 	Format uint            `cbor:"0,keyasint"`
 	Voter  member.Index    `cbor:"1,keyasint"`
-	Armed  manifest.Digest `cbor:"2,keyasint"` // of the Armed envelope, and so of its nonce
+	Armed  manifest.Digest `cbor:"2,keyasint"` // digest of the Armed envelope, which includes the nonce
 	OK     bool            `cbor:"3,keyasint"`
 	// Generation and Index are the newest order the voter knows.
 	Generation uint32 `cbor:"4,keyasint"`
 	Index      uint64 `cbor:"5,keyasint"`
-	Reason     string `cbor:"6,keyasint"` // why not; at most member.MaxReason bytes
+	Reason     string `cbor:"6,keyasint"` // reason for a refusal; at most member.MaxReason bytes
 }
 
 // Seal puts a into an unsigned envelope.
@@ -50,7 +50,7 @@ func (a *Ack) Seal(swarm string) *envelope.Envelope {
 	return envelope.New(envelope.Ack, ArmFormat, envelope.SwarmScope(swarm), a)
 }
 
-// OpenArmed verifies and parses the question of the robot with this key.
+// OpenArmed verifies and parses a request signed by robot.
 func OpenArmed(data []byte, swarm string, robot envelope.Key) (*Armed, *envelope.Envelope, error) {
 	e, err := envelope.Decode(data, envelope.Armed)
 	if err != nil {
@@ -69,7 +69,7 @@ func OpenArmed(data []byte, swarm string, robot envelope.Key) (*Armed, *envelope
 	return &a, e, nil
 }
 
-// OpenAck verifies and parses the answer of voter v to the question with digest armed.
+// OpenAck verifies and parses voter v's response to the request with digest armed.
 func OpenAck(data []byte, swarm string, v Voter, armed manifest.Digest) (*Ack, error) {
 	e, err := envelope.Decode(data, envelope.Ack)
 	if err != nil {

@@ -21,8 +21,8 @@ const (
 	statementDomain = "starling/certificate/1\x00"
 )
 
-// A Statement is what a voter signs: at this index the order is this, and the
-// whole replicated state, of which the order is a part, is that.
+// A Statement is what a voter signs: the digests of the order and of the whole replicated state at
+// one log index.
 type Statement struct {
 	_          struct{} `cbor:",toarray"`
 	Swarm      string
@@ -36,20 +36,20 @@ func (s *Statement) signed() []byte {
 	return append([]byte(statementDomain), canonical.Encode(s)...)
 }
 
-// Sign is a voter's signature on s. A voter that signs two statements for one
-// generation and index proves itself hostile: see consensus.Replica.
+// Sign returns a voter's signature on s. Signing two statements for the same generation and index
+// proves that a voter is faulty; see consensus.Evidence.
 func (s *Statement) Sign(priv ed25519.PrivateKey) envelope.Signature {
 	out := envelope.Signature{Key: envelope.KeyOf(priv)}
 	copy(out.Sig[:], ed25519.Sign(priv, s.signed()))
 	return out
 }
 
-// Verify reports whether sig is a right signature on s by the key it names.
+// Verify reports whether sig is a valid signature on s by sig.Key.
 func (s *Statement) Verify(sig envelope.Signature) bool {
 	return ed25519.Verify(sig.Key[:], s.signed(), sig.Sig[:])
 }
 
-// A Certificate is voters' signatures on a statement. Signatures are sorted by key.
+// A Certificate holds voters' signatures on a statement, sorted by key.
 type Certificate struct {
 	Format     uint                 `cbor:"0,keyasint"`
 	Statement  Statement            `cbor:"1,keyasint"`
@@ -71,7 +71,7 @@ func DecodeCertificate(data []byte) (*Certificate, error) {
 	return &c, nil
 }
 
-// NewCertificate puts signatures that are known to be right on a statement.
+// NewCertificate builds a certificate from signatures that the caller has verified.
 func NewCertificate(s Statement, sigs []envelope.Signature) *Certificate {
 	sigs = slices.Clone(sigs)
 	slices.SortStableFunc(sigs, func(a, b envelope.Signature) int { return slices.Compare(a.Key[:], b.Key[:]) })
@@ -92,15 +92,15 @@ func (c *Certificate) By(e *Electorate) bool {
 	return len(good) >= Quorum(len(e.Voters))
 }
 
-// A Proven is an order with the certificate for it. The certificate of a
-// genesis' own order is nil: the genesis proves it.
+// A Proven is an order with its certificate. Certificate is nil for the order in a genesis, which
+// is authenticated by the genesis signature.
 type Proven struct {
 	Order       *Order
 	Certificate *Certificate
 }
 
-// Names reports whether the certificate is for this order.
-func (p Proven) names() error {
+// checkMatch returns an error unless the certificate is for this order.
+func (p Proven) checkMatch() error {
 	s := &p.Certificate.Statement
 	if s.Swarm != p.Order.Swarm || s.Generation != p.Order.Generation || s.Index != p.Order.Index || s.Order != p.Order.Digest() {
 		return fmt.Errorf("%w: the certificate is for another order", ErrUncertified)

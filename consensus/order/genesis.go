@@ -15,28 +15,27 @@ const GenesisFormat = 1
 type Genesis struct {
 	Format uint  `cbor:"0,keyasint"`
 	Order  Order `cbor:"1,keyasint"`
-	// After is the newest order that the operator knew of the generation before;
-	// its zero value in the first generation.
+	// After is the previous generation's newest order that the operator knew of. It is zero in the
+	// first generation.
 	After  Pointer `cbor:"2,keyasint"`
 	Reason string  `cbor:"3,keyasint"`
-	// Roles are the keys that count when the generation starts; publishing new
-	// trust metadata changes them.
+	// Roles are the generation's initial signing keys. Publishing new trust metadata changes them.
 	Roles Roles `cbor:"4,keyasint"`
 	// Counters are the highest intent counters known, by key.
 	Counters []Counter `cbor:"5,keyasint"`
 }
 
-// Roles says which keys may sign what, as delegated by the trust root.
+// Roles lists the keys for each signing role, as delegated by the trust root.
 type Roles struct {
 	Plan       envelope.Keys `cbor:"0,keyasint" json:"plan"` // plans, intents, publishing
 	Roster     envelope.Keys `cbor:"1,keyasint" json:"roster"`
 	Genesis    envelope.Keys `cbor:"2,keyasint" json:"genesis"`
 	Report     envelope.Keys `cbor:"3,keyasint" json:"report"`      // sim and hil
-	Estop      envelope.Keys `cbor:"4,keyasint" json:"estop"`       // to halt
-	EstopClear envelope.Keys `cbor:"5,keyasint" json:"estop_clear"` // to end a halt
+	Estop      envelope.Keys `cbor:"4,keyasint" json:"estop"`       // freezes updates
+	EstopClear envelope.Keys `cbor:"5,keyasint" json:"estop_clear"` // ends a freeze
 }
 
-// Check reports the first role whose keys could not work; errors wrap ErrInvalid.
+// Check returns an error, wrapping ErrInvalid, for the first role with an invalid key set.
 func (r *Roles) Check() error {
 	for _, role := range []struct {
 		name string
@@ -56,7 +55,7 @@ type Counter struct {
 	Value uint64
 }
 
-// MaxCounters bounds the operators' keys that have ever sent an intent.
+// MaxCounters bounds the operator keys whose intent counters are tracked.
 const MaxCounters = 16
 
 // Seal puts g into an unsigned envelope.

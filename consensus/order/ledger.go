@@ -8,13 +8,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// MaxChain bounds the electorate changes that a Ledger follows at once; a
-// robot further behind takes several steps.
+// MaxChain bounds the voter changes that a Ledger follows at once. A robot that is further behind
+// catches up in several steps.
 const MaxChain = 64
 
-// A Ledger is what one robot has verified of its swarm's orders. It never goes
-// back. It is not safe for concurrent use, and does no I/O: whoever owns it
-// saves Newest and Chain before acting on them and loads them with NewLedger.
+// A Ledger holds the orders that one robot has verified. It only moves forward. It does no I/O and
+// is not safe for concurrent use. Its owner must save Newest and Chain before acting on them, and
+// restores them with NewLedger and Accept.
 type Ledger struct {
 	genesis *Genesis
 	digest  manifest.Digest // of the genesis envelope
@@ -27,21 +27,22 @@ func NewLedger(g *Genesis, e *envelope.Envelope) *Ledger {
 	return &Ledger{genesis: g, digest: e.Digest(), newest: Proven{Order: &g.Order}}
 }
 
-// Newest is the newest order verified.
+// Newest returns the newest verified order.
 func (l *Ledger) Newest() Proven { return l.newest }
 
-// Chain holds the orders of this generation that changed the electorate, oldest
-// first: what another robot needs to get from the genesis to Newest.
+// Chain returns this generation's orders that changed the electorate, oldest first. Another robot
+// needs them to verify Newest from the genesis.
 func (l *Ledger) Chain() []Proven { return l.chain }
 
-// Genesis is where the ledger's generation started.
+// Genesis returns the start of the ledger's generation.
 func (l *Ledger) Genesis() *Genesis { return l.genesis }
 
-// GenesisDigest names the genesis; it is the Parent of orders of the first electorate.
+// GenesisDigest returns the digest of the genesis envelope. It is the Parent of the first
+// electorate's orders.
 func (l *Ledger) GenesisDigest() manifest.Digest { return l.digest }
 
-// electorateAfter returns who decides after the first n changes of the electorate, and
-// what the orders that they certify must name as Parent.
+// electorateAfter returns the voters after the first n changes, and the Parent that their orders
+// must have.
 func (l *Ledger) electorateAfter(n int) (*Electorate, manifest.Digest) {
 	if n == 0 {
 		return &l.genesis.Order.Electorate, l.digest
@@ -50,17 +51,18 @@ func (l *Ledger) electorateAfter(n int) (*Electorate, manifest.Digest) {
 	return &o.Electorate, o.Digest()
 }
 
-// Electorate is who decides now.
+// Electorate returns the current voters.
 func (l *Ledger) Electorate() *Electorate {
 	e, _ := l.electorateAfter(len(l.chain))
 	return e
 }
 
-// Accept takes a newer order. An order that changes the electorate needs a quorum
-// of both the old and the new one. It returns ErrOld for one that is not newer
-// (nil if it is the same), ErrFork if one index has two certified orders, and
-// ErrUncertified if the proof is not enough: then ask a peer for the Chain. ErrFork
-// is never returned on the signatures of less than a quorum.
+// Accept verifies and stores a newer order. An order that changes the electorate needs quorums of
+// both the old and the new voters. Accepting the newest order again returns nil.
+//
+// It returns ErrOld for an older order, and ErrFork if one index has two certified orders. ErrFork
+// always rests on a quorum of signatures. ErrUncertified means that the proof is insufficient; the
+// caller should then request the Chain from a peer.
 func (l *Ledger) Accept(p Proven) error {
 	o := p.Order
 	if o.Swarm != l.newest.Order.Swarm || o.Generation != l.newest.Order.Generation {
@@ -69,7 +71,7 @@ func (l *Ledger) Accept(p Proven) error {
 	if p.Certificate == nil {
 		return fmt.Errorf("%w: no certificate", ErrUncertified)
 	}
-	if err := p.names(); err != nil {
+	if err := p.checkMatch(); err != nil {
 		return err
 	}
 	change, err := l.follows(p)
@@ -79,8 +81,8 @@ func (l *Ledger) Accept(p Proven) error {
 	return l.advance(p, change)
 }
 
-// follows says whether the order of p changes the electorate. Its error is nil only
-// if those who must have certified the order did.
+// follows verifies that the required voters certified p, and reports whether p changes the
+// electorate.
 func (l *Ledger) follows(p Proven) (change bool, err error) {
 	o := p.Order
 	e, parent := l.electorateAfter(len(l.chain))
@@ -95,7 +97,7 @@ func (l *Ledger) follows(p Proven) (change bool, err error) {
 		if !p.Certificate.By(&o.Electorate) {
 			return false, fmt.Errorf("%w: %s has no quorum of its new voters", ErrUncertified, o.Pointer())
 		}
-		if o.Parent != parent { // an order after the change, whose voters are a quorum of both
+		if o.Parent != parent { // a later order, signed by quorums of both electorates
 			return false, fmt.Errorf("%w: %s comes after a change of voters that is not known here", ErrUncertified, o.Pointer())
 		}
 		return true, nil
@@ -107,8 +109,8 @@ func (l *Ledger) follows(p Proven) (change bool, err error) {
 	return false, nil
 }
 
-// uncertified is the error for an order that the electorate has not certified. It is a
-// fork if the electorate before has: then it changed the voters in two ways.
+// uncertified returns the error for an order that the current voters did not certify. It is ErrFork
+// if the previous voters did, because they then certified two different voter changes.
 func (l *Ledger) uncertified(p Proven) error {
 	o, n := p.Order, len(l.chain)
 	if e, _ := l.electorateAfter(n); n > 0 && o.Electorate.Version == e.Version {

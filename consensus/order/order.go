@@ -1,12 +1,10 @@
-// Package order holds what the swarm has decided, in the form that a robot can
-// check alone.
+// Package order defines the swarm's decisions in a form that a robot can verify by itself.
 //
-// An Order is everything that a robot needs to know of the replicated state: who
-// votes, what is active, what is quarantined, and how far a rollout has been
-// opened. A Certificate is the signatures of a quorum of voters on one order. A
-// Genesis starts a generation: it names the founding voters and the first
-// order, and is signed by the operator. A Ledger holds the newest order that a
-// robot has verified, follows the voters as they change, and refuses to go back.
+// An Order is the part of the replicated state that robots need: the voters, the active and blocked
+// releases, and the progress of the rollout. A Certificate holds the signatures of a quorum of
+// voters on one order. A Genesis, signed by the operator, bootstraps a generation with its first
+// voters and its first order. A Ledger holds the newest order that a robot has verified, follows
+// voter changes, and rejects older orders.
 package order
 
 import (
@@ -23,9 +21,8 @@ import (
 const (
 	// Format is the newest order format this build reads and writes.
 	Format = 1
-	// Level is the newest feature level this build can replicate. What came with each:
-	// 2, plans that limit transfers; 3, plans that choose robots, and components that roll out
-	// beside each other; 4, plans that watch metrics.
+	// Level is the highest feature level that this build supports. Level 2 adds transfer limits,
+	// level 3 adds robot selection and concurrent rollouts, and level 4 adds metric comparisons.
 	Level = 4
 	// MaxBytes bounds an encoded order.
 	MaxBytes = 4 << 10
@@ -33,55 +30,55 @@ const (
 	MaxVoters = 7
 	// MaxComponents bounds the components of a swarm.
 	MaxComponents = 8
-	// MaxQuarantine bounds the quarantined releases; the oldest falls out. With
-	// all else at its longest, 20 of them just fit MaxBytes.
+	// MaxQuarantine bounds the blocked releases in an order; the oldest is dropped. With all other
+	// fields at their longest, 20 just fit into MaxBytes.
 	MaxQuarantine = 20
-	// MaxReasonBytes bounds the sentence that says why a rollout stands as it does.
+	// MaxReasonBytes bounds the message that explains a rollout's status.
 	MaxReasonBytes = 240
 )
 
 var (
-	// ErrInvalid is wrapped by every complaint about an order's contents.
+	// ErrInvalid is wrapped by every error about an order's contents.
 	ErrInvalid = errors.New("order: invalid")
-	// ErrUncertified is returned when too few of the right voters have signed.
+	// ErrUncertified is returned if an order lacks a quorum of the required voters.
 	ErrUncertified = errors.New("order: not certified by a quorum of its voters")
-	// ErrOld is returned for an order below the newest one verified.
+	// ErrOld is returned for an order that is older than the newest verified order.
 	ErrOld = errors.New("order: older than what this robot has seen")
-	// ErrFork is returned when two different orders are certified for one index,
-	// or two genesis are signed for one generation: suspend updates and tell a person.
+	// ErrFork is returned if two different orders are certified for one index, or two genesis
+	// documents are signed for one generation. Suspend updates and alert an operator.
 	ErrFork = errors.New("order: two different decisions for one index")
 )
 
-// A Voter is one seat of an electorate.
+// A Voter is one member of an electorate.
 type Voter struct {
 	_      struct{} `cbor:",toarray"`
 	Member member.Index
 	Key    envelope.Key
-	// Server is the raft server id of this seat: the member's ID, or with a
-	// suffix if it lost its log and was added again.
+	// Server is the voter's Raft server ID. It is the member's ID, with a suffix if the voter lost
+	// its log and was added again.
 	Server string
 }
 
-// An Electorate is who decides. Voters are sorted by Member.
+// An Electorate is a versioned set of voters, sorted by Member.
 type Electorate struct {
 	Version uint32  `cbor:"0,keyasint"` // 1 in a genesis; each set-voters adds one
 	Voters  []Voter `cbor:"1,keyasint"`
 }
 
-// Quorum is how many of n voters must sign an order: ⌈(n+f+1)/2⌉ with
-// f = ⌊(n−1)/3⌋ hostile ones tolerated, so 1 of 1, 2 of 2, 2 of 3, 3 of 4, 4 of 5,
-// 4 of 6 and 5 of 7.
+// Quorum returns how many of n voters must sign an order: ⌈(n+f+1)/2⌉, where f = ⌊(n−1)/3⌋ is the
+// number of Byzantine voters tolerated. That is 1 of 1, 2 of 2, 2 of 3, 3 of 4, 4 of 5, 4 of 6 and
+// 5 of 7.
 func Quorum(n int) int {
 	f := (n - 1) / 3
 	return (n + f + 2) / 2
 }
 
-// Seat returns the index of key in the electorate, or -1.
+// Seat returns the index in Voters of the voter with this key, or -1.
 func (e *Electorate) Seat(key envelope.Key) int {
 	return slices.IndexFunc(e.Voters, func(v Voter) bool { return v.Key == key })
 }
 
-// Has reports whether member i votes.
+// Has reports whether member i is a voter.
 func (e *Electorate) Has(i member.Index) bool {
 	return slices.ContainsFunc(e.Voters, func(v Voter) bool { return v.Member == i })
 }
@@ -104,15 +101,14 @@ func (e *Electorate) check() error {
 	return nil
 }
 
-// RosterRef names a roster.
+// RosterRef identifies a roster.
 type RosterRef struct {
 	_      struct{} `cbor:",toarray"`
 	Epoch  uint64
 	Digest manifest.Digest // of the roster's envelope
 }
 
-// TrustRef names a set of TUF metadata by its versions and by the digest of all
-// of it (trust.Bundle).
+// TrustRef identifies a set of TUF metadata (a trust.Bundle) by its versions and its digest.
 type TrustRef struct {
 	_                                  struct{} `cbor:",toarray"`
 	Root, Timestamp, Snapshot, Targets uint64
@@ -123,8 +119,8 @@ type TrustRef struct {
 type Component struct {
 	_        struct{} `cbor:",toarray"`
 	Name     string
-	Active   manifest.Ref // what a robot runs unless a rollout says otherwise; may be zero
-	Previous manifest.Ref // what was active before
+	Active   manifest.Ref // the release that robots run outside a rollout; may be zero
+	Previous manifest.Ref // the previously active release
 	Floor    uint64       // no release with a lower counter may run
 }
 
@@ -152,14 +148,14 @@ func (s Stage) String() string {
 	return fmt.Sprintf("stage %d", uint8(s))
 }
 
-// A Status says whether a rollout moves.
+// A Status is the overall state of a rollout.
 type Status uint8
 
 // The statuses. The last five are final.
 const (
 	Running    Status = 0
-	Held       Status = 1 // nothing new starts; Reason says who or what holds it
-	RollingOff Status = 2 // reverting: robots it touched go back
+	Held       Status = 1 // no further robots switch; Reason gives the cause
+	RollingOff Status = 2 // updated robots are rolling back
 	Finished   Status = 3
 	Reverted   Status = 4
 	Aborted    Status = 5
@@ -177,10 +173,10 @@ func (s Status) String() string {
 	return fmt.Sprintf("status %d", uint8(s))
 }
 
-// Final reports whether a rollout with this status is over.
+// Final reports whether a rollout with this status has ended.
 func (s Status) Final() bool { return s >= Finished }
 
-// A Rollout is the last rollout that was started, as far as robots must know it.
+// A Rollout is the part of a rollout's state that robots need. An order shows one rollout.
 type Rollout struct {
 	ID        uint64          `cbor:"0,keyasint"` // 1, 2, … over all generations
 	Component string          `cbor:"1,keyasint"`
@@ -197,11 +193,11 @@ type Rollout struct {
 	Opened member.Set `cbor:"10,keyasint"`
 	// Fetch are the members that may fetch the release.
 	Fetch  member.Set `cbor:"11,keyasint"`
-	Reason string     `cbor:"12,keyasint"` // for people
+	Reason string     `cbor:"12,keyasint"` // explanation for users
 	Start  uint64     `cbor:"13,keyasint"` // index of the decision that started it
 }
 
-// An Order is what the swarm has decided, at Index. It orders by Generation, then
+// An Order is the swarm's decided state at a log index. Orders are sorted by Generation, then by
 // Index.
 type Order struct {
 	Format     uint       `cbor:"0,keyasint"`
@@ -211,15 +207,14 @@ type Order struct {
 	Level      uint       `cbor:"4,keyasint"`
 	Time       int64      `cbor:"5,keyasint"` // Unix seconds, stamped by the leader; for expiry and leases only
 	Electorate Electorate `cbor:"6,keyasint"`
-	// Parent is the digest of the order that brought the electorate which
-	// certifies this one, or of the genesis envelope for the founding voters:
-	// the link that a Ledger follows. Zero in a genesis.
+	// Parent is the digest of the order that introduced the certifying electorate, or of the
+	// genesis envelope for the first voters. A Ledger follows these links. It is zero in a genesis.
 	Parent     manifest.Digest   `cbor:"7,keyasint"`
 	Roster     RosterRef         `cbor:"8,keyasint"`
 	Trust      TrustRef          `cbor:"9,keyasint"`
 	Components []Component       `cbor:"10,keyasint"` // sorted by name
 	Quarantine []manifest.Digest `cbor:"11,keyasint"` // releases, oldest first
-	Halt       uint64            `cbor:"12,keyasint"` // highest halt counter that voters know
+	Halt       uint64            `cbor:"12,keyasint"` // highest freeze counter that the voters have seen
 	Rollout    *Rollout          `cbor:"13,keyasint"` // nil before the first
 	Rollouts   uint64            `cbor:"14,keyasint"` // how many were ever started
 }
@@ -227,13 +222,13 @@ type Order struct {
 // Encode returns the order's bytes.
 func (o *Order) Encode() []byte { return canonical.Encode(o) }
 
-// Digest names the order.
+// Digest returns the digest of the encoded order.
 func (o *Order) Digest() manifest.Digest { return manifest.Sum(o.Encode()) }
 
-// Pointer is where o stands among orders.
+// Pointer returns o's position in the sequence of orders.
 func (o *Order) Pointer() Pointer { return Pointer{Generation: o.Generation, Index: o.Index} }
 
-// A Pointer orders orders.
+// A Pointer is a position in the sequence of orders.
 type Pointer struct {
 	_          struct{} `cbor:",toarray"`
 	Generation uint32
@@ -245,7 +240,7 @@ func (p Pointer) Before(q Pointer) bool {
 	return p.Generation < q.Generation || (p.Generation == q.Generation && p.Index < q.Index)
 }
 
-// String is "g1/42".
+// String formats p as generation and index: "g1/42".
 func (p Pointer) String() string { return fmt.Sprintf("g%d/%d", p.Generation, p.Index) }
 
 // Component returns the component called name, or nil.
@@ -261,7 +256,7 @@ func (o *Order) Component(name string) *Component {
 // Quarantined reports whether the release with digest d may not run.
 func (o *Order) Quarantined(d manifest.Digest) bool { return slices.Contains(o.Quarantine, d) }
 
-// Decode parses and checks an order; nothing is said of who decided it.
+// Decode parses and validates an order. It does not verify any signature.
 func Decode(data []byte) (*Order, error) {
 	var o Order
 	if err := canonical.DecodeFormat(data, MaxBytes, "order", Format, &o); err != nil {
@@ -273,7 +268,7 @@ func Decode(data []byte) (*Order, error) {
 	return &o, nil
 }
 
-// Check reports the first thing that makes o unusable; errors wrap ErrInvalid.
+// Check returns the first problem that makes o invalid. Errors wrap ErrInvalid.
 func (o *Order) Check() error {
 	if o.Format != Format || o.Swarm == "" || len(o.Swarm) > member.MaxSwarmBytes || o.Generation == 0 || o.Level == 0 {
 		return fmt.Errorf("%w: format %d, swarm %q, generation %d, level %d", ErrInvalid, o.Format, o.Swarm, o.Generation, o.Level)

@@ -1,5 +1,5 @@
-// Package stats has the exact tests that compare robots. All is integers: every voter computes a
-// verdict anew, and floats differ between processors.
+// Package stats implements exact statistical tests for comparing robots. It uses only integers,
+// because every voter must compute the same result and floats differ between processors.
 package stats
 
 import (
@@ -10,13 +10,13 @@ import (
 // MaxGroup bounds each group of a test: C(64, 32) fits into 63 bits.
 const MaxGroup = 32
 
-// A Chance is a probability: so many of all cases.
+// A Chance is a probability, as the fraction Cases/Of.
 type Chance struct{ Cases, Of uint64 }
 
-// AtMost reports whether c is no more than n in d.
+// AtMost reports whether c <= n/d.
 func (c Chance) AtMost(n, d uint64) bool { return product(c.Cases, d).Cmp(product(n, c.Of)) <= 0 }
 
-// OneIn is 1/c, rounded down; c is above zero.
+// OneIn returns 1/c, rounded down. c must not be zero.
 func (c Chance) OneIn() uint64 { return c.Of / c.Cases }
 
 func product(a, b uint64) *big.Int {
@@ -24,9 +24,9 @@ func product(a, b uint64) *big.Int {
 	return n.Mul(n, new(big.Int).SetUint64(b))
 }
 
-// RankSum is the chance that x lies as high among x and y as it does, or higher, if it is drawn by lot
-// from both: the one-sided exact test of Mann and Whitney (1947), with mid-ranks for ties. Each
-// group has 1 to MaxGroup values.
+// RankSum returns the p-value of the one-sided exact Mann-Whitney test (1947), with mid-ranks for
+// ties. It is the probability that a random subset of x and y ranks at least as high as x. Each
+// group must have 1 to MaxGroup values.
 func RankSum(x, y []int64) Chance {
 	all := slices.Concat(x, y)
 	for i, v := range all {
@@ -42,8 +42,8 @@ func RankSum(x, y []int64) Chance {
 			}
 		}
 	}
-	// ways[k] is in how many ways that is k: the coefficients of the product of (1 - q^(n+i)) / (1 - q^i)
-	// for i from 1 to m. What overflows on the way comes right again.
+	// ways[k] counts the arrangements with u = k. These are the coefficients of the product of (1 -
+	// q^(n+i)) / (1 - q^i) for i from 1 to m. Intermediate overflows cancel out.
 	ways := make([]uint64, u+1)
 	ways[0] = 1
 	for i := 1; i <= len(x); i++ {
@@ -61,7 +61,8 @@ func RankSum(x, y []int64) Chance {
 	return c
 }
 
-// rankSumTied counts the ways one by one, which is a hundred times the work. x is among all.
+// rankSumTied handles ties by dynamic programming, which is about a hundred times slower. all
+// includes x.
 func rankSumTied(x, all []int64) Chance {
 	doubled := func(v int64) (rank int) { // twice its mid-rank
 		for _, w := range all {
@@ -78,8 +79,8 @@ func rankSumTied(x, all []int64) Chance {
 	for _, v := range x {
 		seen += doubled(v)
 	}
-	// ways[k][s] is in how many ways k of the values so far have ranks that add up to s; sums from
-	// seen on are one.
+	// ways[k][s] counts the subsets of k values so far whose ranks sum to s. All sums of seen or
+	// more share the last column.
 	ways := make([][]uint64, len(x)+1)
 	for k := range ways {
 		ways[k] = make([]uint64, seen+1)
@@ -96,7 +97,7 @@ func rankSumTied(x, all []int64) Chance {
 	return Chance{ways[len(x)][seen], Choose(len(all), len(x))}
 }
 
-// Sign is the chance of k or more heads in n throws of a fair coin; n is MaxGroup at most.
+// Sign returns the probability of k or more heads in n fair coin tosses, for n up to MaxGroup.
 func Sign(k, n int) Chance {
 	c := Chance{Of: 1 << n}
 	for ; k <= n; k++ {
@@ -108,9 +109,9 @@ func Sign(k, n int) Chance {
 // Choose is the binomial coefficient, for n up to 2 × MaxGroup.
 func Choose(n, k int) uint64 { return new(big.Int).Binomial(int64(n), int64(k)).Uint64() }
 
-// Median is that of some values, of which no two are 2^63 apart. Between two it rounds down.
+// Median returns the median, rounded down. values must not be empty and must span less than 2^63.
 func Median(values []int64) int64 {
-	nth := func(n int) int64 { // few values: counting is cheaper than the code of another sort
+	nth := func(n int) int64 { // quadratic selection is fine for small groups
 		best := slices.Max(values)
 		for _, v := range values {
 			notAbove := 0
@@ -129,10 +130,11 @@ func Median(values []int64) int64 {
 	return low + (high-low)/2
 }
 
-// MaxPermille is a change of a thousand times, or any from zero.
+// MaxPermille represents a thousandfold change, or any change from zero.
 const MaxPermille = 1_000_000
 
-// Permille is change in thousandths of the size of base, rounded towards zero, within ± MaxPermille.
+// Permille returns change in thousandths of |base|, rounded towards zero and clamped to
+// ±MaxPermille.
 func Permille(change, base int64) int64 {
 	n, most := big.NewInt(change), big.NewInt(MaxPermille)
 	if base != 0 {

@@ -11,15 +11,15 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Voters are four with every key in hand: what they certify is certified.
+// Voters is an electorate of four whose private keys the test holds.
 type Voters struct {
 	Genesis *order.Genesis
 	Sealed  *envelope.Envelope
 	keys    []ed25519.PrivateKey
 }
 
-// Begin starts a generation, signed by an operator. start has its number and what the swarm
-// goes by, roles are the keys that count.
+// Begin creates a genesis signed by operator. start supplies the generation number and the initial
+// state, and roles the signing keys.
 func Begin(operator ed25519.PrivateKey, roles order.Roles, start order.Order, reason string) *Voters {
 	start.Format, start.Level, start.Time = order.Format, order.Level, 1
 	start.Electorate = order.Electorate{Version: 1}
@@ -34,7 +34,8 @@ func Begin(operator ed25519.PrivateKey, roles order.Roles, start order.Order, re
 	return v
 }
 
-// Certify is the order at an index, changed, with the word of the first so many voters.
+// Certify returns the genesis order moved to index, modified by change (if not nil), and signed by
+// the given number of voters.
 func (v *Voters) Certify(index uint64, voters int, change func(*order.Order)) order.Proven {
 	o := v.Genesis.Order
 	o.Index, o.Parent = index, v.Sealed.Digest()
