@@ -11,42 +11,39 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// ErrConfig is wrapped by every complaint of New and SetKeys about what they
-// were given: correct it.
+// ErrConfig is wrapped by every error about invalid arguments to New and SetKeys.
 var ErrConfig = errors.New("gossip: bad config")
 
-// Config says what a Membership needs. New takes over the sockets: it closes
-// them also when it returns an error.
+// Config configures a Membership. New takes ownership of the sockets, and closes them if it fails.
 type Config struct {
 	// Self is this node's index in the roster.
 	Self member.Index
-	// Swarm keeps swarms apart that share a radio. 1 to member.MaxSwarmBytes bytes.
+	// Swarm separates swarms that share a network. It has 1 to member.MaxSwarmBytes bytes.
 	Swarm string
-	// Keys encrypt all gossip, 32 bytes each, newest first: the first encrypts,
-	// all decrypt. At least one. See SetKeys.
+	// Keys are the gossip encryption keys, 32 bytes each, newest first. The first encrypts, and all
+	// are tried for decryption. At least one is required. See SetKeys.
 	Keys [][]byte
 	// Packets and Streams are the sockets, on one port.
 	Packets net.PacketConn
 	Streams net.Listener
-	// Dial opens a stream to another member's Streams. It ends with ctx.
+	// Dial opens a stream to another member's Streams listener. It must honour ctx.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Advertise is where others reach this node, as IP address and port. Empty
-	// is the address of Streams, which must then be one address and not all.
+	// Advertise is the IP address and port at which other members reach this node. Empty means the
+	// address of Streams, which must then not be a wildcard address.
 	Advertise string
 	// Profile is the same for the whole swarm. Zero is LAN.
 	Profile Profile
-	// Admit says whether the member with index i may be here, at this IP
-	// address: in the roster and not revoked. It is asked under memberlist's
-	// lock: it must return at once and must not call the Membership. Nil admits
-	// all below member.MaxMembers.
+	// Admit reports whether member i is allowed at this IP address, meaning that it is in the
+	// roster and not revoked. It is called under memberlist's lock, so it must not block or call
+	// the Membership. Nil admits every index below member.MaxMembers.
 	Admit func(i member.Index, host string) bool
-	// Seeds are gossip addresses to try when rejoining, "host:port": from the
-	// invite, remembered from Members of an earlier run. It is called by the
-	// rejoin loop and may block a little. Nil is none.
+	// Seeds returns "host:port" gossip addresses to try when rejoining, for example from the invite
+	// or from an earlier run. The rejoin loop calls it, and it may block briefly. Nil means no
+	// seeds.
 	Seeds func() []string
-	// Meta is what this node says of itself at first.
+	// Meta is this node's initial metadata.
 	Meta Meta
-	// Log takes what a person may want to know. Nil discards it.
+	// Log is the logger. Nil discards all output.
 	Log *slog.Logger
 }
 
@@ -73,7 +70,7 @@ func (c *Config) check() error {
 	return errors.Join(errs...)
 }
 
-// address is where others reach this node.
+// address returns the address to advertise.
 func (c *Config) address() (netip.AddrPort, error) {
 	text := c.Advertise
 	if text == "" {

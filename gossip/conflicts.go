@@ -11,23 +11,22 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A Conflict is one member that runs twice at this moment, which happens when a
-// robot's disk was copied ("cloned card?"). Both addresses answered, and were
-// found to be different instances: a robot that moved, or that has two addresses, is
-// no conflict.
+// A Conflict is a member that is running twice, usually because a robot's disk was cloned. It is
+// reported only if both addresses respond as different instances, so a robot that moved or has two
+// addresses is not a conflict.
 type Conflict struct {
 	Index        member.Index
 	HostA, HostB string // gossip addresses; HostA was known first
 }
 
-// askTimes is how often an address is asked before it counts as silent.
-const askTimes = 3
+// identityAttempts is how many queries an address gets before it counts as unreachable.
+const identityAttempts = 3
 
-// resolveConflicts looks into names that two addresses claim. memberlist reports each
-// claim, also that of a robot which merely has a new address; so both are asked
-// which instance they are.
+// resolveConflicts investigates member names that two addresses claim. memberlist also reports this
+// for a robot that has merely changed its address, so both addresses are queried for their instance
+// ID.
 func (m *Membership) resolveConflicts(ctx context.Context, list *memberlist.Memberlist) error {
-	asked := map[Conflict]time.Time{} // bounded by forgetting what is old, below
+	asked := map[Conflict]time.Time{} // bounded by queueDepth; old entries expire
 	for {
 		select {
 		case c := <-m.clashes:
@@ -41,25 +40,25 @@ func (m *Membership) resolveConflicts(ctx context.Context, list *memberlist.Memb
 				continue
 			}
 			asked[c] = now
-			if m.askBoth(ctx, list, c) {
+			if m.confirmConflict(ctx, list, c) {
 				m.log.Error("member runs twice: was its card cloned?", "member", c.Index, "addr", c.HostA, "other", c.HostB)
 				enqueue(m, m.conflicts, c)
 			}
-		case <-m.replies: // to a question long closed
+		case <-m.replies: // discard late replies
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// askBoth asks both addresses of c.
-func (m *Membership) askBoth(ctx context.Context, list *memberlist.Memberlist, c Conflict) bool {
+// confirmConflict queries both addresses of c and reports whether they are different instances.
+func (m *Membership) confirmConflict(ctx context.Context, list *memberlist.Memberlist, c Conflict) bool {
 	runs := map[string]uint64{}
 	if c.Index == m.cfg.Self {
 		runs[m.advertise.Load().String()] = m.instance
 	}
 	nonces := map[uint64]string{newNonce(): c.HostA, newNonce(): c.HostB}
-	for range askTimes {
+	for range identityAttempts {
 		for nonce, addr := range nonces {
 			if _, ok := runs[addr]; ok {
 				continue
@@ -90,7 +89,7 @@ func (m *Membership) askBoth(ctx context.Context, list *memberlist.Memberlist, c
 	return false
 }
 
-// answerQueries answers other members' questions which instance this is.
+// answerQueries replies to identity queries from other members.
 func (m *Membership) answerQueries(ctx context.Context, list *memberlist.Memberlist) error {
 	for {
 		select {

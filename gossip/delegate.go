@@ -11,9 +11,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A delegate is what memberlist calls, mostly under its lock. Every method
-// copies what it needs into the table, the announcements or a bounded channel and
-// returns; none calls memberlist.
+// A delegate receives memberlist's callbacks, mostly under memberlist's lock. Each method only
+// copies data into the table, the announcements or a bounded channel. None calls memberlist.
 type delegate struct{ m *Membership }
 
 var (
@@ -24,7 +23,7 @@ var (
 	_ memberlist.AliveDelegate    = (*delegate)(nil)
 )
 
-// indexOf parses the one spelling of an index.
+// indexOf parses a member name, which must be an index in canonical decimal form.
 func indexOf(name string) (member.Index, error) {
 	n, err := strconv.ParseUint(name, 10, 16)
 	if err != nil || n >= member.MaxMembers || strconv.FormatUint(n, 10) != name {
@@ -33,15 +32,15 @@ func indexOf(name string) (member.Index, error) {
 	return member.Index(n), nil
 }
 
-// NotifyAlive keeps out who does not belong. It is the only place that can: an
-// error of NotifyMerge would refuse everybody who comes in the same exchange.
+// NotifyAlive rejects members that are not admitted. NotifyMerge cannot be used for this, because
+// its error would reject every member in the same state exchange.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	i, err := d.check(n)
 	if err != nil {
 		d.m.count.strangersRefused.Add(1)
 		return err
 	}
-	// The member answers for itself, or somebody heard it lately.
+	// An alive message clears any suspicion.
 	if d.m.table.cleared(i, time.Now()) {
 		d.m.changed(i, Alive)
 	}
@@ -60,20 +59,20 @@ func (d *delegate) check(n *memberlist.Node) (member.Index, error) {
 	if _, err := DecodeMeta(n.Meta); err != nil {
 		return 0, err
 	}
-	// One member with versions that others cannot speak would make memberlist
-	// refuse every state exchange with a node that knows it.
+	// A single member with incompatible protocol versions would make memberlist reject every state
+	// exchange with any node that lists it.
 	if v := memberlist.ProtocolVersion2Compatible; int(n.PMin) > v || int(n.PMax) < v || int(n.PCur) != v || n.DMin != 0 || n.DCur != 0 {
 		return 0, fmt.Errorf("protocol versions %d to %d, %d", n.PMin, n.PMax, n.PCur)
 	}
 	if i != d.m.cfg.Self && d.m.cfg.Admit != nil && !d.m.cfg.Admit(i, addr.Unmap().String()) {
-		d.m.newcomers.note(newcomer{i, addr.Unmap().String(), n.Port, time.Now()})
+		d.m.newcomers.add(newcomer{i, addr.Unmap().String(), n.Port, time.Now()})
 		return 0, fmt.Errorf("not in the roster")
 	}
 	return i, nil
 }
 
-// ifCurrent does f if this delegate is that of the memberlist that runs. One that has ended
-// goes on suspecting members for a while, and would have them dead who are alive to the next.
+// ifCurrent calls f if d belongs to the running memberlist. A memberlist that was shut down keeps
+// its suspicion timers for a while, and would declare live members dead.
 func (d *delegate) ifCurrent(f func()) {
 	d.m.delegateMu.Lock()
 	defer d.m.delegateMu.Unlock()
@@ -86,9 +85,9 @@ func (d *delegate) ifCurrent(f func()) {
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	i, err := indexOf(n.Name)
 	if err != nil {
-		return // NotifyAlive let it through, so it has an index
+		return // unreachable: NotifyAlive validated the name
 	}
-	meta, _ := DecodeMeta(n.Meta) // readable: NotifyAlive looked
+	meta, _ := DecodeMeta(n.Meta) // validated by NotifyAlive
 	d.ifCurrent(func() {
 		d.m.table.joined(Member{Index: i, Host: hostOf(n), Port: n.Port, Meta: meta}, time.Now())
 		d.m.changed(i, Alive)
@@ -96,7 +95,7 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 }
 
 func hostOf(n *memberlist.Node) string {
-	addr, _ := netip.AddrFromSlice(n.Addr) // good: NotifyAlive looked
+	addr, _ := netip.AddrFromSlice(n.Addr) // validated by NotifyAlive
 	return addr.Unmap().String()
 }
 
@@ -136,7 +135,7 @@ func (d *delegate) NotifyConflict(known, other *memberlist.Node) {
 	enqueue(d.m, d.m.clashes, c)
 }
 
-// NotifyMsg is called with a broadcast or a message to this node alone.
+// NotifyMsg is called for each broadcast or direct message.
 func (d *delegate) NotifyMsg(b []byte) {
 	var err error
 	switch {
@@ -144,12 +143,12 @@ func (d *delegate) NotifyMsg(b []byte) {
 		err = errMessage
 	case b[0] == kindPointer:
 		d.received(b, kindPointer)
-	case b[0] == kindAsk:
+	case b[0] == kindIdentityQuery:
 		var a identityQuery
 		if a, err = decodeIdentityQuery(b); err == nil {
 			enqueue(d.m, d.m.queries, a)
 		}
-	case b[0] == kindAnswer:
+	case b[0] == kindIdentityReply:
 		var a identityReply
 		if a, err = decodeIdentityReply(b); err == nil {
 			enqueue(d.m, d.m.replies, a)
@@ -162,7 +161,7 @@ func (d *delegate) NotifyMsg(b []byte) {
 	}
 }
 
-// received takes a pointer, and goodbyes, that another member stated.
+// received handles another member's pointer and its list of departed members.
 func (d *delegate) received(b []byte, kind byte) {
 	s, err := decodeStatement(b, kind)
 	if err != nil {
@@ -174,9 +173,9 @@ func (d *delegate) received(b []byte, kind byte) {
 		notify(d.m.changes)
 	}
 	if _, known := d.m.table.lookup(s.heard.From); !known || s.heard.From == d.m.cfg.Self {
-		return // a stranger's word, or our own come back
+		return // unknown sender, or an echo of our own message
 	}
-	if d.m.announcements.hear(s.heard, now) {
+	if d.m.announcements.receive(s.heard, now) {
 		notify(d.m.announced)
 	}
 }
@@ -185,8 +184,7 @@ func (d *delegate) statement() *statement {
 	return &statement{heard: Heard{Pointer: d.m.announcements.announced(), From: d.m.cfg.Self}}
 }
 
-// AckPayload rides in the answer to every probe: what a broadcast missed is
-// repaired here.
+// AckPayload adds this node's pointer to every probe response, which repairs missed broadcasts.
 func (d *delegate) AckPayload() []byte {
 	s := d.statement()
 	if s.heard.IsZero() {
@@ -195,10 +193,10 @@ func (d *delegate) AckPayload() []byte {
 	return s.encode(kindPointer)
 }
 
-// NotifyPingComplete is called when a probe was answered.
+// NotifyPingComplete is called when a probe gets a response.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
 	if i, err := indexOf(n.Name); err == nil {
-		d.m.roundTrips.note(i, rtt)
+		d.m.roundTrips.record(i, rtt)
 		if d.m.table.cleared(i, time.Now()) {
 			d.m.changed(i, Alive)
 		}
@@ -208,64 +206,65 @@ func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, pay
 	}
 }
 
-// LocalState rides in every full state exchange.
+// LocalState returns the data to include in a full state exchange.
 func (d *delegate) LocalState(bool) []byte {
 	s := d.statement()
 	s.left = d.m.table.leftMembers()
 	return s.encode(kindState)
 }
 
-// MergeRemoteState takes the other side's LocalState.
+// MergeRemoteState handles the peer's LocalState.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.received(b, kindState) }
 
-// NodeMeta is what this node says of itself.
+// NodeMeta returns this node's encoded metadata.
 func (d *delegate) NodeMeta(int) []byte { return d.m.meta.Load().Encode() }
 
-// NumQueued is how many broadcasts wait. The simulator's memberlist asks, to skip rounds without news.
+// NumQueued returns the number of pending broadcasts. The simulator's memberlist uses it to skip
+// idle gossip rounds.
 func (d *delegate) NumQueued() int { return d.m.queue.NumQueued() }
 
-// GetBroadcasts gives what fits beside memberlist's own messages.
+// GetBroadcasts returns the broadcasts that fit into a packet after memberlist's own messages.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return d.m.queue.GetBroadcasts(overhead, limit)
 }
 
-// A broadcast is the one body that this node has to spread.
+// A broadcast is this node's encoded pointer announcement.
 type broadcast []byte
 
 var _ memberlist.NamedBroadcast = broadcast(nil)
 
-// Name is the same for all: a later pointer takes the place of an earlier one.
+// Name is constant, so a newer pointer replaces an older one in the queue.
 func (broadcast) Name() string { return "pointer" }
 
-// Invalidates is not asked of named broadcasts.
+// Invalidates is not called for named broadcasts.
 func (broadcast) Invalidates(memberlist.Broadcast) bool { return false }
 
-// Message is the body.
+// Message returns the encoded announcement.
 func (b broadcast) Message() []byte { return b }
 
 // Finished is called when b was sent often enough, or replaced.
 func (broadcast) Finished() {}
 
-// An event is a line of log about a member.
+// An event is a member state change to be logged.
 type event struct {
 	index member.Index
 	state State
 }
 
-// changed tells the caller, and the log, of a member's new state.
+// changed signals Changes and queues a log line for a member's new state.
 func (m *Membership) changed(i member.Index, s State) {
 	notify(m.changes)
 	enqueue(m, m.events, event{i, s})
 }
 
-// suspect is called by the bridge.
+// suspect marks a member as suspect. The log bridge calls it.
 func (m *Membership) suspect(name string) {
 	if i, err := indexOf(name); err == nil && m.table.suspected(i, time.Now()) {
 		m.changed(i, Suspect)
 	}
 }
 
-// enqueue puts v into a bounded channel, or counts it as lost.
+// enqueue sends v without blocking, and counts it as dropped if c is full.
 func enqueue[T any](m *Membership, c chan T, v T) {
 	select {
 	case c <- v:

@@ -10,23 +10,23 @@ import (
 	"sync"
 )
 
-// maxDialErrors bounds the addresses of which is remembered why nobody was reached there.
+// maxDialErrors bounds the addresses whose last dial error is stored. Further ones are ignored.
 const maxDialErrors = 64
 
-// An Attempt is an address at which the last try to reach a member failed.
+// An Attempt is an address whose last dial failed.
 type Attempt struct {
 	Addr string
-	Err  error // of the system
+	Err  error // the dial error
 }
 
-// dialErrors are why addresses did not answer. It is safe for concurrent use.
+// dialErrors stores the last dial error of each address. It is safe for concurrent use.
 type dialErrors struct {
 	mu     sync.Mutex
 	errors map[string]error
 }
 
-// note records how a dial ended.
-func (a *dialErrors) note(addr string, err error) {
+// record stores the result of a dial.
+func (a *dialErrors) record(addr string, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
@@ -42,7 +42,7 @@ func (a *dialErrors) note(addr string, err error) {
 	}
 }
 
-// Attempts lists the addresses at which nobody was reached last time, in their order.
+// Attempts returns the addresses whose last dial failed, sorted.
 func (m *Membership) Attempts() []Attempt {
 	m.dialErrors.mu.Lock()
 	defer m.dialErrors.mu.Unlock()
@@ -53,12 +53,11 @@ func (m *Membership) Attempts() []Attempt {
 	return out
 }
 
-// ErrNobody is wrapped by Meet when no member of this swarm answers at the address.
+// ErrNobody is wrapped by Meet if no member of this swarm responds at the address.
 var ErrNobody = errors.New("gossip: no member of this swarm answers")
 
-// Meet exchanges states with the member at a gossip address, an IP address and port:
-// through one of them a node finds all whom that one knows. It returns ErrNotRunning
-// outside Run.
+// Meet exchanges state with the member at an IP address and port. This node then learns of all
+// members that the peer knows. It returns ErrNotRunning outside Run.
 func (m *Membership) Meet(addr string) error {
 	at, err := parseAddrPort(addr)
 	if err != nil {
@@ -76,6 +75,6 @@ func (m *Membership) Meet(addr string) error {
 			return fmt.Errorf("%w at %s: %w", ErrNobody, at, a.Err)
 		}
 	}
-	lines := strings.Fields(err.Error()) // memberlist's list of one
+	lines := strings.Fields(err.Error()) // flatten memberlist's multi-line error
 	return fmt.Errorf("%w at %s: %s", ErrNobody, at, strings.Join(lines, " "))
 }

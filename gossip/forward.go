@@ -7,15 +7,15 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// forwardTo is how many members are sent a new pointer at once. With 4, all but 2 % of a large swarm
-// have it before the first round of gossip (s = 1 - e^(-4s)), which brings it to the rest.
+// forwardTo is the fan-out for a new pointer. With 4, all but 2 % of a large swarm have it before
+// the first gossip round (s = 1 - e^(-4s)), which reaches the rest.
 const forwardTo = 4
 
-// forwards reports whether packets are cheap enough for that: on a shared radio they are not.
+// forwards reports whether the network can afford extra packets. A shared radio cannot.
 func (p Profile) forwards() bool { return p == LAN || p == Local }
 
-// forwardPointers sends each pointer that this node announces to a few members by chance, without
-// waiting for memberlist's next round: an order is pulled at each hop, so the rounds add up.
+// forwardPointers sends each announced pointer to a few random members without waiting for the next
+// gossip round. Every hop must pull the order first, so waiting would add one round per hop.
 func (m *Membership) forwardPointers(ctx context.Context, list *memberlist.Memberlist) error {
 	for {
 		select {

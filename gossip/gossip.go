@@ -1,20 +1,19 @@
-// Package gossip says who is there, and what they last said in 16 bytes.
+// Package gossip tracks which members of a swarm are reachable, and spreads small status updates.
 //
-// A Membership runs hashicorp/memberlist (SWIM with Lifeguard) over sockets it
-// is handed, so that whole swarms run in memory unchanged. Members are named by
-// their index in the roster; whoever is not in it is dropped, one by one, and
-// does not hinder anybody else's join. Each member says a Meta of itself, and
-// announces a Pointer to the newest order it holds; a pointer reaches the
-// others as a broadcast, in ping acknowledgements and in full state exchanges.
-// A member passes on only what its caller announced, so whoever is named as
-// the sender of a pointer claims to hold the order, and a liar's pointer goes
-// one hop.
+// A Membership runs hashicorp/memberlist (SWIM with Lifeguard) over sockets that the caller
+// provides, so whole swarms can also run in memory. Members are named by their roster index. Nodes
+// outside the roster are rejected individually, without affecting other joins.
 //
-// memberlist by itself never finds a member again after a long partition. A
-// loop of ours tries those that are not alive, for as long as the node runs.
+// Each member publishes a Meta of at most 16 bytes, and announces a Pointer to its newest order.
+// Pointers travel in broadcasts, probe responses and full state exchanges. A member sends only
+// pointers that its own caller announced. The sender of a pointer therefore claims to hold that
+// order, and a false pointer travels only one hop.
 //
-// All of this is a hint. Everybody who holds the gossip key can lie about
-// everybody; nothing that installs software may trust it.
+// memberlist does not find members again after a long partition, so this package keeps retrying
+// members that are not alive.
+//
+// All gossip data is only a hint. Anyone with the gossip key can forge data about any member, so
+// installation decisions must not rely on it.
 //
 //	m, err := gossip.New(gossip.Config{Self: 3, Swarm: "field", Keys: keys, …})
 //	go m.Run(ctx)
@@ -42,51 +41,49 @@ import (
 var (
 	// ErrRan is returned by a second Run, or one after Close: make a new Membership.
 	ErrRan = errors.New("gossip: a membership runs once")
-	// ErrNotRunning is returned by Leave when nothing runs, so that nobody can
-	// be told: call it before ending Run.
+	// ErrNotRunning is returned by Leave and Meet outside Run. Call Leave before ending Run.
 	ErrNotRunning = errors.New("gossip: not running")
 )
 
-// A Membership is one node's part in the gossip of one swarm. Its methods may
-// be called by several goroutines at once.
+// A Membership is one node's participation in a swarm's gossip. It is safe for concurrent use.
 type Membership struct {
 	cfg           Config
 	log           *slog.Logger
-	advertise     atomic.Pointer[netip.AddrPort] // where others reach this node; see Move
+	advertise     atomic.Pointer[netip.AddrPort] // this node's advertised address; see Move
 	keyring       *memberlist.Keyring
-	instance      uint64 // random: tells this instance from a clone's
+	instance      uint64 // random; distinguishes this instance from a clone
 	table         *table
 	announcements *announcements
-	queue         *memberlist.TransmitLimitedQueue // of the pointer
+	queue         *memberlist.TransmitLimitedQueue // holds the pointer broadcast
 	count         counters
 	roundTrips    roundTrips
 	dialErrors    dialErrors
 	newcomers     newcomers
 	meta          atomic.Pointer[Meta]
-	list          atomic.Pointer[memberlist.Memberlist] // nil until Run has made it
+	list          atomic.Pointer[memberlist.Memberlist] // nil until Run creates it
 	keys          keyLock
 
 	delegateMu sync.Mutex // guards delegate; never held across calls of memberlist
-	delegate   *delegate  // of the memberlist that runs
+	delegate   *delegate  // of the running memberlist
 
 	started atomic.Bool
-	left    atomic.Bool   // Leave was carried out
+	left    atomic.Bool   // Leave has been executed
 	stop    chan struct{} // closed by Close
 	done    chan struct{} // closed when Run returns
-	once    sync.Once     // of Close
+	once    sync.Once     // guards Close
 
-	changes   chan struct{}      // depth 1, merged
-	metaNews  chan struct{}      // depth 1, merged; read by sendMeta
-	announced chan struct{}      // depth 1, merged; read by deliverPointers
-	forward   chan struct{}      // depth 1, merged; read by forwardPointers
-	heard     chan Heard         // unbuffered, sent by deliverPointers alone: always the best at this moment
-	events    chan event         // to reportEvents; full: dropped and counted
-	clashes   chan Conflict      // to resolveConflicts; full: dropped and counted, they repeat
-	queries   chan identityQuery // to answerQueries; full: dropped and counted, they repeat
-	replies   chan identityReply // to resolveConflicts; full: dropped and counted
-	conflicts chan Conflict      // to the caller; full: dropped and counted
-	leaving   chan chan error    // to sendMeta, which answers
-	moved     chan struct{}      // depth 1, merged; read by runMemberlists
+	changes     chan struct{}      // capacity 1, coalescing
+	metaChanged chan struct{}      // capacity 1, coalescing; read by sendMeta
+	announced   chan struct{}      // capacity 1, coalescing; read by deliverPointers
+	forward     chan struct{}      // capacity 1, coalescing; read by forwardPointers
+	heard       chan Heard         // unbuffered, so deliverPointers always offers the current best
+	events      chan event         // to reportEvents; full: dropped and counted
+	clashes     chan Conflict      // to resolveConflicts; full: dropped and counted, they repeat
+	queries     chan identityQuery // to answerQueries; full: dropped and counted, they repeat
+	replies     chan identityReply // to resolveConflicts; full: dropped and counted
+	conflicts   chan Conflict      // to the caller; full: dropped and counted
+	leaving     chan chan error    // leave requests to sendMeta
+	moved       chan struct{}      // capacity 1, coalescing; read by runMemberlists
 }
 
 // queueDepth bounds events, clashes, queries, replies and conflicts.
@@ -127,9 +124,9 @@ func build(cfg Config) (*Membership, error) {
 	m := &Membership{
 		cfg: cfg, log: log, keyring: keyring,
 		table: newTable(cfg.Self), announcements: newAnnouncements(cfg.Profile.Rejoin()),
-		keys: newKeyLock(), newcomers: newcomers{news: make(chan struct{}, 1)},
+		keys: newKeyLock(), newcomers: newcomers{wake: make(chan struct{}, 1)},
 		stop: make(chan struct{}), done: make(chan struct{}),
-		changes: make(chan struct{}, 1), metaNews: make(chan struct{}, 1), announced: make(chan struct{}, 1),
+		changes: make(chan struct{}, 1), metaChanged: make(chan struct{}, 1), announced: make(chan struct{}, 1),
 		heard: make(chan Heard), events: make(chan event, queueDepth), clashes: make(chan Conflict, queueDepth),
 		queries: make(chan identityQuery, queueDepth), replies: make(chan identityReply, queueDepth),
 		conflicts: make(chan Conflict, queueDepth), leaving: make(chan chan error), moved: make(chan struct{}, 1),
@@ -146,15 +143,15 @@ func build(cfg Config) (*Membership, error) {
 	return m, nil
 }
 
-// Run takes part until ctx ends or Close is called, and then returns nil. It
-// says no goodbye: the others will find this node dead; see Leave.
+// Run takes part in gossip until ctx ends or Close is called, and then returns nil. It does not
+// announce its departure, so other members will mark this node dead; see Leave.
 func (m *Membership) Run(ctx context.Context) error {
 	if !m.started.CompareAndSwap(false, true) {
 		return ErrRan
 	}
 	defer close(m.done)
 	g, ctx := errgroup.WithContext(ctx)
-	t := newTransport(ctx, &m.cfg, &m.count, m.dialErrors.note)
+	t := newTransport(ctx, &m.cfg, &m.count, m.dialErrors.record)
 	bridge := newBridge(m.log, &m.count, m.suspect)
 	list, err := m.create(t, bridge)
 	if err != nil {
@@ -183,15 +180,15 @@ func (m *Membership) Run(ctx context.Context) error {
 	return err
 }
 
-// errStopped ends Run's group without being an error.
+// errStopped cancels Run's errgroup. It is not reported to the caller.
 var errStopped = errors.New("gossip: stopped")
 
-// Close frees the sockets and ends Run. It may be called at any time, and twice.
+// Close closes the sockets and ends Run. It may be called at any time, and more than once.
 func (m *Membership) Close() error {
 	var err error
 	m.once.Do(func() {
 		close(m.stop)
-		if m.started.CompareAndSwap(false, true) { // Run never came, and now cannot
+		if m.started.CompareAndSwap(false, true) { // Run was never called; prevent it
 			err = ignoreClosed(m.cfg.Packets.Close(), m.cfg.Streams.Close())
 			close(m.done)
 		}
@@ -200,24 +197,23 @@ func (m *Membership) Close() error {
 	return err
 }
 
-// Members returns everybody heard of in this run, dead or alive and self
-// included, by index. Nobody changes the slice: neither should the caller. It
-// is empty before Run.
+// Members returns every member seen during this run, in any state and including this node, sorted
+// by index. The slice is an immutable snapshot that the caller must not modify. It is empty before
+// Run.
 func (m *Membership) Members() []Member { return m.table.all() }
 
-// Lookup returns one of Members.
+// Lookup returns the member with index i, if it is in Members.
 func (m *Membership) Lookup(i member.Index) (Member, bool) { return m.table.lookup(i) }
 
-// Changes has a value when something in Members changed since it was last
-// received from. It never closes.
+// Changes returns a channel that is signalled when Members changes. It is never closed.
 func (m *Membership) Changes() <-chan struct{} { return m.changes }
 
-// Conflicts has members that run twice; see Conflict. It never closes; of more
-// than 64 unread ones the rest is lost, but a conflict is found again and again.
+// Conflicts returns a channel of members that are running twice. It is never closed. Conflicts
+// beyond 64 unread ones are dropped, but a lasting conflict is reported again.
 func (m *Membership) Conflicts() <-chan Conflict { return m.conflicts }
 
-// Announce tells everybody, now and when they join, of an order that this node
-// holds, has verified and can serve. Only a later pointer replaces an earlier one.
+// Announce advertises, to current and future members, an order that this node has verified and can
+// serve. It ignores a pointer that is not newer than the last one.
 func (m *Membership) Announce(p Pointer) {
 	if m.announcements.announce(p) {
 		m.queue.QueueBroadcast(broadcast((&statement{heard: Heard{p, m.cfg.Self}}).encode(kindPointer)))
@@ -228,10 +224,9 @@ func (m *Membership) Announce(p Pointer) {
 	}
 }
 
-// Pointers has pointers that others announced and that are later than the one
-// this node announced, or that contradict it. What is received is the best
-// choice at that moment. The same pointer from the same member comes again
-// after a while, until this node announces it or a later one. It never closes.
+// Pointers returns a channel of other members' pointers that are newer than this node's, or
+// conflict with it. Each receive yields the best choice at that moment. A pointer is repeated
+// periodically until this node announces it or a newer one. The channel is never closed.
 func (m *Membership) Pointers() <-chan Heard { return m.heard }
 
 // Stats returns the counters.
@@ -244,7 +239,7 @@ func (m *Membership) Stats() Stats {
 	return s
 }
 
-// notify puts a value into a channel of depth 1, if there is none.
+// notify signals a channel of capacity 1 without blocking.
 func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

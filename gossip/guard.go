@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// What memberlist v0.7.0 cannot bear is kept from it here. The byte that names the
-// version of its encryption is not authenticated, and of version 0, which no node here
-// sends, it takes the last byte for the length of a padding without looking. A message
-// on a stream that is encrypted and empty it indexes all the same. Either would end the
-// node, and the first needs no key: one flipped bit on the way is enough.
+// This file filters out input that makes memberlist v0.7.0 panic.
+//
+// The encryption version byte is not authenticated. For version 0, which Starling never sends,
+// memberlist uses the last byte as a padding length without checking it. This needs no key: one
+// flipped bit is enough. memberlist also indexes into an encrypted stream message that is empty.
 const (
 	labelType   = 244 // then the length of the label, and the label
 	encryptType = 10  // on a stream: then the length of what follows in 4 bytes, big-endian
@@ -18,23 +18,23 @@ const (
 	emptyV1     = 1 + 12 + 16
 )
 
-// oldPadding reports whether a packet claims encryption of version 0.
+// oldPadding reports whether a packet claims encryption version 0.
 func oldPadding(b []byte) bool {
 	return len(b) > 2 && b[0] == labelType && len(b) > 2+int(b[1]) && b[2+int(b[1])] == 0
 }
 
 var errHarmful = errors.New("gossip: the peer sends what no member would, or the way to it damages it")
 
-// A streamHead watches the beginning of what comes on one stream, which is one message:
-// whoever dialed puts a label before it, the answer has none.
+// A streamHead validates the start of a stream, which carries one message in each direction. The
+// dialer's message starts with a label, and the response does not.
 type streamHead struct {
-	seen   []byte // until it was judged
-	judged bool
+	seen    []byte // buffered until there is enough to validate
+	checked bool
 }
 
-// read takes note of bytes that came; errHarmful says that they must go no further.
+// read inspects received bytes. It returns errHarmful if they must not reach memberlist.
 func (h *streamHead) read(b []byte) error {
-	if h.judged {
+	if h.checked {
 		return nil
 	}
 	h.seen = append(h.seen, b[:min(len(b), 2+255+6-len(h.seen))]...)
@@ -43,13 +43,13 @@ func (h *streamHead) read(b []byte) error {
 		return errHarmful
 	}
 	if enough {
-		h.judged, h.seen = true, nil
+		h.checked, h.seen = true, nil
 	}
 	return nil
 }
 
-// harmful judges the first bytes of a stream, if they are enough. Anything that is not
-// encrypted memberlist refuses by itself.
+// harmful checks the first bytes of a stream. enough is false if it needs more bytes. memberlist
+// itself rejects unencrypted messages.
 func harmful(b []byte) (harm, enough bool) {
 	if len(b) > 1 && b[0] == labelType {
 		b = b[min(len(b), 2+int(b[1])):]

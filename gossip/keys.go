@@ -10,8 +10,7 @@ import (
 // KeyBytes is the length of a gossip key (AES-256).
 const KeyBytes = 32
 
-// MaxKeys bounds the gossip keys in use at once; a packet from a stranger is
-// tried with each.
+// MaxKeys bounds the gossip keys in use, because a foreign packet is tried against each key.
 const MaxKeys = 4
 
 func checkKeys(keys [][]byte) error {
@@ -26,8 +25,7 @@ func checkKeys(keys [][]byte) error {
 	return nil
 }
 
-// A keyLock lets one SetKeys at a time touch the keyring. It is a channel of
-// depth 1 that holds its one token while nobody does.
+// A keyLock serializes SetKeys. It is a channel of capacity 1 that holds a token while unlocked.
 type keyLock chan struct{}
 
 func newKeyLock() keyLock {
@@ -36,10 +34,11 @@ func newKeyLock() keyLock {
 	return l
 }
 
-// SetKeys changes the gossip keys, newest first: from now on the first encrypts
-// and all decrypt. Members that lack the first no longer understand this node,
-// until they got it by other means; so give it out, then move it to the front,
-// then drop the old one. Errors wrap ErrConfig and change nothing.
+// SetKeys replaces the gossip keys, newest first. The first encrypts, and all are tried for
+// decryption. Members that lack the first key cannot read this node's messages. To rotate a key,
+// distribute it, then move it to the front, then drop the old one.
+//
+// Errors wrap ErrConfig and leave the keys unchanged.
 func (m *Membership) SetKeys(keys [][]byte) error {
 	if err := checkKeys(keys); err != nil {
 		return err
@@ -49,10 +48,10 @@ func (m *Membership) SetKeys(keys [][]byte) error {
 	return replaceKeys(m.keyring, keys)
 }
 
-// replaceKeys makes ring hold keys in this order. memberlist reads the ring's
-// slice without its lock, and RemoveKey moves keys inside that slice, unless it
-// removes the last; so the wanted keys are brought to the front, each time in a
-// new slice, and the others are cut off the end.
+// replaceKeys sets ring to keys, in order. memberlist reads the ring's slice without locking, and
+// RemoveKey shifts that slice in place unless it removes the last key. To avoid the race, UseKey
+// moves the wanted keys to the front, which allocates a new slice, and the other keys are removed
+// from the end.
 func replaceKeys(ring *memberlist.Keyring, keys [][]byte) error {
 	for _, k := range keys {
 		if err := ring.AddKey(bytes.Clone(k)); err != nil {

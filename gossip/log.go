@@ -11,21 +11,21 @@ import (
 )
 
 const (
-	// logPerSecond and logBurst bound what memberlist may say above debug: a
-	// stranger's packets draw one line each.
+	// logPerSecond and logBurst rate-limit memberlist's log above debug level, because every
+	// foreign packet produces a line.
 	logPerSecond = 1
 	logBurst     = 20
 )
 
-// A bridge carries memberlist's log to slog. memberlist writes "[WARN]
-// memberlist: text", often under its lock; what it calls an error is a peer
-// that did not answer, so nothing is logged above warn.
+// A bridge adapts memberlist's log to slog. memberlist writes lines such as "[WARN] memberlist:
+// text", often under its lock. Its errors are usually just unreachable peers, so nothing is logged
+// above warning level.
 type bridge struct {
 	log   *slog.Logger
 	limit *rate.Limiter
-	mute  atomic.Bool // set while sockets close under memberlist
-	// suspect is told the name of a member that this node begins to suspect:
-	// memberlist tells nobody but its log.
+	mute  atomic.Bool // set during shutdown
+	// suspect is called with the name of a newly suspected member. memberlist reports suspicion
+	// only through its log.
 	suspect func(name string)
 	count   *counters
 }
@@ -36,7 +36,7 @@ func newBridge(log *slog.Logger, count *counters, suspect func(string)) *bridge 
 
 func (b *bridge) logger() *stdlog.Logger { return stdlog.New(b, "", 0) }
 
-// Write takes one line. It is part of io.Writer.
+// Write implements io.Writer. Each call is one log line.
 func (b *bridge) Write(line []byte) (int, error) {
 	if b.mute.Load() {
 		return len(line), nil
@@ -45,7 +45,6 @@ func (b *bridge) Write(line []byte) (int, error) {
 	if name, ok := suspected(text); ok {
 		b.suspect(name)
 	}
-	// Background: a log line belongs to no request.
 	ctx := context.Background()
 	switch {
 	case !b.log.Enabled(ctx, level):
@@ -57,7 +56,7 @@ func (b *bridge) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// parseLine takes memberlist's prefixes off a line.
+// parseLine returns a line's level and its text without memberlist's prefixes.
 func parseLine(line string) (slog.Level, string) {
 	line = strings.TrimSpace(line)
 	level := slog.LevelInfo
@@ -74,7 +73,7 @@ func parseLine(line string) (slog.Level, string) {
 	return level, strings.TrimPrefix(line, "memberlist: ")
 }
 
-// suspected finds the member in "Suspect 7 has failed, no acks received".
+// suspected extracts the member name from "Suspect 7 has failed, no acks received".
 func suspected(text string) (string, bool) {
 	rest, ok := strings.CutPrefix(text, "Suspect ")
 	if !ok {

@@ -7,26 +7,24 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// leaveTimeout bounds each half of a goodbye: the metadata that says why this
-// node will be gone, and memberlist's own word that it is.
+// leaveTimeout bounds each of the two steps of leaving: spreading FlagLeaving, and memberlist's own
+// leave message.
 const leaveTimeout = 5 * time.Second
 
-// leaveRounds is after how many rounds of gossip the metadata of a goodbye is said
-// again. Three or four carry it out to a hundred members; but memberlist v0.7.0
-// may lose a broadcast that replaced the only one in its queue, when others of
-// equal length follow (hashicorp/memberlist#322). A member that hands its lead
-// over and then leaves does just that.
+// leaveRounds is the number of gossip rounds after which FlagLeaving is broadcast again. Three or
+// four rounds reach a hundred members. However, memberlist v0.7.0 can lose a broadcast that
+// replaced the only one in its queue if others of equal length follow (hashicorp/memberlist#322). A
+// member that transfers leadership and then leaves triggers this.
 const leaveRounds = 5
 
-// SetMeta changes what this node says of itself. It never blocks: changes that
-// come faster than Profile.MetaInterval are merged, and only the last is said.
+// SetMeta changes this node's metadata. It never blocks. Changes within Profile.MetaInterval are
+// coalesced, and only the last is sent.
 func (m *Membership) SetMeta(meta Meta) {
 	m.queueMeta(meta)
-	notify(m.metaNews)
+	notify(m.metaChanged)
 }
 
-// queueMeta makes meta what this node says of itself next. A goodbye stays said,
-// whatever the caller sets while it is on its way.
+// queueMeta stores the metadata to send next. Once set, FlagLeaving is never cleared.
 func (m *Membership) queueMeta(meta Meta) {
 	for {
 		old := m.meta.Load()
@@ -38,10 +36,11 @@ func (m *Membership) queueMeta(meta Meta) {
 	m.table.setOwnMeta(meta)
 }
 
-// Leave says goodbye, so that the others show this node as left and not as
-// dead, and returns when that went out or nobody is there to hear it. It is
-// final: to come back, make a new Membership. It returns ErrNotRunning outside
-// Run, and ctx's error if ctx ends first.
+// Leave announces this node's departure, so that other members show it as left instead of dead. It
+// returns when the announcement has been sent or there are no other members. To rejoin afterwards,
+// create a new Membership.
+//
+// It returns ErrNotRunning outside Run, and ctx's error if ctx ends first.
 func (m *Membership) Leave(ctx context.Context) error {
 	if m.list.Load() == nil {
 		return ErrNotRunning
@@ -62,20 +61,20 @@ func (m *Membership) Leave(ctx context.Context) error {
 	}
 }
 
-// sendMeta owns what this node says of itself: its metadata and its goodbye.
+// sendMeta is the goroutine that broadcasts this node's metadata and its departure.
 func (m *Membership) sendMeta(ctx context.Context, list *memberlist.Memberlist) error {
-	said := m.cfg.Meta.Encode()
+	sent := m.cfg.Meta.Encode()
 	var last time.Time
 	timer := time.NewTimer(0)
 	timer.Stop()
-	if *m.meta.Load() != m.cfg.Meta { // as after a move
-		notify(m.metaNews)
+	if *m.meta.Load() != m.cfg.Meta { // for example after a move
+		notify(m.metaChanged)
 	}
 	for waiting := false; ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-m.metaNews:
+		case <-m.metaChanged:
 			if !waiting && !m.left.Load() {
 				waiting = true
 				timer.Reset(m.cfg.Profile.MetaInterval(m.table.alive()) - time.Since(last))
@@ -83,50 +82,49 @@ func (m *Membership) sendMeta(ctx context.Context, list *memberlist.Memberlist) 
 		case <-timer.C:
 			waiting = false
 			now := m.meta.Load().Encode()
-			if m.left.Load() || string(now) == string(said) {
+			if m.left.Load() || string(now) == string(sent) {
 				continue
 			}
-			said, last = now, time.Now()
+			sent, last = now, time.Now()
 			m.count.metaUpdates.Add(1)
 			m.update(list, time.Nanosecond)
 		case reply := <-m.leaving:
-			reply <- m.goodbye(ctx, list)
+			reply <- m.announceLeave(ctx, list)
 		}
 	}
 }
 
-// update gossips the metadata and says whether it was out before wait passed. If
-// not it mostly still goes out; see leaveRounds.
+// update broadcasts the metadata and reports whether that completed within wait. Otherwise it
+// usually completes later; see leaveRounds.
 func (m *Membership) update(list *memberlist.Memberlist, wait time.Duration) bool {
-	err := list.UpdateNode(wait) // its only error is that wait passed
+	err := list.UpdateNode(wait) // the only possible error is a timeout
 	if err != nil {
 		m.log.Debug("metadata on its way", "member", m.cfg.Self)
 	}
 	return err == nil
 }
 
-func (m *Membership) goodbye(ctx context.Context, list *memberlist.Memberlist) error {
+func (m *Membership) announceLeave(ctx context.Context, list *memberlist.Memberlist) error {
 	if m.left.Load() {
 		return nil
 	}
 	meta := *m.meta.Load()
 	meta.Flags |= FlagLeaving
 	m.queueMeta(meta)
-	// memberlist does not tell its delegates whether a member left or died:
-	// the flag does, so it goes first.
+	// memberlist's callbacks do not distinguish leaving from dying, so spread the flag first.
 	again := leaveRounds * m.cfg.Profile.memberlist().GossipInterval
 	for end := time.Now().Add(leaveTimeout); !m.update(list, again) && time.Now().Before(end); {
 		if ctx.Err() != nil {
-			return ctx.Err() // nobody hears it any more
+			return ctx.Err() // gossip has stopped
 		}
 	}
 	m.left.Store(true)
-	// It goes on being said while this node runs. Where everybody is switched off at once
-	// nobody takes it, and nobody who waits for this process shall wait for that.
+	// The broadcast continues while this node runs, so keep the wait short. It never completes when
+	// all robots shut down together, and must not delay the shutdown.
 	return list.Leave(min(again, leaveTimeout))
 }
 
-// deliverPointers gives pointers to the caller, the best one each time.
+// deliverPointers offers the best pending pointer on the Pointers channel.
 func (m *Membership) deliverPointers(ctx context.Context) error {
 	for {
 		h, ok := m.announcements.next()
@@ -144,7 +142,7 @@ func (m *Membership) deliverPointers(ctx context.Context) error {
 	}
 }
 
-// reportEvents logs what happens to members, outside memberlist's lock.
+// reportEvents logs member state changes outside memberlist's lock.
 func (m *Membership) reportEvents(ctx context.Context) error {
 	for {
 		select {

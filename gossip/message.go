@@ -9,19 +9,18 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Bodies that ride inside memberlist's messages. The first byte is the kind; a
-// kind that this build does not know is counted and dropped, so that kinds can
-// be added. Numbers are big-endian or unsigned varints.
+// The kinds of payloads inside memberlist's messages. The first byte is the kind. Unknown kinds are
+// counted and dropped, so new ones can be added. Numbers are big-endian or unsigned varints.
 const (
-	kindPointer = 1 // user broadcast and ping ack: a pointer
-	kindState   = 2 // push/pull: a pointer, then who has said goodbye
-	kindAsk     = 3 // user message to one address: which instance of a member are you?
-	kindAnswer  = 4 // the answer to it
+	kindPointer       = 1 // user broadcast and ping ack: a pointer
+	kindState         = 2 // push/pull: a pointer, then the set of departed members
+	kindIdentityQuery = 3 // direct message: an identityQuery
+	kindIdentityReply = 4 // direct message: an identityReply
 )
 
 var errMessage = errors.New("gossip: unreadable message")
 
-// maxLeftBytes bounds the set of members that said goodbye.
+// maxLeftBytes bounds the set of departed members.
 const maxLeftBytes = (member.MaxMembers + 7) / 8
 
 // A statement is the body of kindPointer and kindState.
@@ -42,7 +41,7 @@ func (s *statement) encode(kind byte) []byte {
 	return b
 }
 
-// decodeStatement parses a body of kind; a pointer of zeros is nothing said.
+// decodeStatement parses a body of the given kind. A zero pointer means no announcement.
 func decodeStatement(b []byte, kind byte) (statement, error) {
 	var s statement
 	if len(b) == 0 || b[0] != kind {
@@ -52,7 +51,7 @@ func decodeStatement(b []byte, kind byte) (statement, error) {
 	var numbers [3]uint64
 	for i := range numbers {
 		n, size := binary.Uvarint(b)
-		if size <= 0 || (size > 1 && b[size-1] == 0) { // truncated, or a second spelling
+		if size <= 0 || (size > 1 && b[size-1] == 0) { // truncated or not canonical
 			return s, errMessage
 		}
 		numbers[i], b = n, b[size:]
@@ -73,21 +72,20 @@ func decodeStatement(b []byte, kind byte) (statement, error) {
 	return s, nil
 }
 
-// An identityQuery wants to know which instance of a member answers at an address; see
-// conflicts.go.
+// An identityQuery requests the instance ID of the member at an address; see conflicts.go.
 type identityQuery struct {
 	nonce uint64
-	reply string // host:port to answer to
+	reply string // host:port for the reply
 }
 
 func (a identityQuery) encode() []byte {
-	b := append(make([]byte, 0, 32), kindAsk)
+	b := append(make([]byte, 0, 32), kindIdentityQuery)
 	b = binary.BigEndian.AppendUint64(b, a.nonce)
 	return append(b, a.reply...)
 }
 
 func decodeIdentityQuery(b []byte) (identityQuery, error) {
-	if len(b) < 10 || len(b) > 9+64 || b[0] != kindAsk {
+	if len(b) < 10 || len(b) > 9+64 || b[0] != kindIdentityQuery {
 		return identityQuery{}, errMessage
 	}
 	a := identityQuery{nonce: binary.BigEndian.Uint64(b[1:]), reply: string(b[9:])}
@@ -97,7 +95,7 @@ func decodeIdentityQuery(b []byte) (identityQuery, error) {
 	return a, nil
 }
 
-// An identityReply names the member that answers and its instance.
+// An identityReply carries the responding member's index and instance ID.
 type identityReply struct {
 	nonce    uint64
 	instance uint64 // random, new for each Membership
@@ -105,14 +103,14 @@ type identityReply struct {
 }
 
 func (a identityReply) encode() []byte {
-	b := append(make([]byte, 0, 20), kindAnswer)
+	b := append(make([]byte, 0, 20), kindIdentityReply)
 	b = binary.BigEndian.AppendUint64(b, a.nonce)
 	b = binary.BigEndian.AppendUint64(b, a.instance)
 	return binary.BigEndian.AppendUint16(b, uint16(a.from))
 }
 
 func decodeIdentityReply(b []byte) (identityReply, error) {
-	if len(b) != 19 || b[0] != kindAnswer {
+	if len(b) != 19 || b[0] != kindIdentityReply {
 		return identityReply{}, errMessage
 	}
 	return identityReply{

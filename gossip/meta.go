@@ -10,17 +10,17 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// ErrMeta is wrapped by DecodeMeta's refusals. The member that said it is left
-// out; it is broken or hostile, for every format ever written starts alike.
+// ErrMeta is wrapped by DecodeMeta's errors. A member with such metadata is rejected. It must be
+// faulty or malicious, because all formats share the same header.
 var ErrMeta = errors.New("gossip: unreadable metadata")
 
 const (
 	// MetaFormat is the newest metadata format this build reads and writes.
 	MetaFormat = 1
-	// MaxMetaBytes bounds what this build writes.
+	// MaxMetaBytes bounds the metadata that this build writes.
 	MaxMetaBytes = 16
-	// maxForeignMeta bounds what it takes from members of the future: metadata
-	// is carried in every alive message, and so costs the whole swarm.
+	// maxForeignMeta bounds the metadata accepted from newer builds. Every alive message carries
+	// it, so its size affects the whole swarm.
 	maxForeignMeta = 64
 
 	metaBytes    = 10 // of format 1
@@ -29,13 +29,13 @@ const (
 
 // The bits of Meta.Flags.
 const (
-	FlagVoter    uint8 = 1 << iota // votes in the current electorate
-	FlagLeader                     // believes that it leads
+	FlagVoter    uint8 = 1 << iota // is a voter
+	FlagLeader                     // believes that it is the leader
 	FlagOperator                   // is an operator's node
-	FlagHeld                       // its gate is closed
-	FlagHalted                     // a halt token is in force on it
-	FlagLeaving                    // is being switched off; Leave sets it
-	FlagTooOld                     // runs below the swarm's feature level
+	FlagHeld                       // its update gate is closed
+	FlagHalted                     // updates are frozen on it
+	FlagLeaving                    // is shutting down; set by Leave
+	FlagTooOld                     // does not support the swarm's feature level
 
 	allFlags = FlagTooOld<<1 - 1
 )
@@ -47,22 +47,21 @@ const (
 	HealthBad     uint8 = 2
 )
 
-// A Meta is what a member says of itself to everybody, unsigned: a hint for
-// displays and for choosing peers, never a reason to install or to advance.
-// It holds no digests: random bytes make a full state exchange twelve times
-// larger.
+// A Meta is the unsigned metadata that a member gossips about itself. It is a hint for displays and
+// peer selection, and must never cause an install or advance a rollout. It contains no digests,
+// because incompressible bytes make a full state exchange twelve times larger.
 type Meta struct {
 	Bulk, Control uint16       // ports of its two libp2p hosts; 0: none
 	Release       uint8        // low bits of the running release's counter
-	Phase         member.Phase // of the component it is busiest with
-	Progress      uint8        // of the fetch, tens of percent: 0 to 10
+	Phase         member.Phase // of its most active component
+	Progress      uint8        // download progress in tenths: 0 to 10
 	Health        uint8        // HealthUnknown, HealthGood or HealthBad
 	Flags         uint8        // FlagVoter and so on
-	Level         uint8        // newest feature level it can read
+	Level         uint8        // highest feature level that it supports
 }
 
-// Encode packs m into ten bytes: equal metadata has equal bytes. A number out
-// of range is written as the nearest in it, an unknown phase or health as zero.
+// Encode packs m into ten bytes, deterministically. It clamps numbers to their range, and writes an
+// unknown phase or health as zero.
 func (m Meta) Encode() []byte {
 	if int(m.Phase) >= member.Phases {
 		m.Phase = member.Idle
@@ -86,9 +85,9 @@ func (m Meta) Encode() []byte {
 	return b
 }
 
-// DecodeMeta unpacks what Encode wrote. Of a format above MetaFormat it reads
-// only the ports, which stand at the same place in every format. Errors wrap
-// ErrMeta and come with the zero Meta.
+// DecodeMeta is the inverse of Encode. From a format above MetaFormat it reads only the ports,
+// which have the same offset in every format. On failure it returns the zero Meta and an error
+// wrapping ErrMeta.
 func DecodeMeta(b []byte) (Meta, error) {
 	if len(b) < metaHeadSize || len(b) > maxForeignMeta || b[0] == 0 {
 		return Meta{}, fmt.Errorf("%w: %d bytes", ErrMeta, len(b))

@@ -14,13 +14,13 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// moveLeaveRounds is for how many rounds of gossip a node that moves tells the others
-// that it has left its old address.
+// moveLeaveRounds is for how many gossip rounds a moving node announces that it has left its old
+// address.
 const moveLeaveRounds = 5
 
-// Move says that others reach this node at another address from now on, an IP address
-// and port. They see it dead for a moment, and then at the new one. It returns at once;
-// an error wraps ErrConfig and changes nothing.
+// Move changes this node's advertised IP address and port. Other members briefly see the node as
+// dead, and then at the new address. Move returns immediately. An error wraps ErrConfig and changes
+// nothing.
 func (m *Membership) Move(addr string) error {
 	to, err := parseAddrPort(addr)
 	if err != nil || to.Addr().IsUnspecified() {
@@ -32,9 +32,8 @@ func (m *Membership) Move(addr string) error {
 	return nil
 }
 
-// runMemberlists keeps a memberlist running, a new one after each Move: to memberlist an
-// address is for life, and members believe another one only of somebody who has left or
-// is dead.
+// runMemberlists keeps a memberlist running, and replaces it after each Move. A memberlist cannot
+// change its address, and peers accept a new address only from a member that has left or is dead.
 func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge, list *memberlist.Memberlist) error {
 	for at := *m.advertise.Load(); ; {
 		if err := m.runMemberlist(ctx, list, at); err != nil {
@@ -47,7 +46,7 @@ func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge
 		at = *m.advertise.Load()
 		m.log.Info("moves to another address", "addr", at)
 		if !m.left.Load() {
-			// Nobody may hear it: then they find the old address dead.
+			// If this is lost, peers detect the old address as dead instead.
 			if err := list.Leave(moveLeaveRounds * m.cfg.Profile.memberlist().GossipInterval); err != nil {
 				m.log.Debug("nobody told of the move", "err", err)
 			}
@@ -62,7 +61,7 @@ func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge
 	}
 }
 
-// runMemberlist runs what needs the list, until this node moves away from at or ctx ends.
+// runMemberlist runs the goroutines that use list until the address changes from at or ctx ends.
 func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberlist, at netip.AddrPort) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
@@ -75,7 +74,7 @@ func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberl
 	g.Go(func() error { return m.answerQueries(ctx, list) })
 	g.Go(func() error {
 		defer end()
-		for *m.advertise.Load() == at || m.left.Load() { // who has said goodbye moves no more
+		for *m.advertise.Load() == at || m.left.Load() { // ignore moves after Leave
 			select {
 			case <-m.moved:
 			case <-ctx.Done():
@@ -87,7 +86,7 @@ func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberl
 	return g.Wait()
 }
 
-// create starts a memberlist at the present address.
+// create starts a memberlist at the current address.
 func (m *Membership) create(t *transport, b *bridge) (*memberlist.Memberlist, error) {
 	at := *m.advertise.Load()
 	c := m.cfg.Profile.memberlist()
@@ -109,8 +108,8 @@ func (m *Membership) create(t *transport, b *bridge) (*memberlist.Memberlist, er
 	return list, err
 }
 
-// A boundTransport is the transport as one memberlist has it: at one address. The sockets
-// outlive it.
+// A boundTransport is one memberlist's view of the transport, with a fixed advertised address. The
+// sockets outlive it.
 type boundTransport struct {
 	*transport
 	at netip.AddrPort
@@ -123,12 +122,12 @@ func (s boundTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return net.IP(s.at.Addr().AsSlice()), int(s.at.Port()), nil
 }
 
-// Shutdown is part of memberlist.Transport. It ends the streams, and leaves the sockets
-// to the next memberlist.
+// Shutdown is part of memberlist.Transport. It closes the streams but keeps the sockets open for
+// the next memberlist.
 func (s boundTransport) Shutdown() error { return s.closeStreams() }
 
-// listed are the members that list holds alive, self included: after a move it knows
-// nobody yet, whatever the table says.
+// listed returns the members that list considers alive, including this node. After a move it has no
+// peers yet, regardless of the table.
 func listed(list *memberlist.Memberlist) map[member.Index]bool {
 	members := list.Members()
 	out := make(map[member.Index]bool, len(members))

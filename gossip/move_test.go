@@ -107,7 +107,7 @@ func TestMeet(t *testing.T) {
 		require.NoError(t, nodes[0].Meet("10.0.0.99:7946"))
 		require.Empty(t, nodes[0].Attempts(), "somebody is there")
 		for i := range 2 * maxDialErrors {
-			nodes[0].dialErrors.note(addrOf(i), err)
+			nodes[0].dialErrors.record(addrOf(i), err)
 		}
 		require.Len(t, nodes[0].Attempts(), maxDialErrors)
 	})

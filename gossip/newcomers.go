@@ -12,16 +12,18 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// The word that a member is alive may come before the roster that has it. It is dropped then, and nobody says it
-// again before the next exchange of states. So such members are remembered, and met when they are admitted.
+// A member's alive message can arrive before the roster that admits it. The message is then
+// dropped, and it is not repeated until the next state exchange. Such members are therefore
+// remembered and contacted once they are admitted.
 
 const (
-	// maxNewcomers are remembered, the latest: who is met tells of the others.
+	// maxNewcomers bounds the remembered members; the latest are kept. Contacting one reveals the
+	// others.
 	maxNewcomers = 8
-	// newcomerLife is how long a roster may take.
+	// newcomerLife is how long to wait for the roster.
 	newcomerLife = 3 * time.Minute
-	// meetRounds of gossip, and one for each member, pass before a meeting: the word may come again by
-	// itself, and an exchange of states is as long as the swarm is large.
+	// meetRounds plus one per member is the average number of gossip rounds before a newcomer is
+	// contacted. The alive message may yet be repeated, and a state exchange grows with the swarm.
 	meetRounds = 5
 )
 
@@ -33,21 +35,21 @@ type newcomer struct {
 }
 
 type newcomers struct {
-	news chan struct{} // depth 1, merged
+	wake chan struct{} // capacity 1, coalescing
 
 	mu   sync.Mutex
 	list []newcomer // guarded by mu: oldest first
 }
 
-func (n *newcomers) note(c newcomer) {
+func (n *newcomers) add(c newcomer) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.list = append(slices.DeleteFunc(n.list, func(o newcomer) bool { return o.index == c.index }), c)
 	n.list = n.list[max(0, len(n.list)-maxNewcomers):]
-	notify(n.news)
+	notify(n.wake)
 }
 
-// nextNewcomer takes one who is admitted by now, and still unknown.
+// nextNewcomer removes and returns a newcomer that has been admitted but is not in the table.
 func (m *Membership) nextNewcomer() (c newcomer, ok bool) {
 	n := &m.newcomers
 	n.mu.Lock()
@@ -57,9 +59,9 @@ func (m *Membership) nextNewcomer() (c newcomer, ok bool) {
 		return known || time.Since(c.heard) > newcomerLife
 	})
 	if len(n.list) > 0 {
-		notify(n.news)
+		notify(n.wake)
 	}
-	for _, i := range rand.Perm(len(n.list)) { // or all would ask the same one
+	for _, i := range rand.Perm(len(n.list)) { // so that nodes contact different newcomers
 		if c := n.list[i]; m.cfg.Admit(c.index, c.host) {
 			n.list = slices.Delete(n.list, i, i+1)
 			return c, true
@@ -71,7 +73,7 @@ func (m *Membership) nextNewcomer() (c newcomer, ok bool) {
 func (m *Membership) meetNewcomers(ctx context.Context, list *memberlist.Memberlist) error {
 	for {
 		select {
-		case <-m.newcomers.news:
+		case <-m.newcomers.wake:
 		case <-ctx.Done():
 			return nil
 		}
@@ -86,7 +88,7 @@ func (m *Membership) meetNewcomers(ctx context.Context, list *memberlist.Memberl
 			if _, err := list.Join([]string{addr}); err != nil {
 				m.log.Debug("newcomer out of reach", "addr", addr, "err", err)
 				if m.cfg.Profile.forwards() { // its link may have faded: retry until newcomerLife is over
-					m.newcomers.note(c)
+					m.newcomers.add(c)
 				}
 			}
 		}

@@ -2,9 +2,9 @@ package gossip
 
 import "context"
 
-// Ping returns nil when memberlist has answered, and ctx's error if it does not: whatever
-// holds its lock, such as a callback that does not return, keeps this node from hearing
-// and from being heard. Before Run there is nobody to ask.
+// Ping checks that memberlist is responsive, and returns ctx's error if ctx ends first. Anything
+// that holds memberlist's lock, such as a stuck callback, stops all gossip on this node. Before Run
+// it returns nil.
 func (m *Membership) Ping(ctx context.Context) error {
 	list := m.list.Load()
 	if list == nil {

@@ -9,30 +9,29 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A Pointer names an order: where it stands and what its bytes are.
+// A Pointer identifies an order by its position and its digest.
 type Pointer struct {
 	order.Pointer
 	Digest manifest.Digest
 }
 
-// IsZero reports whether p names nothing.
+// IsZero reports whether p is the zero Pointer.
 func (p Pointer) IsZero() bool { return p == Pointer{} }
 
-// A Heard is a pointer and the member to pull its order from. From announced
-// it, and so claims to hold the order; neither is proven.
+// A Heard is a received pointer and the member to pull its order from. From claims to hold the
+// order, but neither field is authenticated.
 type Heard struct {
 	Pointer
 	From member.Index
 }
 
-// announcements keep the pointer this node announced and, of each other member, the
-// last pointer it announced that would be news here.
+// announcements holds this node's announced pointer and, for each other member, its latest pointer
+// that is new to this node. It is safe for concurrent use.
 //
-// One liar must not drown the truth with pointers from the far future, so the
-// reader goes round the senders: whoever was read longest ago is read next, and
-// among them the newest pointer. It is safe for concurrent use.
+// Senders are served round-robin, so that one member cannot hide real orders behind false pointers
+// from the far future. The least recently read sender is next, and ties go to the newest pointer.
 type announcements struct {
-	repeat time.Duration // least time before one sender's same pointer is read again
+	repeat time.Duration // minimum interval between reads of a sender's unchanged pointer
 
 	mu      sync.Mutex
 	own     Pointer
@@ -40,8 +39,8 @@ type announcements struct {
 }
 
 type sender struct {
-	pending Pointer // zero: nothing to read
-	read    Pointer // what was read last
+	pending Pointer // zero if there is nothing to read
+	read    Pointer // the pointer that was read last
 	at      time.Time
 }
 
@@ -49,8 +48,7 @@ func newAnnouncements(repeat time.Duration) *announcements {
 	return &announcements{repeat: repeat, senders: map[member.Index]*sender{}}
 }
 
-// announce takes a pointer this node can serve, and says whether it is newer
-// than the last.
+// announce sets this node's pointer if p is newer, and reports whether it was.
 func (b *announcements) announce(p Pointer) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -59,14 +57,14 @@ func (b *announcements) announce(p Pointer) bool {
 	}
 	b.own = p
 	for _, s := range b.senders {
-		if !b.news(s.pending) {
+		if !b.isNew(s.pending) {
 			s.pending = Pointer{}
 		}
 	}
 	return true
 }
 
-// Retract forgets what this node has announced, so that an earlier pointer can follow it.
+// Retract clears this node's announced pointer, so that an older pointer can be announced.
 func (m *Membership) Retract() {
 	b := m.announcements
 	b.mu.Lock()
@@ -80,18 +78,17 @@ func (b *announcements) announced() Pointer {
 	return b.own
 }
 
-// news reports whether p is worth reading: later than what this node announced,
-// or another order for the same place, which proves that voters lie. It needs mu.
-func (b *announcements) news(p Pointer) bool {
+// isNew reports whether p is newer than this node's pointer, or is a different order at the same
+// position, which indicates a fork. The caller must hold mu.
+func (b *announcements) isNew(p Pointer) bool {
 	return b.own.Before(p.Pointer) || (b.own.Pointer == p.Pointer && b.own.Digest != p.Digest)
 }
 
-// hear takes a pointer that another member announced and says whether there is
-// something new to read.
-func (b *announcements) hear(h Heard, now time.Time) bool {
+// receive records another member's pointer and reports whether there is something new to read.
+func (b *announcements) receive(h Heard, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if h.Pointer.IsZero() || !b.news(h.Pointer) {
+	if h.Pointer.IsZero() || !b.isNew(h.Pointer) {
 		return false
 	}
 	s := b.senders[h.From]
@@ -102,14 +99,14 @@ func (b *announcements) hear(h Heard, now time.Time) bool {
 	if h.Pointer == s.pending || (h.Pointer == s.read && now.Sub(s.at) < b.repeat) {
 		return false
 	}
-	if h.Before(s.pending.Pointer) { // packets overtake each other
+	if h.Before(s.pending.Pointer) { // packets were reordered
 		return false
 	}
 	s.pending = h.Pointer
 	return true
 }
 
-// next returns what to read next, if anything. It stays until read is called.
+// next returns the pointer to deliver next, if any. It stays pending until read is called.
 func (b *announcements) next() (Heard, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -134,7 +131,7 @@ func (s *sender) before(t *sender) bool {
 	return t.pending.Before(s.pending.Pointer)
 }
 
-// read records that h was handed out.
+// read records that h was delivered.
 func (b *announcements) read(h Heard, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -146,7 +143,7 @@ func (b *announcements) read(h Heard, now time.Time) {
 	}
 }
 
-// drop forgets a sender that does not belong any more.
+// drop forgets a sender that is not admitted any more.
 func (b *announcements) drop(i member.Index) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

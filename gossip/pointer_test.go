@@ -28,22 +28,22 @@ func readAll(b *announcements, at *time.Time) []Heard {
 
 func TestAnnouncementsNewestFirst(t *testing.T) {
 	b, now := newAnnouncements(30*time.Second), noon
-	require.True(t, b.hear(Heard{pointer(4), 1}, now))
-	require.True(t, b.hear(Heard{pointer(6), 3}, now))
-	require.True(t, b.hear(Heard{pointer(5), 2}, now))
-	require.False(t, b.hear(Heard{pointer(3), 1}, now), "older than what the same member said")
+	require.True(t, b.receive(Heard{pointer(4), 1}, now))
+	require.True(t, b.receive(Heard{pointer(6), 3}, now))
+	require.True(t, b.receive(Heard{pointer(5), 2}, now))
+	require.False(t, b.receive(Heard{pointer(3), 1}, now), "older than what the same member said")
 	require.Equal(t, []Heard{{pointer(6), 3}, {pointer(5), 2}, {pointer(4), 1}}, readAll(b, &now))
 }
 
 func TestAnnouncementsForgetWhatIsOld(t *testing.T) {
 	b, now := newAnnouncements(30*time.Second), noon
-	b.hear(Heard{pointer(4), 1}, now)
-	b.hear(Heard{pointer(6), 3}, now)
+	b.receive(Heard{pointer(4), 1}, now)
+	b.receive(Heard{pointer(6), 3}, now)
 	require.True(t, b.announce(pointer(5)))
 	require.False(t, b.announce(pointer(5)))
 	require.False(t, b.announce(pointer(4)))
-	require.False(t, b.hear(Heard{pointer(5), 1}, now))
-	require.False(t, b.hear(Heard{pointer(4), 1}, now))
+	require.False(t, b.receive(Heard{pointer(5), 1}, now))
+	require.False(t, b.receive(Heard{pointer(4), 1}, now))
 	require.Equal(t, []Heard{{pointer(6), 3}}, readAll(b, &now))
 }
 
@@ -51,16 +51,16 @@ func TestAnnouncementsShowAContradiction(t *testing.T) {
 	b, now := newAnnouncements(30*time.Second), noon
 	b.announce(pointer(5))
 	fork := Pointer{pointer(5).Pointer, manifest.Sum([]byte("another order"))}
-	require.True(t, b.hear(Heard{fork, 2}, now))
+	require.True(t, b.receive(Heard{fork, 2}, now))
 	require.Equal(t, []Heard{{fork, 2}}, readAll(b, &now))
 }
 
 func TestAnnouncementsRepeatAfterAWhile(t *testing.T) {
 	b, now := newAnnouncements(30*time.Second), noon
-	b.hear(Heard{pointer(5), 2}, now)
+	b.receive(Heard{pointer(5), 2}, now)
 	require.Len(t, readAll(b, &now), 1)
-	require.False(t, b.hear(Heard{pointer(5), 2}, now))
-	require.True(t, b.hear(Heard{pointer(5), 2}, now.Add(time.Minute)))
+	require.False(t, b.receive(Heard{pointer(5), 2}, now))
+	require.True(t, b.receive(Heard{pointer(5), 2}, now.Add(time.Minute)))
 	require.Len(t, readAll(b, &now), 1)
 }
 
@@ -69,8 +69,8 @@ func TestAnnouncementsAreFairToTheHonest(t *testing.T) {
 	b, now := newAnnouncements(30*time.Second), noon
 	var honest int
 	for i := range uint64(20) {
-		b.hear(Heard{pointer(1000000 + i), 9}, now)
-		b.hear(Heard{pointer(5 + i), 2}, now)
+		b.receive(Heard{pointer(1000000 + i), 9}, now)
+		b.receive(Heard{pointer(5 + i), 2}, now)
 		h, ok := b.next()
 		require.True(t, ok)
 		b.read(h, now)

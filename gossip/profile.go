@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// A Profile is a set of timers that fit a kind of network. All members of a
-// swarm use the same one: suspicion only works if probes keep one pace.
+// A Profile is a set of timers for one kind of network. All members of a swarm must use the same
+// one, because failure detection assumes equal probe intervals.
 type Profile uint8
 
 // The profiles.
@@ -35,15 +35,15 @@ func (p Profile) String() string {
 }
 
 const (
-	// dialTimeout bounds the wait for a stream: a robot that does not answer
-	// in this time is out of range, and the rejoin loop has others to try.
+	// dialTimeout bounds a dial. A robot that takes longer is out of range, and the rejoin loop has
+	// other addresses to try.
 	dialTimeout = 3 * time.Second
-	// reclaimAfter is how long a member must be dead before it may come back
-	// under another address. memberlist takes zero for never.
+	// reclaimAfter is how long a member must be dead before it may return at another address. In
+	// memberlist, zero would mean never.
 	reclaimAfter = time.Second
 )
 
-// Rejoin is how often members that are not alive are tried, ± 50 %.
+// Rejoin returns the interval, ± 50 %, at which members that are not alive are retried.
 func (p Profile) Rejoin() time.Duration {
 	switch p {
 	case Local:
@@ -54,10 +54,9 @@ func (p Profile) Rejoin() time.Duration {
 	return 30 * time.Second
 }
 
-// MetaInterval is the least time between two changes of the metadata of one of so
-// many members. A swarm carries only about ten such updates a second, all members
-// together, and on a mesh members whose metadata changes all the time may use up a
-// quarter of that.
+// MetaInterval returns the minimum time between one member's metadata updates in a swarm of the
+// given size. A whole swarm can carry only about ten updates per second. On a mesh, constantly
+// changing metadata may use a quarter of that.
 func (p Profile) MetaInterval(members int) time.Duration {
 	n := time.Duration(members)
 	switch p {
@@ -71,7 +70,7 @@ func (p Profile) MetaInterval(members int) time.Duration {
 	return max(time.Second, n*100*time.Millisecond)
 }
 
-// memberlist returns the timers in memberlist's own form.
+// memberlist returns the profile as a memberlist configuration.
 func (p Profile) memberlist() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.TCPTimeout = 10 * time.Second
@@ -79,29 +78,29 @@ func (p Profile) memberlist() *memberlist.Config {
 	c.UDPBufferSize = 1200 // fits every MTU in the field, tunnels included
 	switch p {
 	case LAN:
-		// Half of memberlist's pace: one of 100 idle members then sends below
-		// 1 kbit/s, and a dead one is found in 18 s (TestIdleTraffic).
+		// Half of memberlist's default rate. With 100 idle members, each sends less than 1 kbit/s,
+		// and a dead member is detected in 18 s (TestIdleTraffic).
 		c.ProbeInterval = 2 * time.Second
 		c.PushPullInterval = time.Minute
 	case Mesh:
 		c.ProbeInterval = 3 * time.Second
-		// On a full radio answers take seconds: who counts them as lost then asks four
-		// others, and makes it fuller. The last third of an interval is theirs. And a
-		// stream costs ten packets where a probe through another member costs two.
+		// Responses take seconds on a congested radio, and a probe that times out adds four
+		// indirect probes. The last third of the interval is left for those. TCP pings are disabled
+		// because they cost ten packets, while an indirect probe costs two.
 		c.ProbeTimeout = 2 * time.Second
 		c.DisableTcpPings = true
 		c.SuspicionMult = 5
 		c.SuspicionMaxTimeoutMult = 6
 		c.IndirectChecks = 4
-		// A member sends 3.6 kB/s of gossip at most. At twice the pace and to one more
-		// each time, as it was once, four suspicions a second fill a radio that a hundred
-		// members share: then probes fail, and there are more.
+		// This limits each member to 3.6 kB/s of gossip. At twice the rate and with one more
+		// recipient, four suspicions per second saturate a radio shared by a hundred members.
+		// Probes then fail and cause more suspicions.
 		c.GossipInterval = time.Second
 		c.GossipToTheDeadTime = 5 * time.Minute
 		c.PushPullInterval = 2 * time.Minute
 	case Narrow:
-		// A packet takes ten milliseconds of everybody's airtime, whatever is in it. At a
-		// mesh's pace ten members fill a radio of 200 kbit/s when one release is shipped.
+		// Every packet takes ten milliseconds of shared airtime, whatever its size. With the mesh
+		// timers, ten members saturate a 200 kbit/s radio during a rollout.
 		c.ProbeInterval = 15 * time.Second
 		c.ProbeTimeout = 8 * time.Second
 		c.DisableTcpPings = true

@@ -16,30 +16,29 @@ import (
 )
 
 const (
-	// joinsAtOnce bounds the streams that one round of rejoining opens at a time.
+	// joinsAtOnce bounds the concurrent joins in one rejoin round.
 	joinsAtOnce = 16
-	// joinStagger is how long the first try of a round goes before the second; that goes
-	// half as long before the third, and so on. One exchange of states mostly brings all
-	// the others, and is as long as the swarm is large.
+	// joinStagger is the delay between the first and second join of a round. Later delays are a
+	// half, a third, and so on. One state exchange usually reveals all other members, and its size
+	// grows with the swarm.
 	joinStagger = time.Second
-	// lookupTimeout bounds the search for a seed's name.
+	// lookupTimeout bounds the DNS lookup of a seed.
 	lookupTimeout = 3 * time.Second
-	// isolatedDoublings: a node that is alone asks again after Rejoin/2^n, and
-	// doubles that until it reaches Rejoin. Swarms are switched on one by one.
+	// isolatedDoublings sets the backoff of an isolated node. It retries after Rejoin/2^n and
+	// doubles that up to Rejoin, because the robots of a swarm are switched on one by one.
 	isolatedDoublings = 4
 )
 
-// rejoin tries the seeds and everybody who is not alive, again and again. SWIM
-// never does: it forgets a member soon after its death (serf and Alertmanager
-// have such loops, too).
+// rejoin periodically retries the seeds and all members that are not alive. SWIM alone does not,
+// because it forgets a member soon after its death. Serf and Alertmanager have similar loops.
 func (m *Membership) rejoin(ctx context.Context, list *memberlist.Memberlist) error {
-	tried := map[string]bool{} // in the current turn through all candidates
+	tried := map[string]bool{} // during the current pass over all candidates
 	doublings := isolatedDoublings
 	for round := 1; ; round++ {
 		if !m.left.Load() && !(planted.Is("no-rejoin") && m.table.alive() > 1) {
 			m.sweep()
 			m.join(ctx, list, tried, round > 2)
-			if round == 2 { // alone, a node tries everybody in two
+			if round == 2 { // an isolated node has tried everyone after two rounds
 				m.dropUnreachable(list)
 			}
 		}
@@ -59,7 +58,7 @@ func (m *Membership) rejoin(ctx context.Context, list *memberlist.Memberlist) er
 	}
 }
 
-// sweep forgets members that were removed from the roster since.
+// sweep forgets members that have been removed from the roster.
 func (m *Membership) sweep() {
 	if m.cfg.Admit == nil {
 		return
@@ -68,14 +67,14 @@ func (m *Membership) sweep() {
 		if row.Index != m.cfg.Self && !m.cfg.Admit(row.Index, row.Host) {
 			m.table.drop(row.Index)
 			m.announcements.drop(row.Index)
-			notify(m.announced) // deliverPointers may hold out what that member said
+			notify(m.announced) // deliverPointers may be offering that member's pointer
 			notify(m.changes)
 		}
 	}
 }
 
-// dropUnreachable gives up those whom this node knew before it moved, and does not find
-// from where it is now.
+// dropUnreachable marks as gone the members that this node knew before a move and has not reached
+// from its new address.
 func (m *Membership) dropUnreachable(list *memberlist.Memberlist) {
 	there := listed(list)
 	for _, row := range m.table.all() {
@@ -88,15 +87,15 @@ func (m *Membership) dropUnreachable(list *memberlist.Memberlist) {
 	}
 }
 
-// join makes one round. A round with an exchange of states is enough for both
-// sides: each tells its own part of the swarm. Whom the first ones bring is not tried
-// any more: a robot that is switched on knows dozens of addresses.
+// join runs one rejoin round. One state exchange is enough to merge two partitions, because each
+// side gossips the result. Addresses that an earlier exchange has shown to be alive are skipped,
+// since a starting robot has dozens of seeds.
 func (m *Membership) join(ctx context.Context, list *memberlist.Memberlist, tried map[string]bool, settled bool) {
 	candidates := m.candidates(ctx, list, settled)
 	picked := pick(candidates, joinShare(len(candidates), list.NumMembers()), tried)
-	var g errgroup.Group // errors are answers here: nobody at that address
+	var g errgroup.Group // only limits concurrency; failed joins are normal
 	g.SetLimit(joinsAtOnce)
-	ended := make(chan struct{}, 1) // merged: a try has ended
+	ended := make(chan struct{}, 1) // coalescing: a join has ended
 	for i, addr := range picked {
 		if i > 0 {
 			select {
@@ -122,16 +121,15 @@ func (m *Membership) join(ctx context.Context, list *memberlist.Memberlist, trie
 	_ = g.Wait() // its functions return nil
 }
 
-// joinShare is how many of the candidates one of alive members tries in a round:
-// alone it tries everybody in two rounds, which is less than two minutes; in a
-// group the work is shared.
+// joinShare returns how many candidates to try in one round. An isolated node tries all of them in
+// two rounds, which takes less than two minutes. Connected members share the work.
 func joinShare(candidates, alive int) int {
 	each := 2 * max(alive, 1)
 	return min(candidates, 2+(candidates+each-1)/each)
 }
 
-// pick chooses n addresses, those first that were not tried in this turn. When
-// all were, it begins the next turn.
+// pick selects n addresses, preferring those not yet tried in this pass. When all have been tried
+// it starts a new pass.
 func pick(candidates []string, n int, tried map[string]bool) []string {
 	rand.Shuffle(len(candidates), func(i, j int) { candidates[i], candidates[j] = candidates[j], candidates[i] })
 	picked := make([]string, 0, n)
@@ -150,8 +148,8 @@ func pick(candidates []string, n int, tried map[string]bool) []string {
 	return picked
 }
 
-// candidates are the addresses of members that are not alive, and seeds at
-// which nobody alive is. settled says that dropUnreachable has made the table agree with list.
+// candidates returns the addresses of members that are not alive, and the seeds without a live
+// member. settled is true once dropUnreachable has reconciled the table with list.
 func (m *Membership) candidates(ctx context.Context, list *memberlist.Memberlist, settled bool) []string {
 	members := m.table.all()
 	var there map[member.Index]bool
@@ -171,7 +169,7 @@ func (m *Membership) candidates(ctx context.Context, list *memberlist.Memberlist
 		}
 	}
 	if len(all) == 0 {
-		return nil // as mostly
+		return nil // the common case
 	}
 	skip := map[string]bool{m.advertise.Load().String(): true}
 	for _, row := range members {
@@ -186,7 +184,7 @@ func (m *Membership) candidates(ctx context.Context, list *memberlist.Memberlist
 	})
 }
 
-// resolve turns a seed into addresses. Only a seed that is a name asks a server.
+// resolve returns the addresses of a seed. It uses DNS only for host names.
 func (m *Membership) resolve(ctx context.Context, seed string) []string {
 	if a, err := parseAddrPort(seed); err == nil {
 		return []string{a.String()}

@@ -7,32 +7,31 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// roundTrips remembers how long probes of each member took there and back. It is safe for
-// concurrent use.
+// roundTrips stores the probe round-trip time of each member. It is safe for concurrent use.
 type roundTrips struct {
 	mu     sync.Mutex
 	of     [member.MaxMembers]time.Duration // zero is unknown
 	newest Probe
 }
 
-// A Probe is the newest probe that was answered. Count is how many there were: as long
-// as it stays, nothing is new. Trip is how long it took; Least is what the member was
-// known to take without queues, zero if it was never probed before.
+// A Probe describes the latest successful probe. Count is the total so far, so an unchanged Count
+// means no new data. Trip is the probe's round-trip time. Least is the member's previous RoundTrip
+// estimate, or zero for its first probe.
 type Probe struct {
 	Count       uint64
 	Trip, Least time.Duration
 }
 
-// Probe returns the newest probe that was answered.
+// Probe returns the latest successful probe.
 func (m *Membership) Probe() Probe {
 	m.roundTrips.mu.Lock()
 	defer m.roundTrips.mu.Unlock()
 	return m.roundTrips.newest
 }
 
-// note takes one round trip. What counts is the least, for queues only add to it; an
-// old one fades, for robots move.
-func (t *roundTrips) note(i member.Index, rtt time.Duration) {
+// record adds a round-trip sample. The estimate tracks the minimum, because queueing only adds
+// delay. It may rise by an eighth per sample, because robots move.
+func (t *roundTrips) record(i member.Index, rtt time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.newest = Probe{t.newest.Count + 1, rtt, t.of[i]}
@@ -42,9 +41,9 @@ func (t *roundTrips) note(i member.Index, rtt time.Duration) {
 	t.of[i] = max(rtt, time.Nanosecond)
 }
 
-// RoundTrip is about how long a packet to a member and back takes, without queues:
-// over a radio mesh a measure of the hops to it. Zero is unknown; each member
-// probes one other at a time, and so knows few of them at first.
+// RoundTrip estimates the round-trip time to a member without queueing delay. On a radio mesh it
+// reflects the hop count. Zero means unknown, which is common at first because members are probed
+// one at a time.
 func (m *Membership) RoundTrip(i member.Index) time.Duration {
 	if i >= member.MaxMembers {
 		return 0

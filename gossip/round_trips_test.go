@@ -12,11 +12,11 @@ func TestRoundTrips(t *testing.T) {
 	var m Membership
 	require.Zero(t, m.RoundTrip(7), "never probed")
 	for _, ms := range []time.Duration{30, 10, 400} {
-		m.roundTrips.note(7, ms*time.Millisecond)
+		m.roundTrips.record(7, ms*time.Millisecond)
 	}
 	require.Equal(t, 11250*time.Microsecond, m.RoundTrip(7), "a queue does not make it farther")
 	for range 30 {
-		m.roundTrips.note(7, 80*time.Millisecond)
+		m.roundTrips.record(7, 80*time.Millisecond)
 	}
 	require.Equal(t, 80*time.Millisecond, m.RoundTrip(7))
 	require.Zero(t, m.RoundTrip(8))
@@ -26,9 +26,9 @@ func TestRoundTrips(t *testing.T) {
 func TestProbe(t *testing.T) {
 	var m Membership
 	require.Zero(t, m.Probe())
-	m.roundTrips.note(7, 20*time.Millisecond)
+	m.roundTrips.record(7, 20*time.Millisecond)
 	require.Equal(t, Probe{1, 20 * time.Millisecond, 0}, m.Probe())
-	m.roundTrips.note(7, 300*time.Millisecond)
+	m.roundTrips.record(7, 300*time.Millisecond)
 	require.Equal(t, Probe{2, 300 * time.Millisecond, 20 * time.Millisecond}, m.Probe())
 }
 

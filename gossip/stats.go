@@ -2,23 +2,23 @@ package gossip
 
 import "sync/atomic"
 
-// Stats counts since New what a healthy swarm hardly ever does, and the traffic.
+// Stats holds the traffic and error counters since New.
 type Stats struct {
 	SentPackets, ReceivedPackets uint64
 	SentBytes, ReceivedBytes     uint64 // packets and streams, without IP headers
 	PacketsDropped               uint64 // the queue to memberlist was full
 	StreamsRefused               uint64 // too many were open
 	StrangersRefused             uint64 // alive messages of members not admitted
-	BadMessages                  uint64 // bodies that this build cannot read
-	EventsDropped                uint64 // log lines about members, queries and conflicts that a full queue lost
-	LinesSuppressed              uint64 // of memberlist's log
+	BadMessages                  uint64 // messages that this build cannot parse
+	EventsDropped                uint64 // member events, queries and conflicts dropped by a full queue
+	LinesSuppressed              uint64 // rate-limited lines of memberlist's log
 	JoinsTried, JoinsDone        uint64 // by the rejoin loop
-	MetaUpdates                  uint64 // gossiped
+	MetaUpdates                  uint64 // metadata broadcasts
 	Alive                        int    // members alive or suspect, self included
-	Health                       int    // memberlist's own health score; 0 is well
+	Health                       int    // memberlist's own health score; 0 is healthy
 }
 
-// counters is Stats while it grows.
+// counters holds the live values behind Stats.
 type counters struct {
 	sentPackets, receivedPackets atomic.Uint64
 	sentBytes, receivedBytes     atomic.Uint64

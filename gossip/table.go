@@ -13,16 +13,16 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A State is what this node believes of a member. Believe it of reachability
-// only: dead means that nobody whom this node hears could reach the member.
+// A State is this node's view of a member's reachability. Dead means only that no member in this
+// node's partition could reach it.
 type State uint8
 
 // The states of members.
 const (
 	Alive   State = 0
-	Suspect State = 1 // did not answer this node's last probe, nor anybody since
+	Suspect State = 1 // missed this node's last probe and has not been seen since
 	Dead    State = 2
-	Left    State = 3 // said goodbye before it fell silent
+	Left    State = 3 // announced its departure
 )
 
 // String is "alive", "suspect", "dead" or "left".
@@ -40,17 +40,17 @@ func (s State) String() string {
 	return fmt.Sprintf("state %d", uint8(s))
 }
 
-// A Member is a member of the swarm as this node last heard of it.
+// A Member is this node's latest information about a member of the swarm.
 type Member struct {
 	Index member.Index
 	Host  string // IP address, without port
-	Port  uint16 // of gossip; the other ports are in Meta
+	Port  uint16 // gossip port; the other ports are in Meta
 	State State
 	Meta  Meta
 	Since time.Time // when State last changed
 }
 
-// Addr is the member's gossip address, "host:port".
+// Addr returns the member's gossip address as "host:port".
 func (m Member) Addr() string { return hostPort(m.Host, m.Port) }
 
 func hostPort(host string, port uint16) string {
@@ -60,43 +60,44 @@ func hostPort(host string, port uint16) string {
 	return host + ":" + strconv.Itoa(int(port))
 }
 
-// A table holds every member heard of in this run, also those that memberlist
-// has long forgotten: the rejoin loop asks them again. It is safe for
-// concurrent use and calls nobody.
+// A table holds every member seen during this run. It includes members that memberlist has
+// forgotten, so that the rejoin loop can retry them. It is safe for concurrent use and makes no
+// callbacks.
 type table struct {
 	self member.Index
 
 	mu     sync.Mutex
-	rows   []Member // by Index
-	lent   bool     // rows were handed out: who changes one copies them all first
-	living int      // those that are alive or suspect
+	rows   []Member // sorted by Index
+	shared bool     // a snapshot shares rows; copy before writing
+	living int      // number of alive or suspect members
 
-	goodbyes manifest.Bitmap // members without a row, of which another has said that they left
+	departed manifest.Bitmap // members without a row that a peer reported as left
 }
 
 func newTable(self member.Index) *table { return &table{self: self} }
 
-// all returns a snapshot that nobody changes any more.
+// all returns an immutable snapshot of the rows.
 func (t *table) all() []Member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.lent = true
+	t.shared = true
 	return slices.Clip(t.rows)
 }
 
-// What follows needs mu. find returns where a member's row is, or belongs.
+// find returns the position of a member's row, or where to insert it. This method and the next five
+// require mu.
 func (t *table) find(i member.Index) (at int, known bool) {
-	if int(i) < len(t.rows) && t.rows[i].Index == i { // mostly all are known
+	if int(i) < len(t.rows) && t.rows[i].Index == i { // fast path: the table has no gaps
 		return int(i), true
 	}
 	at = sort.Search(len(t.rows), func(k int) bool { return t.rows[k].Index >= i })
 	return at, at < len(t.rows) && t.rows[at].Index == i
 }
 
-// own makes rows changeable. count keeps living right when a row of this state comes (1) or goes (-1).
-func (t *table) own() {
-	if t.lent {
-		t.rows, t.lent = append(make([]Member, 0, len(t.rows)+1), t.rows...), false
+// unshare copies rows if a snapshot refers to them.
+func (t *table) unshare() {
+	if t.shared {
+		t.rows, t.shared = append(make([]Member, 0, len(t.rows)+1), t.rows...), false
 	}
 }
 
@@ -107,14 +108,14 @@ func (t *table) count(s State, by int) {
 }
 
 func (t *table) replace(at int, m Member) {
-	t.own()
+	t.unshare()
 	t.count(t.rows[at].State, -1)
 	t.count(m.State, 1)
 	t.rows[at] = m
 }
 
 func (t *table) insert(at int, m Member) {
-	t.own()
+	t.unshare()
 	t.count(m.State, 1)
 	t.rows = append(t.rows, m)
 	copy(t.rows[at+1:], t.rows[at:])
@@ -122,7 +123,7 @@ func (t *table) insert(at int, m Member) {
 }
 
 func (t *table) remove(at int) {
-	t.own()
+	t.unshare()
 	t.count(t.rows[at].State, -1)
 	t.rows = append(t.rows[:at], t.rows[at+1:]...)
 }
@@ -143,7 +144,7 @@ func (t *table) alive() int {
 	return t.living
 }
 
-// aliveAt reports whether an alive member of those in there is at this gossip address.
+// aliveAt reports whether a member in there is alive or suspect at this gossip address.
 func (t *table) aliveAt(addr string, there map[member.Index]bool) bool {
 	a, err := parseAddrPort(addr)
 	host := a.Addr().String()
@@ -168,8 +169,8 @@ func (t *table) joined(m Member, now time.Time) {
 	t.replace(at, m)
 }
 
-// gone records that a member is dead, or has left if it had said it would, and
-// returns which of the two. It returns false for a member that was dropped.
+// gone marks a member as Left if it had set FlagLeaving, and as Dead otherwise. It returns the new
+// state, or false if the member was dropped.
 func (t *table) gone(i member.Index, now time.Time) (State, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -185,8 +186,7 @@ func (t *table) gone(i member.Index, now time.Time) (State, bool) {
 	return next, true
 }
 
-// suspected and cleared move a member between Alive and Suspect and say whether
-// they did.
+// suspected and cleared move a member between Alive and Suspect, and report whether they did.
 func (t *table) suspected(i member.Index, now time.Time) bool { return t.swap(i, Alive, Suspect, now) }
 func (t *table) cleared(i member.Index, now time.Time) bool   { return t.swap(i, Suspect, Alive, now) }
 
@@ -201,7 +201,7 @@ func (t *table) swap(i member.Index, from, to State, now time.Time) bool {
 	return true
 }
 
-// set needs mu.
+// set changes the state of a row. The caller must hold mu.
 func (t *table) set(at int, s State, now time.Time) {
 	if m := t.rows[at]; m.State != s {
 		m.State, m.Since = s, now
@@ -209,7 +209,7 @@ func (t *table) set(at int, s State, now time.Time) {
 	}
 }
 
-// leftMembers is the set of members that have left.
+// leftMembers returns the set of members that have left.
 func (t *table) leftMembers() manifest.Bitmap {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -222,8 +222,8 @@ func (t *table) leftMembers() manifest.Bitmap {
 	return left
 }
 
-// markLeft turns those in left from dead to left, and says whether any did. A
-// member that went while this node was out of range left no other trace here.
+// markLeft changes the members in left from Dead to Left, and reports whether any changed. This is
+// how a node learns of departures that happened while it was out of range.
 func (t *table) markLeft(left manifest.Bitmap, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -233,21 +233,22 @@ func (t *table) markLeft(left manifest.Bitmap, now time.Time) bool {
 			t.set(at, Left, now)
 			changed = true
 		} else if !known {
-			t.goodbyes = t.goodbyes.With(i)
+			t.departed = t.departed.With(i)
 		}
 	}
 	return changed
 }
 
-// LeftUnheard reports whether a member that was never heard in this run has said goodbye to another.
+// LeftUnheard reports whether a peer has reported the departure of a member that this node has not
+// seen during this run.
 func (m *Membership) LeftUnheard(i member.Index) bool {
 	m.table.mu.Lock()
 	defer m.table.mu.Unlock()
 	_, known := m.table.find(i)
-	return !known && m.table.goodbyes.Has(int(i))
+	return !known && m.table.departed.Has(int(i))
 }
 
-// setOwnMeta records what this node says of itself; a goodbye stays said.
+// setOwnMeta updates this node's own row. It never clears FlagLeaving.
 func (t *table) setOwnMeta(meta Meta) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -259,7 +260,7 @@ func (t *table) setOwnMeta(meta Meta) {
 	}
 }
 
-// drop forgets a member that does not belong any more.
+// drop forgets a member that is not admitted any more.
 func (t *table) drop(i member.Index) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -15,24 +15,24 @@ import (
 )
 
 const (
-	packetBytes  = 4 << 10 // what is longer is cut, and then cannot be decrypted: members send 1,200 bytes at most
+	packetBytes  = 4 << 10 // longer packets are truncated and fail decryption; members send at most 1,200 bytes
 	packetQueue  = 256     // packets waiting for memberlist; more are dropped, as a full socket would
 	streamQueue  = 16      // streams waiting for memberlist; more are closed
-	maxStreams   = 64      // streams open that others opened; more are closed
+	maxStreams   = 64      // open inbound streams; more are closed
 	streamBytes  = 1 << 20 // read from one stream: the state of 1,024 members is below 200 KB
 	streamLife   = time.Minute
-	maxReadPause = time.Second // after errors of a socket that is not closed
+	maxReadPause = time.Second // maximum backoff after a socket error
 )
 
-// A transport carries memberlist over the sockets it was handed. Nothing a
-// stranger sends can make it hold more than its bounds.
+// A transport implements memberlist's transport over the caller's sockets. Its memory use is
+// bounded for any input.
 type transport struct {
 	// ctx ends dials when Run ends: memberlist's interface has no context.
 	ctx     context.Context
 	packets net.PacketConn
 	streams net.Listener
 	dial    func(ctx context.Context, addr string) (net.Conn, error)
-	dialed  func(addr string, err error) // is told how each dial ended
+	dialed  func(addr string, err error) // called with the result of each dial
 	count   *counters
 
 	packetCh chan *memberlist.Packet // from readPackets; full: dropped
@@ -40,7 +40,7 @@ type transport struct {
 
 	mu      sync.Mutex
 	open    []*stream // oldest first
-	inbound int       // how many of open were opened by others
+	inbound int       // number of inbound streams in open
 	closed  bool
 }
 
@@ -70,8 +70,7 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return time.Now(), err
 }
 
-// DialTimeout is part of memberlist.Transport. A timeout above dialTimeout is
-// cut to it.
+// DialTimeout is part of memberlist.Transport. The timeout is capped at dialTimeout.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, min(timeout, dialTimeout))
 	defer cancel()
@@ -116,7 +115,7 @@ func (t *transport) closeStreams() error {
 	return ignoreClosed(errs...)
 }
 
-// ignoreClosed joins the errors that do not say that the thing was closed before.
+// ignoreClosed joins the errors other than net.ErrClosed.
 func ignoreClosed(errs ...error) error {
 	var out error
 	for _, err := range errs {
@@ -139,7 +138,7 @@ func (t *transport) readPackets() error {
 	for failures := 0; ; {
 		n, from, err := t.packets.ReadFrom(buf)
 		if err != nil {
-			if failures++; t.again(err, failures) {
+			if failures++; t.backoff(err, failures) {
 				continue
 			}
 			return t.ended("packets", err)
@@ -168,7 +167,7 @@ func (t *transport) acceptStreams() error {
 	for failures := 0; ; {
 		conn, err := t.streams.Accept()
 		if err != nil {
-			if failures++; t.again(err, failures) {
+			if failures++; t.backoff(err, failures) {
 				continue
 			}
 			return t.ended("streams", err)
@@ -177,7 +176,7 @@ func (t *transport) acceptStreams() error {
 		s := t.track(conn, true)
 		if s == nil {
 			t.count.streamsRefused.Add(1)
-			_ = conn.Close() // a stranger's; nothing was written
+			_ = conn.Close() // nothing was written, so the error does not matter
 			continue
 		}
 		select {
@@ -189,8 +188,8 @@ func (t *transport) acceptStreams() error {
 	}
 }
 
-// again waits after a socket's error and says whether to go on.
-func (t *transport) again(err error, failures int) bool {
+// backoff waits after a socket error and reports whether to retry.
+func (t *transport) backoff(err error, failures int) bool {
 	if t.isClosed() || errors.Is(err, net.ErrClosed) {
 		return false
 	}
@@ -205,7 +204,7 @@ func (t *transport) again(err error, failures int) bool {
 	}
 }
 
-// ended is nil if this transport closed the socket itself.
+// ended returns the error for a closed socket, or nil during shutdown.
 func (t *transport) ended(what string, err error) error {
 	if t.isClosed() || t.ctx.Err() != nil {
 		return nil
@@ -213,7 +212,7 @@ func (t *transport) ended(what string, err error) error {
 	return fmt.Errorf("gossip: the socket for %s was closed under us: %w", what, err)
 }
 
-// track bounds a connection; nil means that it must be closed.
+// track wraps conn in a bounded stream. It returns nil if the caller must close conn instead.
 func (t *transport) track(conn net.Conn, theirs bool) *stream {
 	s := &stream{Conn: conn, t: t, inbound: theirs}
 	s.left.Store(streamBytes)
@@ -245,8 +244,8 @@ func (t *transport) forget(s *stream) {
 	}
 }
 
-// A stream is a connection that ends: after streamBytes read, after streamLife,
-// or with its transport.
+// A stream is a bounded connection. It ends after streamBytes have been read, after streamLife, or
+// when its transport shuts down.
 type stream struct {
 	net.Conn
 	t       *transport
@@ -286,7 +285,7 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-// parseAddrPort parses "ip:port": nothing in gossip asks a name server on its own.
+// parseAddrPort parses "ip:port" without a DNS lookup.
 func parseAddrPort(addr string) (netip.AddrPort, error) {
 	a, err := netip.ParseAddrPort(addr)
 	if err != nil || a.Port() == 0 {

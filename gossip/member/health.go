@@ -11,28 +11,28 @@ import (
 const (
 	// HealthFormat is the newest health report format this build reads and writes.
 	HealthFormat = 1
-	// MaxReason bounds the sentence in a report, in bytes.
+	// MaxReason bounds Health.Reason, in bytes.
 	MaxReason = 80
 	// MaxMetrics bounds the metrics in a report.
 	MaxMetrics = 3
-	// MaxComponents bounds the components that a Table keeps of one member. A
-	// member that names more is lying; reports on the others are not kept.
+	// MaxComponents bounds the components that a Table stores per member. No honest member has
+	// more, so reports on further components are dropped.
 	MaxComponents = 8
 )
 
-// A Phase says how far one robot has got with one component. node/update is the
-// machine that moves through them; here they are words of a report.
+// A Phase is the progress of one robot's update of one component. Package node/update implements
+// the transitions. The type is defined here because reports carry it.
 type Phase uint8
 
-// The phases, in the order of a good update, then those of going back.
+// The phases of a successful update in order, followed by those of a rollback.
 const (
-	Idle      Phase = 0 // runs what it should, or nothing was asked
+	Idle      Phase = 0 // no update is in progress
 	Fetching  Phase = 1
 	Fetched   Phase = 2 // every chunk verified
 	Staging   Phase = 3
-	Staged    Phase = 4 // read back from the slot and found whole
-	Armed     Phase = 5 // asked for, or has, permission to switch
-	Trial     Phase = 6 // runs the new slot, on probation
+	Staged    Phase = 4 // read back from the slot and verified
+	Armed     Phase = 5 // has requested or received permission to switch
+	Trial     Phase = 6 // runs the new slot, but has not committed it
 	Committed Phase = 7
 	Reverting Phase = 8
 	Reverted  Phase = 9 // runs the old slot again, with a reason
@@ -48,18 +48,18 @@ func (p Phase) String() string {
 	return fmt.Sprintf("phase %d", uint8(p))
 }
 
-// Phases counts the phases.
+// Phases is the number of phases.
 const Phases = len(phaseNames)
 
-// A Result is a robot's verdict on a release it was given.
+// A Result is the outcome of a release on one robot.
 type Result uint8
 
-// Results order by badness: the worst one said in a boot sticks.
+// The results, in order of severity. The worst one reported during a boot persists.
 const (
 	Unknown  Result = 0
 	Good     Result = 1 // committed, and healthy since
-	Deferred Result = 2 // not now: busy, out of space, unsafe
-	Failed   Result = 3 // did not start, failed a probe, crashed, or reverted
+	Deferred Result = 2 // cannot update yet: busy, disk full or unsafe
+	Failed   Result = 3 // did not start, failed a probe, crashed or rolled back
 )
 
 // String is "unknown", "good", "deferred" or "failed".
@@ -85,38 +85,38 @@ type Metric struct {
 	Scale uint8 // 0 to 9
 }
 
-// Health is what a robot says of one component, signed with its key. Sequence
-// alone orders reports: it never decreases over reboots.
+// Health is a robot's signed report on one component. Reports are ordered only by Sequence, which
+// never decreases, even across reboots.
 type Health struct {
 	Format    uint   `cbor:"0,keyasint"`
 	Robot     Index  `cbor:"1,keyasint"`
 	Boot      uint64 `cbor:"2,keyasint"` // random, new at each start of the node
 	Sequence  uint64 `cbor:"3,keyasint"`
 	Component string `cbor:"4,keyasint"`
-	// Release is what the report is about: the release on its way or on trial
-	// or just reverted, else the committed one. Zero is nothing.
+	// Release is the subject of the report: the release being installed, on trial or just rolled
+	// back, or else the committed one. It is zero if there is none.
 	Release manifest.Digest `cbor:"5,keyasint"`
 	// Running is the release that the current slot holds.
 	Running manifest.Digest `cbor:"6,keyasint"`
 	Phase   Phase           `cbor:"7,keyasint"`
-	Result  Result          `cbor:"8,keyasint"` // on Release
-	// Healthy is how many seconds the committed slot has run without a failed
-	// probe, on the robot's monotonic clock, over this boot.
+	Result  Result          `cbor:"8,keyasint"` // applies to Release
+	// Healthy is how many seconds the committed slot has run without a failed probe during this
+	// boot, measured on the robot's monotonic clock.
 	Healthy  uint32 `cbor:"9,keyasint"`
-	Progress uint16 `cbor:"10,keyasint"` // of the fetch, per mille
+	Progress uint16 `cbor:"10,keyasint"` // download progress, per mille
 	// Generation and Order name the newest order that the robot has verified.
 	Generation uint32   `cbor:"11,keyasint"`
 	Order      uint64   `cbor:"12,keyasint"`
-	Crashes    uint16   `cbor:"13,keyasint,omitempty"` // of the payload, this boot
-	Failures   uint16   `cbor:"14,keyasint,omitempty"` // of probes, this boot
-	Leaving    bool     `cbor:"15,keyasint,omitempty"` // is being switched off
-	Held       bool     `cbor:"16,keyasint,omitempty"` // its gate is closed
-	Level      uint     `cbor:"17,keyasint"`           // newest feature level it can read
-	Reason     string   `cbor:"18,keyasint,omitempty"` // for people, at most MaxReason bytes
+	Crashes    uint16   `cbor:"13,keyasint,omitempty"` // program crashes during this boot
+	Failures   uint16   `cbor:"14,keyasint,omitempty"` // failed probes during this boot
+	Leaving    bool     `cbor:"15,keyasint,omitempty"` // the robot is shutting down
+	Held       bool     `cbor:"16,keyasint,omitempty"` // its update gate is closed
+	Level      uint     `cbor:"17,keyasint"`           // highest feature level that it supports
+	Reason     string   `cbor:"18,keyasint,omitempty"` // free text, at most MaxReason bytes
 	Metrics    []Metric `cbor:"19,keyasint,omitempty"`
 }
 
-// Check reports the first number out of range; errors wrap ErrInvalid.
+// Check returns an error wrapping ErrInvalid if a field is out of range.
 func (h *Health) Check() error {
 	if h.Format != HealthFormat || int(h.Phase) >= Phases || h.Result > Failed || h.Progress > 1000 ||
 		len(h.Reason) > MaxReason || len(h.Metrics) > MaxMetrics || !manifest.ValidName(h.Component) {
@@ -159,12 +159,12 @@ func OpenHealth(data []byte, swarm string, keyOf func(Index) envelope.Key) (*Hea
 	return &h, e, nil
 }
 
-// A Table keeps, for each member and component, the newest report and the newest
-// that says failed. It is not safe for concurrent use.
+// A Table stores the newest report and the newest failure report for each member and component. It
+// is not safe for concurrent use.
 type Table struct {
 	newest, failed map[row]Report
 	components     map[Index]int // rows in newest of each member, at most MaxComponents
-	rows           []row         // those of newest, ordered by member and component
+	rows           []row         // keys of newest, sorted by member and component
 }
 
 type row struct {
@@ -176,7 +176,7 @@ func (a row) before(b row) bool {
 	return a.robot < b.robot || a.robot == b.robot && a.component < b.component
 }
 
-// A Report is a verified Health with the encoded envelope that proves it.
+// A Report is a verified Health together with its encoded, signed envelope.
 type Report struct {
 	Health
 	Sealed []byte
@@ -187,9 +187,8 @@ func NewTable() *Table {
 	return &Table{newest: map[row]Report{}, failed: map[row]Report{}, components: map[Index]int{}}
 }
 
-// Merge takes a verified report and says whether it was news: a sequence not
-// above the last one is not, nor is a component beyond MaxComponents. It keeps
-// sealed.
+// Merge stores a verified report and reports whether it was new. It ignores old sequence numbers
+// and components beyond MaxComponents. It retains sealed.
 func (t *Table) Merge(h *Health, sealed []byte) bool {
 	k := row{h.Robot, h.Component}
 	old, known := t.newest[k]
@@ -220,8 +219,8 @@ func (t *Table) Newest(i Index, component string) (Report, bool) {
 	return r, ok
 }
 
-// Failure returns the newest report of a member on a component that said failed,
-// also when later ones did not: a robot cannot talk itself well.
+// Failure returns a member's newest failure report for a component. Later healthy reports do not
+// clear it.
 func (t *Table) Failure(i Index, component string) (Report, bool) {
 	r, ok := t.failed[row{i, component}]
 	return r, ok

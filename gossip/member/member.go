@@ -1,10 +1,8 @@
-// Package member is the vocabulary of who belongs to a swarm and what they last
-// said of themselves.
+// Package member defines the members of a swarm and their health reports.
 //
-// A Roster, signed by the operator, lists every robot with its key and labels;
-// a robot's Index in it never changes and never passes to another, so that sets
-// of robots are bitmaps. A Health report, signed by the robot, says how far it
-// has got and how it feels; a Table keeps the newest of each.
+// A Roster, signed by the operator, lists every robot with its key and labels. A robot's Index
+// never changes and is never reused, so sets of robots are bitmaps. A Health report, signed by the
+// robot, gives its update progress and health. A Table stores the newest reports.
 package member
 
 import (
@@ -25,30 +23,30 @@ const (
 	MaxLabels = 8
 	// MaxSwarmBytes bounds a swarm's id.
 	MaxSwarmBytes = 32
-	// PlatformLabel is the label that a robot knows of itself: "linux/arm64".
+	// PlatformLabel is the label that a robot reports itself, with a value such as "linux/arm64".
 	PlatformLabel = "platform"
 )
 
-// ErrInvalid is wrapped by every complaint of Roster.Check and Health.Check.
+// ErrInvalid is wrapped by every error from Roster.Check and Health.Check.
 var ErrInvalid = errors.New("member: invalid")
 
 // An ID is a robot's name, unique in its swarm: 1 to 32 of a-z 0-9 . - _
 type ID string
 
-// An Index is a member's place in the roster, from 0. It is never reused.
+// An Index is a member's position in the roster, starting at 0. It is never reused.
 type Index uint16
 
 // A Set is a set of members by Index.
 type Set = manifest.Bitmap
 
-// A Role says what a member is for.
+// A Role is the function of a member in the swarm.
 type Role uint8
 
 // The roles of members.
 const (
-	Robot    Role = 0 // runs payloads, may vote
-	Operator Role = 1 // an operator's laptop: seeds, does not run payloads
-	Base     Role = 2 // a computer in the truck: no payload, may vote, seeds, relays
+	Robot    Role = 0 // runs programs; may be a voter
+	Operator Role = 1 // an operator's laptop: seeds images, runs no programs
+	Base     Role = 2 // a base station: seeds and relays, may be a voter, runs no programs
 )
 
 // String is "robot", "operator" or "base".
@@ -72,26 +70,26 @@ type Member struct {
 	Role     Role              `cbor:"3,keyasint" json:"role"`
 	Labels   map[string]string `cbor:"4,keyasint" json:"labels"`    // from the invite or the operator, "platform" from the robot at join
 	NoVote   bool              `cbor:"5,keyasint" json:"no_vote"`   // never becomes a voter
-	Revoked  bool              `cbor:"6,keyasint" json:"revoked"`   // its key counts for nothing
-	JoinedAt uint64            `cbor:"7,keyasint" json:"joined_at"` // roster epoch that brought it
+	Revoked  bool              `cbor:"6,keyasint" json:"revoked"`   // its key is not accepted
+	JoinedAt uint64            `cbor:"7,keyasint" json:"joined_at"` // roster epoch in which it joined
 }
 
-// A Roster says who belongs. It is signed by role roster.
+// A Roster lists the members of a swarm. It is signed by the roster role.
 type Roster struct {
 	Format   uint            `cbor:"0,keyasint" json:"format"`
 	Swarm    string          `cbor:"1,keyasint" json:"swarm"`
-	Epoch    uint64          `cbor:"2,keyasint" json:"epoch"`    // 1 or more; each roster has one more than the last
+	Epoch    uint64          `cbor:"2,keyasint" json:"epoch"`    // starts at 1 and increases by one
 	Previous manifest.Digest `cbor:"3,keyasint" json:"previous"` // of the envelope with Epoch-1; zero for the first
-	// GossipKey is the number of the newest gossip key; the key itself is
-	// handed to members by the join and meta protocols only.
+	// GossipKey is the number of the newest gossip key. The key itself is distributed only through
+	// the join and meta protocols.
 	GossipKey uint32   `cbor:"4,keyasint" json:"gossip_key"`
 	Members   []Member `cbor:"5,keyasint" json:"members"` // indexed by Index
-	// GossipProof is the digest of the newest gossip key, so that a key can be
-	// taken from anybody.
+	// GossipProof is the digest of the newest gossip key, so that a key from any peer can be
+	// verified.
 	GossipProof manifest.Digest `cbor:"6,keyasint" json:"gossip_proof"`
 }
 
-// Check reports the first thing that makes r unusable; errors wrap ErrInvalid.
+// Check returns the first problem that makes r invalid. Errors wrap ErrInvalid.
 func (r *Roster) Check() error {
 	if r.Format != RosterFormat || r.Swarm == "" || len(r.Swarm) > MaxSwarmBytes || r.Epoch == 0 {
 		return fmt.Errorf("%w roster: format %d, swarm %q, epoch %d", ErrInvalid, r.Format, r.Swarm, r.Epoch)
@@ -171,7 +169,7 @@ func (r *Roster) At(i Index) *Member {
 	return &r.Members[i]
 }
 
-// Robots returns the members that run payloads and are not revoked, by Index.
+// Robots returns the unrevoked members with role Robot, sorted by Index.
 func (r *Roster) Robots() []Member {
 	var out []Member
 	for _, m := range r.Members {
@@ -182,7 +180,7 @@ func (r *Roster) Robots() []Member {
 	return out
 }
 
-// Names lists the IDs of the members in s, sorted, for people.
+// Names returns the sorted IDs of the members in s, for display.
 func (r *Roster) Names(s Set) []string {
 	var out []string
 	for _, i := range s.All() {

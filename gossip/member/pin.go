@@ -9,22 +9,21 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A Pin keeps a robot on the version of a component that it runs, whatever the swarm goes to. It
-// stands in the roster, as the label PinLabel of that robot. What the swarm takes back is left all
-// the same.
+// A Pin keeps a robot on its current version of a component during rollouts. It is stored in the
+// roster, in the robot's PinLabel. A pinned robot still rolls back if its release is rolled back.
 type Pin struct {
 	Version string
-	Until   time.Time // the day on which it ends; zero is until it is taken away
+	Until   time.Time // expiry date; zero means until the pin is removed
 	Reason  string
 }
 
-// pinDay is how a label writes a day.
+// pinDay is the date layout in a pin label.
 const pinDay = "2006-01-02"
 
-// PinLabel is the label that holds the pin of a component.
+// PinLabel returns the name of the label that holds a component's pin.
 func PinLabel(component string) string { return "pin." + component }
 
-// Label is the value of that label: "1.4 2027-10-01 customer's acceptance".
+// Label returns p as a label value, such as "1.4 2027-10-01 customer's acceptance".
 func (p Pin) Label() string {
 	day := "-"
 	if !p.Until.IsZero() {
@@ -33,7 +32,7 @@ func (p Pin) Label() string {
 	return strings.TrimSpace(p.Version + " " + day + " " + p.Reason)
 }
 
-// ParsePin reads the value of a label.
+// ParsePin parses the value of a pin label.
 func ParsePin(label string) (p Pin, err error) {
 	words := strings.SplitN(label, " ", 3)
 	if !manifest.ValidVersion(words[0]) {
@@ -51,7 +50,7 @@ func ParsePin(label string) (p Pin, err error) {
 	return p, nil
 }
 
-// String is "pinned to 1.4 until 2027-10-01: customer's acceptance".
+// String describes p, for example "pinned to 1.4 until 2027-10-01: customer's acceptance".
 func (p Pin) String() string {
 	out := "pinned to " + p.Version
 	if !p.Until.IsZero() {
