@@ -6,20 +6,20 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// An Action is something the driver must do. The set is closed: the types below.
-// Actions are executed in order, and a Save is on disk before the next one begins;
-// a step has at most one, and it comes first.
+// An Action is an instruction to the driver. Only this package defines actions. The driver executes
+// them in order. A step has at most one Save, which comes first and must be on disk before the next
+// action starts.
 type Action interface {
 	fmt.Stringer
 	action()
 }
 
-// Save writes the record. Answer: Saved or SaveFailed.
+// Save writes the record. The driver responds with Saved or SaveFailed.
 type Save struct{ Record Record }
 
-// Fetch brings the image of Variant into Slot, of which it keeps what is good. It
-// ends a Fetch that came before.
-// Answers: Progress, then FetchDone or FetchFailed.
+// Fetch downloads the image of Variant into Slot, reusing valid data that is already there. It
+// cancels any earlier Fetch. The driver responds with Progress events, then FetchDone or
+// FetchFailed.
 type Fetch struct {
 	Op      uint32
 	Slot    Slot
@@ -27,10 +27,10 @@ type Fetch struct {
 	Variant manifest.Variant
 }
 
-// CancelFetch ends the Fetch with this Op; what it has brought stays.
+// CancelFetch cancels the Fetch with this Op. Downloaded data is kept.
 type CancelFetch struct{ Op uint32 }
 
-// Stage reads Slot back against Manifest and makes it ready to run. Answer:
+// Stage verifies Slot against its manifest and prepares it to run. The driver responds with
 // StageDone or StageFailed.
 type Stage struct {
 	Op      uint32
@@ -38,7 +38,7 @@ type Stage struct {
 	Content SlotRecord
 }
 
-// Arm asks for the word to switch. Answer: Granted or Refused.
+// Arm requests permission to switch. The driver responds with Granted or Refused.
 type Arm struct {
 	Op      uint32
 	Slot    Slot
@@ -47,18 +47,19 @@ type Arm struct {
 	Rollout uint64
 }
 
-// Switch stops the payload, flips the link to To and starts what is there.
-// Answer: Activated or ActivateFailed.
+// Switch stops the payload, points the link at To and starts that slot. The driver responds with
+// Activated or ActivateFailed.
 type Switch struct {
 	Op      uint32
 	To      Slot
-	Content SlotRecord // what is in To
-	Back    bool       // the way back: the hooks of a revert are run
-	// Still says that somebody has stopped the payload: move the link, and start nothing.
+	Content SlotRecord // the contents of To
+	Back    bool       // a rollback: run the revert hooks
+	// Still is true if the payload was stopped manually. The driver moves the link but starts
+	// nothing.
 	Still bool
 }
 
-// Start starts the payload in Slot, which the link need not point to. Answer:
+// Start starts the payload in Slot, even if the link points elsewhere. The driver responds with
 // Activated or ActivateFailed.
 type Start struct {
 	Op      uint32
@@ -66,18 +67,18 @@ type Start struct {
 	Content SlotRecord
 }
 
-// Stop stops the payload: nothing may run. Answer: Stopped.
+// Stop stops the payload. The driver responds with Stopped.
 type Stop struct{ Op uint32 }
 
-// Commit marks Slot as committed outside the record, as the driver does it. It may
-// come again for one slot. Answer: CommitDone or CommitFailed.
+// Commit makes the driver mark Slot as committed outside the record. It must be idempotent. The
+// driver responds with CommitDone or CommitFailed.
 type Commit struct {
 	Op      uint32
 	Slot    Slot
 	Content SlotRecord
 }
 
-// Report says that Status is worth telling the swarm.
+// Report sends a changed Status to the swarm.
 type Report struct{ Status Status }
 
 func (Save) action()        {}

@@ -6,84 +6,85 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A start has a price, which is on disk before control is given: on trial an attempt, and at
-// a restart a transition; for CrashLoop's sake a boot. So a release that takes the machine
-// down before anybody can say how it is, is found out by the next boots.
+// A bootCharge is what one start of the payload has added to the boot counters. It is saved before
+// the start: an attempt during a trial, a transition for a restart during a trial, and a boot
+// towards CrashLoop after the commit. Later boots can therefore detect a release that crashes the
+// machine before its health is known.
 //
-// The price is given back as soon as the payload has been well for a moment, and when this
-// process is ended in good order. For nothing says that such a start went badly: robots
-// are switched off, and their batteries pulled, whatever they run. A payload that has ended
-// by itself gets nothing back.
-type price struct {
+// The charge is refunded once the payload has been healthy briefly, and on a clean shutdown. Robots
+// are routinely switched off or lose power, so that alone is no sign of a bad release. There is no
+// refund after the payload has crashed.
+type bootCharge struct {
 	attempts uint8
 	steps    uint16
 	boots    uint8
 }
 
 const (
-	minProof = 5 * time.Second
-	maxProof = 30 * time.Second
+	minRefundDelay = 5 * time.Second
+	maxRefundDelay = 30 * time.Second
 )
 
-// proof is for how long a payload must be well to get the price of its start back. What
-// hangs a machine does so within moments of its start; a release that does it later
-// is found out by the trial's clock.
-func (u *Updater) proof() time.Duration { return min(max(u.minHealthy()/4, minProof), maxProof) }
-
-// proven is when the price of the last start is given back; zero: it is not to be.
-func (u *Updater) proven() time.Time {
-	if u.paid == (price{}) || !u.up || u.healthyAt.IsZero() {
-		return noTime
-	}
-	return u.healthyAt.Add(u.proof())
+// refundDelay returns how long a payload must be healthy before its charge is refunded. A release
+// that hangs the machine usually does so right after starting. The trial deadline catches later
+// hangs.
+func (u *Updater) refundDelay() time.Duration {
+	return min(max(u.minHealthy()/4, minRefundDelay), maxRefundDelay)
 }
 
-// giveBack makes as if the last start had cost nothing.
-func (u *Updater) giveBack() {
-	if u.paid == (price{}) {
+// refundAt returns when the last start's charge will be refunded, or zero if no refund is pending.
+func (u *Updater) refundAt() time.Time {
+	if u.charged == (bootCharge{}) || !u.up || u.healthyAt.IsZero() {
+		return noTime
+	}
+	return u.healthyAt.Add(u.refundDelay())
+}
+
+// refund restores the counters that the last start was charged.
+func (u *Updater) refund() {
+	if u.charged == (bootCharge{}) {
 		return
 	}
 	r := &u.rec
 	if r.Phase == member.Trial {
-		r.Attempts = min(r.Attempts+u.paid.attempts, MaxAttempts)
-		r.Transitions -= min(r.Transitions, u.paid.steps)
+		r.Attempts = min(r.Attempts+u.charged.attempts, MaxAttempts)
+		r.Transitions -= min(r.Transitions, u.charged.steps)
 	}
-	r.Boots -= min(r.Boots, u.paid.boots)
-	u.paid, u.save = price{}, true
+	r.Boots -= min(r.Boots, u.charged.boots)
+	u.charged, u.save = bootCharge{}, true
 }
 
-// blot says that the payload has ended by itself: this boot counts, however it goes on.
-func (u *Updater) blot() {
-	if !u.blotted && u.paid.boots == 0 && u.rec.Phase != member.Trial && u.lateEnd.After(u.now) {
+// markCrashed records a payload crash. This boot then counts as bad, whatever happens later.
+func (u *Updater) markCrashed() {
+	if !u.crashed && u.charged.boots == 0 && u.rec.Phase != member.Trial && u.lateEnd.After(u.now) {
 		u.rec.Boots++
 		u.save = true
 	}
-	u.paid, u.blotted = price{}, true
+	u.charged, u.crashed = bootCharge{}, true
 }
 
-// onLeaving writes down how things stand, for the next process. Whatever happens from now
-// on, to the payload too, is part of being switched off.
+// onLeaving saves the state for the next process. All later events are part of the shutdown.
 func (u *Updater) onLeaving() {
 	u.leaving = true
 	if !u.began {
 		return
 	}
-	u.bank()
-	u.giveBack()
+	u.creditHealthyTime()
+	u.refund()
 	u.ended, u.save = nil, true
 }
 
-// bank keeps the time that the payload was well, for it did not fail: on trial it is so much
-// less that is still wanted.
-func (u *Updater) bank() {
+// creditHealthyTime preserves the payload's healthy time across a stop that is not a failure.
+// During a trial it reduces the remaining MinHealthy.
+func (u *Updater) creditHealthyTime() {
 	if u.healthyAt.IsZero() {
 		return
 	}
-	well := u.now.Sub(u.healthyAt)
+	healthy := u.now.Sub(u.healthyAt)
 	if u.rec.Phase == member.Trial {
-		u.rec.MinHealthy = max(roundUp(u.minHealthy()-well), 1)
+		u.rec.MinHealthy = max(roundUp(u.minHealthy()-healthy), 1)
 	} else {
-		u.wellFor += well
+		u.healthyFor += healthy
 	}
 	u.healthyAt = noTime
 }

@@ -7,14 +7,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A Kind says why a release is wanted.
+// A Kind is the reason why a release is wanted.
 type Kind uint8
 
 // The kinds.
 const (
 	Rollout Kind = 0 // a rollout has reached this robot
-	CatchUp Kind = 1 // the release is active and this robot was away
-	Revert  Kind = 2 // the swarm goes back to it
+	CatchUp Kind = 1 // the release is active and this robot missed its rollout
+	Revert  Kind = 2 // the swarm is rolling back to it
 )
 
 var kindNames = [...]string{"rollout", "catch-up", "revert"}
@@ -27,189 +27,188 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// An Event is something that happened. The set is closed: the types below.
+// An Event is an input to an Updater. Only this package defines events.
 //
-// An event that answers an action carries the action's Op. An answer to an
-// operation that was given up meanwhile is ignored.
+// A response to an action carries the action's Op. Responses to abandoned operations are ignored.
 type Event interface {
 	fmt.Stringer
 	event()
 }
 
-// Restarted must be the first event: what the driver found. Nothing is begun
-// before it.
+// Restarted describes what the driver found at startup. It must be the first event; the Updater
+// does nothing before it.
 type Restarted struct {
 	Linked bool // whether the current link exists
-	Link   Slot // and what it points to
+	Link   Slot // the link's target
 	Marked bool // whether the driver has marked a committed slot
-	Mark   Slot // and which
-	// Running says that the payload runs, from slot Slot, and was adopted.
+	Mark   Slot // the marked slot
+	// Running is true if the payload was found running from Slot, and the driver adopted it.
 	Running bool
 	Slot    Slot
-	// Anew says that somebody else has started it since we did: systemd, when the machine was
-	// booted. That start has had no price yet.
+	// Anew is true if the running payload was started externally, for example by systemd at boot.
+	// That start has not been charged yet.
 	Anew bool
-	// Stopped says that somebody has stopped the payload by hand, and how to start it;
-	// empty: nobody has. It stays stopped.
+	// Stopped is not empty if the payload was stopped manually. It explains how to start it again.
+	// The payload stays stopped.
 	Stopped string
-	// Lost says that there was a record and no copy of it could be read. Then the
-	// marked slot counts as committed, or else the linked one.
+	// Lost is true if a record existed but no copy of it is readable. The marked slot, or else the
+	// linked slot, then counts as committed.
 	Lost bool
 }
 
-// Wanted says what the newest order wants of this robot. The driver sends it
-// again whenever the order changes, and after each restart: the machine does not
-// remember it, so no order outlives a newer one.
+// Wanted is the release that the newest order assigns to this robot. The driver resends it whenever
+// the order changes and after each restart. It is not persisted, so a stale order cannot take
+// effect.
 type Wanted struct {
 	Release manifest.Ref
-	// Variant is the release's form for this robot; nil: there is none.
+	// Variant is the release's variant for this robot, or nil if there is none.
 	Variant *manifest.Variant
 	MayArm  bool // its batch is open, or it may catch up
-	// Waits is which other component must be updated first, for people; empty: none. Until
-	// then the release is made ready, and not switched to. Without a Variant that never comes.
+	// Waits, if not empty, is a message naming another component that must be updated first. Until
+	// then the release is staged but not activated. If Variant is nil, the wait never ends.
 	Waits   string
 	Kind    Kind
-	Rollout uint64 // which rollout wants it; rises
-	// MinHealthy of trial without a failed probe commits; HealthyDeadline after
-	// its activation a trial that has not committed goes back. Both are rounded
-	// up to seconds; zero means DefaultMinHealthy and DefaultHealthyDeadline.
+	Rollout uint64 // ID of the rollout that assigns it; increases
+	// MinHealthy is how long a trial must run without a failed probe to commit. HealthyDeadline is
+	// the time after activation at which an uncommitted trial rolls back. Both are rounded up to
+	// seconds. Zero means DefaultMinHealthy and DefaultHealthyDeadline.
 	MinHealthy, HealthyDeadline time.Duration
 }
 
-// Unwanted says that nothing is asked of this robot: what was being prepared is
-// given up, and a trial goes back.
+// Unwanted signals that no release is assigned to this robot. A preparation is abandoned, and a
+// trial is rolled back.
 type Unwanted struct{ Reason string }
 
-// Back says: go back now, to the committed slot, or from it to the one before.
+// Back requests an immediate rollback: to the committed slot, or from it to the previous release.
 type Back struct {
 	Reason string
-	// ByHand is a person at the robot: a closed gate is no reason to wait, the
-	// release counts as failed here, and its rollout does not bring it again.
+	// ByHand marks a manual request on the robot. It ignores a closed gate, counts as a failure of
+	// the release, and prevents the same rollout from installing it again.
 	ByHand bool
 }
 
-// FetchDone says that every chunk is in the slot and was verified.
+// FetchDone signals that every chunk is in the slot and verified.
 type FetchDone struct{ Op uint32 }
 
-// FetchFailed says that no peer had the rest, or there was no space for it.
+// FetchFailed signals that no peer had the remaining chunks or, with Space, that the disk is full.
 type FetchFailed struct {
 	Op    uint32
 	Err   string
 	Space bool
 }
 
-// Progress says how much of the fetch is done.
+// Progress reports the progress of a download.
 type Progress struct {
 	Op       uint32
 	Permille uint16
 }
 
-// StageDone says that the slot is ready to run: read back whole, on disk.
+// StageDone signals that the slot is verified, synced and ready to run.
 type StageDone struct{ Op uint32 }
 
-// StageFailed says why the slot is not ready.
+// StageFailed signals that the slot could not be prepared.
 type StageFailed struct {
 	Op      uint32
 	Err     string
-	Damaged bool // what was read back is not what was written: fetch again
-	Later   bool // nobody's fault: try again
+	Damaged bool // verification failed: download again
+	Later   bool // temporary error: retry
 }
 
-// Granted says that the arm handshake succeeded and the interlock is open.
+// Granted signals that the arm handshake succeeded and the interlock is open.
 type Granted struct{ Op uint32 }
 
-// Refused says that this robot may not switch now.
+// Refused signals that this robot may not switch yet.
 type Refused struct {
 	Op     uint32
 	Reason string
-	// Turn says that others switch first, and that it is this robot's turn after them.
+	// Turn is true if the robot only has to wait for other robots to switch first.
 	Turn bool
 }
 
-// GateClosed says that the robot's interlock is closed: nothing arms.
+// GateClosed signals that the robot's interlock is closed, which prevents arming.
 type GateClosed struct {
-	// Hold says that the application itself holds the robot: it may be in the
-	// air. Then going back waits too, as long as the payload runs; the hold ends
-	// when the application stops renewing it. Without Hold a permit is missing,
-	// and the permit that let a trial begin covers its way back: an application
-	// too broken to grant one must not keep its own release.
+	// Hold is true if the application itself holds the gate closed, for example in flight. A
+	// rollback then also waits, as long as the payload runs. The hold ends when the application
+	// stops renewing it.
+	//
+	// Without Hold, only a permit is missing. That does not block a rollback, because an
+	// application too broken to grant a permit must not be able to keep its own release.
 	Hold   bool
 	Reason string
 }
 
-// GateOpen says that the interlock is open.
+// GateOpen signals that the interlock is open.
 type GateOpen struct{}
 
-// Activated says that a Switch or Start is done: the payload was started, or for a Switch
-// that says Still the link was moved.
+// Activated signals that a Switch or Start has started the payload. For a Switch with Still, it
+// signals that the link was moved.
 type Activated struct{ Op uint32 }
 
-// ActivateFailed says that a Switch or Start did not end with a running payload.
+// ActivateFailed signals that a Switch or Start did not result in a running payload.
 type ActivateFailed struct {
 	Op  uint32
 	Err string
-	// Later says that nothing was stopped or moved: a hook asked to come back.
+	// Later is true if a hook requested a retry, and nothing was stopped or moved.
 	Later bool
-	// Unable says that this robot cannot start the payload now, whatever the release.
+	// Unable is true if this robot cannot start the payload for a reason unrelated to the release.
 	Unable bool
 }
 
-// Stopped says that a Stop is done.
+// Stopped signals that a Stop has completed.
 type Stopped struct{ Op uint32 }
 
-// Probe is the verdict of the probes, at each round.
+// Probe is the result of one round of health probes.
 type Probe struct {
 	OK     bool
-	Reason string // of the failed one
+	Reason string // why a probe failed
 }
 
-// PayloadExited says that the payload ended though nobody stopped it.
+// PayloadExited signals that the payload exited unexpectedly.
 type PayloadExited struct {
 	Slot   Slot
 	Reason string // "exit status 3", "signal: killed"
-	Again  bool   // somebody else has started it again already
+	Again  bool   // it has already been restarted externally
 }
 
-// PayloadStopped says that somebody else has stopped the payload on purpose: a person, or
-// the system. It stays stopped until PayloadStarted.
+// PayloadStopped signals a deliberate external stop, by a person or the system. The payload stays
+// stopped until PayloadStarted.
 type PayloadStopped struct {
-	Reason string // for people, with what starts it again
+	Reason string // message for users, including how to start it again
 }
 
-// PayloadStarted says that somebody else has started the payload, or stopped and started it.
+// PayloadStarted signals an external start or restart of the payload.
 type PayloadStarted struct{ Slot Slot }
 
-// StopAsked is a person at the robot who wants the payload to stop, and to stay stopped
-// until StartAsked or PayloadStarted.
+// StopAsked is a manual request to stop the payload. It stays stopped until StartAsked or
+// PayloadStarted.
 type StopAsked struct {
-	Reason string // for people, with what starts it again
+	Reason string // message for users, including how to start it again
 }
 
-// StartAsked is a person at the robot who wants the payload to run again.
+// StartAsked is a manual request to start the payload again.
 type StartAsked struct{}
 
-// Leaving says that this process is being ended in good order, as when the robot is
-// switched off. What ends with it, or ended a moment before, is nobody's failure.
-// Nothing but a Save comes of it, nor of any event after it.
+// Leaving signals a clean shutdown of this process, for example at power-off. A payload exit during
+// or just before it is not a failure. It produces at most a Save, and later events are ignored.
 type Leaving struct{}
 
-// CommitDone says that the driver has marked the committed slot.
+// CommitDone signals that the driver has marked the committed slot.
 type CommitDone struct{ Op uint32 }
 
-// CommitFailed says that it could not; it is asked again.
+// CommitFailed signals that the driver could not mark the slot. The Commit is retried.
 type CommitFailed struct {
 	Op  uint32
 	Err string
 }
 
-// Saved says that the record that was to be saved last is on disk.
+// Saved signals that the record of the last Save is on disk.
 type Saved struct{}
 
-// SaveFailed says that the record could not be written. The driver has not
-// executed the actions that came after the Save.
+// SaveFailed signals that the record could not be written. The driver has not executed the actions
+// that followed the Save.
 type SaveFailed struct{ Err string }
 
-// Tick says that Deadline has passed.
+// Tick signals that Deadline has passed.
 type Tick struct{}
 
 func (Restarted) event()      {}

@@ -8,34 +8,34 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// onExited takes in that the payload has ended, though we did not stop it. What follows
-// from that waits for a moment: this process may be ended next, and by the same hand.
+// onExited handles an unexpected exit of the payload. The consequences are delayed by exitGrace,
+// because the exit may be part of a shutdown that also ends this process.
 func (u *Updater) onExited(e PayloadExited) {
 	if u.act != actNone {
 		if e.Slot == u.actTo {
-			u.early = &e // the new one was gone before we heard it had come
+			u.earlyExit = &e // it exited before Activated arrived
 		}
 		return
 	}
 	if !u.up {
 		return
 	}
-	u.up, u.upAt, u.healthyAt, u.wellFor = e.Again, u.now, noTime, 0
+	u.up, u.upAt, u.healthyAt, u.healthyFor = e.Again, u.now, noTime, 0
 	if u.ended == nil {
 		u.endedAt = u.now
 	}
-	u.ended = &e // of several within that moment the last says whether it runs
+	u.ended = &e // of several exits, the last determines whether it is running
 }
 
-// judgeExit holds an exit against the payload once nothing else explains it.
-func (u *Updater) judgeExit() {
-	if u.ended == nil || u.now.Before(u.endedAt.Add(endsTogether)) && !planted.Is("blame-the-reboot") {
+// processExit counts a pending exit as a crash once exitGrace has passed.
+func (u *Updater) processExit() {
+	if u.ended == nil || u.now.Before(u.endedAt.Add(exitGrace)) && !planted.Is("blame-the-reboot") {
 		return
 	}
 	e := *u.ended
 	u.ended = nil
 	u.crashes = bump(u.crashes)
-	u.blot()
+	u.markCrashed()
 	switch u.rec.Phase {
 	case member.Trial:
 		u.exitedOnTrial(e)
@@ -47,7 +47,7 @@ func (u *Updater) judgeExit() {
 	}
 }
 
-// countExit remembers an exit of the committed payload and calls many a crash loop.
+// countExit records an exit of the committed payload and detects a crash loop.
 func (u *Updater) countExit(reason string) {
 	var recent []time.Time
 	for _, t := range u.exits {
@@ -62,7 +62,8 @@ func (u *Updater) countExit(reason string) {
 	}
 }
 
-// crashLoop falls back once within the late window, and else reports it.
+// crashLoop falls back to the previous release if the late window is open. Otherwise it only
+// reports the failure.
 func (u *Updater) crashLoop(reason string) {
 	if u.lateEnd.After(u.now) && !u.cfg.NoLateFallback && u.fallBack(reason, member.Failed) {
 		return

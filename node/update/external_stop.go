@@ -6,77 +6,78 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A payload has other masters than this machine: a technician stops it before reaching into
-// the arm, the system when it shuts down, and a robot may be unable to start it, whatever the
-// release. Nothing of that is a failure. What somebody has stopped stays stopped until
-// somebody starts it, whatever the swarm wants meanwhile: an update waits before its
-// switch, a trial stands still with its clock, and going back moves the link and starts
-// nothing.
+// The Updater is not the only party that controls a payload. A technician may stop it before
+// working on the robot, the system stops it at shutdown, and the robot may be unable to start it
+// for reasons unrelated to the release. None of these is a failure.
+//
+// A payload that was stopped externally stays stopped until it is started externally. Meanwhile an
+// update waits before its switch, a trial's clock is paused, and a rollback moves the link without
+// starting anything.
 
-// onStopped takes in that somebody else has stopped the payload.
+// onStopped handles an external stop of the payload.
 func (u *Updater) onStopped(e PayloadStopped) {
-	u.bank()
-	u.giveBack()
-	u.off, u.up, u.ended, u.save = clip(e.Reason), false, nil, true
+	u.creditHealthyTime()
+	u.refund()
+	u.stoppedBy, u.up, u.ended, u.save = clip(e.Reason), false, nil, true
 	if u.rec.Phase == member.Trial {
 		u.resumed = true
 	}
 }
 
-// onStarted takes in that somebody else has started it.
+// onStarted handles an external start of the payload.
 func (u *Updater) onStarted(e PayloadStarted) {
-	u.bank()
-	u.off, u.blocked, u.toStop, u.ended, u.actAt = "", "", false, nil, u.now
+	u.creditHealthyTime()
+	u.stoppedBy, u.blocked, u.toStop, u.ended, u.actAt = "", "", false, nil, u.now
 	if u.act != actNone {
 		return
 	}
-	if _, may := u.entitled(); !may {
+	if _, may := u.allowedSlot(); !may {
 		u.stop()
 		return
 	}
 	u.up, u.upAt, u.healthyAt = e.Slot == u.rec.Current, u.now, noTime
 	if u.up {
-		u.pay()
+		u.chargeExternalStart()
 	}
 }
 
-// pay puts the price of a start on disk that began without us.
-func (u *Updater) pay() {
+// chargeExternalStart charges an attempt or a boot for a start that the Updater did not initiate.
+func (u *Updater) chargeExternalStart() {
 	switch {
-	case u.paid != (price{}) || u.blotted:
+	case u.charged != (bootCharge{}) || u.crashed:
 		return
 	case u.rec.Phase == member.Trial && u.rec.Attempts > 0:
 		u.rec.Attempts--
-		u.paid.attempts = 1
+		u.charged.attempts = 1
 	case u.rec.Phase != member.Trial && u.lateEnd.After(u.now):
 		u.rec.Boots++
-		u.paid.boots = 1
+		u.charged.boots = 1
 	default:
 		return
 	}
 	u.save = true
 }
 
-// block says that the robot cannot start the payload now, and tries again later.
+// block records that the robot cannot start the payload, and schedules a retry.
 func (u *Updater) block(reason string) {
-	u.giveBack()
+	u.refund()
 	u.blocked, u.up = clip(reason), false
 	u.actTries++
 	u.actAt = u.now.Add(backoff(u.actTries))
 }
 
-// why is the reason why the payload does not run though it may; empty if it runs, or
-// failed.
-func (u *Updater) why() string {
-	if u.off != "" {
-		return u.off
+// stopReason returns why the payload is stopped or cannot be started. It is empty if the payload is
+// running or has failed.
+func (u *Updater) stopReason() string {
+	if u.stoppedBy != "" {
+		return u.stoppedBy
 	}
 	return u.blocked
 }
 
-// standStill lets a trial's end wait as long as its payload does.
-func (u *Updater) standStill(now time.Time) {
-	if u.rec.Phase == member.Trial && u.act == actNone && u.why() != "" && !u.trialEnd.IsZero() {
+// pauseTrialClock extends a trial's deadline by the time that its payload has been stopped.
+func (u *Updater) pauseTrialClock(now time.Time) {
+	if u.rec.Phase == member.Trial && u.act == actNone && u.stopReason() != "" && !u.trialEnd.IsZero() {
 		u.trialEnd = u.trialEnd.Add(now.Sub(u.now))
 	}
 }

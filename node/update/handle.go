@@ -6,7 +6,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// handle takes e into the state; advance draws the consequences.
+// handle applies e to the state. advance then decides on the actions.
 func (u *Updater) handle(e Event) {
 	switch e := e.(type) {
 	case Restarted:
@@ -50,7 +50,7 @@ func (u *Updater) handle(e Event) {
 		u.onStopped(PayloadStopped(e))
 		u.toStop = true
 	case StartAsked:
-		u.off, u.blocked, u.toStop, u.actAt = "", "", false, u.now
+		u.stoppedBy, u.blocked, u.toStop, u.actAt = "", "", false, u.now
 	case Leaving:
 		u.onLeaving()
 	case CommitDone:
@@ -62,14 +62,13 @@ func (u *Updater) handle(e Event) {
 			u.markOp, u.markAt = 0, u.now.Add(maxBackoff)
 		}
 	case Saved:
-		u.durable, u.badSave, u.unsaved = u.saving, u.now, false
+		u.durable, u.saveRetryAt, u.unsaved = u.saving, u.now, false
 	case SaveFailed:
 		u.onSaveFailed(e)
 	}
 }
 
-// onPrepared takes in an answer to Fetch, Stage or Arm, unless it is to one that
-// was given up.
+// onPrepared handles a response to Fetch, Stage or Arm, unless that operation was abandoned.
 func (u *Updater) onPrepared(e Event) {
 	answers := func(p prep, op uint32) bool {
 		if u.prep != p || u.prepOp != op {
@@ -90,7 +89,7 @@ func (u *Updater) onPrepared(e Event) {
 			if e.Space {
 				u.prepAt = u.now.Add(spaceBackoff)
 			} else {
-				u.askAgain(false)
+				u.suppressDeferral(false)
 			}
 		}
 	case StageDone:
@@ -106,30 +105,29 @@ func (u *Updater) onPrepared(e Event) {
 		}
 	case Granted:
 		if answers(prepArm, e.Op) {
-			u.handOver()
+			u.beginTrial()
 		}
 	case Refused:
 		if answers(prepArm, e.Op) {
 			u.rec.Phase = member.Staged
 			u.deferPrep(e.Reason)
-			u.askAgain(e.Turn)
+			u.suppressDeferral(e.Turn)
 		}
 	}
 }
 
-// deferPrep waits before it tries the same again, and says why.
+// deferPrep reports the robot as deferred and schedules a retry with backoff.
 func (u *Updater) deferPrep(reason string) {
 	u.prepTries++
 	u.prepAt = u.now.Add(backoff(u.prepTries))
 	u.rec.Reason, u.rec.Result = clip(reason), member.Deferred
 }
 
-// askAgain takes back that this robot is deferred while others have not had a few
-// chances to answer: they, or this robot, may just have started. Its batch goes on
-// without a deferred robot, and a canary is tried again only after ten minutes. Who
-// keeps failing is deferred at the latest by the plan's install deadline. Who has its turn
-// after others is not deferred: it only waits for them.
-func (u *Updater) askAgain(turn bool) {
+// suppressDeferral clears the Deferred result for the first few failures, since this robot or its
+// peers may have just started. A deferral is costly: the batch continues without the robot, and a
+// canary is retried only after ten minutes. The plan's install deadline still applies. If turn is
+// set, the robot is only waiting for others and is never deferred.
+func (u *Updater) suppressDeferral(turn bool) {
 	if turn {
 		u.prepAt = earlier(u.prepAt, u.now.Add(turnBackoff))
 	}
@@ -145,8 +143,8 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// onSaveFailed goes back to what is on disk: none of the actions after the Save
-// was executed. Nothing new is begun for a while; going back needs no record.
+// onSaveFailed handles a failed Save, whose following actions were not executed. It restores the
+// on-disk state and starts nothing new for saveBackoff. A rollback proceeds without a record.
 func (u *Updater) onSaveFailed(e SaveFailed) {
 	if u.prepOp > u.batchOp {
 		u.prep = prepNone
@@ -158,21 +156,21 @@ func (u *Updater) onSaveFailed(e SaveFailed) {
 		u.markOp = 0
 	}
 	u.save, u.reportedAs = false, Status{}
-	u.badSave = u.now.Add(saveBackoff)
-	u.saveAt, u.prepAt, u.unsaved = u.badSave, u.badSave, true
+	u.saveRetryAt = u.now.Add(saveBackoff)
+	u.saveAt, u.prepAt, u.unsaved = u.saveRetryAt, u.saveRetryAt, true
 	reason := "cannot write the record: " + e.Err
 	was, disk := u.rec.Phase, u.durable.Phase
 	switch {
 	case was == member.Trial && disk == member.Trial && u.rec.Attempts < u.durable.Attempts:
-		u.revert(reason, member.Deferred) // control must not be given again
-	case was == member.Committed && disk == member.Trial && u.rec.Committed == u.durable.Into: // the commit
-		u.rec, u.lateEnd, u.unsaved = u.durable, noTime, false // healthy as it is, and asked again
+		u.revert(reason, member.Deferred) // an unrecorded attempt must not start
+	case was == member.Committed && disk == member.Trial && u.rec.Committed == u.durable.Into: // the commit was not saved
+		u.rec, u.lateEnd, u.unsaved = u.durable, noTime, false // still healthy; retry the commit
 		u.healthyAt = u.now.Add(-u.minHealthy())
 	case preparing(was) || (was == member.Trial && disk != member.Trial):
 		u.cancelPrep()
 		u.rec = u.durable
 		if preparing(u.rec.Phase) {
-			u.rec.Phase = u.resting()
+			u.rec.Phase = u.idlePhase()
 		}
 		u.rec.Reason, u.rec.Result = clip(reason), member.Deferred
 		u.save, u.unsaved = false, false

@@ -9,16 +9,16 @@ import (
 var noTime time.Time
 
 func (u *Updater) switchTo(s Slot, back bool) {
-	u.act, u.actOp, u.actTo, u.early, u.ended = actSwitch, u.nextOp(), s, nil, nil
-	u.emit(Switch{Op: u.actOp, To: s, Content: u.rec.Slots[s], Back: back, Still: u.off != ""})
+	u.act, u.actOp, u.actTo, u.earlyExit, u.ended = actSwitch, u.nextOp(), s, nil, nil
+	u.emit(Switch{Op: u.actOp, To: s, Content: u.rec.Slots[s], Back: back, Still: u.stoppedBy != ""})
 }
 
 func (u *Updater) startPayload(s Slot) {
-	u.act, u.actOp, u.actTo, u.early, u.ended = actStart, u.nextOp(), s, nil, nil
+	u.act, u.actOp, u.actTo, u.earlyExit, u.ended = actStart, u.nextOp(), s, nil, nil
 	u.emit(Start{Op: u.actOp, Slot: s, Content: u.rec.Slots[s]})
 }
 
-// supervise keeps the committed payload running, whatever is being prepared.
+// supervise keeps the committed payload running, also while an update is being prepared.
 func (u *Updater) supervise() {
 	if u.act != actNone || u.up || u.ended != nil || u.now.Before(u.actAt) || !u.rec.HasCommitted ||
 		u.rec.Phase == member.Trial || u.rec.Phase == member.Reverting {
@@ -27,18 +27,18 @@ func (u *Updater) supervise() {
 	switch {
 	case u.rec.Current != u.rec.Committed:
 		u.switchTo(u.rec.Committed, true)
-	case u.off == "":
+	case u.stoppedBy == "":
 		u.startPayload(u.rec.Committed)
 	}
 }
 
-// stop ends what runs: nothing may.
+// stop emits a Stop action.
 func (u *Updater) stop() {
 	u.act, u.actOp, u.ended = actStop, u.nextOp(), nil
 	u.emit(Stop{u.actOp})
 }
 
-// mark has the driver mark the committed slot, until it has.
+// mark emits Commit actions until the driver has marked the committed slot.
 func (u *Updater) mark() {
 	if u.marked || u.markOp != 0 || !u.rec.HasCommitted || u.now.Before(u.markAt) || u.act != actNone ||
 		u.rec.Phase == member.Trial || u.rec.Phase == member.Reverting {
@@ -48,7 +48,7 @@ func (u *Updater) mark() {
 	u.emit(Commit{Op: u.markOp, Slot: u.rec.Committed, Content: u.rec.Slots[u.rec.Committed]})
 }
 
-// unmark forgets the driver's mark: another slot is committed now.
+// unmark invalidates the driver's mark after the committed slot has changed.
 func (u *Updater) unmark() { u.marked, u.markOp, u.markAt = false, 0, u.now }
 
 func (u *Updater) onActivated(e Activated) {
@@ -59,13 +59,13 @@ func (u *Updater) onActivated(e Activated) {
 		u.save = u.save || u.rec.Current != u.actTo
 		u.rec.Current = u.actTo
 	}
-	u.act, u.up, u.upAt, u.healthyAt, u.wellFor, u.blocked = actNone, u.off == "", u.now, noTime, 0, ""
+	u.act, u.up, u.upAt, u.healthyAt, u.healthyFor, u.blocked = actNone, u.stoppedBy == "", u.now, noTime, 0, ""
 	if u.rec.Phase == member.Reverting && u.rec.HasCommitted && u.actTo == u.rec.Committed {
 		u.actTries = 0
 		u.move(member.Reverted, u.rec.Reason)
 	}
-	if early := u.early; early != nil {
-		u.early = nil
+	if early := u.earlyExit; early != nil {
+		u.earlyExit = nil
 		u.onExited(*early)
 	}
 }
@@ -75,10 +75,10 @@ func (u *Updater) onActivateFailed(e ActivateFailed) {
 		return
 	}
 	was := u.act
-	u.act, u.early = actNone, nil
+	u.act, u.earlyExit = actNone, nil
 	if u.rec.Phase == member.Trial {
 		if e.Later && was == actSwitch && u.rec.Current != u.rec.Into {
-			u.giveBack() // nothing was given
+			u.refund() // the new slot never started
 			u.move(member.Staged, "")
 			u.deferPrep(e.Err)
 			return
@@ -96,7 +96,7 @@ func (u *Updater) onActivateFailed(e ActivateFailed) {
 	u.actTries++
 	u.actAt = u.now.Add(backoff(u.actTries))
 	switch {
-	case u.up: // only the way back has to wait
+	case u.up: // it is still running; only the rollback is delayed
 	case e.Later || e.Unable:
 		u.blocked = clip(e.Err)
 	case u.rec.Phase != member.Reverting:

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// onWanted remembers what is wanted; advance compares it with what is.
+// onWanted stores the wanted release. advance compares it with the current state.
 func (u *Updater) onWanted(w Wanted) {
 	if w.MinHealthy == 0 {
 		w.MinHealthy = DefaultMinHealthy
@@ -18,7 +18,7 @@ func (u *Updater) onWanted(w Wanted) {
 		w.HealthyDeadline = DefaultHealthyDeadline
 	}
 	if u.wanted && w.Release.Digest != u.want.Release.Digest {
-		u.prepTries, u.prepAt = 0, u.badSave
+		u.prepTries, u.prepAt = 0, u.saveRetryAt
 	}
 	u.want, u.wanted = w, true
 	if u.rec.Phase == member.Trial && u.rec.HasCommitted &&
@@ -27,7 +27,7 @@ func (u *Updater) onWanted(w Wanted) {
 	}
 }
 
-// onUnwanted gives up what is being prepared and takes back a trial.
+// onUnwanted abandons a preparation or rolls back a trial.
 func (u *Updater) onUnwanted(e Unwanted) {
 	u.want, u.wanted, u.retryAt = Wanted{}, false, noTime
 	switch {
@@ -38,8 +38,8 @@ func (u *Updater) onUnwanted(e Unwanted) {
 	}
 }
 
-// consider begins what is wanted, if it is not what is.
-func (u *Updater) consider() {
+// maybeBegin starts an update if the wanted release is not the committed one.
+func (u *Updater) maybeBegin() {
 	w := &u.want
 	settled := u.durable.Phase != member.Trial && u.durable.Phase != member.Reverting
 	if !u.wanted || !settled || u.unsaved || u.act != actNone || u.now.Before(u.prepAt) || w.Release.IsZero() {
@@ -54,7 +54,7 @@ func (u *Updater) consider() {
 	}
 	if u.unchanged(w.Variant) {
 		if w.MayArm {
-			u.rename(w)
+			u.commitInPlace(w)
 		}
 		return
 	}
@@ -67,8 +67,8 @@ func (u *Updater) consider() {
 	u.begin(w)
 }
 
-// acknowledge says of what runs already that a later rollout brought it: after
-// having gone back from something else, the robot is well again.
+// acknowledge attributes the committed release to a later rollout that wants it. This clears the
+// failure of a robot that had rolled back from another release.
 func (u *Updater) acknowledge(w *Wanted) {
 	if w.Rollout <= u.rec.Rollout || u.rec.Phase == member.Committed {
 		return
@@ -78,14 +78,15 @@ func (u *Updater) acknowledge(w *Wanted) {
 	u.move(member.Committed, "")
 }
 
-// unchanged reports whether a variant is what the robot runs already, under another release.
+// unchanged reports whether the robot already runs v's image and command under another release.
 func (u *Updater) unchanged(v *manifest.Variant) bool {
 	s := &u.rec.Slots[u.rec.Committed]
 	return u.rec.HasCommitted && u.rec.Current == u.rec.Committed && s.holds(v.Manifest) && s.Driver == v.Driver && slices.Equal(s.Run, v.Run)
 }
 
-// rename commits the release to the image that runs: nothing stops, so nobody is asked.
-func (u *Updater) rename(w *Wanted) {
+// commitInPlace commits the wanted release for the running image. Nothing restarts, so no
+// permission is needed.
+func (u *Updater) commitInPlace(w *Wanted) {
 	s := &u.rec.Slots[u.rec.Committed]
 	s.Release, s.Variant = w.Release, w.Variant.Name
 	u.rec.Rollout, u.rec.Kind, u.rec.Target, u.rec.Into = w.Rollout, w.Kind, w.Release, u.rec.Committed
@@ -94,18 +95,18 @@ func (u *Updater) rename(w *Wanted) {
 	u.move(member.Committed, "")
 }
 
-// begin chooses the slot and the way: an image that lies there whole is only read
-// back, anything else is fetched into it.
+// begin selects the slot and starts the update. An image that is already complete in the slot is
+// only verified. Any other image is downloaded.
 func (u *Updater) begin(w *Wanted) {
 	into := u.rec.Spare(w.Variant.Manifest)
 	s := u.rec.Slots[into]
 	again := s.holds(w.Variant.Manifest) && s.State != Empty
-	if !again && !u.step() {
+	if !again && !u.countTransition() {
 		u.giveUp()
 		return
 	}
 	u.rec.Into, u.rec.Target, u.retryAt = into, w.Release, noTime
-	u.follow(w)
+	u.copySettings(w)
 	content := SlotRecord{
 		Release: w.Release, Variant: w.Variant.Name, Manifest: w.Variant.Manifest, State: Dirty,
 		Run: w.Variant.Run, Driver: w.Variant.Driver,
@@ -120,15 +121,15 @@ func (u *Updater) begin(w *Wanted) {
 	u.move(next, "")
 }
 
-// follow takes over what an order says of a target that stays the same.
-func (u *Updater) follow(w *Wanted) {
+// copySettings copies the rollout ID, kind and trial settings from w into the record.
+func (u *Updater) copySettings(w *Wanted) {
 	u.rec.Rollout, u.rec.Kind = w.Rollout, w.Kind
 	u.rec.MinHealthy, u.rec.HealthyDeadline = roundUp(w.MinHealthy), roundUp(w.HealthyDeadline)
 }
 
 func roundUp(d time.Duration) uint32 { return uint32((d + time.Second - 1) / time.Second) }
 
-// prepare takes the target up to armed, as far as the order and the gate allow.
+// prepare advances the update up to armed, as far as the order and the gate allow.
 func (u *Updater) prepare() {
 	w := &u.want
 	if !u.wanted || w.Variant == nil || w.Release.Digest != u.rec.Target.Digest ||
@@ -136,7 +137,7 @@ func (u *Updater) prepare() {
 		u.abandon("")
 		return
 	}
-	u.follow(w)
+	u.copySettings(w)
 	switch u.rec.Phase {
 	case member.Fetching:
 		if u.idlePrep() {
@@ -149,11 +150,11 @@ func (u *Updater) prepare() {
 			u.emit(Stage{Op: u.startPrep(prepStage), Slot: u.rec.Into, Content: u.rec.Slots[u.rec.Into]})
 		}
 	case member.Staged:
-		if w.MayArm && w.Waits == "" && !u.closed && u.off == "" && u.act == actNone && u.idlePrep() {
+		if w.MayArm && w.Waits == "" && !u.closed && u.stoppedBy == "" && u.act == actNone && u.idlePrep() {
 			u.arm(w)
 		}
 	case member.Armed:
-		if !w.MayArm || w.Waits != "" || u.closed || u.off != "" || u.prep != prepArm {
+		if !w.MayArm || w.Waits != "" || u.closed || u.stoppedBy != "" || u.prep != prepArm {
 			u.prep, u.rec.Phase = prepNone, member.Staged
 		}
 	}
@@ -166,11 +167,11 @@ func (u *Updater) startPrep(p prep) uint32 {
 	return u.prepOp
 }
 
-// arm asks for the word to switch. Armed is written: whoever finds it after a
-// restart knows that the pointer has not moved.
+// arm requests permission to switch. The Armed phase is saved, so that a restart can tell that the
+// link has not moved.
 func (u *Updater) arm(w *Wanted) {
 	if u.rec.Attempts == 0 {
-		u.blame(u.rec.Target.Digest)
+		u.recordFailure(u.rec.Target.Digest)
 		u.rec.Result = member.Failed
 		u.abandon(fmt.Sprintf("control was given %d times without a commit", MaxAttempts))
 		return
@@ -180,11 +181,11 @@ func (u *Updater) arm(w *Wanted) {
 	u.emit(Arm{Op: u.startPrep(prepArm), Slot: u.rec.Into, Release: w.Release, Kind: w.Kind, Rollout: w.Rollout})
 }
 
-// stageFailed fetches again what was damaged, waits where nobody is at fault, and
-// otherwise holds it against the release after maxStageFailures.
+// stageFailed downloads a damaged image again and retries temporary errors. Other errors fail the
+// release after maxStageFailures.
 func (u *Updater) stageFailed(e StageFailed) {
 	switch {
-	case e.Damaged && u.step():
+	case e.Damaged && u.countTransition():
 		u.rec.Slots[u.rec.Into].State = Dirty
 		u.rec.Slots[u.rec.Into].Good = false
 		u.move(member.Fetching, e.Err)
@@ -195,27 +196,27 @@ func (u *Updater) stageFailed(e StageFailed) {
 	default:
 		u.deferPrep(e.Err)
 		if u.prepTries >= maxStageFailures {
-			u.blame(u.rec.Target.Digest)
+			u.recordFailure(u.rec.Target.Digest)
 			u.abandon("did not install: " + e.Err)
 			u.rec.Phase, u.rec.Result = member.Reverted, member.Failed
 		}
 	}
 }
 
-// giveUp ends an update that ran out of transitions. It is not held against the
-// release, but its rollout does not bring it again.
+// giveUp ends an update that has used up MaxTransitions. The release is not reported as failed, but
+// the same rollout does not install it again.
 func (u *Updater) giveUp() {
-	u.blame(u.want.Release.Digest)
+	u.recordFailure(u.want.Release.Digest)
 	u.abandon(fmt.Sprintf("gave up %s after %d steps", u.want.Release.Version, MaxTransitions))
 	u.rec.Result = member.Deferred
 }
 
-// abandon gives up what is being prepared. The slot keeps what it has.
+// abandon cancels the update that is being prepared. The slot keeps its contents.
 func (u *Updater) abandon(reason string) {
 	failed := u.rec.Result == member.Failed
 	u.cancelPrep()
-	u.prepTries, u.prepAt = 0, u.badSave
-	u.move(u.resting(), reason)
+	u.prepTries, u.prepAt = 0, u.saveRetryAt
+	u.move(u.idlePhase(), reason)
 	switch {
 	case failed:
 		u.rec.Phase = member.Reverted
@@ -233,16 +234,16 @@ func (u *Updater) cancelPrep() {
 	u.prep, u.progress = prepNone, 0
 }
 
-// resting is the phase of a robot that nothing is asked of.
-func (u *Updater) resting() Phase {
+// idlePhase returns the phase of a robot with no update in progress.
+func (u *Updater) idlePhase() Phase {
 	if u.rec.HasCommitted {
 		return member.Committed
 	}
 	return member.Idle
 }
 
-// blame remembers that this robot does not take d again in this rollout.
-func (u *Updater) blame(d manifest.Digest) {
+// recordFailure prevents the current rollout from installing release d on this robot again.
+func (u *Updater) recordFailure(d manifest.Digest) {
 	if d.IsZero() {
 		return
 	}

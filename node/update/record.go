@@ -17,89 +17,88 @@ const (
 	RecordFormat = 1
 	// MaxRecordBytes bounds an encoded record.
 	MaxRecordBytes = 32 << 10
-	// MaxAttempts is how many starts of a release may go badly before it commits.
+	// MaxAttempts is how many starts of an uncommitted release may fail.
 	MaxAttempts = 3
-	// MaxTransitions bounds the steps of one update that throw work away: a fetch
-	// from the start, a hand-over, a restart on trial. Mender's number; it ends
-	// loops that nothing else ends.
+	// MaxTransitions bounds the steps of one update that discard work: a restarted download, a
+	// switch, or a restart during the trial. It is a last resort against loops. The value is
+	// Mender's.
 	MaxTransitions = 28
-	// MaxFailed bounds the failures a record remembers; the oldest falls out.
+	// MaxFailed bounds the failures in a record. The oldest is dropped.
 	MaxFailed = 8
 
 	checksumBytes = 8
 )
 
 var (
-	// ErrDamaged is wrapped by every refusal of bytes that are not a record. Try
-	// the previous copy; without one, run what the link points to.
+	// ErrDamaged is wrapped by errors for bytes that are not a record. Try the previous copy;
+	// without one, run the slot that the link points to.
 	ErrDamaged = errors.New("update: damaged record")
-	// ErrInvalid is wrapped by every complaint about a record's contents.
+	// ErrInvalid is wrapped by every error about a record's contents.
 	ErrInvalid = errors.New("update: invalid record")
 )
 
-// A Failure is a release that this robot went back from, and the rollout that had
-// brought it. The robot does not take it again until a later rollout asks.
+// A Failure is a release that this robot rolled back, and the rollout that installed it. The robot
+// installs it again only for a later rollout.
 type Failure struct {
 	_       struct{} `cbor:",toarray"`
 	Release manifest.Digest
 	Rollout uint64
 }
 
-// A Record is all that must survive a loss of power: a small file outside both
-// slots, one per component. Only an Updater writes its fields.
+// A Record is the state that must survive a power failure. There is one per component, in a small
+// file outside both slots. Only an Updater modifies it.
 type Record struct {
 	Format    uint   `cbor:"0,keyasint"`
 	Component string `cbor:"1,keyasint"`
-	// Phase is the last one that was worth a write. Fetched and staging are not:
-	// after a restart both begin again at fetching, from what is on disk.
+	// Phase is the last saved phase. Fetched and Staging are not saved: after a restart, the update
+	// resumes at Fetching with the data on disk.
 	Phase Phase `cbor:"2,keyasint"`
-	// Current is the slot that the link points to, as far as this record knows;
-	// the link itself decides (see Restarted).
+	// Current is the last known target of the link. The link itself is authoritative (see
+	// Restarted).
 	Current Slot          `cbor:"3,keyasint"`
 	Slots   [2]SlotRecord `cbor:"4,keyasint"`
-	// Committed is the slot that is always allowed to run. It is whole whenever
-	// HasCommitted is set; before the first commit nothing may run but a trial.
+	// Committed is the slot that is always allowed to run. It is Whole if HasCommitted is set.
+	// Before the first commit, only a trial may run.
 	Committed    Slot `cbor:"5,keyasint"`
 	HasCommitted bool `cbor:"6,keyasint"`
-	// Into is the slot that Target goes into or was tried from; it is never
-	// Committed while a trial lasts.
+	// Into is the slot that Target is installed in. During a trial it is never the committed slot.
 	Into Slot `cbor:"7,keyasint"`
-	// Target is the release on its way or on trial, or the last that was.
+	// Target is the release of the current or the last update.
 	Target  manifest.Ref `cbor:"8,keyasint"`
 	Kind    Kind         `cbor:"9,keyasint"`  // why Target is wanted
-	Rollout uint64       `cbor:"10,keyasint"` // and by which rollout
-	// Attempts is how many more starts of Target may go badly. It is lowered and
-	// written before each, and raised again after one that went well.
+	Rollout uint64       `cbor:"10,keyasint"` // the rollout that wants Target
+	// Attempts is how many more starts of Target may fail. It is decremented and saved before each
+	// start, and restored after a good one.
 	Attempts    uint8  `cbor:"11,keyasint"`
 	Transitions uint16 `cbor:"12,keyasint"` // at most MaxTransitions
-	// TrialLeft is how many seconds of trial are left, rounded down at each save
-	// and lowered by one save interval at each restart: never too many.
+	// TrialLeft is the remaining trial time in seconds. It is rounded down at each save and reduced
+	// by one save interval at each restart, so it is never too high.
 	TrialLeft uint32 `cbor:"13,keyasint"`
-	// MinHealthy and HealthyDeadline are those of the plan, in seconds. On trial
-	// MinHealthy is less by what Target was well before the robot was switched off.
+	// MinHealthy and HealthyDeadline come from the plan, in seconds. During a trial, MinHealthy is
+	// reduced by the time that Target was healthy before a clean shutdown.
 	MinHealthy      uint32 `cbor:"14,keyasint"`
 	HealthyDeadline uint32 `cbor:"15,keyasint"`
-	// LateLeft is for how many more seconds a crash loop of the committed release
-	// counts against it; zero is no longer, or fallen back already.
+	// LateLeft is the remaining seconds of the late window, in which a crash loop of the committed
+	// release causes a fallback. It is zero after the window or after a fallback.
 	LateLeft uint32 `cbor:"16,keyasint"`
-	// Boots counts starts within that time that went badly, the last one as long as
-	// nobody knows. SettledAfter of running forgets them.
+	// Boots counts the bad starts within the late window, including the latest start until it
+	// proves healthy. Running for SettledAfter resets it.
 	Boots  uint8         `cbor:"17,keyasint"`
-	Result member.Result `cbor:"18,keyasint"` // on Target, or on what is committed
-	Reason string        `cbor:"19,keyasint"` // for people, at most member.MaxReason bytes
+	Result member.Result `cbor:"18,keyasint"` // applies to Target or to the committed release
+	Reason string        `cbor:"19,keyasint"` // free text, at most member.MaxReason bytes
 	Failed []Failure     `cbor:"20,keyasint"` // oldest first, at most MaxFailed
-	// Retries is how often Target was tried again though it had failed here, while
-	// nothing was committed: see MaxRetries. A commit and another target clear it.
+	// Retries counts the retries of a failed first install; see MaxRetries. A commit or a new
+	// target resets it.
 	Retries uint8 `cbor:"21,keyasint"`
 }
 
-// NewRecord is the record of a robot that has nothing of the component.
+// NewRecord returns the record of a component that is not installed yet.
 func NewRecord(component string) Record {
 	return Record{Format: RecordFormat, Component: component}
 }
 
-// Spare is the slot for an image: the one that may not run, or before the first
-// commit the one that has it already.
+// Spare returns the slot to write image d to: the uncommitted slot or, before the first commit, the
+// slot that already holds d.
 func (r *Record) Spare(d manifest.Digest) Slot {
 	if r.HasCommitted {
 		return r.Committed.Other()
@@ -110,13 +109,13 @@ func (r *Record) Spare(d manifest.Digest) Slot {
 	return A
 }
 
-// Runs reports whether the image with digest d is the committed one, which is not fetched again.
+// Runs reports whether the committed slot holds image d, which then needs no download.
 func (r *Record) Runs(d manifest.Digest) bool {
 	return r.HasCommitted && r.Slots[r.Committed].holds(d)
 }
 
-// Baseline is the record of a robot that already runs something from slot s: it
-// counts as committed, so that the first update has something to go back to.
+// Baseline returns the record of a robot that already runs a program from slot s. The slot counts
+// as committed, so that the first update can roll back to it.
 func Baseline(component string, s Slot, content SlotRecord) Record {
 	r := NewRecord(component)
 	content.State, content.Good = Whole, true
@@ -133,9 +132,8 @@ func (r *Record) Encode() []byte {
 	return append(sum[:checksumBytes:checksumBytes], body...)
 }
 
-// DecodeRecord is the inverse of Encode. It refuses anything that Encode has not
-// written: errors wrap ErrDamaged, ErrInvalid or canonical.ErrFuture, and the
-// record is then zero.
+// DecodeRecord is the inverse of Encode. For any other input it returns the zero Record and an
+// error wrapping ErrDamaged, ErrInvalid or canonical.ErrFuture.
 func DecodeRecord(data []byte) (Record, error) {
 	if len(data) <= checksumBytes || len(data) > MaxRecordBytes {
 		return Record{}, fmt.Errorf("%w: %d bytes", ErrDamaged, len(data))
@@ -158,7 +156,7 @@ func DecodeRecord(data []byte) (Record, error) {
 	return r, nil
 }
 
-// Check reports the first thing that makes r unusable; errors wrap ErrInvalid.
+// Check returns the first problem that makes r invalid. Errors wrap ErrInvalid.
 func (r *Record) Check() error {
 	bad := func(format string, args ...any) error {
 		return fmt.Errorf("%w of %q: "+format, append([]any{ErrInvalid, r.Component}, args...)...)
@@ -204,8 +202,7 @@ func (s *SlotRecord) check() error {
 	return nil
 }
 
-// clip makes text fit for a record and a report: valid UTF-8 on one line, at most
-// member.MaxReason bytes.
+// clip converts text to a single line of valid UTF-8, at most member.MaxReason bytes long.
 func clip(text string) string {
 	text = strings.Join(strings.Fields(strings.ToValidUTF8(text, "?")), " ")
 	if len(text) <= member.MaxReason {

@@ -8,33 +8,33 @@ import (
 )
 
 const (
-	// MaxRetries is how often a robot with nothing to go back to tries the active
-	// release again after it failed here.
+	// MaxRetries is how often a robot without a committed release retries a failed install of the
+	// active release.
 	MaxRetries = 8
-	// firstRetry is the wait before the first of them; each next one is four times
-	// as long, up to maxRetry.
+	// firstRetry is the delay before the first retry. Each later delay is four times as long, up to
+	// maxRetry.
 	firstRetry = time.Minute
 	maxRetry   = time.Hour
-	// retriesOver is Record.Retries after a person has sent the release away.
+	// retriesOver is the value of Record.Retries after a manual rollback. It disables retries.
 	retriesOver = 255
 )
 
-// A robot that never committed anything has nothing to run when its first install
-// fails: it stays down until a later rollout names it. What failed may have been
-// this robot's (a camera that was unplugged, a disk that was full), and while the
-// release is active the swarm runs it and trusts it. So the robot tries it again,
-// later and later, a bounded number of times over all restarts. A rollout's own
-// release is not tried again: there a failure must count. Nor is a quarantined one,
-// which is not wanted at all.
+// If a robot's first install fails, it has nothing to run until a later rollout includes it. The
+// cause may have been local, such as an unplugged camera or a full disk, and an active release is
+// known to work on the rest of the swarm. The robot therefore retries with backoff, a bounded
+// number of times across restarts.
+//
+// A release that is still rolling out is not retried, because its failure must count in the gate. A
+// blocked release is not retried either.
 
-// retries reports whether the failed release w may be tried again now, and if not,
-// sees to it that it is at the time.
+// retries reports whether the failed release w is due for a retry. If it is not due yet, retries
+// schedules it.
 func (u *Updater) retries(w *Wanted) bool {
 	if u.rec.HasCommitted || w.Kind != CatchUp || u.rec.Retries >= MaxRetries || w.Release.Digest != u.rec.Target.Digest {
 		u.retryAt = noTime
 		return false
 	}
-	if u.retryAt.IsZero() { // after a restart it begins anew: no clock tells how long it was off
+	if u.retryAt.IsZero() { // a restart resets the delay: the downtime is unknown
 		u.retryAt = u.now.Add(retryDelay(u.rec.Retries))
 	}
 	if u.now.Before(u.retryAt) {
@@ -46,12 +46,12 @@ func (u *Updater) retries(w *Wanted) bool {
 	return true
 }
 
-// retryDelay is the wait after so many tries.
+// retryDelay returns the delay after the given number of retries.
 func retryDelay(tries uint8) time.Duration {
 	return min(firstRetry<<(2*min(tries, 8)), maxRetry)
 }
 
-// retryReason says in a status what comes of a failed first install.
+// retryReason adds the retry state of a failed first install to s.Reason.
 func (u *Updater) retryReason(s *Status) {
 	switch {
 	case u.rec.HasCommitted:
@@ -62,5 +62,5 @@ func (u *Updater) retryReason(s *Status) {
 	}
 }
 
-// minutes is "4m".
+// minutes formats d in whole minutes, such as "4m".
 func minutes(d time.Duration) string { return fmt.Sprintf("%dm", d/time.Minute) }

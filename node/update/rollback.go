@@ -5,18 +5,18 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// revert begins the way back to the committed slot. It is the same after a failed
-// probe, an order, a person's word, a crash loop and a restart.
+// revert starts a rollback to the committed slot. All causes use it: a failed probe, an order, a
+// manual request, a crash loop and a restart.
 func (u *Updater) revert(reason string, result member.Result) {
 	if result == member.Failed {
-		u.blame(u.rec.Target.Digest)
+		u.recordFailure(u.rec.Target.Digest)
 	}
 	u.rec.Result = result
-	u.actTries, u.actAt, u.stuck, u.paid = 0, u.now, false, price{}
+	u.actTries, u.actAt, u.stuck, u.charged = 0, u.now, false, bootCharge{}
 	u.move(member.Reverting, reason)
 }
 
-// onBack goes back one step, from wherever this robot is.
+// onBack undoes one step: it abandons a preparation, ends a trial, or leaves a committed release.
 func (u *Updater) onBack(e Back) {
 	result := member.Unknown
 	if e.ByHand {
@@ -24,13 +24,13 @@ func (u *Updater) onBack(e Back) {
 		if !u.rec.HasCommitted {
 			u.rec.Retries = retriesOver
 		}
-	} else { // the order that says so wants nothing of what came before
+	} else { // the rollback order supersedes what was wanted
 		u.want, u.wanted, u.retryAt = Wanted{}, false, noTime
 	}
 	switch {
 	case preparing(u.rec.Phase):
 		if e.ByHand {
-			u.blame(u.rec.Target.Digest)
+			u.recordFailure(u.rec.Target.Digest)
 			u.rec.Result = member.Failed
 		}
 		u.abandon(e.Reason)
@@ -44,18 +44,18 @@ func (u *Updater) onBack(e Back) {
 	}
 }
 
-// before is what the slot holds that is not the committed one, if it was committed once and is whole.
-func (u *Updater) before() manifest.Ref {
+// previous returns the release in the uncommitted slot if it is intact and was once committed.
+func (u *Updater) previous() manifest.Ref {
 	if s := u.rec.Slots[u.rec.Committed.Other()]; u.rec.HasCommitted && s.State == Whole && s.Good {
 		return s.Release
 	}
 	return manifest.Ref{}
 }
 
-// fallBack goes from the committed slot to the other one, if that was committed
-// once and is whole. It reports whether it could.
+// fallBack rolls back from the committed slot to the previous release, and reports whether there
+// was one.
 func (u *Updater) fallBack(reason string, result member.Result) bool {
-	if u.before().IsZero() {
+	if u.previous().IsZero() {
 		return false
 	}
 	other := u.rec.Committed.Other()
@@ -64,7 +64,7 @@ func (u *Updater) fallBack(reason string, result member.Result) bool {
 	}
 	from := u.rec.Committed
 	u.rec.Into, u.rec.Target = from, u.rec.Slots[from].Release
-	u.rec.Slots[from].Good = false // never back to it without a new trial
+	u.rec.Slots[from].Good = false // returning to it requires a new trial
 	u.rec.Committed = other
 	u.rec.Attempts, u.rec.Boots = 0, 0
 	u.lateEnd, u.exits = noTime, nil
@@ -73,9 +73,9 @@ func (u *Updater) fallBack(reason string, result member.Result) bool {
 	return true
 }
 
-// goBack carries the revert out, and tries until it succeeds: when the link cannot
-// be moved, every second try starts the old slot where it lies.
-func (u *Updater) goBack() {
+// runRollback executes a rollback, retrying until it succeeds. If the link cannot be moved, every
+// second attempt starts the old slot directly.
+func (u *Updater) runRollback() {
 	if u.act != actNone || u.now.Before(u.actAt) {
 		return
 	}
@@ -86,7 +86,7 @@ func (u *Updater) goBack() {
 	switch {
 	case !u.rec.HasCommitted:
 		u.stop()
-	case u.stuck && u.off == "":
+	case u.stuck && u.stoppedBy == "":
 		u.startPayload(u.rec.Committed)
 	default:
 		u.switchTo(u.rec.Committed, true)

@@ -7,11 +7,11 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A Phase says how far this robot has got with one component; package member
-// owns the words, for they travel in reports.
+// A Phase is the progress of an update. Package member defines the values, because health reports
+// carry them.
 type Phase = member.Phase
 
-// A Slot is one of the two places where an image of a component can lie.
+// A Slot is one of the two locations (A/B) that hold a component's image.
 type Slot uint8
 
 // The slots.
@@ -20,10 +20,10 @@ const (
 	B Slot = 1
 )
 
-// Other is the slot that s is not.
+// Other returns the other slot.
 func (s Slot) Other() Slot { return s ^ 1 }
 
-// String is "a" or "b", as the slot's folder is called.
+// String returns "a" or "b", the name of the slot's directory.
 func (s Slot) String() string {
 	switch s {
 	case A:
@@ -45,15 +45,15 @@ func ParseSlot(text string) (Slot, error) {
 	return A, fmt.Errorf("slot %q: want a or b", text)
 }
 
-// A SlotState says what may be done with a slot's contents.
+// A SlotState is the condition of a slot's contents.
 type SlotState uint8
 
 // The states of a slot.
 const (
 	Empty SlotState = 0
-	// Dirty: something was written, or is being written. It must not run.
+	// Dirty means that the slot has unverified writes. It must not run.
 	Dirty SlotState = 1
-	// Whole: every byte was read back from the slot and was what the manifest says.
+	// Whole means that every byte was read back and matches the manifest.
 	Whole SlotState = 2
 )
 
@@ -67,11 +67,11 @@ func (s SlotState) String() string {
 	return fmt.Sprintf("slot state %d", uint8(s))
 }
 
-// A SlotRecord says what lies in a slot.
+// A SlotRecord describes the contents of a slot.
 type SlotRecord struct {
 	_ struct{} `cbor:",toarray"`
-	// Release is what the slot holds or is being given. It is zero for an empty
-	// slot, and for what was found running with no record of where it came from.
+	// Release is the release that the slot holds or is receiving. It is zero for an empty slot, and
+	// for a program of unknown origin that was found running.
 	Release  manifest.Ref
 	Variant  string // name of the release's variant
 	Manifest manifest.Digest
@@ -83,5 +83,5 @@ type SlotRecord struct {
 	Driver string   // the variant's driver
 }
 
-// holds reports whether the slot has, or is being given, the image with digest d.
+// holds reports whether the slot holds or is receiving the image with digest d.
 func (s *SlotRecord) holds(d manifest.Digest) bool { return !d.IsZero() && s.Manifest == d }

@@ -7,35 +7,36 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A Status is what a health report says of one component. It follows from the
-// record alone but for what a restart forgets: progress, counters, healthy time.
+// A Status is the content of a health report for one component. Apart from progress, counters and
+// healthy time, which a restart resets, it is derived from the record.
 type Status struct {
 	Component string
 	Phase     Phase
-	// Release is what Phase and Result are about: on its way, on trial or just
-	// reverted from, else the committed one.
+	// Release is the subject of Phase and Result: the release being installed, on trial or just
+	// rolled back, or else the committed one.
 	Release manifest.Ref
-	// Running is what the slot holds that runs, or should; zero if nothing may.
+	// Running is the release that is or should be running. It is zero if no slot may run.
 	Running manifest.Ref
-	Slot    Slot // which slot that is
+	Slot    Slot // the slot of Running
 	Result  member.Result
 	Reason  string // at most member.MaxReason bytes
-	// Progress is of the fetch, per mille.
+	// Progress is the download progress, per mille.
 	Progress uint16
 	// Healthy is how many seconds the committed slot has run without a failed
 	// probe, since this Updater was made.
 	Healthy  uint32
-	Crashes  uint16 // of the payload, since this Updater was made
-	Failures uint16 // of probes, likewise
+	Crashes  uint16 // payload crashes since this Updater was created
+	Failures uint16 // failed probes since this Updater was created
 	Held     bool   // the gate is closed
-	// Stopped is why the payload does not run though it may: somebody has stopped it, or
-	// this robot cannot start it. Empty: it runs, or has failed.
+	// Stopped is the reason why the payload was stopped externally or cannot be started. It is
+	// empty if the payload is running or has failed.
 	Stopped string
-	// Up says that the payload runs, or is being started or stopped.
+	// Up is true if the payload is running, starting or stopping.
 	Up       bool
-	Attempts uint8 // left
+	Attempts uint8 // remaining attempts
 	Rollout  uint64
-	// Before is what a person's word would go back to from the committed release; zero is nothing.
+	// Before is the target of a manual rollback from the committed release, or zero if there is
+	// none.
 	Before manifest.Ref
 }
 
@@ -51,14 +52,14 @@ func (s Status) String() string {
 	return out
 }
 
-// Status is how this robot stands.
+// Status returns the component's current status.
 func (u *Updater) Status() Status {
 	r := &u.rec
 	s := Status{
 		Component: r.Component, Phase: r.Phase, Result: r.Result, Reason: r.Reason,
 		Release: r.Target, Crashes: u.crashes, Failures: u.failures, Held: u.closed,
 		Attempts: r.Attempts, Rollout: r.Rollout, Up: u.up || u.toStop || u.act != actNone,
-		Before: u.before(),
+		Before: u.previous(),
 	}
 	switch {
 	case r.Phase == member.Fetching:
@@ -68,23 +69,23 @@ func (u *Updater) Status() Status {
 	case r.Phase == member.Idle || r.Phase == member.Committed:
 		s.Release = r.Slots[r.Committed].Release
 	}
-	if slot, ok := u.entitled(); u.up && (r.Phase == member.Trial || r.Phase == member.Reverting) {
-		s.Slot, s.Running = r.Current, r.Slots[r.Current].Release // not yet, or no longer
+	if slot, ok := u.allowedSlot(); u.up && (r.Phase == member.Trial || r.Phase == member.Reverting) {
+		s.Slot, s.Running = r.Current, r.Slots[r.Current].Release // the switch may not have happened yet
 	} else if ok {
 		s.Slot, s.Running = slot, r.Slots[slot].Release
 	}
 	if r.Phase == member.Trial && u.resumed && s.Result == member.Unknown {
-		// The swarm counts the time since the trial began, and a robot that was off may be
-		// back much later. Deferred says that nobody is to wait for it, nor to miss it.
+		// The swarm's deadlines run from the start of the trial, and this robot may have been off
+		// for a long time. Deferred keeps the swarm from waiting for it or counting it as lost.
 		s.Result, s.Reason = member.Deferred, TrialAgain
 	}
 	u.waitReason(&s)
-	if s.Stopped = u.why(); s.Stopped != "" && s.Result != member.Failed {
+	if s.Stopped = u.stopReason(); s.Stopped != "" && s.Result != member.Failed {
 		s.Result, s.Reason = member.Deferred, s.Stopped
 	}
 	u.retryReason(&s)
 	if u.rec.HasCommitted && u.rec.Current == u.rec.Committed && r.Phase != member.Trial {
-		healthy := u.wellFor
+		healthy := u.healthyFor
 		if u.up && !u.healthyAt.IsZero() {
 			healthy += u.now.Sub(u.healthyAt)
 		}
@@ -93,11 +94,11 @@ func (u *Updater) Status() Status {
 	return s
 }
 
-// waitReason says in a status which other component this one waits for, once it is its turn.
+// waitReason sets s.Reason if the robot may switch but must wait for another component.
 func (u *Updater) waitReason(s *Status) {
 	w := &u.want
 	switch {
-	case !u.wanted || !w.MayArm || w.Waits == "" || s.Result > member.Good: // what else is wrong comes first
+	case !u.wanted || !w.MayArm || w.Waits == "" || s.Result > member.Good: // other problems take priority
 	case preparing(s.Phase):
 		s.Result, s.Reason = member.Deferred, w.Waits
 	case w.Variant == nil && s.Phase != member.Trial && s.Phase != member.Reverting:
@@ -105,12 +106,13 @@ func (u *Updater) waitReason(s *Status) {
 	}
 }
 
-// TrialAgain is the reason of the only trial that is deferred and yet goes on.
+// TrialAgain is the reason given for a resumed trial, which continues although it is reported as
+// deferred.
 const TrialAgain = "on trial again: it was off meanwhile"
 
-// worth reports whether the difference between two statuses is worth telling: everything
-// but the seconds and what no report has, and of the progress each twentieth.
-func worth(a, b Status) bool {
+// shouldReport reports whether a and b differ enough to send a report. It ignores healthy time and
+// fields that reports do not carry, and compares progress in steps of 5 %.
+func shouldReport(a, b Status) bool {
 	a.Healthy, b.Healthy = 0, 0
 	a.Attempts, b.Attempts = 0, 0
 	a.Up, b.Up = false, false

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// words joins what is not empty: the transcript and log form of events and actions.
+// words joins the non-empty parts with spaces.
 func words(parts ...string) string {
 	var out []string
 	for _, p := range parts {
@@ -16,7 +16,7 @@ func words(parts ...string) string {
 	return strings.Join(out, " ")
 }
 
-// when is text if on, else empty.
+// when returns text if on is true, and "" otherwise.
 func when(on bool, text string) string {
 	if on {
 		return text

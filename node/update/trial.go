@@ -9,33 +9,32 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// handOver gives control to the target: the attempt is spent, and that is on disk,
-// before anything is stopped.
-func (u *Updater) handOver() {
-	if !u.step() {
+// beginTrial switches to the target. The attempt is charged on disk before anything is stopped.
+func (u *Updater) beginTrial() {
+	if !u.countTransition() {
 		u.giveUp()
 		return
 	}
 	u.rec.Attempts--
-	u.paid, u.blotted = price{attempts: 1}, false
+	u.charged, u.crashed = bootCharge{attempts: 1}, false
 	u.move(member.Trial, "")
 	u.trialEnd = u.now.Add(time.Duration(u.rec.HealthyDeadline) * time.Second)
 	u.restarts, u.resumed, u.healthyAt = 0, false, time.Time{}
 	u.switchTo(u.rec.Into, false)
 }
 
-// judge ends a trial one way or the other.
-func (u *Updater) judge() {
-	if u.act != actNone || u.off != "" || u.ended != nil {
+// checkTrial commits or rolls back a trial once its outcome is known.
+func (u *Updater) checkTrial() {
+	if u.act != actNone || u.stoppedBy != "" || u.ended != nil {
 		return
 	}
 	if !u.up {
-		u.again()
+		u.restartTrial()
 		return
 	}
 	healthy := !u.healthyAt.IsZero() && (u.now.Sub(u.healthyAt) >= u.minHealthy() || planted.Is("commit-early"))
 	switch {
-	case healthy && u.now.Before(u.badSave): // it stays, and is committed once that can be written
+	case healthy && u.now.Before(u.saveRetryAt): // keep running, and commit once the record can be saved
 	case healthy:
 		u.commit()
 	case !u.now.Before(u.trialEnd) && !planted.Is("no-revert"):
@@ -44,27 +43,27 @@ func (u *Updater) judge() {
 	}
 }
 
-// again starts a payload on trial that could not be started, or was started from the other
-// slot.
-func (u *Updater) again() {
+// restartTrial starts a trial payload that could not be started earlier, or that was started
+// externally from the other slot.
+func (u *Updater) restartTrial() {
 	switch {
 	case u.now.Before(u.actAt):
 	case u.rec.Attempts == 0:
 		u.revert(fmt.Sprintf("control was given %d times, and never went well", MaxAttempts), member.Failed)
 	default:
 		u.rec.Attempts--
-		u.paid.attempts, u.save = 1, true
+		u.charged.attempts, u.save = 1, true
 		u.startPayload(u.rec.Into)
 	}
 }
 
-// commit makes the target what the robot goes back to from now on.
+// commit makes the target the committed release, which later updates roll back to.
 func (u *Updater) commit() {
 	r := &u.rec
 	r.Committed, r.HasCommitted, r.Current = r.Into, true, r.Into
 	r.Slots[r.Into].Good = true
 	r.Attempts, r.Transitions, r.Retries, r.Boots, r.Result = 0, 0, 0, 0, member.Good
-	u.paid, u.blotted = price{}, false
+	u.charged, u.crashed = bootCharge{}, false
 	d := r.Target.Digest
 	r.Failed = slices.DeleteFunc(slices.Clone(r.Failed), func(f Failure) bool { return f.Release == d })
 	u.lateEnd = u.now.Add(u.cfg.LateWindow)
@@ -73,16 +72,16 @@ func (u *Updater) commit() {
 	u.move(member.Committed, "")
 }
 
-// onProbe counts health, and ends a trial that failed.
+// onProbe tracks healthy time, and rolls back a trial on a failed probe.
 func (u *Updater) onProbe(e Probe) {
 	switch {
 	case u.act != actNone || !u.up:
-		return // it was asked of a payload that is going or coming
+		return // the payload was starting or stopping
 	case e.OK && u.healthyAt.IsZero():
 		u.healthyAt = u.now
 	case e.OK:
 	default:
-		u.healthyAt, u.wellFor = time.Time{}, 0
+		u.healthyAt, u.healthyFor = time.Time{}, 0
 		u.failures = bump(u.failures)
 		if u.rec.Phase == member.Trial && !planted.Is("no-revert") {
 			u.revert(e.Reason, member.Failed)
@@ -90,9 +89,9 @@ func (u *Updater) onProbe(e Probe) {
 	}
 }
 
-// exitedOnTrial starts the payload again if that is allowed, else goes back.
+// exitedOnTrial restarts the payload if that is allowed, and rolls back otherwise.
 func (u *Updater) exitedOnTrial(e PayloadExited) {
-	if u.restarts >= u.cfg.TrialRestarts || u.rec.Attempts == 0 || u.now.Before(u.badSave) {
+	if u.restarts >= u.cfg.TrialRestarts || u.rec.Attempts == 0 || u.now.Before(u.saveRetryAt) {
 		u.revert("program ended: "+e.Reason, member.Failed)
 		return
 	}

@@ -13,46 +13,45 @@ const (
 	DefaultMinHealthy = time.Minute
 	// DefaultHealthyDeadline is Wanted.HealthyDeadline when it is zero.
 	DefaultHealthyDeadline = 15 * time.Minute
-	// DefaultLateWindow is Config.LateWindow when it is zero: a day, as greenboot
-	// and RAUC users have it.
+	// DefaultLateWindow is the default for Config.LateWindow. A day is common with greenboot and
+	// RAUC.
 	DefaultLateWindow = 24 * time.Hour
-	// SettledAfter of running without an exit forgets earlier exits and boots.
+	// SettledAfter is how long a payload must run before its earlier exits and boots are forgotten.
 	SettledAfter = 10 * time.Minute
-	// CrashLoop is how many exits within SettledAfter, or how many boots without
-	// ever running so long, are a crash loop.
+	// CrashLoop is the number of exits within SettledAfter, or of consecutive bad boots, that
+	// counts as a crash loop.
 	CrashLoop = 5
 
-	// endsTogether is for how long an exit waits before anything follows from it. Who
-	// ends this process often ends the payload a moment before: systemd, where a
-	// unit has both.
-	endsTogether = time.Second
+	// exitGrace is the delay before a payload exit counts as a crash. A shutdown often ends the
+	// payload just before this process, for example when both are in one systemd unit.
+	exitGrace = time.Second
 
-	maxStageFailures = 3               // that are nobody else's fault
-	maxMoves         = 12              // phases in one step; what is left waits for the next event
-	deferAfter       = 3               // failures in a row that others may mend within seconds
-	firstBackoff     = time.Second     // of whatever is tried again; it doubles
-	turnBackoff      = 4 * time.Second // at most, while others switch first
-	maxBackoff       = time.Minute     // but for a fetch without space
-	spaceBackoff     = 2 * time.Minute // space rarely comes by itself, and asking means counting chunks
+	maxStageFailures = 3               // excluding temporary errors
+	maxMoves         = 12              // phase changes per step; the rest wait for the next event
+	deferAfter       = 3               // consecutive failures before the robot reports a deferral
+	firstBackoff     = time.Second     // doubles with each retry
+	turnBackoff      = 4 * time.Second // maximum while other robots switch first
+	maxBackoff       = time.Minute     // except for a full disk
+	spaceBackoff     = 2 * time.Minute // a full disk rarely clears, and each check counts chunks
 	saveBackoff      = 10 * time.Second
-	maxTrialSave     = 30 * time.Second // how much of a trial a power loss may cost
-	lateSave         = 10 * time.Minute // how much of the late window
+	maxTrialSave     = 30 * time.Second // maximum save interval during a trial
+	lateSave         = 10 * time.Minute // save interval during the late window
 )
 
-// Config is what an Updater must know besides its record. Its zero value is good.
+// Config configures an Updater. The zero value is valid.
 type Config struct {
-	// TrialRestarts is how often the payload may exit during a trial and be
-	// started again; each one costs an attempt. Zero: its first exit ends the trial.
+	// TrialRestarts is how often the payload may be restarted after exiting during a trial. Each
+	// restart costs an attempt. With zero, the first exit ends the trial.
 	TrialRestarts int
-	// LateWindow is for how long after a commit a crash loop counts against the
-	// release; zero means DefaultLateWindow.
+	// LateWindow is how long after a commit a crash loop causes a fallback to the previous release.
+	// Zero means DefaultLateWindow.
 	LateWindow time.Duration
 	// NoLateFallback leaves a robot on a committed release that crash-loops, and
 	// only reports it.
 	NoLateFallback bool
 }
 
-// prep is what is under way for the target; act is what is done to the payload.
+// prep is the pending operation on the target. act is the pending operation on the payload.
 type prep uint8
 
 const (
@@ -71,74 +70,72 @@ const (
 	actStop
 )
 
-// An Updater takes one component of one robot from release to release. It does no
-// I/O and reads no clock; the caller brings events and time in and carries actions
-// out. Equal events in equal order give equal actions. It is not safe for
-// concurrent use: one goroutine owns it.
+// An Updater is the update state machine for one component of one robot. It does no I/O and reads
+// no clock: the caller passes in events and the time, and executes the returned actions. It is
+// deterministic and not safe for concurrent use.
 type Updater struct {
 	cfg Config
 	rec Record
-	// durable is the record as it is on disk, saving the one on its way there.
+	// durable is the record on disk. saving is the record being written.
 	durable, saving Record
 	began           bool // Restarted was seen
 	now             time.Time
 	out             []Action
 	save            bool   // rec must be on disk before out is executed
-	op              uint32 // of the last action that has one
-	batchOp         uint32 // likewise, before the last step with a Save
+	op              uint32 // last Op assigned
+	batchOp         uint32 // last Op assigned before the latest step with a Save
 
 	want   Wanted
 	wanted bool
 	gate   GateClosed
 	closed bool
-	forced bool // going back does not wait for the gate
+	forced bool // the rollback ignores the gate
 
 	prep      prep
 	prepOp    uint32
-	prepTries int       // failures in a row
-	prepAt    time.Time // nothing is begun for the target before
-	retryAt   time.Time // when a failed first install is tried again; zero: not, or not known yet
-	progress  uint16    // of the fetch, per mille
+	prepTries int       // consecutive failures
+	prepAt    time.Time // earliest next operation on the target
+	retryAt   time.Time // next retry of a failed first install; zero if none is scheduled
+	progress  uint16    // download progress, per mille
 
-	act      act
-	actOp    uint32
-	actTo    Slot
-	actTries int            // failures in a row
-	actAt    time.Time      // the payload is not started, or gone back to, before
-	stuck    bool           // the last switch back failed, so the next try is a plain start
-	early    *PayloadExited // how the payload exited while act was on its way
+	act       act
+	actOp     uint32
+	actTo     Slot
+	actTries  int            // consecutive failures
+	actAt     time.Time      // earliest next start or rollback
+	stuck     bool           // the last switch back failed, so try a plain start next
+	earlyExit *PayloadExited // an exit that arrived while act was pending
 
-	off     string         // why the payload stays stopped: somebody has stopped it
-	toStop  bool           // and it is still to be stopped, by us: until that is done, whatever the disk says
-	blocked string         // why it cannot be started now; it is tried again
-	leaving bool           // nothing is begun any more
-	ended   *PayloadExited // the payload has ended, and that is to be judged
-	endedAt time.Time      // when it had
-	paid    price          // of the last start, as far as it may be given back
-	blotted bool           // the payload ended by itself since it was settled last
+	stoppedBy string         // reason for an external stop; empty if not stopped
+	toStop    bool           // a requested stop is pending, even if the record cannot be saved
+	blocked   string         // why the payload cannot be started; it is retried
+	leaving   bool           // shutting down
+	ended     *PayloadExited // an exit that is waiting for exitGrace
+	endedAt   time.Time      // time of that exit
+	charged   bootCharge     // refundable charge of the last start
+	crashed   bool           // the payload has crashed since it last settled
 
-	up         bool          // the payload runs, from rec.Current
-	upAt       time.Time     // since when
-	exits      []time.Time   // of the committed payload, the last CrashLoop of them
-	restarts   int           // during this trial
-	resumed    bool          // this trial was interrupted, and its batch goes on without it
-	healthyAt  time.Time     // since when no probe failed; zero: not healthy
-	wellFor    time.Duration // that the committed payload was healthy before that, up to a stop that was no failure
-	trialEnd   time.Time
-	lateEnd    time.Time // zero: the late window is closed
-	saveAt     time.Time // when rec is worth a write though nothing happens
-	unsaved    bool      // rec has what the disk has not, and could not take
-	badSave    time.Time // until when a record that could not be written is not tried again
-	marked     bool      // the driver has marked rec.Committed
-	markOp     uint32    // of a Commit on its way
-	markAt     time.Time
-	crashes    uint16
-	failures   uint16
-	reportedAs Status
+	up          bool          // the payload runs, from rec.Current
+	upAt        time.Time     // when it started
+	exits       []time.Time   // recent exits of the committed payload, at most CrashLoop
+	restarts    int           // during this trial
+	resumed     bool          // this trial was interrupted, and its batch goes on without it
+	healthyAt   time.Time     // start of the current healthy period; zero if not healthy
+	healthyFor  time.Duration // earlier healthy time of the committed payload, before clean stops
+	trialEnd    time.Time
+	lateEnd     time.Time // zero: the late window is closed
+	saveAt      time.Time // next periodic save
+	unsaved     bool      // rec has changes that could not be saved
+	saveRetryAt time.Time // no save is retried before this time
+	marked      bool      // the driver has marked rec.Committed
+	markOp      uint32    // Op of the pending Commit
+	markAt      time.Time
+	crashes     uint16
+	failures    uint16
+	reportedAs  Status
 }
 
-// New returns an Updater that goes on from rec, which must be a zero record of its
-// component (NewRecord) or pass Check.
+// New returns an Updater that resumes from rec, which must come from NewRecord or pass Check.
 func New(rec Record, cfg Config) *Updater {
 	if cfg.LateWindow == 0 {
 		cfg.LateWindow = DefaultLateWindow
@@ -146,12 +143,12 @@ func New(rec Record, cfg Config) *Updater {
 	return &Updater{cfg: cfg, rec: rec, durable: rec, saving: rec}
 }
 
-// Record is the record as it should be on disk.
+// Record returns the current record, which may not be saved yet.
 func (u *Updater) Record() Record { return u.rec }
 
-// Step takes in e and returns what is to be done, in this order. now must not go back.
+// Step handles e and returns the actions to execute, in order. now must never decrease.
 func (u *Updater) Step(now time.Time, e Event) []Action {
-	u.standStill(now)
+	u.pauseTrialClock(now)
 	u.now, u.out, u.save = now, nil, false
 	if u.leaving {
 		return nil
@@ -160,21 +157,21 @@ func (u *Updater) Step(now time.Time, e Event) []Action {
 	u.elapse()
 	u.handle(e)
 	u.advance()
-	u.record(before)
-	if s := u.Status(); u.began && worth(s, u.reportedAs) {
+	u.prependSave(before)
+	if s := u.Status(); u.began && shouldReport(s, u.reportedAs) {
 		u.reportedAs = s
 		u.emit(Report{s})
 	}
 	return u.out
 }
 
-// advance lets the phase do its next thing, as long as one leads to another. Each
-// phase function either begins one thing, or moves on, or finds nothing to do.
+// advance runs the current phase's handler until the phase stops changing. Each handler starts one
+// operation, changes the phase, or does nothing.
 func (u *Updater) advance() {
 	if !u.began || u.leaving {
 		return
 	}
-	u.judgeExit()
+	u.processExit()
 	if u.toStop && u.act == actNone {
 		u.stop()
 	}
@@ -188,21 +185,21 @@ func (u *Updater) advance() {
 		case preparing(was):
 			u.prepare()
 		case was == member.Trial:
-			u.judge()
+			u.checkTrial()
 		case was == member.Reverting:
-			u.goBack()
+			u.runRollback()
 		default:
-			u.consider()
+			u.maybeBegin()
 		}
 	}
 	u.supervise()
 	u.mark()
 }
 
-// preparing reports whether p is a phase before the hand-over.
+// preparing reports whether p is a phase of an update before the switch.
 func preparing(p Phase) bool { return p >= member.Fetching && p <= member.Armed }
 
-// emit appends a, and nextOp numbers it if it will be answered.
+// emit appends an action to the step's output.
 func (u *Updater) emit(a Action) { u.out = append(u.out, a) }
 
 func (u *Updater) nextOp() uint32 {
@@ -210,36 +207,37 @@ func (u *Updater) nextOp() uint32 {
 	return u.op
 }
 
-// record puts the Save in front of what this step has decided.
-func (u *Updater) record(before uint32) {
+// prependSave puts a Save in front of the step's actions if the record has changed. before is the
+// last Op assigned before this step.
+func (u *Updater) prependSave(before uint32) {
 	if !u.save {
 		return
 	}
 	u.rec.TrialLeft, u.rec.LateLeft = 0, 0
 	if u.rec.Phase == member.Trial {
 		u.rec.TrialLeft = secondsUntil(u.now, u.trialEnd)
-		if u.leaving { // no time is lost, and the restart will take as much
+		if u.leaving { // offset the deduction at restart: a clean shutdown loses no time
 			u.rec.TrialLeft += uint32(u.trialSave() / time.Second)
 		}
 	}
 	u.rec.LateLeft = secondsUntil(u.now, u.lateEnd)
-	if u.now.Before(u.badSave) {
-		u.saveAt, u.unsaved = u.badSave, true
+	if u.now.Before(u.saveRetryAt) {
+		u.saveAt, u.unsaved = u.saveRetryAt, true
 		return
 	}
 	u.saving, u.batchOp = u.rec, before
 	u.out = append([]Action{Save{u.rec}}, u.out...)
 	u.saveAt = time.Time{}
 	switch {
-	case u.rec.Phase == member.Trial && !u.leaving && u.why() == "":
+	case u.rec.Phase == member.Trial && !u.leaving && u.stopReason() == "":
 		u.saveAt = u.now.Add(u.trialSave())
 	case u.rec.LateLeft > 0:
 		u.saveAt = u.now.Add(lateSave)
 	}
 }
 
-// trialSave is how often the time left of a trial is written: a loss of power costs
-// the trial at most so much, and each restart just so much.
+// trialSave returns the interval at which a trial's remaining time is saved. A power failure loses
+// at most this much elapsed time, so each restart deducts it.
 func (u *Updater) trialSave() time.Duration {
 	d := time.Duration(u.rec.HealthyDeadline) * time.Second / 8
 	return min(max(d, time.Second), maxTrialSave)
@@ -252,7 +250,7 @@ func secondsUntil(now, end time.Time) uint32 {
 	return uint32(end.Sub(now) / time.Second)
 }
 
-// Deadline is when Step next wants a Tick though nothing happens; zero is never.
+// Deadline returns when Step next needs a Tick, or the zero time if it needs none.
 func (u *Updater) Deadline() time.Time {
 	var first time.Time
 	sooner := func(t time.Time) {
@@ -264,13 +262,13 @@ func (u *Updater) Deadline() time.Time {
 	sooner(u.retryAt)
 	sooner(u.actAt)
 	sooner(u.saveAt)
-	sooner(u.badSave)
+	sooner(u.saveRetryAt)
 	sooner(u.markAt)
-	sooner(u.proven())
+	sooner(u.refundAt())
 	if u.ended != nil {
-		sooner(u.endedAt.Add(endsTogether))
+		sooner(u.endedAt.Add(exitGrace))
 	}
-	if u.rec.Phase == member.Trial && u.why() != "" {
+	if u.rec.Phase == member.Trial && u.stopReason() != "" {
 		return first
 	}
 	if u.rec.Phase == member.Trial {
@@ -278,7 +276,7 @@ func (u *Updater) Deadline() time.Time {
 		if !u.healthyAt.IsZero() {
 			sooner(u.healthyAt.Add(u.minHealthy()))
 		}
-	} else if u.up && (u.rec.Boots > 0 || len(u.exits) > 0 || u.blotted) {
+	} else if u.up && (u.rec.Boots > 0 || len(u.exits) > 0 || u.crashed) {
 		sooner(u.upAt.Add(SettledAfter))
 	}
 	return first
@@ -288,33 +286,32 @@ func (u *Updater) minHealthy() time.Duration {
 	return time.Duration(u.rec.MinHealthy) * time.Second
 }
 
-// elapse lets time do what it does alone.
+// elapse applies the timers that have expired.
 func (u *Updater) elapse() {
 	if !u.lateEnd.IsZero() && !u.now.Before(u.lateEnd) {
 		u.lateEnd, u.rec.Boots, u.save = time.Time{}, 0, true
 	}
 	if u.up && u.rec.Phase != member.Trial && !u.now.Before(u.upAt.Add(SettledAfter)) {
-		u.exits, u.actTries, u.blotted, u.paid.boots = nil, 0, false, 0
+		u.exits, u.actTries, u.crashed, u.charged.boots = nil, 0, false, 0
 		if u.rec.Boots > 0 {
 			u.rec.Boots, u.save = 0, true
 		}
 	}
-	if at := u.proven(); !at.IsZero() && !u.now.Before(at) {
-		u.giveBack()
+	if at := u.refundAt(); !at.IsZero() && !u.now.Before(at) {
+		u.refund()
 	}
 	if !u.saveAt.IsZero() && !u.now.Before(u.saveAt) {
 		u.save = true
 	}
 }
 
-// move goes to phase p, and writes it.
+// move enters phase p and schedules a save.
 func (u *Updater) move(p Phase, reason string) {
 	u.rec.Phase, u.rec.Reason, u.save = p, clip(reason), true
 }
 
-// step counts a transition that throws work away, and reports whether there was
-// one left.
-func (u *Updater) step() bool {
+// countTransition counts a transition that discards work. It reports false if none is left.
+func (u *Updater) countTransition() bool {
 	if u.rec.Transitions >= MaxTransitions {
 		return false
 	}
@@ -322,20 +319,20 @@ func (u *Updater) step() bool {
 	return true
 }
 
-// backoff is how long to wait after the n-th failure in a row.
+// backoff returns the delay after n consecutive failures.
 func backoff(n int) time.Duration {
 	return min(firstBackoff<<min(max(n-1, 0), 10), maxBackoff)
 }
 
-// entitled is the slot that may run, if any may.
-func (u *Updater) entitled() (Slot, bool) {
+// allowedSlot returns the slot that may run, if any.
+func (u *Updater) allowedSlot() (Slot, bool) {
 	if u.rec.Phase == member.Trial {
 		return u.rec.Into, true
 	}
 	return u.rec.Committed, u.rec.HasCommitted
 }
 
-// failedBefore reports whether this robot went back from d in rollout id or later.
+// failedBefore reports whether release d failed on this robot in rollout id or a later one.
 func (u *Updater) failedBefore(d manifest.Digest, id uint64) bool {
 	for _, f := range u.rec.Failed {
 		if f.Release == d && id <= f.Rollout {
@@ -345,7 +342,7 @@ func (u *Updater) failedBefore(d manifest.Digest, id uint64) bool {
 	return false
 }
 
-// check states what holds after every step.
+// check verifies the invariants that hold after every step.
 func (u *Updater) check() error {
 	if err := u.rec.Check(); err != nil {
 		return err

@@ -259,7 +259,7 @@ func (w *world) refunds(e Event, next Record) {
 	case Leaving, PayloadStopped, ActivateFailed:
 	default:
 		require.True(w.t, w.running && w.slot == next.Into && !w.behaves[w.image[w.slot]].unwell, "an attempt comes back for nothing")
-		require.GreaterOrEqual(w.t, w.now.Sub(w.startedAt), minProof)
+		require.GreaterOrEqual(w.t, w.now.Sub(w.startedAt), minRefundDelay)
 	}
 }
 
