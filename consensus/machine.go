@@ -45,10 +45,7 @@ func (m *machine) Apply(l *raft.Log) any {
 	}
 	notify(r.wakeCompact)
 	notify(r.changed)
-	if err != nil {
-		return err
-	}
-	return nil
+	return err
 }
 
 // Snapshot implements raft.FSM.

@@ -40,7 +40,6 @@ const (
 	// helloTag starts every connection. It is followed by the genesis digest and the server ID
 	// being dialled, so that one robot never acts as two Raft servers.
 	helloTag = "starling/raft/1\x00"
-	maxHello = len(helloTag) + manifest.DigestBytes + 1 + 255
 )
 
 // address returns a voter's Raft address, which is its key and server ID, not a network address.

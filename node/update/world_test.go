@@ -354,3 +354,22 @@ func (w *world) runs() string {
 	}
 	return fmt.Sprintf("rubbish in %s", w.slot)
 }
+
+// check verifies the invariants that hold after every step.
+func (u *Updater) check() error {
+	if err := u.rec.Check(); err != nil {
+		return err
+	}
+	if n := len(u.exits); n > CrashLoop {
+		return fmt.Errorf("%d exits remembered", n)
+	}
+	if u.prep != prepNone && !preparing(u.rec.Phase) {
+		return fmt.Errorf("preparing in phase %s", u.rec.Phase)
+	}
+	for i, a := range u.out {
+		if _, ok := a.(Save); ok && i > 0 {
+			return fmt.Errorf("a save at place %d", i)
+		}
+	}
+	return nil
+}
