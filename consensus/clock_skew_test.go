@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	aheadNow = 1_700_000_100 // what an honest clock says
-	tolerant = 300           // seconds that clocks may differ
+	aheadNow = 1_700_000_100 // the time on a correct clock
+	tolerant = 300           // allowed clock skew in seconds
 )
 
-// clocks gives each voter its own idea of the time, by which it judges orders.
+// clocks gives each voter its own clock for checking orders.
 func (s *swarm) clocks(says func(i int) int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -35,8 +35,8 @@ func at(t int64) *rollout.Decision {
 	return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindCheckpoint, Time: t}
 }
 
-// A leader whose clock is far ahead of a quorum's gives up the lead, and under the
-// next one orders are certified again.
+// A leader whose clock is far ahead of a quorum's transfers leadership, and orders are certified
+// again.
 func TestALeaderAheadOfAQuorumGivesUpTheLead(t *testing.T) {
 	for _, n := range []int{4, 7} {
 		bubble(t, func(t *testing.T) {
@@ -58,14 +58,13 @@ func TestALeaderAheadOfAQuorumGivesUpTheLead(t *testing.T) {
 	}
 }
 
-// The lead goes to one of those who object, so that two wrong clocks do not hand it
-// to and fro.
+// Leadership goes to an objecting voter, so that it does not alternate between two wrong clocks.
 func TestTheLeadGoesToOneWhoObjects(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))
 		wrong := s.leader()
-		also := 0 // whom raft's own choice would fall on, all having acknowledged alike
+		also := 0 // the voter that Raft would choose when all are up to date
 		if wrong == 0 {
 			also = 1
 		}
@@ -81,8 +80,8 @@ func TestTheLeadGoesToOneWhoObjects(t *testing.T) {
 	})
 }
 
-// Fewer than could block a certificate move nobody: one hostile voter of four could
-// otherwise keep the lead moving. Neither does a voter that is away.
+// Too few objections to block a quorum do not move leadership. Otherwise one malicious voter of
+// four could keep it moving. An offline voter does not count as an objection.
 func TestOneObjectionMovesNobody(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -107,7 +106,7 @@ func TestOneObjectionMovesNobody(t *testing.T) {
 	})
 }
 
-// An objection counts for the voter whose connection brings it, and for nobody else.
+// An objection counts only for the voter whose connection delivered it.
 func TestObjectionsComeFromVoters(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()

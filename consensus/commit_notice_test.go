@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// Links take no time here, so any time that passes is a timer of raft.
+// Links have no latency here, so any elapsed time comes from a Raft timer.
 func TestCertificatesWaitForNoTimer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -60,7 +60,7 @@ func TestRecheckSignsAtOnceWhatTheCheckerLacked(t *testing.T) {
 func TestCommitNoticesStayWithinWhatWasAcknowledged(t *testing.T) {
 	fs := followers{wake: make(chan struct{}, 1)}
 	fs.accepted("a", "", &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 4, PrevLogTerm: 2, LeaderCommitIndex: 4, Entries: []*raft.Log{{Index: 5, Term: 3}}})
-	fs.accepted("a", "", &raft.AppendEntriesRequest{Term: 3}) // a heartbeat says nothing of the log
+	fs.accepted("a", "", &raft.AppendEntriesRequest{Term: 3}) // a heartbeat carries no log position
 	require.Empty(t, fs.due(3, 4), "it knows")
 	require.Empty(t, fs.due(4, 9), "what it acknowledged to an earlier leader may be overwritten")
 	due := fs.due(3, 9)

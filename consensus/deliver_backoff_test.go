@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A push that meets a fade takes about H to fail. The next one must follow at once, and the backoff
-// must grow only for a voter that stays unreachable.
+// A push during a link fade takes about one heartbeat to fail. The next one must follow at once,
+// and the backoff must grow only for a voter that stays unreachable.
 func TestSignatureBackoffOutlastsAFade(t *testing.T) {
 	const h = 3 * time.Second
 	var a recipient

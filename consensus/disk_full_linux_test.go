@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable/durabletest"
 )
 
-// A voter whose disk is full goes on voting from the reserve: its log, what it signed
-// and what was certified are written, and it need not give up its seat.
+// A voter with a full disk keeps voting by using the disk reserve. It still writes its log, its
+// signing log and its certificates.
 func TestAFullDiskKeepsAVoter(t *testing.T) {
 	dir, fill := durabletest.Disk(t, "8m")
 	bubble(t, func(t *testing.T) {
@@ -37,7 +37,7 @@ func TestAFullDiskKeepsAVoter(t *testing.T) {
 	})
 }
 
-// A voter that starts on a full disk says so and ends; the robot goes on.
+// A voter that starts on a full disk returns an error, and the robot keeps running.
 func TestAVoterStartsOnAFullDisk(t *testing.T) {
 	dir, fill := durabletest.Disk(t, "8m")
 	bubble(t, func(t *testing.T) {
@@ -47,7 +47,7 @@ func TestAVoterStartsOnAFullDisk(t *testing.T) {
 		s.certified(s.propose(checkpoint()))
 		require.NoError(t, s.stop(0))
 		d := openTestDisk(t, s.seats[0].dir)
-		for i := byte(0); d.size%4096 < 4096-60; i++ { // up to the end of its page a file has room
+		for i := byte(0); d.size%4096 < 4096-60; i++ { // fill the file's last page
 			require.NoError(t, d.Set([]byte("x"), []byte{i}))
 		}
 		require.NoError(t, d.Close())
@@ -57,7 +57,7 @@ func TestAVoterStartsOnAFullDisk(t *testing.T) {
 	})
 }
 
-// Each of a voter's files alone finds room.
+// Each of a voter's files can use the reserve by itself.
 func TestAFullDiskKeepsEachFile(t *testing.T) {
 	dir, fill := durabletest.Disk(t, "8m")
 	r, err := durable.Keep(dir, 1<<20)

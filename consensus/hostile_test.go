@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// capturedVoter speaks raft with any key, as no replica would.
+// capturedVoter is a compromised voter that sends arbitrary Raft RPCs.
 type capturedVoter struct {
 	*raft.NetworkTransport
 	s     *swarm
@@ -27,7 +27,7 @@ type capturedVoter struct {
 	voter order.Voter
 }
 
-// capturedLayer dials with the captured voter's key and says the right hello.
+// capturedLayer dials with the compromised voter's key and sends a valid handshake.
 type capturedLayer struct {
 	*port
 	hello func(server string) []byte
@@ -71,8 +71,8 @@ func (m *capturedVoter) header() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(m.voter.Server), Addr: []byte(address(m.voter))}
 }
 
-// append plays the leader towards seat i: term is that of the message and of its
-// entries, after what the victim holds.
+// append sends voter i an AppendEntries that continues its log, with the given message and entry
+// terms.
 func (m *capturedVoter) append(i int, term, entryTerm uint64, entries ...*raft.Log) error {
 	e := m.s.seats[i].r.engine.Load()
 	last, lastTerm := e.raft.LastIndex(), uint64(0)
@@ -116,7 +116,7 @@ func TestStrangerChangesNothing(t *testing.T) {
 	})
 }
 
-// What a captured voter can say to make raft panic, or to end all elections.
+// RPCs with which a compromised voter could crash Raft or prevent all elections.
 func TestGuardRefusesWhatRaftChokesOn(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
@@ -145,8 +145,8 @@ func TestGuardRefusesWhatRaftChokesOn(t *testing.T) {
 	})
 }
 
-// A captured leader puts garbage, an early advance and evidence of its own making
-// into the log, and claims that all of it went through.
+// A compromised leader logs garbage, a premature advance and forged evidence, and claims that all
+// were accepted.
 func TestCapturedLeaderGetsNoCertificate(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -190,8 +190,8 @@ func TestCapturedLeaderGetsNoCertificate(t *testing.T) {
 	})
 }
 
-// A leader that stamps a time which nobody signs stops certificates only until an
-// honest one says the time.
+// A timestamp that no voter signs blocks certificates only until an honest leader stamps the
+// correct time.
 func TestWrongTimeHeals(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -214,9 +214,8 @@ func TestWrongTimeHeals(t *testing.T) {
 	})
 }
 
-// A captured leader shows one follower another log. Raft puts the log right once an
-// honest voter leads; the follower sees that it had applied what is gone, says so, and is
-// right again after a new start.
+// A compromised leader gives one follower a different log. Raft repairs the log under an honest
+// leader. The follower then reports that it has diverged, and recovers after a restart.
 func TestReplicaThatWasLiedToStartsAgain(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
@@ -239,7 +238,7 @@ func TestReplicaThatWasLiedToStartsAgain(t *testing.T) {
 				s.seats[victim].done <- err
 			case <-time.After(testH):
 				if l := s.seats[s.leader()].r; l != s.seats[victim].r {
-					_ = l.Propose(t.Context(), checkpoint()) // it may lose the lead on the way
+					_ = l.Propose(t.Context(), checkpoint()) // it may lose leadership meanwhile
 				}
 			case <-limit:
 				t.Fatal("the victim never found out")
@@ -279,7 +278,7 @@ func TestForgedSnapshotIsRefused(t *testing.T) {
 		require.Error(t, install(uncertified, 500, seats))
 		require.Error(t, install(snapshot{Format: SnapshotFormat, Proof: newProof(nil, one), State: lie.Encode()}, 500, seats))
 
-		// A genuine one for an index it was not certified for, or with other servers.
+		// A genuine snapshot with the wrong index or the wrong servers.
 		good := s.seats[1].r
 		genuine := snapshot{Format: SnapshotFormat, Proof: newProof(nil, good.Certified()), State: good.State().Encode()}
 		require.Error(t, install(genuine, 1<<40, seats))
@@ -313,7 +312,7 @@ func TestEquivocationIsEvidence(t *testing.T) {
 		require.Equal(t, voter(3), ev.Voter)
 		require.True(t, ev.A.Statement.Verify(ev.A.Signature) && ev.B.Statement.Verify(ev.B.Signature))
 		require.NotEqual(t, ev.A.Statement, ev.B.Statement)
-		for i := range 100 { // a flood stays within bounds and harms nobody
+		for i := range 100 { // a flood stays within bounds and is harmless
 			st.Index = 1000 + uint64(i)
 			require.NoError(t, r.AddSignature(voter(3).Key, SignedStatement{Statement: st, Signature: st.Sign(key(3))}))
 		}
@@ -324,7 +323,7 @@ func TestEquivocationIsEvidence(t *testing.T) {
 	})
 }
 
-// Two hostile voters of four are more than the swarm bears: it notices and stops.
+// Two malicious voters of four exceed the fault tolerance. The replica detects the fork and stops.
 func TestForkStopsTheReplica(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -339,7 +338,7 @@ func TestForkStopsTheReplica(t *testing.T) {
 	})
 }
 
-// A connection for another seat of the same robot, or of another swarm, is closed.
+// A connection for another server ID of the same robot, or for another swarm, is closed.
 func TestHelloNamesTheSeat(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
@@ -349,7 +348,7 @@ func TestHelloNamesTheSeat(t *testing.T) {
 		s.certified(s.propose(checkpoint()))
 		m := s.capture(3)
 		old := voter(0)
-		old.Server = "robot-O" // as long, so that nothing else gives it away
+		old.Server = "robot-O" // same length, so that only the ID differs
 		var resp raft.RequestVoteResponse
 		require.Error(t, m.RequestVote("victim", address(old), &raft.RequestVoteRequest{RPCHeader: m.header(), Term: 3}, &resp))
 		require.NoError(t, m.RequestVote("victim", address(voter(0)), &raft.RequestVoteRequest{RPCHeader: m.header(), Term: 1}, &resp))

@@ -197,7 +197,7 @@ func TestJournalDropsTornPages(t *testing.T) {
 	}
 }
 
-// What an earlier release wrote has no marks: only its very last record can be torn.
+// A journal from an earlier release has no markers, so only its last record can be torn.
 func TestJournalWithoutMarks(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, logFile)
@@ -216,7 +216,7 @@ func TestJournalWithoutMarks(t *testing.T) {
 	require.ErrorIs(t, err, ErrDamaged)
 }
 
-// The directory cannot be read when the log is rewritten: it stays where it is.
+// If the directory is unreadable during a rewrite, the existing log stays in place.
 func TestJournalKeepsItsName(t *testing.T) {
 	if os.Getuid() == 0 {
 		t.Skip("root may read every directory")

@@ -59,7 +59,7 @@ func TestUnreadableCertificatesAreNoLoss(t *testing.T) {
 	})
 }
 
-// A flipped byte in the log ends the replica with what to do next, not the process.
+// A flipped byte in the log stops the replica with a helpful error, and does not crash the process.
 func TestDamagedLogIsReported(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -75,7 +75,7 @@ func TestDamagedLogIsReported(t *testing.T) {
 	})
 }
 
-// A disk that takes nothing any more ends the replica; the other three go on.
+// A disk that rejects all writes stops the replica. The other three continue.
 func TestBrokenDiskEndsRun(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -138,8 +138,8 @@ func TestRestartsNeverDoubleSign(t *testing.T) {
 	})
 }
 
-// A voter that remembers another signature for an index does not sign there again,
-// whatever its log says now.
+// A voter with a recorded signature for an index signs nothing else there, whatever its Raft log
+// contains.
 func TestSigningLogOutlivesRaftLog(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
@@ -163,7 +163,7 @@ func TestSigningLogOutlivesRaftLog(t *testing.T) {
 	})
 }
 
-// A partition without a quorum certifies nothing; once it heals, everybody agrees.
+// A partition without a quorum certifies nothing. After it heals, all voters agree.
 func TestMinorityCertifiesNothing(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -189,7 +189,7 @@ func TestMinorityCertifiesNothing(t *testing.T) {
 	})
 }
 
-// How long the swarm is without a leader, in virtual time.
+// Measures how long the swarm is without a leader, in virtual time.
 func TestFailoverTime(t *testing.T) {
 	var took []time.Duration
 	runs := 25
@@ -214,7 +214,7 @@ func TestFailoverTime(t *testing.T) {
 	require.Less(t, took[runs-1], 5*testH)
 }
 
-// What four voters say to each other while nothing happens.
+// Measures the traffic between four idle voters.
 func TestIdleTraffic(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -255,7 +255,7 @@ func TestTallyStaysWithinBounds(t *testing.T) {
 	require.True(t, tl.candidates[0].change)
 	require.Len(t, tl.waiting(2), 3)
 
-	// Nothing after it can be certified before it; then everything at once.
+	// No later order can be certified before this one. Then all are certified at once.
 	newest := tl.candidates[maxCandidates-1].statement
 	first := tl.candidates[0].statement
 	for i := range 5 {

@@ -20,7 +20,7 @@ func TestLeaderAndFollowersAnswerAndAStuckOneDoesNot(t *testing.T) {
 		for i := range s.seats {
 			require.NoError(t, ask(i))
 		}
-		// An observer that does not listen holds raft's main goroutine when it loses the lead.
+		// A blocking observer stalls Raft's main goroutine when it loses leadership.
 		lead := s.leader()
 		r, deaf := s.seats[lead].r.engine.Load().raft, make(chan raft.Observation)
 		o := raft.NewObserver(deaf, true, nil)

@@ -31,7 +31,7 @@ func TestFourVotersCertifyTheSameOrders(t *testing.T) {
 	})
 }
 
-// A swarm begins with fewer than four: it works, and bears no hostile voter.
+// A swarm with fewer than four voters works, but tolerates no malicious voter.
 func TestFewVoters(t *testing.T) {
 	for n := 1; n <= 3; n++ {
 		bubble(t, func(t *testing.T) {
@@ -131,7 +131,7 @@ func TestCheckerDecidesOverSignatures(t *testing.T) {
 				s.certified(first)
 				s.mu.Lock()
 				var may bool
-				steps := map[uint64]uint64{} // next to prev, as the last voter, who signs all, saw them
+				steps := map[uint64]uint64{} // maps next to prev, as seen by the last voter, which signs everything
 				s.checker[3] = func(prev, next *rollout.State) error {
 					s.mu.Lock()
 					defer s.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// refusals counts the warnings of orders that were not signed.
+// refusals counts the warnings about unsigned orders.
 type refusals struct{ atomic.Int32 }
 
 func (r *refusals) Write(line []byte) (int, error) {
@@ -48,7 +48,7 @@ func TestADocumentOnItsWayIsNoWarning(t *testing.T) {
 					return nil
 				}
 				s.found().certified(s.propose(checkpoint()))
-				for range 2 { // the second wait is one of its own
+				for range 2 { // the second wait is timed separately
 					refuses.Store(true)
 					index := s.propose(checkpoint())
 					time.Sleep(c.lasts)

@@ -17,7 +17,7 @@ func statement(index uint64, what string) order.Statement {
 
 var signingGenesis = manifest.Sum([]byte("genesis"))
 
-// openTestSigningLog opens the log in dir; last is where the raft log ends.
+// openTestSigningLog opens the signing log in dir. last is the last index of the Raft log.
 func openTestSigningLog(t *testing.T, dir string, last uint64) *signingLog {
 	v, err := openSigningLog(filepath.Join(dir, signingLogFile), signingGenesis)
 	require.NoError(t, err)
@@ -37,7 +37,7 @@ func TestSignaturesAreRecorded(t *testing.T) {
 		require.ErrorIs(t, v.record(statement(5, "other")), ErrVow)
 		require.ErrorIs(t, v.record(statement(4, "between")), ErrVow)
 		require.NoError(t, v.close())
-		v = openTestSigningLog(t, dir, 100) // a whole file is not raised
+		v = openTestSigningLog(t, dir, 100) // an intact file gets no floor
 	}
 	require.NoError(t, v.record(statement(6, "c")))
 }
@@ -49,8 +49,8 @@ func TestSigningLogOfAnotherGenesis(t *testing.T) {
 	require.ErrorIs(t, err, ErrOther)
 }
 
-// The record is on the disk and the robot dies before the signature goes out: it
-// may be given after the restart, and no other one.
+// The robot crashes after the record is written but before the signature is sent. After the restart
+// it may sign that statement, and no other.
 func TestRecordThenCrash(t *testing.T) {
 	dir := t.TempDir()
 	v := openTestSigningLog(t, dir, 0)

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-// snapshots counts those on the disk of seat i.
+// snapshots counts the snapshots on voter i's disk.
 func (s *swarm) snapshots(i int) int {
 	entries, _ := os.ReadDir(filepath.Join(s.seats[i].dir, "snapshots"))
 	return len(entries)
@@ -38,7 +38,7 @@ func TestSnapshotsAreTakenAtCertifiedIndexes(t *testing.T) {
 		require.Positive(t, s.snapshots(away))
 		require.Positive(t, s.seats[away].r.lastSnapshot.Load())
 
-		for i := range 4 { // and everybody starts from what is on the disk
+		for i := range 4 { // all voters restart from disk
 			require.NoError(t, s.stop(i))
 		}
 		s.found()
@@ -47,7 +47,7 @@ func TestSnapshotsAreTakenAtCertifiedIndexes(t *testing.T) {
 	})
 }
 
-// What power cuts leave in a voter's directory is gone after the next start.
+// Files left in a voter's directory by a power failure are removed at the next start.
 func TestWhatPowerCutsLeaveIsRemoved(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 1).found()
@@ -71,8 +71,8 @@ func TestWhatPowerCutsLeaveIsRemoved(t *testing.T) {
 	})
 }
 
-// Decisions that do not hold move the index and leave the order alone: the leader
-// asks for a checkpoint, so that the log does not grow for ever.
+// Rejected decisions advance the index without a new order. The leader must propose a checkpoint,
+// so that the log can be compacted.
 func TestLeaderAsksForACheckpoint(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
@@ -89,7 +89,8 @@ func TestLeaderAsksForACheckpoint(t *testing.T) {
 	})
 }
 
-// certifiedSnapshot is a good one of a founding of n, and what it takes to forge.
+// certifiedSnapshot returns a valid snapshot for n voters, with the genesis and state needed to
+// forge variants.
 func certifiedSnapshot(t testing.TB, n int) (*order.Genesis, *rollout.State, snapshot) {
 	g := founding(n)
 	s := rollout.NewState(g, g.Seal().Digest(), g.Seal().Digest())
@@ -98,7 +99,7 @@ func certifiedSnapshot(t testing.TB, n int) (*order.Genesis, *rollout.State, sna
 	return g, s, snapshot{Format: SnapshotFormat, Proof: newProof(nil, order.Proven{Order: o, Certificate: certificate(s.Statement(), n)}), State: s.Encode()}
 }
 
-// certificate of a statement by the first n voters.
+// certificate returns st signed by the first n voters.
 func certificate(st order.Statement, n int) *order.Certificate {
 	var sigs []envelope.Signature
 	for i := range n {

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Who has no seat is hung up on before a byte is read, whatever it would say; a voter with
-// the same words is listened to.
+// A non-voter's connection is closed before any byte is read. A voter that sends the same bytes is
+// accepted.
 func TestStreamsOfWhoHasNoSeatAreClosed(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -21,7 +21,7 @@ func TestStreamsOfWhoHasNoSeatAreClosed(t *testing.T) {
 			require.NoError(t, err)
 			defer c.Close()
 			if err := c.SetDeadline(time.Now().Add(10 * testH)); err != nil {
-				return err // it has hung up already
+				return err // already closed
 			}
 			if _, err := c.Write(hello); err != nil {
 				return err
@@ -29,7 +29,7 @@ func TestStreamsOfWhoHasNoSeatAreClosed(t *testing.T) {
 			_, err = c.Read(make([]byte, 1))
 			return err
 		}
-		listens := func(err error) bool { // until the deadline: nothing was said that wants an answer
+		listens := func(err error) bool { // an accepted connection stays idle until the deadline
 			var late net.Error
 			return errors.As(err, &late) && late.Timeout()
 		}

@@ -34,7 +34,7 @@ func voter(i int) order.Voter {
 	return order.Voter{Member: member.Index(i), Key: envelope.KeyOf(key(i)), Server: fmt.Sprintf("robot-%d", i)}
 }
 
-// founding is a genesis of n voters.
+// founding returns a genesis with n voters.
 func founding(n int) *order.Genesis {
 	g := &order.Genesis{Format: order.GenesisFormat, Reason: "test"}
 	g.Order = order.Order{Format: order.Format, Swarm: "test", Generation: 1, Level: 1, Time: 1_700_000_000}
@@ -51,7 +51,7 @@ type testNetwork struct {
 	ports map[envelope.Key]*port
 	off   map[envelope.Key]bool
 	conns []*pipe
-	bytes int // written by anybody
+	bytes int // total bytes written
 }
 
 type pipe struct {
@@ -79,7 +79,7 @@ func newTestNetwork() *testNetwork {
 	return &testNetwork{ports: map[envelope.Key]*port{}, off: map[envelope.Key]bool{}}
 }
 
-// port is the end of k; it replaces an earlier one.
+// port returns k's endpoint, replacing any earlier one.
 func (h *testNetwork) port(k envelope.Key) *port {
 	p := &port{hub: h, key: k, in: make(chan *pipe), done: make(chan struct{})}
 	h.mu.Lock()
@@ -88,7 +88,7 @@ func (h *testNetwork) port(k envelope.Key) *port {
 	return p
 }
 
-// cut takes k off the network, or puts it back.
+// cut disconnects or reconnects k.
 func (h *testNetwork) cut(k envelope.Key, off bool) {
 	h.mu.Lock()
 	h.off[k] = off
@@ -145,14 +145,14 @@ func (p *port) Close() error {
 	return nil
 }
 
-// swarm is voters on one testNetwork.
+// swarm is a set of voters on one testNetwork.
 type swarm struct {
 	t       *testing.T
 	hub     *testNetwork
 	genesis *order.Genesis
 	seats   map[int]*seat
-	dir     string        // each seat has its own below
-	moved   chan struct{} // something may have changed somewhere
+	dir     string        // each voter has a subdirectory
+	moved   chan struct{} // signalled on any change
 	every   uint64        // Config.SnapshotEvery
 	log     slog.Handler
 
@@ -184,7 +184,7 @@ func newSwarm(t *testing.T, founders int) *swarm {
 	return s
 }
 
-// found starts all founders.
+// found starts all voters of the genesis.
 func (s *swarm) found() *swarm {
 	for i := range s.genesis.Order.Electorate.Voters {
 		s.start(i)
@@ -215,7 +215,7 @@ func (s *swarm) config(i int) Config {
 	}
 }
 
-// push carries a signature as bytes.
+// push delivers a signature in its encoded form.
 func (s *swarm) push(from, to envelope.Key, sig SignedStatement) error {
 	if _, err := s.hub.reach(from, to); err != nil {
 		return err
@@ -233,7 +233,7 @@ func (s *swarm) push(from, to envelope.Key, sig SignedStatement) error {
 	return r.AddSignature(from, got)
 }
 
-// start runs seat i; known is what its node has verified.
+// start runs voter i. known are the orders that its node has verified.
 func (s *swarm) start(i int, known ...order.Proven) *Replica {
 	c := s.config(i)
 	c.Known = known
@@ -264,7 +264,7 @@ func (s *swarm) run(i int, r *Replica) {
 	}()
 }
 
-// stop ends seat i and returns what Run said.
+// stop stops voter i and returns the result of Run.
 func (s *swarm) stop(i int) error {
 	n := s.seats[i]
 	if n == nil || n.r == nil {
@@ -281,7 +281,7 @@ func (s *swarm) stop(i int) error {
 	return err
 }
 
-// ends waits until seat i has ended by itself and returns what Run said.
+// ends waits until voter i stops by itself, and returns the result of Run.
 func (s *swarm) ends(i int) error {
 	s.t.Helper()
 	n := s.seats[i]
@@ -295,7 +295,7 @@ func (s *swarm) ends(i int) error {
 	}
 }
 
-// until waits for a condition; what names it.
+// until waits for cond. what describes it in a failure message.
 func (s *swarm) until(what string, cond func() bool) {
 	s.t.Helper()
 	limit := time.NewTimer(300 * testH)
@@ -312,7 +312,7 @@ func (s *swarm) until(what string, cond func() bool) {
 	}
 }
 
-// String says where everybody is.
+// String describes the state of every voter.
 func (s *swarm) String() string {
 	out := ""
 	for i, n := range s.seats {
@@ -323,7 +323,7 @@ func (s *swarm) String() string {
 	return out
 }
 
-// leader waits for one and returns its number.
+// leader waits for a leader and returns its number.
 func (s *swarm) leader() int {
 	s.t.Helper()
 	at := -1
@@ -349,7 +349,7 @@ func checkpoint() *rollout.Decision {
 	return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindCheckpoint, Time: 1_700_000_001}
 }
 
-// propose brings d through, whoever leads, and returns the index of the order then.
+// propose commits d through the current leader and returns the resulting order index.
 func (s *swarm) propose(d *rollout.Decision) uint64 {
 	s.t.Helper()
 	for {

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Heartbeats reach raft by a way of their own.
+// Heartbeats reach Raft through a separate handler.
 func TestHeartbeatsRaiseNoTermFar(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
@@ -35,7 +35,7 @@ func TestHeartbeatsRaiseNoTermFar(t *testing.T) {
 	})
 }
 
-// termInflater accepts connections for a captured voter, which opens none.
+// termInflater accepts connections for a compromised voter that never dials.
 type termInflater struct{ *port }
 
 func (a termInflater) Addr() net.Addr { return voterAddr("termTeller") }
@@ -85,7 +85,7 @@ func TestAnswersRaiseNoTermFar(t *testing.T) {
 		for i := range 3 {
 			s.start(i)
 		}
-		for range 10 { // each election asks it, and may be over before it answers
+		for range 10 { // an election may end before it responds
 			s.certified(s.propose(checkpoint()))
 			was := s.leader()
 			s.hub.cut(voter(was).Key, true)
@@ -104,7 +104,7 @@ func TestAnswersRaiseNoTermFar(t *testing.T) {
 	})
 }
 
-// Whoever is new learns of a term that has come far.
+// A new voter accepts a term that is already high.
 func TestANewVoterFollowsAHighTerm(t *testing.T) {
 	g := newGuard(nil, func() uint64 { return 0 }, nil, nil)
 	require.NoError(t, g.checkTerm(30*maxTermLeap))
@@ -113,7 +113,7 @@ func TestANewVoterFollowsAHighTerm(t *testing.T) {
 	require.Error(t, g.checkTerm(30*maxTermLeap))
 }
 
-// partialSnapshot is a snapshot of which a part comes, until it is closed.
+// partialSnapshot is a reader that delivers part of a snapshot and then blocks until it is closed.
 type partialSnapshot struct {
 	begun atomic.Bool
 	end   chan struct{}
@@ -127,7 +127,7 @@ func (h *partialSnapshot) Read(b []byte) (int, error) {
 	return 0, io.ErrUnexpectedEOF
 }
 
-// The leader lost its power while it sent a snapshot; one of the other voters is away.
+// The leader loses power while sending a snapshot, and another voter is offline.
 func TestHalfASnapshotStopsNobody(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
@@ -156,7 +156,7 @@ func TestHalfASnapshotStopsNobody(t *testing.T) {
 	})
 }
 
-// The disk took the cut of a log's end, and not what should follow.
+// The disk stored a truncation of the log's tail, but not the replacement entries.
 func TestAnEndThatRaftMissesIsReadAgain(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()

@@ -14,14 +14,14 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// setVoters is a change that no voter has endorsed yet.
+// setVoters returns a voter change without endorsements.
 func setVoters(remove int, add *order.Voter) *rollout.Decision {
 	m := member.Index(remove)
 	return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindSetVoters, Time: 1_700_000_002, SetVoters: &rollout.SetVoters{Remove: &m, Add: add}}
 }
 
-// change is setVoters with the endorsements of all voters but the one that leaves, who
-// may be gone, for the state of whoever leads.
+// change is like setVoters, with endorsements for the leader's state from all voters except the
+// removed one, which may be offline.
 func (s *swarm) change(remove int, add *order.Voter) *rollout.Decision {
 	s.t.Helper()
 	d, state := setVoters(remove, add), s.seats[s.leader()].r.State()
@@ -33,7 +33,7 @@ func (s *swarm) change(remove int, add *order.Voter) *rollout.Decision {
 	return d
 }
 
-// prepare calls PrepareVoter on whoever leads.
+// prepare calls PrepareVoter on the leader.
 func (s *swarm) prepare(v order.Voter) {
 	s.t.Helper()
 	for {
@@ -46,7 +46,7 @@ func (s *swarm) prepare(v order.Voter) {
 	}
 }
 
-// servers are the ids in raft's configuration as seat i sees it, voters only.
+// servers returns the voters' IDs in replica i's Raft configuration.
 func (s *swarm) servers(i int) []string {
 	var out []string
 	e := s.seats[i].r.engine.Load()
@@ -158,8 +158,7 @@ func TestLostLogComesBackUnderNewServer(t *testing.T) {
 	})
 }
 
-// A new voter whose fellow voters cannot be reached is given up after ctx, and
-// reconfigure takes it out again after a while.
+// Preparing an unreachable voter ends with ctx, and reconfigure later removes it.
 func TestPrepareVoterGivesUp(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -175,8 +174,8 @@ func TestPrepareVoterGivesUp(t *testing.T) {
 	})
 }
 
-// A voter that was away while other seats changed hands listens to the new
-// ones once its node tells it what the swarm certified.
+// A voter that was offline during voter changes accepts the new voters once its node passes it the
+// certified orders.
 func TestAddCertifiedOpensTheDoor(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -203,8 +202,8 @@ func TestAddCertifiedOpensTheDoor(t *testing.T) {
 	})
 }
 
-// A captured leader proposes a change that only it wants. Replicas go on as if it
-// had said nothing, and what comes after is certified.
+// A compromised leader proposes a voter change that only it has endorsed. The replicas ignore it
+// and certify later decisions.
 func TestUnendorsedChangeIsRefused(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
@@ -221,16 +220,15 @@ func TestUnendorsedChangeIsRefused(t *testing.T) {
 	})
 }
 
-// force puts d into the log as a captured leader would, without asking whether an
-// honest one may.
+// force appends d to the log like a compromised leader, without the checks in Propose.
 func (s *swarm) force(i int, d *rollout.Decision) error {
 	r := s.seats[i].r
 	return r.propose(s.t.Context(), r.engine.Load(), d)
 }
 
-// A captured leader brings an endorsed change into the log before the new voter is
-// prepared, and never signs. The next leader gives the new one its vote in raft, and
-// the two that are honest certify the change with it.
+// A compromised leader logs an endorsed change before the new voter is prepared, and never signs
+// it. The next leader adds the new voter to Raft, which then certifies the change with the two
+// honest voters.
 func TestEarlyChangeIsBroughtToItsEnd(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()

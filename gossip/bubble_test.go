@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A swarm is a set of memberships on one memnet, inside a bubble.
+// A swarm is a set of memberships on one memnet, inside a synctest bubble.
 type swarm struct {
 	t     *testing.T
 	net   *memnet
@@ -46,8 +46,8 @@ func inBubble(t *testing.T, f func(t *testing.T, s *swarm)) {
 	})
 }
 
-// settle is enough for a swarm to become whole: what gossip misses by chance, a
-// full exchange of states repairs, of which the slowest profile has two in ten minutes.
+// settle is long enough for a swarm to converge. Full state exchanges repair missed gossip, and the
+// slowest profile has two in ten minutes.
 const settle = 12 * time.Minute
 
 var testKey = []byte("0123456789abcdef0123456789abcdef")
@@ -92,7 +92,7 @@ func (s *swarm) startAll(n int, change ...func(*Config)) []*node {
 	return out
 }
 
-// halt ends a node without a goodbye.
+// halt stops a node without calling Leave.
 func (s *swarm) halt(n *node) {
 	n.stop()
 	if n.end != nil {
@@ -117,7 +117,7 @@ func (s *swarm) within(limit time.Duration, what string, ok func() bool) time.Du
 	return time.Since(began)
 }
 
-// states is what a node believes, for comparing and printing.
+// states returns a node's view of all members.
 func (n *node) states() map[member.Index]State {
 	out := map[member.Index]State{}
 	for _, m := range n.Members() {
@@ -131,7 +131,7 @@ func (n *node) sees(i int, want State) bool {
 	return ok && m.State == want
 }
 
-// allAlive reports whether every one of nodes sees every one alive and nobody else.
+// allAlive reports whether each node sees exactly these nodes, all alive.
 func allAlive(nodes []*node) bool {
 	for _, a := range nodes {
 		if len(a.Members()) != len(nodes) {

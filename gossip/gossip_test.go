@@ -30,8 +30,7 @@ func sockets(t *testing.T) (net.PacketConn, net.Listener) {
 	return nil, nil
 }
 
-// noLeaks waits until no goroutine is left: those that were told to end take their
-// time on a busy machine.
+// noLeaks waits until all goroutines have ended, which can take a while on a busy machine.
 func noLeaks(t *testing.T) {
 	err := goleak.Find()
 	for end := time.Now().Add(time.Minute); err != nil && time.Now().Before(end); {
@@ -99,7 +98,7 @@ func TestCloseEndsRun(t *testing.T) {
 	require.NoError(t, m.Close())
 }
 
-// Somebody else closes a socket: Run says so.
+// Run returns an error if a socket is closed externally.
 func TestLostSocketEndsRun(t *testing.T) {
 	c := goodConfig(t)
 	m, err := New(c)
@@ -112,7 +111,7 @@ func TestLostSocketEndsRun(t *testing.T) {
 	require.NoError(t, m.Close())
 }
 
-// Real sockets on 127.0.0.1: five members meet, hear of an order, and one leaves.
+// Five members on real loopback sockets join and receive a pointer, and then one leaves.
 func TestLoopback(t *testing.T) {
 	defer noLeaks(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)

@@ -52,8 +52,7 @@ func TestHarmfulStreams(t *testing.T) {
 	}
 }
 
-// Neither of these has a member that is true to memberlist's own code ever sent, and
-// each ended the process that read it.
+// An unmodified memberlist sends neither of these messages, and each would crash the receiver.
 func TestAMessageThatMemberlistCannotBearIsRefused(t *testing.T) {
 	for name, harm := range map[string]struct {
 		version byte
@@ -83,7 +82,7 @@ func TestAMessageThatMemberlistCannotBearIsRefused(t *testing.T) {
 	}
 }
 
-// A member's packet in which the version was damaged on the way ended the process, too.
+// A packet with a corrupted version byte would also crash the receiver.
 func TestAPacketThatMemberlistCannotBearIsDropped(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		victim := s.start(0)
@@ -96,13 +95,13 @@ func TestAPacketThatMemberlistCannotBearIsDropped(t *testing.T) {
 	})
 }
 
-// sealed is a stream's message of one version, as whoever holds the key can make it.
+// sealed returns a stream message encrypted with the gossip key and the given version.
 func sealed(t *testing.T, version byte, plain []byte) []byte {
 	head := binary.BigEndian.AppendUint32([]byte{encryptType}, uint32(emptyV1+len(plain)))
 	return cipherText(t, head, version, plain, append(bytes.Clone(head), "field"...))
 }
 
-// cipherText appends to head what memberlist makes of plain, bound to what it was sent with.
+// cipherText appends plain to head, encrypted as memberlist does, with bound as additional data.
 func cipherText(t *testing.T, head []byte, version byte, plain, bound []byte) []byte {
 	t.Helper()
 	block, err := aes.NewCipher(testKey)

@@ -13,7 +13,7 @@ func TestLeave(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(4, mesh)
 		s.within(settle, "whole", func() bool { return allAlive(nodes) })
-		s.net.lose(split(1)) // member 0 misses the goodbye
+		s.net.lose(split(1)) // member 0 misses the leave message
 		time.Sleep(time.Second)
 		require.NoError(t, nodes[3].Leave(t.Context()))
 		require.NoError(t, nodes[3].Leave(t.Context()), "twice is once")
@@ -28,14 +28,14 @@ func TestLeave(t *testing.T) {
 	})
 }
 
-// A member that changes its metadata and leaves at once, as others change theirs, is
-// seen as left each time: what memberlist loses then is said again.
+// A member changes its metadata and leaves immediately, while others change theirs. It is always
+// seen as left, because the broadcast that memberlist loses is repeated.
 func TestLeaveAmongChanges(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(6)
-		for round := range 8 { // one need not meet it
+		for round := range 8 { // a single round may miss the race
 			s.within(settle, "whole", func() bool { return allAlive(nodes) })
-			time.Sleep(time.Minute) // nothing is on its way
+			time.Sleep(time.Minute) // let all broadcasts finish
 			for _, n := range nodes {
 				n.SetMeta(Meta{Bulk: 4000, Control: 5000, Progress: uint8(round % 2), Health: HealthGood})
 			}
@@ -43,7 +43,7 @@ func TestLeaveAmongChanges(t *testing.T) {
 			said := make(chan error, 1)
 			go func() { said <- nodes[5].Leave(t.Context()) }()
 			time.Sleep(time.Millisecond)
-			nodes[5].SetMeta(Meta{Bulk: 4000}) // its goodbye is on its way
+			nodes[5].SetMeta(Meta{Bulk: 4000}) // while it is leaving
 			require.NoError(t, <-said)
 			require.True(t, nodes[5].sees(5, Left))
 			s.halt(nodes[5])
@@ -66,8 +66,8 @@ func TestLeaveAlone(t *testing.T) {
 	})
 }
 
-// Where everybody is switched off at once, somebody is the last, whose goodbye nobody takes:
-// it does not wait for long.
+// When all members shut down together, no peer receives the last one's leave message. Leave must
+// not wait long for that.
 func TestLeaveAllAtOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(6)
@@ -75,7 +75,7 @@ func TestLeaveAllAtOnce(t *testing.T) {
 		began := time.Now()
 		var all sync.WaitGroup
 		for _, n := range nodes {
-			all.Go(func() { _ = n.Leave(t.Context()) }) // an error says that nobody heard it
+			all.Go(func() { _ = n.Leave(t.Context()) }) // fails if no peer received it
 		}
 		all.Wait()
 		require.Less(t, time.Since(began), 2*leaveTimeout)
@@ -89,7 +89,7 @@ func TestAGoodbyeIsKnownToWhoComesLater(t *testing.T) {
 		s.halt(nodes[1])
 		require.NoError(t, nodes[3].Leave(t.Context()))
 		s.halt(nodes[3])
-		s.halt(nodes[2]) // without a word
+		s.halt(nodes[2]) // without calling Leave
 		time.Sleep(10 * time.Minute)
 		nodes[1] = s.start(1, mesh)
 		s.within(5*time.Minute, "told of it", func() bool { return nodes[1].LeftUnheard(3) })

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// A memnet is a small network in memory: packets take a millisecond and may be
-// lost, streams are pipes, and an address that cannot be reached swallows both.
-// It is built on channels, so that it works in a synctest bubble.
+// A memnet is a small in-memory network. Packets take a millisecond and may be lost, and streams
+// are pipes. Traffic to an unreachable address is silently dropped. It uses channels, so that it
+// works in a synctest bubble.
 type memnet struct {
 	mu    sync.Mutex
 	hosts map[netip.AddrPort]*memhost
@@ -20,7 +20,7 @@ type memnet struct {
 
 func newMemnet() *memnet { return &memnet{hosts: map[netip.AddrPort]*memhost{}} }
 
-// lose makes cut decide which packets and dials are lost; nil heals all.
+// lose sets the function that selects lost packets and dials. Nil heals the network.
 func (n *memnet) lose(cut func(from, to netip.AddrPort) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -37,7 +37,7 @@ func (n *memnet) reach(from, to netip.AddrPort) *memhost {
 	return n.hosts[to]
 }
 
-// host plugs a machine in.
+// host adds a machine to the network.
 func (n *memnet) host(addr string) *memhost {
 	h := &memhost{
 		net: n, addr: netip.MustParseAddrPort(addr),
@@ -50,7 +50,7 @@ func (n *memnet) host(addr string) *memhost {
 	return h
 }
 
-// alias lets h answer at a second address.
+// alias gives h a second address.
 func (n *memnet) alias(addr string, h *memhost) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

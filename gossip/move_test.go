@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// changeAddress gives a node's machine another address, and takes the old one away.
+// changeAddress replaces the address of a node's machine.
 func (s *swarm) changeAddress(n *node, addr string) {
 	s.net.mu.Lock()
 	maps.DeleteFunc(s.net.hosts, func(_ netip.AddrPort, h *memhost) bool { return h == n.host })
@@ -21,8 +21,8 @@ func (s *swarm) changeAddress(n *node, addr string) {
 	s.net.alias(addr, n.host)
 }
 
-// A member that gets another address while it runs is found there, by those who heard
-// that it goes and by those who did not, and finds everybody again.
+// A running member that changes its address is found there by all members, including those that
+// missed its leave message. It also finds them again.
 func TestMove(t *testing.T) {
 	for _, profile := range []Profile{LAN, Mesh, Narrow} {
 		t.Run(profile.String(), func(t *testing.T) {
@@ -55,7 +55,7 @@ func TestMove(t *testing.T) {
 	}
 }
 
-// Who moves out of reach believes nobody alive whom it does not hear, and comes back.
+// A node that moves out of range marks the other members dead, and later rejoins.
 func TestMoveOutOfReach(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(3)
@@ -69,7 +69,7 @@ func TestMoveOutOfReach(t *testing.T) {
 	})
 }
 
-// Everybody who says goodbye stays gone, whatever its address does meanwhile.
+// A member that has left stays gone, even if its address changes.
 func TestMoveAfterGoodbye(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(3)
@@ -83,8 +83,8 @@ func TestMoveAfterGoodbye(t *testing.T) {
 	})
 }
 
-// Two who know nothing of each other meet at an address that a person names; nobody at
-// an address is told with the cause.
+// Two unconnected nodes join through Meet. For an address without a member, the error gives the
+// cause.
 func TestMeet(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		alone := func(c *Config) { c.Seeds = nil }

@@ -64,7 +64,7 @@ func TestAnnouncementsRepeatAfterAWhile(t *testing.T) {
 	require.Len(t, readAll(b, &now), 1)
 }
 
-// A liar with ever later pointers gets its turn, and no more.
+// A member that announces ever newer false pointers gets only its fair share of reads.
 func TestAnnouncementsAreFairToTheHonest(t *testing.T) {
 	b, now := newAnnouncements(30*time.Second), noon
 	var honest int
@@ -82,7 +82,7 @@ func TestAnnouncementsAreFairToTheHonest(t *testing.T) {
 	require.Equal(t, 10, honest)
 }
 
-// Only members' words count, and a node's own that come back are no news.
+// Only pointers from members count, and a node ignores echoes of its own.
 func TestWhoseWordCounts(t *testing.T) {
 	m := &Membership{cfg: Config{Self: 1}, table: newTable(1), announcements: newAnnouncements(time.Second), announced: make(chan struct{}, 1)}
 	for i := range member.Index(3) {

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A robot that is switched on knows dozens of addresses. The first who answers tells it
-// of all the others: nobody else is asked for the state of the whole swarm.
+// A starting robot has dozens of seeds. The first state exchange reveals all members, so no further
+// exchange is needed.
 func TestALateMemberAsksNoMoreThanItMust(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		const members = 30
@@ -25,7 +25,7 @@ func TestALateMemberAsksNoMoreThanItMust(t *testing.T) {
 	})
 }
 
-// Those who are gone do not keep a robot from the one that is there for long.
+// Dead seeds do not long delay a robot from finding the only live one.
 func TestALateMemberFindsTheOneOfMany(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		var addrs []string

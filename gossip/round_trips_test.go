@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The least round trip counts, and fades when the member has moved away.
+// The estimate is the minimum round trip, and it rises after the member has moved away.
 func TestRoundTrips(t *testing.T) {
 	var m Membership
 	require.Zero(t, m.RoundTrip(7), "never probed")
@@ -22,7 +22,7 @@ func TestRoundTrips(t *testing.T) {
 	require.Zero(t, m.RoundTrip(8))
 }
 
-// The newest probe is told beside what its member took before it.
+// Probe returns the latest round trip together with the member's previous estimate.
 func TestProbe(t *testing.T) {
 	var m Membership
 	require.Zero(t, m.Probe())
@@ -32,7 +32,8 @@ func TestProbe(t *testing.T) {
 	require.Equal(t, Probe{2, 300 * time.Millisecond, 20 * time.Millisecond}, m.Probe())
 }
 
-// Members of a large swarm change their metadata less often, or gossip carries nothing else.
+// Members of a large swarm update their metadata less often, so that it does not crowd out other
+// gossip.
 func TestMetaIntervalGrowsWithTheSwarm(t *testing.T) {
 	for _, c := range []struct {
 		profile Profile

@@ -32,8 +32,8 @@ func TestConverge(t *testing.T) {
 	}
 }
 
-// A node outside the roster with the right key comes in through an exchange of
-// states. Nobody shows it, and a member that comes in after it is not hindered.
+// A node that has the key but is not in the roster joins through a state exchange. No member lists
+// it, and it does not hinder later joins.
 func TestStranger(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		admit := func(c *Config) {
@@ -51,12 +51,12 @@ func TestStranger(t *testing.T) {
 	})
 }
 
-// memberThree is a member as memberlist shows it.
+// memberThree returns member 3 as a memberlist node.
 func memberThree() *memberlist.Node {
 	return &memberlist.Node{Name: "3", Addr: net.IPv4(10, 0, 0, 4).To4(), Port: 7946, Meta: Meta{}.Encode(), PMin: 1, PMax: 5, PCur: 2}
 }
 
-// Who does not belong, or would harm memberlist, is kept out by itself.
+// Nodes that are not admitted, or that would break memberlist, are rejected individually.
 func TestWhoIsKeptOut(t *testing.T) {
 	d := &delegate{&Membership{cfg: Config{Self: 1, Admit: func(i member.Index, host string) bool { return i == 3 && host == "10.0.0.4" }}}}
 	for name, c := range map[string]struct {
@@ -85,7 +85,8 @@ func TestWhoIsKeptOut(t *testing.T) {
 	}
 }
 
-// A member that is removed from the roster disappears at the next round, with all it said.
+// A member that is removed from the roster disappears at the next round, together with its
+// pointers.
 func TestRevoked(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		revoked := make(chan struct{})
@@ -101,7 +102,7 @@ func TestRevoked(t *testing.T) {
 		})
 		s.within(settle, "three members", func() bool { return allAlive(nodes) })
 		nodes[2].Announce(pointer(5))
-		time.Sleep(time.Minute) // everybody was told, and nobody has read it
+		time.Sleep(time.Minute) // all nodes have received it, but none has read it
 		close(revoked)
 		s.within(settle, "two members", func() bool { return allAlive(nodes[:2]) })
 		nodes[2].Announce(pointer(6))
@@ -170,8 +171,8 @@ func TestPartitionHeals(t *testing.T) {
 	}
 }
 
-// seedOnce gives the seeds for the first minute only: what heals a partition is
-// the memory of the members.
+// seedOnce returns seeds only during the first minute, so that only remembered members can heal a
+// partition.
 func seedOnce(seeds func() []string) func() []string {
 	began := time.Now()
 	return func() []string {
@@ -182,7 +183,7 @@ func seedOnce(seeds func() []string) func() []string {
 	}
 }
 
-// Only the seeds know a way: a node forgets everything when it restarts.
+// A restarted node has no memory of members, so it depends on its seeds.
 func TestSeedsOfLateStarter(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		late := s.start(1)
@@ -204,8 +205,8 @@ func TestSuspectThenDead(t *testing.T) {
 	})
 }
 
-// Whom this node alone suspects is cleared by its own answer, or where this node does not
-// hear it, by others who do.
+// A member that only this node suspects is cleared by its own response or, if that cannot arrive,
+// by other members.
 func TestSuspicionOfOneClears(t *testing.T) {
 	m := &Membership{table: newTable(1), changes: make(chan struct{}, 1), events: make(chan event, queueDepth)}
 	m.table.joined(Member{Index: 3}, noon)
@@ -235,7 +236,7 @@ func TestSuspectClears(t *testing.T) {
 	})
 }
 
-// Two robots with one card, both on: everybody who hears of both is told.
+// Two robots run from the same cloned disk. Every node that sees both reports a conflict.
 func TestCloneIsAConflict(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(3, mesh)
@@ -285,14 +286,14 @@ func TestSetMetaCoalesces(t *testing.T) {
 		require.GreaterOrEqual(t, updates, uint64(9))
 
 		nodes[0].SetMeta(Meta{Release: 1})
-		nodes[0].SetMeta(last) // and back, before anybody was told
+		nodes[0].SetMeta(last) // and back, before it was broadcast
 		time.Sleep(time.Minute)
 		require.Equal(t, updates, nodes[0].Stats().MetaUpdates)
 	})
 }
 
-// A key is given out, moved to the front, and the old one dropped, one member
-// after the other: nobody is ever thought dead.
+// A key rotation (distribute, promote, drop the old key), done member by member, never marks a
+// member dead.
 func TestSetKeys(t *testing.T) {
 	next := []byte("fedcba9876543210fedcba9876543210")
 	inBubble(t, func(t *testing.T, s *swarm) {
@@ -314,7 +315,7 @@ func TestSetKeys(t *testing.T) {
 	})
 }
 
-// follow lets a node do what a caller does: pull, and announce what it now holds.
+// follow makes a node act like a real caller: it pulls each order and announces it.
 func (n *node) follow() {
 	go func() {
 		for {
@@ -379,8 +380,7 @@ func TestAnnounceWaitsForNoRoundUnlessAirIsScarce(t *testing.T) {
 	}
 }
 
-// A member is out of reach while the broadcast goes round, too shortly to be
-// dead. It learns of it from acknowledgements.
+// A member misses a broadcast during a short outage, and gets the pointer from probe responses.
 func TestAnnounceIsRepairedInAcks(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(3, func(c *Config) { c.Profile = Mesh })
@@ -430,8 +430,8 @@ func TestIdleTraffic(t *testing.T) {
 	}
 }
 
-// Dusk: of twenty members two are left, and they lose each other for an hour.
-// Neither knows which of the nineteen addresses is worth a try.
+// Only two of twenty members are still on, and they are partitioned for an hour. Neither knows
+// which of the other nineteen addresses is alive.
 func TestPartitionHealsAmongTheDead(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(20, mesh, func(c *Config) { c.Seeds = seedOnce(c.Seeds) })
@@ -448,8 +448,8 @@ func TestPartitionHealsAmongTheDead(t *testing.T) {
 	})
 }
 
-// A robot restarts with another of its two addresses. The others still hear it
-// at the old one, but it is the same instance: no conflict.
+// A robot restarts with the other of its two addresses. It still responds at the old one, but as
+// the same instance, so there is no conflict.
 func TestTwoAddressesAreNoConflict(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(3, mesh)
@@ -465,9 +465,10 @@ func TestTwoAddressesAreNoConflict(t *testing.T) {
 	})
 }
 
-// A member whose word came before the roster that has it is known soon after that roster.
+// A member whose alive message preceded the roster that admits it is found soon after that roster
+// arrives.
 func TestANewcomerIsMetWhenTheRosterComes(t *testing.T) {
-	for range 5 { // an exchange of states may come by chance
+	for range 5 { // a periodic state exchange could hide a failure
 		inBubble(t, func(t *testing.T, s *swarm) {
 			var listed atomic.Bool
 			nodes := s.startAll(3, mesh, func(c *Config) {
@@ -486,7 +487,7 @@ func TestANewcomerIsMetWhenTheRosterComes(t *testing.T) {
 }
 
 func TestANewcomerIsMetAfterAFailedAttempt(t *testing.T) {
-	for range 5 { // an exchange of states may come by chance
+	for range 5 { // a periodic state exchange could hide a failure
 		inBubble(t, func(t *testing.T, s *swarm) {
 			var listed atomic.Bool
 			nodes := s.startAll(3, func(c *Config) {

@@ -23,8 +23,7 @@ func newTestTransport(t *testing.T, h *memhost) (*transport, *counters) {
 	return newTransport(t.Context(), cfg, count, func(string, error) {}), count
 }
 
-// A stranger who opens streams and says nothing holds maxStreams of them, until
-// they end by themselves.
+// An outsider can hold at most maxStreams idle streams open, until they time out.
 func TestStreamsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemnet()
@@ -79,7 +78,7 @@ func TestStreamEndsAfterAMebibyte(t *testing.T) {
 	})
 }
 
-// Packets that memberlist does not take in time are dropped, and counted.
+// Packets that memberlist does not consume in time are dropped and counted.
 func TestPacketsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemnet()
@@ -98,7 +97,7 @@ func TestPacketsAreBounded(t *testing.T) {
 	})
 }
 
-// A dial into nowhere ends soon, whatever memberlist would wait.
+// A dial to an unreachable address times out early, whatever timeout memberlist passes.
 func TestDialIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemnet()
@@ -108,7 +107,7 @@ func TestDialIsBounded(t *testing.T) {
 		require.Error(t, err)
 		require.Equal(t, dialTimeout, time.Since(began))
 
-		n.host("10.0.0.2:7946") // it takes connections, and reads nothing
+		n.host("10.0.0.2:7946") // accepts connections but never reads
 		c, err := tr.DialTimeout("10.0.0.2:7946", time.Hour)
 		require.NoError(t, err)
 		_, err = c.Write([]byte("field"))
@@ -118,7 +117,7 @@ func TestDialIsBounded(t *testing.T) {
 	})
 }
 
-// failingSockets are sockets of a machine that once has no memory left for them.
+// failingSockets are sockets that fail once with an out-of-memory error.
 type failingSockets struct {
 	net.PacketConn
 	net.Listener
@@ -139,7 +138,7 @@ func (w *failingSockets) Accept() (net.Conn, error) {
 	return w.Listener.Accept()
 }
 
-func (w *failingSockets) Close() error { return w.Listener.Close() } // of both: see memhost
+func (w *failingSockets) Close() error { return w.Listener.Close() } // closes both sockets; see memhost
 
 func TestSocketsMayFailForAMoment(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
@@ -210,7 +209,7 @@ func TestShare(t *testing.T) {
 	}
 }
 
-// Whatever the order, every candidate is tried once in a turn.
+// Every candidate is tried once per pass, in any order.
 func TestPickGoesRound(t *testing.T) {
 	tried := map[string]bool{}
 	times := map[string]int{}

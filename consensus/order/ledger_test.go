@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// testSwarm is a swarm that decides: it remembers who votes and what they chain to.
+// testSwarm creates orders. It tracks the current voters and their Parent digest.
 type testSwarm struct {
 	now    order.Electorate
 	parent manifest.Digest
@@ -25,21 +25,21 @@ func newTestSwarm(t *testing.T) (*testSwarm, *order.Ledger) {
 	return &testSwarm{now: got.Order.Electorate, parent: env.Digest(), order: got.Order}, order.NewLedger(got, env)
 }
 
-// at is the order for an index under the voters of now.
+// at returns an order for index under the current voters.
 func (f *testSwarm) at(index uint64) *order.Order {
 	o := f.order
 	o.Index, o.Electorate, o.Parent = index, f.now, f.parent
 	return &o
 }
 
-// change is an order that makes next the voters.
+// change returns an order that makes the given members the voters.
 func (f *testSwarm) change(index uint64, members ...int) *order.Order {
 	o := f.at(index)
 	o.Electorate = voters(f.now.Version+1, members...)
 	return o
 }
 
-// changed makes what o decided the case.
+// changed makes o's voters the current ones.
 func (f *testSwarm) changed(o *order.Order) { f.now, f.parent = o.Electorate, o.Digest() }
 
 func certified(o *order.Order, members ...int) order.Proven {
@@ -117,8 +117,8 @@ func TestLedgerRefuses(t *testing.T) {
 	}
 }
 
-// A quorum's signatures prove the order that they name, and in every part: what a voter signs
-// for another swarm, generation, place or content proves nothing here.
+// A certificate is valid only for its own order, not for another swarm, generation, index or
+// content.
 func TestCertificateNamesItsOrder(t *testing.T) {
 	for name, bend := range map[string]func(*order.Statement){
 		"nothing":    func(*order.Statement) {},
@@ -144,8 +144,8 @@ func TestCertificateNamesItsOrder(t *testing.T) {
 	}
 }
 
-// Three swaps replace all but one of the founding voters. A robot that was away
-// gets nowhere with the newest order alone, and all the way with the chain.
+// Three swaps replace all but one of the first voters. A robot that was offline cannot verify the
+// newest order alone, but can with the chain.
 func TestLedgerFollowsElectorates(t *testing.T) {
 	f, l := newTestSwarm(t)
 	for i, step := range []struct{ next, sign []int }{
@@ -176,8 +176,8 @@ func TestLedgerFollowsElectorates(t *testing.T) {
 	require.ErrorIs(t, away.Accept(l.Chain()[0]), order.ErrOld)
 }
 
-// Whoever missed a change of one seat sees a later order, which a quorum of the voters
-// it knows has signed too: that is no fork, the change is wanted first.
+// A robot that missed a voter change sees a later order that a quorum of its known voters also
+// signed. That is not a fork; the robot needs the change first.
 func TestLedgerMissedAChange(t *testing.T) {
 	f, l := newTestSwarm(t)
 	_, away := newTestSwarm(t)
@@ -192,7 +192,7 @@ func TestLedgerMissedAChange(t *testing.T) {
 	require.NoError(t, away.Accept(later))
 }
 
-// The same founders elect two different successors: whoever sees both holds.
+// The same voters certify two different voter changes. A ledger that sees both reports a fork.
 func TestLedgerSeesForkedElectorates(t *testing.T) {
 	f, l := newTestSwarm(t)
 	one, two := f.change(10, 1, 2, 3, 5), f.change(10, 1, 2, 3, 6)

@@ -40,7 +40,7 @@ func voters(version uint32, members ...int) order.Electorate {
 	return e
 }
 
-// rich is an order with every field set.
+// rich returns an order with every field set.
 func rich() *order.Order {
 	return &order.Order{
 		Format: order.Format, Swarm: swarm, Generation: 2, Index: 4711, Level: 1, Time: 1_780_000_000, Electorate: voters(3, 1, 2, 4, 7),
@@ -120,7 +120,7 @@ func TestOrderCheckRefuses(t *testing.T) {
 	require.ErrorIs(t, err, canonical.ErrFuture)
 }
 
-// largest is the longest order that passes Check.
+// largest returns the longest order that passes Check.
 func largest() *order.Order {
 	o := rich()
 	version := func(n int) manifest.Ref {
@@ -146,8 +146,8 @@ func largest() *order.Order {
 	return o
 }
 
-// DESIGN.md §5: an order is at most 4 KiB, its certificate at most 2 KiB with both
-// electorates on it, a genesis at most 8 KiB.
+// An order is at most 4 KiB, a certificate signed by two electorates at most 2 KiB, and a genesis
+// at most 8 KiB.
 func TestSizes(t *testing.T) {
 	o := largest()
 	require.NoError(t, o.Check())

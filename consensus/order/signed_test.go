@@ -126,7 +126,7 @@ func TestCertificateBy(t *testing.T) {
 	}
 }
 
-// A voter's signature on an order is none on any envelope, and the other way round.
+// A voter's signature on an order is not valid on an envelope, and vice versa.
 func TestStatementsAreNoEnvelopes(t *testing.T) {
 	s := statement(rich())
 	e := &envelope.Envelope{Envelope: 1, Kind: envelope.Plan, Format: 1, Scope: envelope.SwarmScope(swarm), Body: canonical.Encode(&s), Signatures: []envelope.Signature{s.Sign(key(1))}}
@@ -228,7 +228,7 @@ func FuzzCertificate(f *testing.F) {
 	})
 }
 
-// FuzzSigned puts fuzzed bodies behind right signatures.
+// FuzzSigned fuzzes the bodies of validly signed envelopes.
 func FuzzSigned(f *testing.F) {
 	f.Add(canonical.Encode(genesis()))
 	f.Add(canonical.Encode(armed()))

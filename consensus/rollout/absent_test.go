@@ -8,7 +8,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A robot that was off when the plan was made holds nobody up; once it is heard of, it is one of them.
+// A robot that was offline when the plan was made does not delay the rollout. Once it reports, it
+// is treated like the others.
 func TestNobodyWaitsForTheAbsent(t *testing.T) {
 	g := newRig(t, 6, 1, 1)
 	g.at(ChoiceLevel)

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// started is a swarm of ten whose canary batch of two is open.
+// started returns a swarm of ten with an open canary batch of two.
 func started(t testing.TB) *rig {
 	g := newRig(t, 10, 4, 1)
 	g.release("1.0.0", 1)
@@ -27,8 +27,8 @@ func started(t testing.TB) *rig {
 	return g
 }
 
-// TestRefused applies what a hostile leader, robot or stranger might propose. The
-// rig checks that each leaves the state as it was, but for Index, Time and Clock.
+// TestRefused applies decisions that a malicious leader, robot or outsider might propose. The rig
+// checks that each changes only Index, Time and Clock.
 func TestRefused(t *testing.T) {
 	first := func(g *rig) member.Index { return members(g.state.Rollout.Open)[0] }
 	failed := func(h *member.Health) { h.Phase, h.Result = member.Reverted, member.Failed }
@@ -118,7 +118,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestStartRefused spoils starts in every way that start is there to notice.
+// TestStartRefused covers every check in start.
 func TestStartRefused(t *testing.T) {
 	cases := []struct {
 		name string
@@ -251,8 +251,8 @@ func TestReplays(t *testing.T) {
 	require.Equal(t, order.Running, g.state.Rollout.Status)
 }
 
-// TestFailureSticks: a robot cannot talk itself well, and one that is silently back
-// on the old release has failed.
+// TestFailureSticks checks that later healthy reports do not clear a failure, and that silently
+// returning to the old release counts as a failure.
 func TestFailureSticks(t *testing.T) {
 	g := started(t)
 	g.state.Rollout.Plan.CanaryGate.MaxFailures = 2
@@ -286,7 +286,7 @@ func TestHealthyAdds(t *testing.T) {
 	require.EqualValues(t, 1<<32-1, say(2, 1<<32-1))
 }
 
-// TestLacks: a voter refuses to sign while it holds what the leader left out.
+// TestLacks checks that a voter refuses to sign while it holds evidence that the leader omitted.
 func TestLacks(t *testing.T) {
 	g := started(t)
 	open := members(g.state.Rollout.Open)
@@ -309,7 +309,8 @@ func TestLacks(t *testing.T) {
 	require.False(t, g.state.Lacks(word(open[0], sick)), "counted")
 }
 
-// TestFleetRevert: after the canary it takes the signed reports of two robots.
+// TestFleetRevert checks that a rollback after the canary stage needs signed failures from two
+// robots.
 func TestFleetRevert(t *testing.T) {
 	g := started(t)
 	g.state.Rollout.Plan.WaveGate = Gate{OnFail: Revert}
@@ -330,7 +331,7 @@ func TestFleetRevert(t *testing.T) {
 	require.Equal(t, order.RollingOff, g.state.Rollout.Status)
 }
 
-// A swarm remembers the releases that it barred last, each once.
+// The swarm remembers the most recently blocked releases, without duplicates.
 func TestQuarantineIsBounded(t *testing.T) {
 	s := newRig(t, 5, 1, 1).state
 	for n := range order.MaxQuarantine + 2 {

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestCanaries: one of each variant whatever the share; voters are spared.
+// TestCanaries checks that every variant gets a canary and that non-voters are preferred.
 func TestCanaries(t *testing.T) {
 	cases := []struct {
 		robots, voters, models int
@@ -19,8 +19,8 @@ func TestCanaries(t *testing.T) {
 		want                   int
 	}{
 		{1, 1, 1, 50, 1, 1},
-		{4, 4, 1, 500, 1, 1}, // all vote: one voter, not two
-		{5, 4, 1, 500, 1, 2}, // the one that does not, and one voter
+		{4, 4, 1, 500, 1, 1}, // all are voters: only one is chosen
+		{5, 4, 1, 500, 1, 2}, // the non-voter and one voter
 		{10, 4, 1, 50, 1, 1},
 		{10, 4, 2, 50, 1, 2}, // one per variant, above the share
 		{10, 4, 3, 50, 1, 3},
@@ -55,8 +55,7 @@ func TestCanaries(t *testing.T) {
 	}
 }
 
-// TestCohortsAreFair: over many seeds each robot that does not vote is a canary about
-// as often as any other.
+// TestCohortsAreFair checks that, over many seeds, all non-voters are canaries about equally often.
 func TestCohortsAreFair(t *testing.T) {
 	g := newRig(t, 40, 4, 2)
 	g.release("1.0.0", 1)
@@ -84,8 +83,8 @@ func TestCohortsAreFair(t *testing.T) {
 	}
 }
 
-// TestBench: robots of the bench are in no canary and no wave, and those without a
-// variant in nothing.
+// TestBench checks that bench robots are in no cohort, and that robots without a variant are in no
+// set at all.
 func TestBench(t *testing.T) {
 	g := newRig(t, 12, 3, 2)
 	g.release("1.0.0", 1, func(r *manifest.Release) { r.Variants = r.Variants[:1] })
@@ -134,8 +133,8 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// TestExtractCoarsens: where labels make more kinds of robots than fit, the least
-// important labels are left out.
+// TestExtractCoarsens checks that the least important labels are dropped if there are too many
+// kinds of robots.
 func TestExtractCoarsens(t *testing.T) {
 	g := newRig(t, 200, 3, 2)
 	g.release("1.0.0", 1)
@@ -154,9 +153,9 @@ func TestExtractCoarsens(t *testing.T) {
 	require.True(t, x.Key(900).IsZero())
 }
 
-// TestRandomRollouts plays random swarms and plans with robots that fail, lie, leave
-// and fall silent, against every invariant, on two replicas of which one starts anew
-// from a snapshot now and then.
+// TestRandomRollouts checks every invariant on random swarms and plans, with robots that fail, lie,
+// shut down and fall silent. It runs two replicas, one of which occasionally restarts from a
+// snapshot.
 func TestRandomRollouts(t *testing.T) {
 	ended := map[order.Status]int{}
 	for seed := range uint64(8) {
@@ -201,7 +200,7 @@ func randomPlan(g *rig, rng *rand.Rand) {
 	}
 }
 
-// randomStep does one of the things that happen.
+// randomStep applies a random event.
 func randomStep(g *rig, rng *rand.Rand) {
 	r := g.state.Rollout
 	opened := members(r.Opened)
@@ -245,7 +244,7 @@ func randomSwap(g *rig, rng *rand.Rand) {
 	voters := g.state.Electorate.Voters
 	d := g.setVoters(int(voters[rng.IntN(len(voters))].Member), rng.IntN(len(g.roster.Members)))
 	if rng.IntN(4) == 0 {
-		d.SetVoters.Endorsed = d.SetVoters.Endorsed[1:] // one of four is not needed
+		d.SetVoters.Endorsed = d.SetVoters.Endorsed[1:] // three of four are enough
 	}
 	_ = g.apply(d)
 }

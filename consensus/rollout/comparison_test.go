@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// watching has robots run 1.4, and the canaries of 1.5 through their watch time: the comparison is open.
+// watching returns a swarm on 1.4 whose 1.5 canaries have soaked, so that a comparison is open.
 func watching(t testing.TB, robots, models int, canaries uint16) *rig {
 	g := newRig(t, robots, 4, models)
 	g.at(MetricsLevel)
@@ -26,7 +26,7 @@ func watching(t testing.TB, robots, models int, canaries uint16) *rig {
 	return g
 }
 
-// untilCompared goes on with healthy robots until a comparison is open, or the rollout is over.
+// untilCompared advances with healthy robots until a comparison is open or the rollout has ended.
 func (g *rig) untilCompared() {
 	for r := g.state.Rollout; !r.comparing() && r.Status == order.Running; r = g.state.Rollout {
 		_ = g.observe(g.commits(1200, members(r.Opened)...)...)
@@ -38,13 +38,13 @@ func measure(now, before float64) Measure {
 	return Measure{Now: new(ValueOf(now)), Before: new(ValueOf(before))}
 }
 
-// usual is a robot that is as it always was.
+// usual returns the measures of a robot whose metrics have not changed.
 func usual(i member.Index) []Measure {
 	own := 0.11 + 0.01*float64(i%4)
 	return []Measure{measure(own, own), measure(1.5, 1.5)}
 }
 
-// sampleOf is a robot's answer to the open comparison.
+// sampleOf returns a robot's signed sample for the open comparison.
 func (g *rig) sampleOf(i member.Index, measures []Measure, change ...func(*Sample)) []byte {
 	r := g.state.Rollout
 	m := Sample{Format: SampleFormat, Robot: i, Question: g.state.question(r), Running: r.Plan.From.Digest, RanSeconds: 1300, Measures: measures}
@@ -57,7 +57,7 @@ func (g *rig) sampleOf(i member.Index, measures []Measure, change ...func(*Sampl
 	return m.Seal(swarmID).Sign(robotKey(i)).Encode()
 }
 
-// answer has robots send their samples.
+// answer submits the samples of the given robots.
 func (g *rig) answer(robots member.Set, of func(member.Index) []Measure) {
 	d := &Decision{Kind: KindSample}
 	for _, i := range members(robots) {
@@ -162,7 +162,7 @@ func TestMissingDataHoldsAndSaysWhose(t *testing.T) {
 	}
 }
 
-// What a captured leader, or a stolen robot, could bring in the place of a canary's true sample.
+// Samples that a compromised leader or a stolen robot could substitute for a canary's real one.
 func TestSamplesThatAreRefused(t *testing.T) {
 	g := watching(t, 50, 1, 2)
 	c := g.state.Rollout.Comparison
@@ -200,7 +200,7 @@ func TestRobotsAreComparedWithTheirOwnModel(t *testing.T) {
 	for _, kind := range r.kinds(c.Control) {
 		require.Equal(t, MaxCompared/2, kind.Count())
 	}
-	heavy := func(i member.Index) []Measure { // without a history, and the second model far above the first
+	heavy := func(i member.Index) []Measure { // no baseline; the second model is far above the first
 		return []Measure{{Now: new(ValueOf(float64(1 + 10*(i%2))))}, {Now: new(Value(1))}}
 	}
 	fine := g.fork(t)
@@ -236,7 +236,7 @@ func TestTheLargestComparisonFits(t *testing.T) {
 	require.Equal(t, order.Wave, g.state.Rollout.Stage)
 }
 
-// Builds that do not know samples refuse the entry before they look at its time.
+// Builds without sample support reject the entry before applying its timestamp.
 func TestBelowItsLevelNothingOfMetricsCounts(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	g.at(MetricsLevel - 1)
@@ -249,7 +249,8 @@ func TestBelowItsLevelNothingOfMetricsCounts(t *testing.T) {
 	require.ErrorIs(t, g.apply(g.startOf("1.0")), ErrImpossible)
 }
 
-// watchedLog is a log of level 4: a metric that is worse, one that is missing, and tests that decide.
+// watchedLog builds a level 4 log with a worse metric, a missing metric, and significant test
+// results.
 func watchedLog(t *testing.T) *rig {
 	g := watching(t, 10, 1, 3)
 	c := g.state.Rollout.Comparison

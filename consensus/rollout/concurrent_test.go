@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Whatever happens to rollouts beside each other, at most one has robots switch, each that began
-// comes to an end, and all replicas agree.
+// With any sequence of events, at most one concurrent rollout lets robots switch, every rollout
+// ends, and all replicas agree.
 func TestRandomRolloutsBesideEachOther(t *testing.T) {
 	components := []string{"app", "models", "nav"}
 	beside, active := 0, 0
@@ -67,8 +67,8 @@ func TestRandomRolloutsBesideEachOther(t *testing.T) {
 	require.Greater(t, active, 3, "hardly any rollout was finished")
 }
 
-// holdsOneLane checks that robots may switch for one rollout only, and that orders show it, unless
-// they say that another has just ended, or started.
+// holdsOneLane checks that robots may switch for only one rollout. Orders must show that rollout,
+// unless another has just started or ended.
 func holdsOneLane(t *testing.T, s *State) {
 	if s.Rollout.ended() || s.isNew(s.Rollout) {
 		return
@@ -102,7 +102,7 @@ func randomChoice(g *rig, rng *rand.Rand) {
 	g.plan.Choose(c)
 }
 
-// randomLook does one of the things that happen, to one of the rollouts.
+// randomLook applies a random event to one of the rollouts.
 func randomLook(g *rig, rng *rand.Rand) {
 	all := g.state.unfinishedRollouts()
 	if len(all) == 0 || rng.IntN(12) == 0 {
@@ -140,7 +140,8 @@ func randomLook(g *rig, rng *rand.Rand) {
 	}
 }
 
-// With 21 failures in a row none is let out again, and no robot keeps one for want of room in orders.
+// After 21 consecutive failures all releases stay blocked, and no robot keeps one because the
+// order's list is full.
 func TestBlockedReleasesStayBlocked(t *testing.T) {
 	g := newRig(t, 5, 1, 1)
 	g.at(ChoiceLevel)
@@ -168,8 +169,8 @@ func TestBlockedReleasesStayBlocked(t *testing.T) {
 	require.True(t, g.state.quarantined(bad.Digest))
 }
 
-// A voter may have let a robot switch just before its batch is closed for a newer rollout. That one
-// waits until it is known; and what a robot may run is blocked when its rollout is taken back.
+// A voter may allow a robot to switch just before its batch is recalled. The newer rollout waits
+// until that is known. A release that the robot may be running is blocked by a rollback.
 func TestBatchIsClosedAsItsRobotSwitches(t *testing.T) {
 	g := twoComponents(t)
 	require.NoError(t, g.apply(g.startOf("1.1")))
@@ -198,8 +199,8 @@ func TestBatchIsClosedAsItsRobotSwitches(t *testing.T) {
 	require.True(t, unheard.state.quarantined(r.Plan.Release.Digest))
 }
 
-// Orders show the end of each rollout, though two are over at the same time: what was for some robots
-// only leaves no other trace.
+// Orders show the end of each rollout, even if two end at the same time. A partial rollout leaves
+// no other trace.
 func TestEveryEndIsShown(t *testing.T) {
 	g := twoComponents(t)
 	require.NoError(t, g.apply(g.startOf("1.1")))

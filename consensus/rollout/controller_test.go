@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// leader drives a controller against a real state, by its deadlines alone.
+// leader drives a Controller against a real state, using only the Controller's deadlines.
 type leader struct {
 	*rig
 	c         *Controller
@@ -25,7 +25,7 @@ func newLeader(g *rig) *leader {
 	return l
 }
 
-// step hands e to the controller, and what it proposes to the log at once.
+// step passes e to the controller and applies its proposals immediately.
 func (l *leader) step(e Event) {
 	for _, d := range l.c.Step(l.at, e) {
 		l.proposals[d.Kind]++
@@ -38,14 +38,14 @@ func (l *leader) step(e Event) {
 	}
 }
 
-// say has a robot report and the leader hear it.
+// say delivers a robot's report to the leader.
 func (l *leader) say(data []byte) {
 	h, _, err := member.OpenHealth(data, swarmID, func(i member.Index) envelope.Key { return envelope.KeyOf(robotKey(i)) })
 	require.NoError(l.t, err)
 	l.step(Reported{h, data})
 }
 
-// until lets the time of a perfect timer go by.
+// until advances the time to end, ticking exactly at each deadline.
 func (l *leader) until(end time.Time) {
 	for {
 		at := l.c.Deadline()
@@ -63,8 +63,8 @@ func (l *leader) until(end time.Time) {
 	}
 }
 
-// TestControllerCarriesRollout: with nothing but reports and its own deadlines, the
-// controller brings a release to everybody, and observes no more than it must.
+// TestControllerCarriesRollout checks that the controller completes a rollout from reports and its
+// own deadlines, and logs no more reports than necessary.
 func TestControllerCarriesRollout(t *testing.T) {
 	g := newRig(t, 20, 4, 2)
 	g.check = false
@@ -96,8 +96,8 @@ func TestControllerCarriesRollout(t *testing.T) {
 	require.True(t, l.c.Deadline().IsZero(), "nothing to watch any more")
 }
 
-// TestControllerFailure: a failure is in the log 200 ms after it was heard, and one
-// that a robot tries to talk over is not lost.
+// TestControllerFailure checks that a failure is logged 200 ms after it arrives, even if a later
+// report hides it.
 func TestControllerFailure(t *testing.T) {
 	g := started(t)
 	l := newLeader(g)
@@ -112,8 +112,8 @@ func TestControllerFailure(t *testing.T) {
 	require.Equal(t, 1, l.proposals[KindObserve])
 }
 
-// TestControllerSilence: robots that say nothing at all fail at the deadline; the
-// pulse keeps the clock running meanwhile.
+// TestControllerSilence checks that silent robots fail at the deadline, and that the pulse keeps
+// the clock running until then.
 func TestControllerSilence(t *testing.T) {
 	g := started(t)
 	l := newLeader(g)
@@ -126,8 +126,8 @@ func TestControllerSilence(t *testing.T) {
 	require.Less(t, l.proposals[KindAdvance], 20)
 }
 
-// TestControllerBounds: a proposal that never comes back is not repeated before its
-// time, whatever is said meanwhile.
+// TestControllerBounds checks that a lost proposal is not repeated before its timeout, whatever
+// reports arrive.
 func TestControllerBounds(t *testing.T) {
 	g := started(t)
 	now := time.Unix(g.now, 0)
@@ -154,10 +154,9 @@ func TestControllerBounds(t *testing.T) {
 	require.Equal(t, KindCheckpoint, out[len(out)-1].Kind)
 }
 
-// TestControllerMendsWhatWasLeftOut: the rollout holds by two failures of a batch, and
-// the third is observed after that. Voters that knew of it refuse the order of the hold,
-// and the order does not change any more: a checkpoint makes another that they sign. A
-// leader that follows makes one in any case.
+// TestControllerMendsWhatWasLeftOut holds a rollout with two failures and logs a third afterwards.
+// Voters that knew of the third refuse to sign the hold, and the order does not change again. A
+// checkpoint must create a new order for them. A new leader always proposes one.
 func TestControllerMendsWhatWasLeftOut(t *testing.T) {
 	g := newRig(t, 20, 4, 1)
 	g.release("1.0.0", 1)
@@ -196,8 +195,8 @@ func TestControllerMendsWhatWasLeftOut(t *testing.T) {
 	require.Zero(t, checkpoints(NewController()))
 }
 
-// TestControllerTime: a leader whose clock is a little behind goes on from the
-// swarm's time, so that no second is lost or counted twice.
+// TestControllerTime checks that a leader with a slightly slow clock continues from the swarm's
+// time, so that no second is lost or counted twice.
 func TestControllerTime(t *testing.T) {
 	g := started(t)
 	c := NewController()
@@ -207,8 +206,8 @@ func TestControllerTime(t *testing.T) {
 	require.Equal(t, g.state.Time+90, d[len(d)-1].Time)
 }
 
-// TestControllerMendsTime: a leader that follows one with a wrong clock stamps the
-// order again at once, and again if that is lost.
+// TestControllerMendsTime checks that the successor of a leader with a wrong clock restamps the
+// order immediately, and retries if that is lost.
 func TestControllerMendsTime(t *testing.T) {
 	g := started(t)
 	today := g.now
@@ -237,8 +236,8 @@ func TestControllerMendsTime(t *testing.T) {
 	}
 }
 
-// TestControllerWaitsForWhoCameBack: all robots of a wave were switched off on their trial. They
-// are back and try the release again: nobody has kept it yet, so the next wave does not open.
+// TestControllerWaitsForWhoCameBack shuts down all robots of a wave during their trial. They return
+// and resume it. No robot has committed yet, so the next wave must not open.
 func TestControllerWaitsForWhoCameBack(t *testing.T) {
 	for _, commits := range []bool{true, false} {
 		g := newRig(t, 20, 4, 1)
@@ -269,15 +268,15 @@ func TestControllerWaitsForWhoCameBack(t *testing.T) {
 		require.Equal(t, first, g.state.Rollout.Wave, "nobody has kept it")
 		if commits {
 			say(func(h *member.Health) { h.Phase, h.Result, h.Healthy = member.Committed, member.Good, 700 })
-		} else { // as long as a stage may lack evidence
+		} else { // for up to StallSeconds
 			l.until(l.at.Add(time.Duration(g.state.Rollout.Plan.StallSeconds()) * time.Second))
 		}
 		require.Greater(t, g.state.Rollout.Wave, first)
 	}
 }
 
-// TestControllerTriesADeferredCanaryAgain: what a canary said of its first try does not end the
-// second before it has heard of that.
+// TestControllerTriesADeferredCanaryAgain checks that a canary's deferral of its first attempt does
+// not end its second attempt.
 func TestControllerTriesADeferredCanaryAgain(t *testing.T) {
 	g := started(t)
 	l := newLeader(g)
@@ -292,15 +291,15 @@ func TestControllerTriesADeferredCanaryAgain(t *testing.T) {
 		require.Empty(t, g.state.Rollout.Open)
 	}
 	deferAll()
-	deferAll() // robots repeat what they have said
+	deferAll() // robots resend their old reports
 	l.until(l.at.Add((RetrySeconds + 30) * time.Second))
 	require.Equal(t, canaries, members(g.state.Rollout.Open), "they are asked again, and have the time to answer")
 	before := g.state.OrderIndex - 1
-	l = newLeader(g) // it hears what they said before, too
+	l = newLeader(g) // a new leader also receives the old reports
 	for _, i := range canaries {
 		l.say(g.health(i, func(h *member.Health) { h.Order, h.Phase, h.Result = before, member.Staged, member.Deferred }))
 	}
 	l.until(l.at.Add(time.Minute))
 	require.Equal(t, canaries, members(g.state.Rollout.Open))
-	deferAll() // what they say of this try counts
+	deferAll() // deferrals of this attempt count
 }

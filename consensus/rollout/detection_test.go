@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Few robots and many hear something else of the same plan, and never more than three sentences.
+// The same plan gives different notes for small and large swarms, and never more than three.
 func TestWhatChecksShow(t *testing.T) {
 	stage := func(s order.Stage, wave uint8, robots, limit int, soak, exposure time.Duration) StagePreview {
 		var set member.Set

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// group reads robots as "now/before", with - for nothing.
+// group parses each robot's values as "now/before", with - for a missing value.
 func group(t *testing.T, text string) (out []measured) {
 	value := func(word string) *Value {
 		if word == "" || word == "-" {
@@ -85,16 +85,16 @@ func TestValuesAndWatchesInWords(t *testing.T) {
 	}
 }
 
-// A fleet is robots of one model whose metrics are 100 on average. Each differs from that for good by
-// spread, and from one watch time to the next by noise: both are standard deviations. Its chance is
-// integers, so that all processors draw the same.
+// A fleet models robots of one model whose metrics average 100. spread is the standard deviation
+// between robots, and noise is the standard deviation between soak periods. Its random numbers are
+// integers, so that all processors get the same results.
 type fleet struct {
 	robots, metrics int
 	spread, noise   int64
 	history         bool
 }
 
-// normal is the sum of twelve uniform numbers.
+// normal approximates a normal distribution by the sum of twelve uniform numbers.
 func normal(r *rand.Rand, deviation int64) Value {
 	var sum int64
 	for range 12 {
@@ -103,8 +103,8 @@ func normal(r *rand.Rand, deviation int64) Value {
 	return Value((sum - 6*metricScale) * deviation)
 }
 
-// held plays the comparisons of rollouts by a plan, or of their canaries alone, with a release that adds
-// shift to the first metric. It returns how many were held, and the digest of all that was found.
+// held simulates the comparisons of a plan, or only of its canary stage, for a release that adds
+// shift to the first metric. It returns how many rollouts were held, and a digest of all findings.
 func (f fleet) held(t *testing.T, p Plan, rollouts int, shift int64, canariesOnly bool) (n int, found manifest.Digest) {
 	g := newRig(t, f.robots, 4, 1)
 	g.check = false
@@ -116,7 +116,7 @@ func (f fleet) held(t *testing.T, p Plan, rollouts int, shift int64, canariesOnl
 	}
 	g.plan = p
 	require.NoError(t, g.apply(g.startOf("1.0")))
-	var stages []Rollout // each with its comparison drawn; robots are alike, so one draw does for all
+	var stages []Rollout // robots are interchangeable, so one selection serves all runs
 	for r := *g.state.Rollout; len(stages) == 0 || !canariesOnly && r.Stage < order.Soak; stages = append(stages, r) {
 		r.Stage, r.Wave = r.nextStage(max(r.Stage, order.HIL), r.Wave)
 		r.Opened = union(r.Opened, r.cohort())
@@ -137,7 +137,7 @@ func (f fleet) held(t *testing.T, p Plan, rollouts int, shift int64, canariesOnl
 					if a.Measures[m].Now = new(usual + normal(chance, f.noise)); m == 0 && c.Trial.Has(int(i)) {
 						*a.Measures[m].Now += Value(shift * metricScale)
 					}
-					if f.history { // of seven times as long
+					if f.history { // the baseline is seven times as long
 						a.Measures[m].Before = new(usual + normal(chance, f.noise)*3/8)
 					}
 				}
@@ -175,7 +175,7 @@ func TestTwoDeviationsAreFoundByFiveAgainstTwenty(t *testing.T) {
 	p.CanaryMin = 5
 	for _, c := range []struct {
 		fleet
-		shift int64 // two deviations of what robots measure
+		shift int64 // two standard deviations
 		least int   // per cent
 	}{
 		{fleet{robots: 25, metrics: 1, noise: 5}, 10, 90},
@@ -189,7 +189,7 @@ func TestTwoDeviationsAreFoundByFiveAgainstTwenty(t *testing.T) {
 	}
 }
 
-// Every processor must find the same, to the word: .ci/long runs this one on others.
+// Every processor must produce identical findings. .ci/long runs this test on other architectures.
 func TestFindingsAreTheSameEverywhere(t *testing.T) {
 	n, found := fleet{robots: 100, metrics: 3, spread: 10, noise: 10, history: true}.held(t, DefaultPlan(), 200, 8, false)
 	require.Equal(t, "110 3063e34fb54b7a39a3de07a1a10a70ee5c0c6b3fdc99d18a7322174b6f765e2c", fmt.Sprint(n, " ", found))

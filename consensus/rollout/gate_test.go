@@ -21,7 +21,7 @@ func TestLimit(t *testing.T) {
 	}
 }
 
-// Each canary has been well for long enough, but not all of them together.
+// Each canary has soaked long enough, but their total exposure is too low.
 func TestACanaryStageWaitsForItsRobotSeconds(t *testing.T) {
 	g := started(t)
 	g.state.Rollout.Plan.CanaryGate.ExposureSeconds = 2000
@@ -34,7 +34,7 @@ func TestACanaryStageWaitsForItsRobotSeconds(t *testing.T) {
 	require.Equal(t, order.Wave, g.state.Rollout.Stage)
 }
 
-// Robots that commit and are switched off at once prove nothing: the next wave waits.
+// Robots that shut down right after their commit provide no evidence, so the next wave waits.
 func TestAWaveThatLeftProvesNothing(t *testing.T) {
 	g := started(t)
 	require.NoError(t, g.observe(g.commits(1000, members(g.state.Rollout.Open)...)...))

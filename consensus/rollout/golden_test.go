@@ -19,7 +19,7 @@ import (
 // updating reports whether the test was run with -update, which package vector defines.
 func updating() bool { return flag.Lookup("update").Value.String() == "true" }
 
-// goldenLog is a log of level 1 that touches every kind of decision.
+// goldenLog builds a level 1 log with every kind of decision.
 func goldenLog(t *testing.T) *rig {
 	g := started(t)
 	open := members(g.state.Rollout.Open)
@@ -58,7 +58,7 @@ func goldenLog(t *testing.T) *rig {
 	return g
 }
 
-// limitedLog is a log of level 2, with a plan that level 1 refuses.
+// limitedLog builds a level 2 log with a plan that level 1 rejects.
 func limitedLog(t *testing.T) *rig {
 	g := newRig(t, 10, 4, 1)
 	g.at(2)
@@ -73,8 +73,8 @@ func limitedLog(t *testing.T) *rig {
 	return g
 }
 
-// chosenLog is a log of level 3: robots that go first, last, together or not at all, components
-// beside each other, a rollout that another replaces, and one that is taken back after its end.
+// chosenLog builds a level 3 log. It covers every field of Choice, concurrent rollouts, a replaced
+// rollout, and a rollback after completion.
 func chosenLog(t *testing.T) *rig {
 	g := newRig(t, 10, 4, 1)
 	g.at(3)
@@ -93,9 +93,9 @@ func chosenLog(t *testing.T) *rig {
 	require.NoError(t, g.apply(g.startOf("1.1")))
 	require.NoError(t, g.advance())
 	skip(2, 5)
-	require.NoError(t, g.advance()) // another canary in its place
+	require.NoError(t, g.advance()) // a replacement canary
 	g.plan.Choose(Choice{})
-	require.NoError(t, g.apply(g.startOf("m1"))) // beside 1.1, and before it
+	require.NoError(t, g.apply(g.startOf("m1"))) // concurrent with 1.1, and has priority
 	require.NoError(t, g.advance())              // closes the batch of 1.1
 	g.pass(recallSeconds)
 	require.NoError(t, g.advance())
@@ -130,8 +130,8 @@ func chosenLog(t *testing.T) *rig {
 	return g
 }
 
-// twoStarted has the rollouts of two components under way at level 3, one of a plan that chooses, and
-// a release that is blocked.
+// twoStarted returns a level 3 swarm with two running rollouts, one of them with a Choice, and a
+// blocked release.
 func twoStarted(t testing.TB) *rig {
 	g := newRig(t, 10, 4, 1)
 	g.at(ChoiceLevel)
@@ -156,8 +156,8 @@ func twoStarted(t testing.TB) *rig {
 	return g
 }
 
-// TestGolden: what a level makes of a log is frozen. A build that changes it could not
-// vote beside one that does not; such a change needs a new level.
+// TestGolden freezes the state that each level computes from a log. A build that changed it would
+// diverge from older voters, so such a change needs a new level.
 func TestGolden(t *testing.T) {
 	g := golden(t, 1, goldenLog)
 	require.Equal(t, order.Reverted, g.state.Rollout.Status)
@@ -169,7 +169,7 @@ func TestGolden(t *testing.T) {
 	require.Equal(t, ByMetrics, g.state.Rollout.Held)
 }
 
-// golden compares what a log makes of the state with testdata, and returns the end.
+// golden compares the states that a log produces with testdata, and returns the final rig.
 func golden(t *testing.T, level uint, made func(*testing.T) *rig) *rig {
 	path := fmt.Sprintf("testdata/level%d.golden", level)
 	fresh := func() *rig {
@@ -199,8 +199,7 @@ func golden(t *testing.T, level uint, made func(*testing.T) *rig) *rig {
 	return g
 }
 
-// FuzzApplyLog: whatever a log entry holds, Apply neither panics nor leaves a state
-// that cannot be.
+// FuzzApplyLog checks that no log entry makes Apply panic or break an invariant.
 func FuzzApplyLog(f *testing.F) {
 	var bases []*State
 	for _, g := range []*rig{started(f), twoStarted(f)} {
@@ -232,7 +231,7 @@ func FuzzApplyLog(f *testing.F) {
 	})
 }
 
-// FuzzDecodeState: a snapshot of any bytes is a state that reads back, or an error.
+// FuzzDecodeState checks that any input either fails or decodes to a state that round-trips.
 func FuzzDecodeState(f *testing.F) {
 	f.Add(started(f).state.Encode())
 	f.Add(newRig(f, 3, 3, 1).state.Encode())

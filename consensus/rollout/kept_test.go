@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// twoComponents is a swarm that runs app 1.0 and models m1, with newer releases of both.
+// twoComponents returns a swarm that runs app 1.0 and models m1, with newer releases of both.
 func twoComponents(t *testing.T) *rig {
 	g := newRig(t, 10, 3, 1)
 	g.at(ChoiceLevel)
@@ -35,14 +35,15 @@ func (g *rig) takeBack(id uint64, to string) error {
 	return g.apply(&Decision{Kind: KindIntent, Intent: g.intent(in)})
 }
 
-// causeFor is why a robot that runs a release has something to do, while orders show the newest rollout.
+// causeFor returns the cause of the target of robot i on the given version, under the current
+// order.
 func (g *rig) causeFor(i member.Index, version string) Cause {
 	r := g.releases[version]
 	return TargetFor(g.state.Order(), i, r.Component, r.Ref()).Cause
 }
 
-// Robots stay on a release that another rollout has replaced. They go back when a person takes that
-// one back, also after its check has failed, or another component has been rolled out since.
+// Robots stay on the release of a replaced rollout. They roll back when the operator rolls back the
+// replacement, even after its gate has failed or another component has been rolled out.
 func TestKeptReleasesCanBeTakenBack(t *testing.T) {
 	g := twoComponents(t)
 	require.NoError(t, g.apply(g.startOf("1.1")))
@@ -72,7 +73,7 @@ func TestKeptReleasesCanBeTakenBack(t *testing.T) {
 	require.Equal(t, "m2", g.state.component("models").Active.Version)
 }
 
-// The same for a release that was for some robots only. The next one for all ends it.
+// The same applies to a partial rollout. The next full rollout supersedes its release.
 func TestReleasesForSomeCanBeTakenBack(t *testing.T) {
 	g := twoComponents(t)
 	g.plan.Choose(Choice{Generation: 1, Only: setOf(1, 2, 3, 4)})
@@ -92,7 +93,8 @@ func TestReleasesForSomeCanBeTakenBack(t *testing.T) {
 	require.Equal(t, CatchingUp, next.causeFor(2, "1.1"))
 }
 
-// What some robots run can be rolled out to all, and nothing older before it is taken back.
+// A partially installed release can be rolled out to all robots. An older one cannot until it is
+// rolled back.
 func TestReleaseForSomeAndThenForAll(t *testing.T) {
 	g := twoComponents(t)
 	g.plan.Choose(Choice{Generation: 1, Only: setOf(1, 2, 3, 4)})
@@ -110,7 +112,7 @@ func TestReleaseForSomeAndThenForAll(t *testing.T) {
 	require.NoError(t, back.apply(back.startOf("1.1")))
 }
 
-// What is shown as over is what "the last rollout" means to people, though a later one ended before it.
+// The ended rollout that orders show counts as the last one, even if a newer one ended before it.
 func TestTakeBackByNumber(t *testing.T) {
 	g := twoComponents(t)
 	g.plan.SoakGate.SoakSeconds = 90_000

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// TestPlanCheckRefuses bends a good plan in every way that could never work.
+// TestPlanCheckRefuses makes a valid plan invalid in every possible way.
 func TestPlanCheckRefuses(t *testing.T) {
 	good := func() *Plan {
 		p := DefaultPlan()

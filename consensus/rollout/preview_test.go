@@ -40,7 +40,7 @@ func TestPreview(t *testing.T) {
 		batches += s.Batches
 	}
 
-	// The real thing, with robots as quick as those, opens as many batches.
+	// A real rollout with equally fast robots opens the same number of batches.
 	require.NoError(t, g.apply(g.startOf("1.0.0")))
 	g.finish()
 	require.Equal(t, batches, int(g.state.Rollout.Batch))

@@ -52,8 +52,7 @@ func TestPublish(t *testing.T) {
 	require.NoError(t, publish(func(p *Publish) { p.Roster.Epoch++; p.Roster.Digest = manifest.Sum([]byte("roster 2")) }))
 }
 
-// A level that every voter but this one knows stops this replica where it is: the others go
-// on with what it cannot follow.
+// A replica stops at a level that all other voters support and it does not.
 func TestALevelThatThisBuildDoesNotKnow(t *testing.T) {
 	g := newRig(t, 5, 1, 1)
 	g.at(order.Level)
@@ -64,8 +63,8 @@ func TestALevelThatThisBuildDoesNotKnow(t *testing.T) {
 	require.Equal(t, at, g.state.Digest())
 }
 
-// TestLedgerFollows: a robot's ledger accepts the orders of a state through changes
-// of voters, each certified by the quorum that order asks for.
+// TestLedgerFollows checks that a robot's ledger accepts a state's orders across voter changes,
+// each certified by the required quorums.
 func TestLedgerFollows(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	g.release("1.0.0", 1)
@@ -105,7 +104,7 @@ func TestLedgerFollows(t *testing.T) {
 	require.NoError(t, ledger.Accept(certify(g.state.Electorate)))
 	change(7, -1)
 	change(-1, 0)
-	change(8, 8) // the same member, anew
+	change(8, 8) // the same member under a new server ID
 	require.NoError(t, g.advance())
 	require.NoError(t, ledger.Accept(certify(g.state.Electorate)))
 	require.Len(t, ledger.Chain(), 5)
@@ -115,7 +114,7 @@ func TestLedgerFollows(t *testing.T) {
 	require.ErrorIs(t, g.apply(g.setVoters(1, -1)), ErrElectorate, "below three")
 }
 
-// tooFew is too few voters of e to decide.
+// tooFew returns a subset of e that is too small for a quorum.
 func tooFew(e order.Electorate) order.Electorate {
 	e.Voters = e.Voters[:1]
 	return e

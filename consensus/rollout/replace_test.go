@@ -10,14 +10,14 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// onTrial has robots say that they try the release of r.
+// onTrial makes robots report that they are on trial with r's release.
 func (g *rig) onTrial(r *Rollout, robots member.Set) {
 	for _, i := range members(robots) {
 		require.NoError(g.t, g.observe(g.healthOf(r, i, func(h *member.Health) { h.Phase, h.Running = member.Trial, h.Release })))
 	}
 }
 
-// untilBatch goes on until a batch of the wanted stage is open.
+// untilBatch advances until a batch of the given stage is open.
 func (g *rig) untilBatch(stage order.Stage) *Rollout {
 	for range 100 {
 		r := g.state.Rollout
@@ -32,8 +32,8 @@ func (g *rig) untilBatch(stage order.Stage) *Rollout {
 	return nil
 }
 
-// Robots that are switching for a rollout when another takes its place count in the batches of that
-// one: or more would be out of service than either plan allows.
+// Robots that are switching for a replaced rollout count towards the new rollout's batches.
+// Otherwise more robots would be out of service than either plan allows.
 func TestReplacedWhileRobotsSwitch(t *testing.T) {
 	g := newRig(t, 16, 3, 1)
 	g.at(ChoiceLevel)
@@ -79,8 +79,8 @@ func TestReplacedWhileRobotsSwitch(t *testing.T) {
 	require.Equal(t, "1.2", g.state.component("app").Active.Version)
 }
 
-// A release that is older than what it replaces would leave robots behind: they keep what is newer.
-// Once all robots have had their turn a plan may start from either release.
+// A replacement must not be older than the release it replaces, because robots keep the newer one.
+// Once all robots have been in a batch, a plan may start from either release.
 func TestWhatReplacesWhat(t *testing.T) {
 	g := newRig(t, 10, 3, 1)
 	g.at(ChoiceLevel)
@@ -111,8 +111,8 @@ func TestWhatReplacesWhat(t *testing.T) {
 	}
 }
 
-// A robot whose batch was closed for another component may have begun to switch as its own rollout is
-// replaced, too.
+// A robot whose batch was recalled for another component may be switching when its own rollout is
+// replaced.
 func TestReplacedAfterItsBatchWasClosed(t *testing.T) {
 	g := twoComponents(t)
 	g.plan.BatchPermille, g.plan.BatchMax = 0, 1

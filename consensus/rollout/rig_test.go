@@ -17,10 +17,10 @@ import (
 
 const (
 	swarmID = "field"
-	epoch0  = int64(1_800_000_000) // when the rigs' swarms begin
+	epoch0  = int64(1_800_000_000) // start time of every rig
 )
 
-// testKey is a key made from a name, the same in every run.
+// testKey derives a deterministic key from a name.
 func testKey(name string) ed25519.PrivateKey {
 	seed := manifest.Sum([]byte(name))
 	return ed25519.NewKeyFromSeed(seed[:])
@@ -28,7 +28,7 @@ func testKey(name string) ed25519.PrivateKey {
 
 func robotKey(i member.Index) ed25519.PrivateKey { return testKey(fmt.Sprintf("robot %d", i)) }
 
-// rig is a small swarm with every key in hand: it makes genuine documents.
+// rig is a small swarm that holds all private keys, so it can sign real documents.
 type rig struct {
 	t        testing.TB
 	state    *State
@@ -39,11 +39,11 @@ type rig struct {
 	releases map[string]*manifest.Release
 	now      int64 // Unix seconds to stamp
 	log      [][]byte
-	check    bool // state invariants after each decision
+	check    bool // verify the invariants after each decision
 }
 
-// newRig makes a swarm of n robots, the first few of which vote. Odd robots are of
-// model mk2, others mk1, if models is 2.
+// newRig returns a swarm of n robots, the first of which are voters. If models is 2, odd robots are
+// model mk2 and even robots mk1.
 func newRig(t testing.TB, n, voters, models int) *rig {
 	g := &rig{t: t, sequence: map[member.Index]uint64{}, releases: map[string]*manifest.Release{}, now: epoch0, check: true}
 	g.roster = &member.Roster{Format: 1, Swarm: swarmID, Epoch: 1}
@@ -65,10 +65,10 @@ func newRig(t testing.TB, n, voters, models int) *rig {
 	return g
 }
 
-// at puts the swarm at a feature level.
+// at sets the swarm's feature level.
 func (g *rig) at(level uint) { g.state.Level, g.state.Format = level, stateFormat(level) }
 
-// fork is a rig that goes its own way from here on, for one subtest.
+// fork returns an independent copy of the rig for one subtest.
 func (g *rig) fork(t testing.TB) *rig {
 	f := *g
 	f.t, f.state, f.sequence, f.log = t, g.state.Clone(), maps.Clone(g.sequence), slices.Clone(g.log)
@@ -117,8 +117,8 @@ func (g *rig) release(version string, counter uint64, change ...func(*manifest.R
 	return r
 }
 
-// apply applies an encoded copy of d and checks what must hold after any decision:
-// the invariants, a state that reads back, and an order that a refusal leaves alone.
+// apply applies an encoded copy of d. It checks the invariants, that the state round-trips, and
+// that a rejected decision leaves the order unchanged.
 func (g *rig) apply(d *Decision) error {
 	d.Format, d.Time = DecisionFormat, g.now
 	return g.applyBytes(d.Encode())
@@ -181,8 +181,8 @@ func (g *rig) setVoters(remove, add int) *Decision {
 	return &Decision{Kind: KindSetVoters, SetVoters: c}
 }
 
-// startOf makes a start of the release called version with the rig's plan, against
-// what is active. change may spoil it before it is signed.
+// startOf returns a start of the given version with the rig's plan, from the active release. change
+// may modify it before it is signed.
 func (g *rig) startOf(version string, change ...func(*Plan, *Extract)) *Decision {
 	rel := g.releases[version]
 	p := g.plan
@@ -212,7 +212,7 @@ func (g *rig) health(i member.Index, change func(*member.Health)) []byte {
 	return g.healthOf(g.state.Rollout, i, change)
 }
 
-// healthOf is health about a rollout that may be beside others.
+// healthOf is like health, for one of several concurrent rollouts.
 func (g *rig) healthOf(r *Rollout, i member.Index, change func(*member.Health)) []byte {
 	g.sequence[i]++
 	h := member.Health{Format: 1, Robot: i, Boot: 1, Sequence: g.sequence[i], Component: "app", Generation: 1, Order: g.state.OrderIndex, Level: 1}
@@ -225,7 +225,7 @@ func (g *rig) healthOf(r *Rollout, i member.Index, change func(*member.Health)) 
 	return h.Seal(swarmID).Sign(robotKey(i)).Encode()
 }
 
-// commits are reports of robots that run the release for good.
+// commits returns reports of robots that have committed the release.
 func (g *rig) commits(healthy uint32, robots ...member.Index) [][]byte {
 	return g.commitsOf(g.state.Rollout, healthy, robots...)
 }
@@ -251,7 +251,7 @@ func (g *rig) observe(reports ...[]byte) error {
 
 func (g *rig) advance() error { return g.apply(&Decision{Kind: KindAdvance}) }
 
-// pass lets seconds go by, with a decision often enough for the clock to follow.
+// pass advances the time, with enough decisions for Clock to keep up.
 func (g *rig) pass(seconds int64) {
 	for seconds > 0 {
 		step := min(seconds, g.state.maxClockStep())
@@ -260,10 +260,10 @@ func (g *rig) pass(seconds int64) {
 	}
 }
 
-// finish carries the rollout to its end with robots that do all that they may.
+// finish completes the rollout with robots that all succeed.
 func (g *rig) finish() {
 	check := g.check
-	g.check = false // TestGoodRollout and the random ones look closely
+	g.check = false // TestGoodRollout and the random tests check the invariants
 	defer func() { g.check = check; require.NoError(g.t, g.state.check()) }()
 	for range 1000 {
 		if g.state.Rollout.Status.Final() {

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestRobotStatuses: what a record means, some seconds of the clock after it was made.
-// The plan's deadlines are 7200 s to arm and 1800 s of silence.
+// TestRobotStatuses checks the status of records of different ages. The plan's install deadline is
+// 7200 s and its silence deadline 1800 s.
 func TestRobotStatuses(t *testing.T) {
 	trial := Record{Phase: member.Trial, Running: true}
 	armed := Record{Phase: member.Armed}
@@ -20,7 +20,7 @@ func TestRobotStatuses(t *testing.T) {
 		name string
 		rec  *Record
 		late int64 // seconds since the batch opened and the record's phase began
-		seen int64 // seconds since it was last heard of
+		seen int64 // seconds since its last report
 		want robotStatus
 	}{
 		{"nothing heard", nil, 7199, 0, waiting},
@@ -63,8 +63,8 @@ func TestRobotStatuses(t *testing.T) {
 
 func ptr(r Record) *Record { return &r }
 
-// TestSilentCanary: a canary that committed and fell silent fails nothing, but the
-// stage waits for a report of it, or for the operator.
+// TestSilentCanary checks that a canary that falls silent after its commit does not fail the gate.
+// The stage waits for its report or for the operator.
 func TestSilentCanary(t *testing.T) {
 	g := started(t)
 	open := members(g.state.Rollout.Open)
@@ -84,8 +84,8 @@ func TestSilentCanary(t *testing.T) {
 	require.Equal(t, order.Wave, g.state.Rollout.Stage)
 }
 
-// TestAllLeft: a stage whose robots all left after their commit waits for one of
-// them; one that stayed is enough.
+// TestAllLeft checks that a stage waits if all its robots shut down after their commit, and that
+// one remaining robot is enough.
 func TestAllLeft(t *testing.T) {
 	g := started(t)
 	open := members(g.state.Rollout.Open)
@@ -103,7 +103,7 @@ func TestAllLeft(t *testing.T) {
 	require.Equal(t, order.Wave, g.state.Rollout.Stage)
 }
 
-// TestRefusalIsWhole: a decision that fails half way has changed no record.
+// TestRefusalIsWhole checks that a decision that fails halfway changes no record.
 func TestRefusalIsWhole(t *testing.T) {
 	g := started(t)
 	i := members(g.state.Rollout.Open)[0]
@@ -115,7 +115,7 @@ func TestRefusalIsWhole(t *testing.T) {
 	require.Equal(t, member.Armed, g.state.Rollout.Records[0].Phase)
 }
 
-// TestClone: what Apply does to a copy the original never sees.
+// TestClone checks that applying decisions to a clone does not affect the original.
 func TestClone(t *testing.T) {
 	g := started(t)
 	require.NoError(t, g.observe(g.commits(9, members(g.state.Rollout.Open)...)...))

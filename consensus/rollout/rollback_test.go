@@ -13,7 +13,7 @@ func (g *rig) rollback(rollout uint64, to manifest.Ref) error {
 	return g.apply(&Decision{Kind: KindIntent, Intent: g.intent(Intent{Verb: VerbRollback, Rollout: rollout, To: to, Reason: "wind"})})
 }
 
-// installed carries a release of a component to its end.
+// installed rolls a release of a component out to completion.
 func (g *rig) installed(component, version string, counter uint64, change ...func(*manifest.Release)) manifest.Ref {
 	rel := g.release(version, counter, append(change, func(r *manifest.Release) { r.Component = component })...)
 	g.plan.Component = component
@@ -22,8 +22,8 @@ func (g *rig) installed(component, version string, counter uint64, change ...fun
 	return rel.Ref()
 }
 
-// A rollback that names a release is about the component that could go back to it,
-// also after another component's rollout; robots of that component go back.
+// A rollback to a release applies to the component that lists it, even after another component's
+// rollout.
 func TestRollbackAfterAnotherComponentsRollout(t *testing.T) {
 	g := newRig(t, 5, 1, 1)
 	one := g.installed("app", "1.0.0", 1)
@@ -48,7 +48,7 @@ func TestRollbackAfterAnotherComponentsRollout(t *testing.T) {
 	require.ErrorIs(t, g.rollback(3, two), ErrForbidden)
 }
 
-// A new generation knows no rollout, but what was active before.
+// A new generation has no rollout, but still has the previous release.
 func TestRollbackInANewGeneration(t *testing.T) {
 	g := newRig(t, 5, 1, 1)
 	one, two := g.installed("app", "1.0.0", 1), g.installed("app", "1.1.0", 2)
@@ -63,8 +63,7 @@ func TestRollbackInANewGeneration(t *testing.T) {
 	require.Equal(t, []manifest.Digest{two.Digest}, g.state.Quarantine)
 }
 
-// A rollout whose plan is over may still have its release on robots: it is taken
-// back first.
+// Robots may still run the release of an expired rollout, so it must be rolled back first.
 func TestRollbackOfWhatIsActiveWaitsForAnExpiredRollout(t *testing.T) {
 	g := newRig(t, 5, 1, 1)
 	one := g.installed("app", "1.0.0", 1)

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestScripts plays testdata/*.script. Every document in them is signed and goes
-// through the log as bytes; see play for the commands.
+// TestScripts runs the scripts in testdata/scripts. Every document is signed and goes through the
+// log as bytes. See play for the commands.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		p := &scriptRunner{t: t}
@@ -26,14 +26,14 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// scriptRunner is one script on its way.
+// scriptRunner holds the state of one running script.
 type scriptRunner struct {
 	t *testing.T
 	d *datadriven.TestData
 	g *rig
 }
 
-// play runs one command and prints what came of it.
+// play runs one command and returns its output.
 func (p *scriptRunner) play() string {
 	switch p.d.Cmd {
 	case "swarm":
@@ -66,7 +66,7 @@ func (p *scriptRunner) play() string {
 	case "wait":
 		p.g.pass(int64(p.num("for", 0)))
 		return ""
-	case "dusk": // an hour in which nobody decides, then a look
+	case "dusk": // an hour without decisions, then an advance
 		p.g.now += 3600
 		return p.result(p.g.advance())
 	case "pause", "resume", "rollback", "renew", "skip":
@@ -83,7 +83,7 @@ func (p *scriptRunner) play() string {
 	return "unknown command"
 }
 
-// result prints an error, or where the rollout stands.
+// result formats an error, or else the rollout's status.
 func (p *scriptRunner) result(err error) string {
 	if err != nil {
 		return "refused: " + err.Error()
@@ -91,7 +91,7 @@ func (p *scriptRunner) result(err error) string {
 	return p.state()
 }
 
-// state prints the sentence for people, then the sets that are not empty.
+// state formats the status message and the non-empty robot sets.
 func (p *scriptRunner) state() string {
 	s := p.g.state
 	out := Explain(s.Order())
@@ -123,7 +123,7 @@ func version(r manifest.Ref) string {
 	return r.Version
 }
 
-// word is the i-th argument without a value.
+// word returns the i-th argument that has no value.
 func (p *scriptRunner) word(i int) string {
 	for _, a := range p.d.CmdArgs {
 		if len(a.Vals) == 0 {
@@ -136,7 +136,7 @@ func (p *scriptRunner) word(i int) string {
 	return ""
 }
 
-// vals are the values of an argument, nil if it is not there.
+// vals returns the values of an argument, or nil if it is absent.
 func (p *scriptRunner) vals(key string) []string {
 	for _, a := range p.d.CmdArgs {
 		if a.Key == key {
@@ -155,7 +155,7 @@ func (p *scriptRunner) num(key string, def int) int {
 	return def
 }
 
-// robots are the arguments that are numbers; "open" and "opened" stand for sets.
+// robots returns the numeric arguments. "open" and "opened" expand to those sets.
 func (p *scriptRunner) robots() []member.Index {
 	var out []member.Index
 	for _, a := range p.d.CmdArgs {
@@ -190,7 +190,7 @@ func (p *scriptRunner) release() string {
 	return ""
 }
 
-// plan changes what the next start is signed with.
+// plan changes the plan for the next start.
 func (p *scriptRunner) plan() string {
 	for _, a := range p.d.CmdArgs {
 		c := p.g.plan.Choice
@@ -268,7 +268,7 @@ func (p *scriptRunner) reports() [][]byte {
 	return out
 }
 
-// of is the rollout that a command is about: the one shown unless it says another.
+// of returns the rollout that a command names. The default is the one that orders show.
 func (p *scriptRunner) of() *Rollout {
 	for _, r := range p.g.state.unfinishedRollouts() {
 		if r.ID == uint64(p.num("of", 0)) {
@@ -292,7 +292,7 @@ func (p *scriptRunner) intent(v Verb) string {
 	return p.result(p.g.apply(&Decision{Kind: KindIntent, Intent: p.g.intent(in)}))
 }
 
-// awaits: awaits ROBOT, whom it waits for to switch together with them.
+// awaits: awaits ROBOT lists the robots that it is waiting for in a batch that switches together.
 func (p *scriptRunner) awaits() string {
 	set, waits, open := p.g.state.Awaits(p.g.state.Rollout.ID, p.robots()[0])
 	switch {

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// big is a swarm of n robots in the middle of its last wave, all of them committed,
-// every record as wide as it becomes in practice, some failed with long reasons.
+// big returns a swarm of n committed robots in its last wave. The records are as large as they get
+// in practice, and some are failures with long reasons.
 func big(t testing.TB, n int) *rig {
 	g := newRig(t, n, 4, 3)
 	g.release("1.0.0", 1)

@@ -13,18 +13,18 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A swarm of robots that do what orders say, with a leader that hears of it late. It is as much of the
-// real thing as there is without a network, and thousands of rollouts take seconds.
+// A swarm models robots that follow orders and a leader that receives their reports with a delay.
+// It has no network, so thousands of rollouts take seconds.
 type swarm struct {
 	*rig
 	rng    *rand.Rand
 	leader *Controller
 	parts  []*part
 	mail   []letter
-	bad    map[manifest.Digest]bool // releases that no robot keeps
-	off    map[member.Index]int64   // until when robots are off
+	bad    map[manifest.Digest]bool // releases that fail on every robot
+	off    map[member.Index]int64   // when each offline robot returns
 	boots  map[member.Index]uint64
-	ended  map[uint64]bool // rollouts that orders have shown to be over, or that were replaced
+	ended  map[uint64]bool // rollouts that orders have shown as ended, or that were replaced
 }
 
 // A part is one component of one robot.
@@ -33,16 +33,16 @@ type part struct {
 	component string
 	runs      manifest.Ref // committed
 	tries     manifest.Ref // on trial; zero is none
-	rollout   uint64       // that it tries it for; 0 is none
-	since     int64        // when it began to try, or to prepare, or committed
+	rollout   uint64       // rollout of the trial; 0 is none
+	since     int64        // start of the preparation, trial or commit
 	prepares  manifest.Ref
-	asks      bool         // it has what it prepares, and waits for others that switch together with it
-	failed    manifest.Ref // what it last went back from
-	said      int64        // when it last said anything
-	missed    bool         // it was off meanwhile: nobody may have counted with it
+	asks      bool         // staged, and waiting for its group
+	failed    manifest.Ref // last release that it rolled back
+	said      int64        // time of its last report
+	missed    bool         // it was offline, so the leader may not have counted it
 }
 
-// A letter is a report on its way.
+// A letter is a report in transit.
 type letter struct {
 	at     int64
 	health *member.Health
@@ -68,7 +68,7 @@ func newSwarm(t *testing.T, seed uint64, robots int, components ...string) *swar
 	return s
 }
 
-// step tells the leader something, and carries out what it decides.
+// step passes an event to the leader and applies its decisions.
 func (s *swarm) step(e Event) {
 	for _, d := range s.leader.Step(time.Unix(s.now, 0), e) {
 		_ = s.stamped(d.Time, &d)
@@ -77,7 +77,7 @@ func (s *swarm) step(e Event) {
 	}
 }
 
-// look notes what orders show.
+// look records what orders show.
 func (s *swarm) look() {
 	if r := s.state.Rollout; r != nil {
 		s.ended[r.ID] = s.ended[r.ID] || r.Status.Final()
@@ -87,7 +87,7 @@ func (s *swarm) look() {
 	}
 }
 
-// say has a part report, and the leader hears it a little later.
+// say sends a part's report, which reaches the leader a little later.
 func (s *swarm) say(p *part) {
 	s.sequence[p.robot]++
 	h := &member.Health{
@@ -109,7 +109,7 @@ func (s *swarm) say(p *part) {
 	s.mail = append(s.mail, letter{s.now + int64(s.rng.IntN(5)), h, h.Seal(swarmID).Sign(robotKey(p.robot)).Encode()})
 }
 
-// act has a part do what the newest order says.
+// act makes a part follow the newest order.
 func (s *swarm) act(p *part) {
 	o := s.state.Order()
 	t := TargetFor(o, p.robot, p.component, p.runs)
@@ -124,7 +124,7 @@ func (s *swarm) act(p *part) {
 	case !p.tries.IsZero():
 		goesOn := t.Release == p.tries && t.May == MayArm || t.Cause == Stay && GoesOn(o, p.component, p.tries)
 		switch {
-		case !goesOn: // it gives up
+		case !goesOn: // it abandons the update
 			p.tries, p.rollout = manifest.Ref{}, 0
 		case s.now-p.since >= 5 && s.bad[p.tries.Digest]:
 			p.failed, p.tries, p.rollout = p.tries, manifest.Ref{}, 0
@@ -154,7 +154,7 @@ func (s *swarm) act(p *part) {
 	s.say(p)
 }
 
-// gathers notes whether a part is ready and waits for others that switch together with it.
+// gathers records whether a part is ready and waiting for its group.
 func (p *part) gathers(s *State, t *Target) bool {
 	p.asks = false
 	if r := s.Rollout; r != nil && t.Cause == InRollout && t.May == MayArm && p.prepares == t.Release && p.tries.IsZero() {
@@ -163,23 +163,24 @@ func (p *part) gathers(s *State, t *Target) bool {
 	return p.asks
 }
 
-// isOpen is what a voter says of a robot that asks.
+// isOpen returns a voter's response to a part's request to switch.
 func (s *swarm) isOpen(id uint64, p *part) bool {
 	_, gathers, open := s.state.Awaits(id, p.robot)
 	return open && !gathers
 }
 
-// mostAtOnce checks that no more robots switch than plans allow, or those that switch together.
+// mostAtOnce checks that no more robots switch than the plans allow, except for a group that
+// switches together.
 func (s *swarm) mostAtOnce(t *testing.T, seed uint64) {
 	if now := s.between(); len(minus(now, together)) > 0 {
 		require.LessOrEqual(t, now.Count(), 2, "seed %d: %v: %s", seed, now.All(), s)
 	}
 }
 
-// together are the robots of plans in which some switch together.
+// together is the group used by plans with Choice.Together.
 var together = setOf(4, 5, 6, 7)
 
-// second lets one go by.
+// second advances the swarm by one second.
 func (s *swarm) second() {
 	s.now++
 	for _, i := range s.rng.Perm(len(s.parts)) {
@@ -205,7 +206,7 @@ func (s *swarm) second() {
 	s.step(Tick{})
 }
 
-// switching are the robots that try a release for a rollout.
+// between returns the robots that are on trial for a rollout.
 func (s *swarm) between() (out member.Set) {
 	for _, p := range s.parts {
 		if p.rollout != 0 && !p.missed {
@@ -223,8 +224,8 @@ func (s *swarm) String() string {
 	return text
 }
 
-// Whatever people do with rollouts of two components, no more robots switch at once than plans allow,
-// all rollouts end, and in the end each robot runs what is active, or what it rightly keeps.
+// With any operator commands on two components, no more robots switch at once than the plans allow,
+// and all rollouts end. Each robot ends up on the active release or on one that it may keep.
 func TestSwarmOfTwoComponents(t *testing.T) {
 	for seed := range uint64(12) {
 		s := newSwarm(t, seed, 8, "app", "maps")
@@ -236,7 +237,7 @@ func TestSwarmOfTwoComponents(t *testing.T) {
 				s.off[i] = s.now + int64(s.rng.IntN(300))
 				s.boots[i]++
 			}
-			if s.rng.IntN(200) == 0 { // another one leads
+			if s.rng.IntN(200) == 0 { // leader change
 				s.leader = NewController()
 				s.step(StateChanged{State: s.state.Clone()})
 			}
@@ -272,7 +273,7 @@ func TestSwarmOfTwoComponents(t *testing.T) {
 	}
 }
 
-// decide is what a person does now.
+// decide issues a random operator command.
 func (s *swarm) decide(n *uint64) {
 	component := []string{"app", "maps"}[s.rng.IntN(2)]
 	open := s.state.unfinishedOf(component)

@@ -77,9 +77,9 @@ func TestTargetOf(t *testing.T) {
 	}
 }
 
-// TestTargetNever walks all orders of a small world for what must never be: a robot
-// that is not in an open batch of a running rollout arms to its release; a robot is
-// sent to a quarantined release; a robot that runs a barred one may not go back.
+// TestTargetNever checks three invariants over all orders of a small swarm. Only robots in the open
+// batch of a running rollout arm for its release. No robot is sent to a blocked release. A robot
+// that runs a blocked release may always roll back.
 func TestTargetNever(t *testing.T) {
 	refs := []manifest.Ref{{}, ref("0", 0), ref("1", 1), ref("2", 2)}
 	for st := order.Running; st <= order.Superseded; st++ {

@@ -10,7 +10,7 @@ import (
 
 const year = 366 * 86400
 
-// stamped applies d with a leader's time and says what came of it.
+// stamped applies d with timestamp t.
 func (g *rig) stamped(t int64, d *Decision) error {
 	was := g.now
 	defer func() { g.now = was }()
@@ -18,8 +18,8 @@ func (g *rig) stamped(t int64, d *Decision) error {
 	return g.apply(d)
 }
 
-// TestStamp: Time follows the stamps, but takes no step back that is smaller than
-// what honest clocks differ by. Clock never goes back.
+// TestStamp checks that Time follows the timestamps, except backwards within the allowed skew, and
+// that Clock never decreases.
 func TestStamp(t *testing.T) {
 	const at = epoch0 + 1000
 	for _, c := range []struct {
@@ -51,9 +51,9 @@ func TestStamp(t *testing.T) {
 	require.Equal(t, epoch0, g.state.Time)
 }
 
-// TestFutureStampHeals: a leader that stamps the year 2200 stops the swarm while it
-// leads, and no longer: the next decision with a true time, whatever kind it is, makes
-// an order that voters sign, and the rollout goes on where it was.
+// TestFutureStampHeals checks that a timestamp in the year 2200 blocks the swarm only while that
+// leader leads. The next decision of any kind with a correct time produces a signable order, and
+// the rollout continues.
 func TestFutureStampHeals(t *testing.T) {
 	g := started(t)
 	today, open := g.now, g.state.Rollout.Open
@@ -86,8 +86,8 @@ func TestFutureStampHeals(t *testing.T) {
 	require.Greater(t, g.state.OrderIndex, wrong, "the same order, with a time that can be signed")
 }
 
-// TestPastStampOpensNothing: under a time before the plan's end a leader may open
-// batches; an order with a true time shows none of it.
+// TestPastStampOpensNothing has a leader open batches of an expired plan with a backdated
+// timestamp. An order with the correct time must show none of them.
 func TestPastStampOpensNothing(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	g.release("1.0.0", 1)
@@ -107,8 +107,8 @@ func TestPastStampOpensNothing(t *testing.T) {
 	require.Empty(t, g.state.Rollout.Open)
 }
 
-// TestAWrongTimeEndsNoLease: what the lease held, and the plan's end then ended, under
-// a time far ahead goes on under a true one; what people decided meanwhile stays.
+// TestAWrongTimeEndsNoLease checks that a lease hold and an expiry caused by a future timestamp are
+// undone by a correct one. Operator commands in between are kept.
 func TestAWrongTimeEndsNoLease(t *testing.T) {
 	leased := func() *rig {
 		g := newRig(t, 10, 4, 1)
@@ -135,8 +135,8 @@ func TestAWrongTimeEndsNoLease(t *testing.T) {
 	require.Equal(t, ByOperator, g.state.Rollout.Held)
 }
 
-// TestLeaseIsNoLongerThanThePlanSays: renewed under a time of the leader's making,
-// it ends as if it had been renewed now.
+// TestLeaseIsNoLongerThanThePlanSays checks that a lease renewed with a false timestamp ends as if
+// it had been renewed at the correct time.
 func TestLeaseIsNoLongerThanThePlanSays(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	g.release("1.0.0", 1)
@@ -153,8 +153,8 @@ func TestLeaseIsNoLongerThanThePlanSays(t *testing.T) {
 	require.Equal(t, ByLease, g.state.Rollout.Held)
 }
 
-// TestNoQuorumIsNobodysSilence: however long nobody could decide, and however short
-// the plan's deadlines are, a robot that armed before has most of its deadline left.
+// TestNoQuorumIsNobodysSilence checks that an armed robot has most of its deadline left after any
+// time without a quorum, even with short deadlines.
 func TestNoQuorumIsNobodysSilence(t *testing.T) {
 	for _, deadline := range []uint32{100, 400, 1800, 7200} {
 		g := newRig(t, 10, 4, 1)

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A floor that a group would break is no floor: such a plan does not start.
+// A plan does not start if its group would violate an availability floor.
 func TestTogetherLeavesFloors(t *testing.T) {
 	g := newRig(t, 10, 3, 2)
 	g.at(ChoiceLevel)

@@ -13,8 +13,8 @@ import (
 
 var narrow = Transfer{UpBytesPerSec: 200 << 10, DownBytesPerSec: 1 << 20, PeerBytesPerSec: 50 << 10, OnlyWhen: WhenCharging | WhenIdle}
 
-// A plan with limits has bytes of its own, which a build that knows none refuses with the
-// word to update; one without has those that it always had.
+// A plan with transfer limits has its own format, which older builds reject with a hint to update.
+// A plan without limits keeps its original encoding.
 func TestPlanWithLimits(t *testing.T) {
 	op, keys := testKey("operator"), envelope.Only(envelope.KeyOf(testKey("operator")))
 	p := fullPlan()
@@ -73,9 +73,8 @@ func TestLimitsThatMakeNoSense(t *testing.T) {
 	require.Equal(t, []string{"charging", "still", "idle"}, all.Names())
 }
 
-// A swarm whose voters may be of a build that knows no limits starts no plan with them:
-// what such a build refuses all refuse, so that their states stay equal. When every
-// voter has announced that it knows them, it does.
+// A plan with transfer limits starts only after every voter has announced support. Until then all
+// replicas reject it, so that their states stay equal.
 func TestLimitsNeedALevel(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	g.release("1.0.0", 1)

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fullPlan has something else than zero in every field.
+// fullPlan returns a plan in which every field is non-zero.
 func fullPlan() Plan {
 	p := DefaultPlan()
 	p.Swarm = swarmID
@@ -27,8 +27,7 @@ func fullPlan() Plan {
 	return p
 }
 
-// TestVectors freezes the bytes of what people sign for a rollout, and of the log
-// entry that starts one.
+// TestVectors freezes the encoding of the documents that operators sign, and of a start decision.
 func TestVectors(t *testing.T) {
 	op, keys := testKey("operator"), envelope.Only(envelope.KeyOf(testKey("operator")))
 	p := fullPlan()

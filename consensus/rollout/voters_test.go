@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// endorsedBy is a swap of voter 3 for robot 7 with the signatures of these voters, for
-// the state as change leaves it.
+// endorsedBy returns a swap of voter 3 for robot 7. The given voters endorse it for the state as
+// modified by change.
 func (g *rig) endorsedBy(change func(*State), voters ...member.Index) *Decision {
 	out, in := member.Index(3), g.voter(7)
 	c := &SetVoters{Remove: &out, Add: &in}
@@ -26,8 +26,8 @@ func (g *rig) endorsedBy(change func(*State), voters ...member.Index) *Decision 
 	return &Decision{Kind: KindSetVoters, SetVoters: c}
 }
 
-// TestEndorsed: what a captured leader of four voters might make of a change of
-// voters. It has its own signature and none of the others'.
+// TestEndorsed tries the voter changes that a compromised leader of four voters could forge with
+// only its own signature.
 func TestEndorsed(t *testing.T) {
 	bent := func(d *Decision, f func(c *SetVoters)) *Decision {
 		f(d.SetVoters)
@@ -93,7 +93,7 @@ func TestEndorsed(t *testing.T) {
 	}
 }
 
-// TestEndorsable: a voter can ask before it signs.
+// TestEndorsable checks that a voter can validate a change before endorsing it.
 func TestEndorsable(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	at := g.state.Digest()
@@ -103,7 +103,7 @@ func TestEndorsable(t *testing.T) {
 	require.Equal(t, at, g.state.Digest())
 }
 
-// TestTakeEndorsement: what a leader collects counts, or it is told at once.
+// TestTakeEndorsement checks that an invalid endorsement is rejected when the leader collects it.
 func TestTakeEndorsement(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	word := func(by member.Index, remove, add member.Index) envelope.Signature {

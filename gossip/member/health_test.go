@@ -91,8 +91,8 @@ func TestOpenHealthRefuses(t *testing.T) {
 	}
 }
 
-// The zero key stands for nobody, and yet is a point for which everybody can sign: a
-// signature holds whenever the hash is a multiple of four.
+// The zero key means "no member", but it is also a curve point for which anyone can forge a
+// signature whenever the hash is a multiple of four.
 func TestNobodySignsForNobody(t *testing.T) {
 	h := health()
 	h.Robot = 10
@@ -115,8 +115,7 @@ func TestNobodySignsForNobody(t *testing.T) {
 	require.ErrorIs(t, err, envelope.ErrUnsigned)
 }
 
-// DESIGN.md §5: a health report is at most 512 bytes, whatever it says and in the
-// swarm with the longest name.
+// A health report is at most 512 bytes, with any content and the longest swarm name.
 func TestHealthSize(t *testing.T) {
 	h := &member.Health{
 		Format: 1, Robot: math.MaxUint16, Boot: math.MaxUint64, Sequence: math.MaxUint64, Component: strings.Repeat("c", 32),
@@ -210,7 +209,7 @@ func TestWords(t *testing.T) {
 	require.Equal(t, "unknown good deferred failed result 9", fmt.Sprint(member.Unknown, member.Good, member.Deferred, member.Failed, member.Result(9)))
 }
 
-// FuzzHealth fuzzes the body behind a right signature, and the envelope around it.
+// FuzzHealth fuzzes validly signed bodies and the envelope itself.
 func FuzzHealth(f *testing.F) {
 	f.Add(canonical.Encode(health()))
 	f.Add(canonical.Encode(&member.Health{}))

@@ -120,8 +120,8 @@ func TestRosterLookUp(t *testing.T) {
 	require.Equal(t, "role 7", member.Role(7).String())
 }
 
-// DESIGN.md §5: a roster of 1,000 members fits 256 KiB with four labels each, and a
-// document that does not fit is found by Fits, before it is signed.
+// A roster of 1,000 members with four labels each fits into 256 KiB. Fits detects an oversized
+// document before it is signed.
 func TestRosterSize(t *testing.T) {
 	r := roster(1000)
 	for i := range r.Members {
@@ -160,7 +160,7 @@ func FuzzOpenRoster(f *testing.F) {
 	})
 }
 
-// FuzzRoster goes behind the signature: bodies that the roster key signed.
+// FuzzRoster fuzzes roster bodies that have a valid signature.
 func FuzzRoster(f *testing.F) {
 	f.Add(canonical.Encode(roster(3)))
 	f.Add(canonical.Encode(&member.Roster{}))

@@ -18,19 +18,19 @@ func wants(version string, counter, rollout uint64) Wanted {
 	}
 }
 
-// activeNow is wants of what the swarm runs already.
+// activeNow is like wants, for a release that is already active in the swarm.
 func activeNow(version string, counter, rollout uint64) Wanted {
 	w := wants(version, counter, rollout)
 	w.Kind = CatchUp
 	return w
 }
 
-// scene is one update, and what may run when all is over.
+// scene is one update scenario and its allowed outcomes.
 type scene struct {
 	name  string
 	setup func(w *world)
 	ends  []string // what may run at the end
-	clean string   // what runs if nothing is cut
+	clean string   // what runs if there is no crash
 }
 
 var scenes = []scene{
@@ -68,7 +68,7 @@ var scenes = []scene{
 				first = false
 				return []Event{wants("v2", 2, 1)}
 			}
-			back := wants("v1", 1, 1) // the order that is found on return goes back
+			back := wants("v1", 1, 1) // the order after the restart is a rollback
 			back.Kind = Revert
 			return []Event{back}
 		}
@@ -99,9 +99,8 @@ var scenes = []scene{
 	}},
 }
 
-// TestCrashAtEveryEffect cuts each scene before every effect of every action, once
-// by a loss of power and once by the daemon's death, and then cuts the recovery at
-// each of its effects as well.
+// TestCrashAtEveryEffect interrupts each scenario before every effect of every action, once by a
+// power failure and once by killing the daemon. It then interrupts each effect of the recovery too.
 func TestCrashAtEveryEffect(t *testing.T) {
 	for _, s := range scenes {
 		t.Run(s.name, func(t *testing.T) {
@@ -139,8 +138,8 @@ func cutTwice(t *testing.T, s scene, first, second int, power, powerAgain bool) 
 	require.Contains(t, s.ends, w.runs(), context)
 }
 
-// TestRandomCuts cuts long lives at random, with orders that change and disks that
-// fill up, and asks the same at the end of each.
+// TestRandomCuts interrupts long runs at random points, with changing orders and full disks, and
+// checks the same invariants at the end.
 func TestRandomCuts(t *testing.T) {
 	for seed := range int64(120) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { randomLife(t, rand.New(rand.NewSource(seed))) })
@@ -172,7 +171,7 @@ func randomLife(t *testing.T, rng *rand.Rand) {
 		w.queue = append(w.queue, now...)
 		w.cutAt, w.power, w.saveBad = w.effects+1+rng.Intn(40), rng.Intn(2) == 0, rng.Intn(6) == 0
 		w.play(time.Duration(rng.Intn(400)) * time.Second)
-		clear(w.trials) // each order may bring its attempts anew
+		clear(w.trials) // each order may reset the attempts
 	}
 	now, w.cutAt, w.saveBad = []Event{GateOpen{}}, -1, false
 	w.queue = append(w.queue, now...)
@@ -216,8 +215,8 @@ func TestLostRecord(t *testing.T) {
 	require.NoError(t, u.check())
 }
 
-// TestRetriesAreBounded: a release that never gets well is tried MaxRetries times
-// more, whatever restarts come in between, each after a longer wait.
+// TestRetriesAreBounded checks that a release that never becomes healthy is retried MaxRetries
+// times with growing delays, regardless of restarts.
 func TestRetriesAreBounded(t *testing.T) {
 	for _, cuts := range []int{0, 3} {
 		w := newWorld(t, -1, false)

@@ -11,18 +11,18 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// fly lets the robot run for a while and takes its power away: in good order, or not.
+// fly runs the robot for d and then powers it off, after a clean shutdown if inOrder is set.
 func (w *world) fly(d time.Duration, inOrder bool) {
 	w.play(d)
 	if inOrder && w.u != nil {
 		w.step(Leaving{})
-		w.step(PayloadExited{Slot: w.slot, Reason: "signal: terminated"}) // nobody cares any more
+		w.step(PayloadExited{Slot: w.slot, Reason: "signal: terminated"}) // ignored after Leaving
 	}
 	w.running = false
 	w.boot()
 }
 
-// failed are the reports in which the robot blames a release.
+// failed returns the reports of a failed release.
 func (w *world) failed() (out []string) {
 	for _, c := range w.story {
 		for _, a := range c.actions {
@@ -34,9 +34,9 @@ func (w *world) failed() (out []string) {
 	return out
 }
 
-// TestFlightsAreNoFailure: a good release goes through dozens of short flights, on trial
-// and after its commit, whether somebody switches the robot off, at whatever moment, or
-// its battery is pulled once the payload has come up.
+// TestFlightsAreNoFailure runs a good release through dozens of short flights, during its trial and
+// after its commit. Each ends with a clean shutdown at any moment, or with a power loss after the
+// payload has become healthy.
 func TestFlightsAreNoFailure(t *testing.T) {
 	for seed := range int64(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -47,7 +47,7 @@ func TestFlightsAreNoFailure(t *testing.T) {
 			w.order = func() []Event { return []Event{wants("v2", 2, 1)} }
 			for range 40 {
 				switch {
-				case seed%3 == 0: // somebody tries the switch
+				case seed%3 == 0: // switched off right after power-on
 					w.fly(time.Duration(rng.Intn(10))*time.Second, true)
 				case rng.Intn(2) == 0:
 					w.fly(time.Duration(rng.Intn(60))*time.Second, true)
@@ -63,8 +63,8 @@ func TestFlightsAreNoFailure(t *testing.T) {
 	}
 }
 
-// TestAReleaseThatTakesTheMachineDown is thrown back, be it at once or late in its trial, and
-// also one that does it only once it is committed.
+// TestAReleaseThatTakesTheMachineDown checks that such a release is rolled back, whether it hangs
+// the machine early in its trial, late in its trial, or only after its commit.
 func TestAReleaseThatTakesTheMachineDown(t *testing.T) {
 	for _, c := range []struct {
 		after time.Duration
@@ -99,7 +99,7 @@ func TestAReleaseThatTakesTheMachineDown(t *testing.T) {
 	})
 }
 
-// starts counts how often control was given to a slot.
+// starts counts how often a slot was started.
 func starts(w *world, s Slot) (n int) {
 	for _, c := range w.story {
 		for _, a := range c.actions {

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Who asks for the way back knows first where it leads: the swarm may have blocked that.
+// Status shows the target of a manual rollback in advance, because the swarm may have blocked it.
 func TestWhatAPersonWouldGoBackTo(t *testing.T) {
 	slot := func(version string, n uint64) SlotRecord {
 		d := manifest.Sum([]byte(version))

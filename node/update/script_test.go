@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// a script drives one Updater. Each line of input is an event; its answers go to
-// the last action of their kind, and a Save is answered at once.
+// A script drives one Updater. Each input line is an event. Responses refer to the last action of
+// their kind, and a Save is acknowledged immediately.
 type script struct {
 	t     *testing.T
 	now   time.Time
@@ -22,7 +22,7 @@ type script struct {
 	disk  Record
 	full  bool
 	ops   map[string]uint32 // of the last action of each kind
-	given map[string]uint32 // of the one before: given up, as a rule
+	given map[string]uint32 // Op of the action before that, usually abandoned
 	out   strings.Builder
 	since time.Time
 }
@@ -80,7 +80,7 @@ func (s *script) line(f []string) {
 		}
 		s.u = New(s.disk, Config{})
 		s.step(e)
-	case "trial", "commit": // trial v2 rollout=1: all that comes before, without a word
+	case "trial", "commit": // trial v2 rollout=1: runs all earlier steps without output
 		said := s.out.String()
 		for _, l := range []string{"wanted " + rest + " arm", "fetched", "staged", "granted", "activated"} {
 			s.line(strings.Fields(l))
@@ -128,7 +128,7 @@ func (s *script) line(f []string) {
 		s.full = rest == "full"
 	case "status":
 		fmt.Fprintln(&s.out, s.u.Status())
-	case "late": // late staged: the answer to the action before the last of its kind
+	case "late": // late staged: responds to the second-to-last action of its kind
 		s.ops, s.given = s.given, s.ops
 		e := s.event(f[1], strings.Join(f[2:], " "), has)
 		s.ops, s.given = s.given, s.ops
@@ -138,7 +138,7 @@ func (s *script) line(f []string) {
 	}
 }
 
-// byHand is what a driver says of a payload that a technician has stopped.
+// byHand is a driver's message for a payload that a technician has stopped.
 const byHand = "stopped by hand: systemctl start nav"
 
 func (s *script) event(name, rest string, has func(string) bool) Event {
@@ -180,13 +180,13 @@ func (s *script) event(name, rest string, has func(string) bool) Event {
 		slot, err := ParseSlot(rest[:1])
 		require.NoError(s.t, err)
 		return PayloadExited{Slot: slot, Reason: "exit status 1", Again: has("again")}
-	case "off": // somebody stops it, or starts it again
+	case "off": // an external stop or start
 		return PayloadStopped{byHand}
 	case "on":
 		slot, err := ParseSlot(rest)
 		require.NoError(s.t, err)
 		return PayloadStarted{slot}
-	case "stop": // a person asks us to stop it, or to start it again
+	case "stop": // a manual request to stop or start
 		return StopAsked{"stopped by hand: starling program start"}
 	case "start":
 		return StartAsked{}
@@ -202,7 +202,7 @@ func (s *script) event(name, rest string, has func(string) bool) Event {
 	return nil
 }
 
-// advance brings a Tick at each Deadline on the way.
+// advance moves the time forward and sends a Tick at each Deadline.
 func (s *script) advance(by string) {
 	d, err := time.ParseDuration(by)
 	require.NoError(s.t, err)
@@ -254,8 +254,7 @@ func (s *script) step(e Event) {
 
 func (s *script) asked(kind string, op uint32) { s.given[kind], s.ops[kind] = s.ops[kind], op }
 
-// The plan says for how long a release must be well, and within what time; a plan that does
-// not means a minute within a quarter of an hour.
+// The plan sets MinHealthy and HealthyDeadline. The defaults are 1 and 15 minutes.
 func TestThePlanSaysForHowLong(t *testing.T) {
 	for plan, want := range map[string][2]string{"healthy=20s within=5m": {"20s", "5m"}, "healthy=0s within=0s": {"1m", "15m"}} {
 		for i, end := range []member.Phase{member.Committed, member.Reverting} {

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// epoch is when every test begins; only differences matter.
+// epoch is the start time of every test. Only differences matter.
 var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func release(version string, counter uint64) manifest.Ref {
@@ -30,20 +30,20 @@ func content(version string, counter uint64) SlotRecord {
 	return SlotRecord{Release: release(version, counter), Variant: v.Name, Manifest: v.Manifest, Run: v.Run, Driver: v.Driver}
 }
 
-// behaviour is what a release does in a world, by its image.
+// behaviour describes how a release's image acts in a world.
 type behaviour struct {
 	unwell  bool          // its probes fail
-	exits   bool          // it ends at once, each time
-	later   time.Duration // it ends so long after each start, but only once committed
-	hangs   time.Duration // it takes the machine down so long after each start
+	exits   bool          // it always exits immediately
+	later   time.Duration // once committed, it exits this long after each start
+	hangs   time.Duration // it hangs the machine this long after each start
 	noStart bool
 }
 
-// cut is thrown when power is lost or the daemon killed in the middle of a step.
+// cut is the panic value that simulates a power failure or a killed daemon during a step.
 type cut struct{ power bool }
 
-// A world is a robot: what outlives the daemon, and a driver that executes actions
-// and can be cut before and after each of their effects.
+// A world models a robot: the state that outlives the daemon, and a driver that can be interrupted
+// before and after each effect of an action.
 type world struct {
 	t    *testing.T
 	now  time.Time
@@ -52,23 +52,23 @@ type world struct {
 
 	linked, marked, running bool
 	link, mark, slot        Slot
-	image                   [2]manifest.Digest // what lies in a slot; zero is rubbish
+	image                   [2]manifest.Digest // contents of each slot; zero is garbage
 	staged                  [2]bool            // read back since it was last written
 	committed               map[manifest.Digest]bool
 	trials                  map[manifest.Digest]int // starts of an image before its commit
 	mostTrials              int                     // of one image
-	quiet                   time.Duration           // how long nothing is done before a robot counts as being at rest
+	quiet                   time.Duration           // idle time after which the robot counts as settled
 	behaves                 map[manifest.Digest]behaviour
 	startedAt               time.Time
 	off                     bool        // a technician has stopped the payload
-	hand                    []time.Time // when a technician stops it next, and starts it, and so on
-	byes                    []time.Time // when the robot is switched off next, in good order
+	hand                    []time.Time // times of the technician's alternating stops and starts
+	byes                    []time.Time // times of clean shutdowns
 
-	order   func() []Event // what the newest order says, brought after each restart
-	orders  []time.Time    // when there is another one
+	order   func() []Event // events of the newest order, resent after each restart
+	orders  []time.Time    // times at which the order changes
 	queue   []Event
 	effects int // so far
-	cutAt   int // the effect that is not reached; -1 is none
+	cutAt   int // effect at which to crash; -1 is none
 	power   bool
 	fired   bool
 	saveBad bool
@@ -82,14 +82,14 @@ func newWorld(t *testing.T, cutAt int, power bool) *world {
 	}
 }
 
-// A chapter is one step of a world's story.
+// A chapter is one step in a world's history.
 type chapter struct {
 	now     time.Time
 	event   Event
 	actions []Action
 }
 
-// tell prints what happened last, when the test has failed.
+// tell prints the latest history if the test has failed.
 func (w *world) tell() {
 	if !w.t.Failed() {
 		return
@@ -108,7 +108,7 @@ func (w *world) withBaseline() *world {
 	return w
 }
 
-// effect is a place where the cut can fall.
+// effect marks a point at which a crash can happen.
 func (w *world) effect() {
 	w.effects++
 	if w.effects == w.cutAt {
@@ -133,7 +133,7 @@ func (w *world) boot() {
 	w.queue = append([]Event{e}, w.order()...)
 }
 
-// play runs for limit, or until the robot is at rest, through cuts.
+// play runs until the robot settles or limit passes, recovering from crashes.
 func (w *world) play(limit time.Duration) {
 	end := w.now.Add(limit)
 	for last, since := -1, w.now; w.now.Before(end) && w.now.Sub(since) < w.quiet; {
@@ -158,7 +158,7 @@ func (w *world) play(limit time.Duration) {
 	}
 }
 
-// round brings what waits, else a probe, else time.
+// round delivers a pending event, or else a probe, or else advances the time.
 func (w *world) round() {
 	if w.u == nil {
 		w.boot()
@@ -172,7 +172,7 @@ func (w *world) round() {
 	w.step(e)
 }
 
-// happens is what the payload and the clock do within five seconds.
+// happens returns the payload and timer events of the next five seconds.
 func (w *world) happens() []Event {
 	if len(w.orders) > 0 && !w.now.Before(w.orders[0]) {
 		w.orders = w.orders[1:]
@@ -242,8 +242,7 @@ func (w *world) step(e Event) {
 	}
 }
 
-// refunds sees to it that an attempt comes back only after a start that went well, or
-// when somebody ended it.
+// refunds checks that an attempt is refunded only after a healthy start or a deliberate stop.
 func (w *world) refunds(e Event, next Record) {
 	if w.disk == nil {
 		return
@@ -322,13 +321,13 @@ func (w *world) start(s Slot, op uint32) {
 	w.later(Activated{op})
 }
 
-// settled states what holds once a robot has come to rest.
+// settled checks the invariants of a robot that has settled.
 func (w *world) settled(context string) {
 	r := w.u.Record()
 	require.NotEqual(w.t, member.Trial, r.Phase, context)
 	require.NotEqual(w.t, member.Reverting, r.Phase, context)
 	if loops := w.behaves[w.image[r.Committed]].later > 0; loops && !w.running {
-		return // it has just ended again, and there is nothing to fall back to
+		return // it has just exited again, and has no fallback
 	}
 	require.Equal(w.t, r.HasCommitted, w.running, "%s: %s", context, w.u.Status())
 	if w.running {

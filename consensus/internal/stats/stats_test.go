@@ -12,7 +12,7 @@ import (
 
 func (c Chance) float() float64 { return float64(c.Cases) / float64(c.Of) }
 
-// withU are two groups without ties in which x is above y in all pairs but u.
+// withU returns two groups without ties in which x is above y in all but u pairs.
 func withU(m, n, u int) (x, y []int64) {
 	for i := range n {
 		y = append(y, int64(100*i+100))
@@ -42,7 +42,7 @@ func TestRankSumBesideThePublishedTable(t *testing.T) {
 	require.Equal(t, Chance{1832624140942590534, 1832624140942590534}, RankSum(withU(32, 32, 32*32)))
 }
 
-// The slow twin tries every way to draw x, and counts pairs in place of ranks.
+// The reference implementation enumerates every choice of x and counts pairs instead of ranks.
 func TestRankSumBesideItsSlowTwin(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for round := range 600 {
