@@ -6,29 +6,29 @@ import (
 	"slices"
 )
 
-// activeFault is a fault that lies over the network.
+// An activeFault is a fault that is currently applied to the network.
 type activeFault struct {
 	fault  Fault
 	covers func(from, to int) bool
-	key    uint64 // of its draws: by what it is, not by when it came
+	key    uint64 // seeds the fault's random draws; derived from its description, not its start time
 
-	packets []*packet     // held back by a clog, in order
-	bytes   int           // of packets
-	streams []*halfStream // held back by a clog, in order
+	packets []*packet     // held by a Clog, in order
+	bytes   int           // total size of packets
+	streams []*halfStream // held by a Clog, in order
 }
 
-// maxClogBytes bounds the packets that a clog holds back; more are dropped.
+// maxClogBytes limits the total size of the packets that a Clog holds. Further packets are dropped.
 const maxClogBytes = 16 << 20
 
-// draws is the key for what a does to p. A second hop under the same fault draws
-// anew; what other faults draw changes nothing.
-func (a *activeFault) draws(p *path) uint64 {
+// drawKey returns a new key for the random draws of a on p. Each affected hop gets its own key, and
+// the keys do not depend on other faults.
+func (a *activeFault) drawKey(p *path) uint64 {
 	p.affected++
 	return mix(a.key ^ p.affected<<48)
 }
 
-// Apply lays a fault over the network. lift ends it; calling it again does nothing.
-// A fault that is impossible or names an unknown host is an error.
+// Apply injects a fault into the network and returns a function that removes it. Calling lift more
+// than once has no effect. Apply returns an error if the fault is invalid or names an unknown host.
 func (n *Net) Apply(f Fault) (lift func(), err error) {
 	if f == nil {
 		return nil, fmt.Errorf("fabric: no fault")
@@ -46,14 +46,14 @@ func (n *Net) Apply(f Fault) (lift func(), err error) {
 	_, _ = text.Write([]byte(f.String())) // never fails
 	a := &activeFault{fault: f, covers: covers, key: mix(text.Sum64())}
 	for slices.ContainsFunc(n.faults, func(o *activeFault) bool { return o.key == a.key }) {
-		a.key = mix(a.key) // the same fault twice draws twice
+		a.key = mix(a.key) // identical faults must draw independently
 	}
 	n.faults = append(n.faults, a)
 	n.invalidatePaths()
 	return func() { n.lift(a) }, nil
 }
 
-// lift takes a away and lets go what it held back.
+// lift removes the fault and releases the packets and streams that it held.
 func (n *Net) lift(a *activeFault) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -74,12 +74,12 @@ func (n *Net) lift(a *activeFault) {
 	}
 	for _, s := range a.streams {
 		s.clogged = false
-		s.ready(now)
+		s.trySend(now)
 	}
 	a.packets, a.streams = nil, nil
 }
 
-// hold keeps a packet until a is lifted; it reports false if a holds too many.
+// hold queues p until the fault is lifted. It reports false if the queue is full.
 func (a *activeFault) hold(p *packet) bool {
 	if a.bytes += len(p.data); a.bytes > maxClogBytes {
 		a.bytes -= len(p.data)
@@ -89,7 +89,7 @@ func (a *activeFault) hold(p *packet) bool {
 	return true
 }
 
-// Faults lists what lies over the network, oldest first.
+// Faults returns the active faults, oldest first.
 func (n *Net) Faults() []Fault {
 	n.mu.Lock()
 	defer n.mu.Unlock()

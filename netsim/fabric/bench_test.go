@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fast is a radio whose own limits are far beyond the machine's: what is measured
-// is the cost of moving things. It runs in real time.
+// fast is a radio without practical limits, so that benchmarks measure the simulator's own cost.
+// They run in real time.
 var fast = Radio{Name: "fast", Rate: 1e13, MTU: 1500, Queue: 64 << 20}
 
 func benchPair(b *testing.B) (a, z *Host) {
@@ -44,7 +44,7 @@ func BenchmarkStream(b *testing.B) {
 				break
 			}
 		}
-		_ = c.Close() // the reader sees the end or misses it
+		_ = c.Close() // the reader may miss the EOF
 	}()
 	into := make([]byte, 64<<10)
 	total := 0
@@ -66,7 +66,7 @@ func BenchmarkPackets(b *testing.B) {
 	q, err := z.ListenPacket(context.Background(), ":1")
 	require.NoError(b, err)
 	to := &net.UDPAddr{IP: net.ParseIP(z.IP()), Port: 1}
-	const ahead = 64 // packets under way
+	const ahead = 64 // packets in flight
 	credit := make(chan struct{}, ahead)
 	go func() {
 		msg := make([]byte, 200)

@@ -5,77 +5,78 @@ import (
 	"time"
 )
 
-// A server is something that can serve one packet after the other: an uplink, a
-// downlink, the radio channel of a cell.
+// A server is a queueing model of a resource that carries one packet at a time: an uplink, a
+// downlink, or the radio channel of a cell.
 type server struct {
-	free  time.Duration // when it has done all its work
-	first time.Duration // when it has done what is urgent
-	used  time.Duration // all work so far
+	free  time.Duration // when all queued work ends
+	first time.Duration // when all queued priority work ends
+	used  time.Duration // total work accepted so far
 }
 
-// serve adds work and returns when it will be done. Work is served in the order in
-// which it comes, and the server is never idle while it has some.
+// serve queues work and returns its completion time. Work is served in FIFO order, and the server
+// is never idle while work is queued.
 func (s *server) serve(now, work time.Duration) time.Duration {
 	s.free = max(s.free, now) + work
 	s.used += work
 	return s.free
 }
 
-// servePriority adds work that goes before all that is not urgent, and returns when it
-// will be done. What waits already ends no later for it: urgent work is little, and
-// what comes next pays.
+// servePriority queues work ahead of all normal work and returns its completion time. As a
+// simplification, work that is already queued is not delayed. Priority work is small, and its cost
+// is charged to the work that arrives next.
 func (s *server) servePriority(now, work time.Duration) time.Duration {
 	s.first = max(s.first, now) + work
 	return min(s.first, s.serve(now, work))
 }
 
-// backlog is how much work waits.
+// backlog returns the time needed to finish the queued work.
 func (s *server) backlog(now time.Duration) time.Duration { return max(s.free-now, 0) }
 
-// cellKey is a square of the world for one kind of radio.
+// A cellKey identifies a grid square for one radio type.
 type cellKey struct {
 	radio string
 	x, y  int
 }
 
-// A cell is the radio channel of one square, whose side is the radio's range if the
-// config says nothing else. A transmission keeps busy the cells of sender and receiver
-// and the eight around each: carrier sense and interference reach about twice as far as
-// reception. So one packet at a time is sent in a neighbourhood, h hops in it cost h
-// times the airtime, and on a long chain of hops every fourth or so can send at the
-// same time, as measured by Li et al. (Capacity of Ad Hoc Wireless Networks, MobiCom
-// 2001).
+// A cell is the radio channel of one grid square. By default, the side of the square is the radio's
+// range.
+//
+// A transmission occupies the cells of the sender and the receiver and the eight cells around each,
+// because carrier sense and interference reach about twice as far as reception. As a result, a
+// neighbourhood carries one packet at a time, and h hops within it cost h times the airtime. On a
+// long chain of hops, about every fourth host can send concurrently, as measured by Li et al.
+// (Capacity of Ad Hoc Wireless Networks, MobiCom 2001).
 type cell struct {
 	server
 	place cellKey
-	sent  time.Duration // airtime of transmissions that began in this square
+	sent  time.Duration // airtime of the transmissions that originated in this square
 }
 
-// cell returns the cell of a square.
+// cell returns the cell of a grid square, creating it if needed.
 func (n *Net) cell(p cellKey) *cell {
 	c := n.cells[p]
 	if c == nil {
 		c = &cell{place: p}
 		n.cells[p] = c
-		n.ordered = append(n.ordered, c)
+		n.cellOrder = append(n.cellOrder, c)
 	}
 	return c
 }
 
-// square is where a host with a shared radio is.
+// square returns the grid square of a host with a shared radio.
 func (n *Net) square(h *Host) cellKey {
 	side := h.radio.Range
 	if n.cfg.CellMetres > 0 && side > 0 {
 		side = n.cfg.CellMetres
 	}
-	if side == 0 { // everywhere is one square
+	if side == 0 { // unlimited range: all hosts share one square
 		return cellKey{radio: h.radio.Name}
 	}
 	return cellKey{h.radio.Name, int(math.Floor(h.at.X / side)), int(math.Floor(h.at.Y / side))}
 }
 
-// disturbed calls f with every cell that a transmission from a to b keeps busy, once.
-func (n *Net) disturbed(a, b *Host, f func(*cell)) {
+// forEachOccupiedCell calls f once for each cell that a transmission from a to b occupies.
+func (n *Net) forEachOccupiedCell(a, b *Host, f func(*cell)) {
 	if a.radio.Range == 0 {
 		f(n.cell(n.square(a)))
 		return

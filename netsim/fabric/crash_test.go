@@ -29,7 +29,7 @@ func TestClogForgetsTheDead(t *testing.T) {
 func TestCrash(t *testing.T) {
 	for name, c := range map[string]struct {
 		end     func(*Host)
-		refused bool // what is sent to the dead host
+		refused bool // whether connections to the dead host are refused
 	}{"crash": {(*Host).Crash, true}, "power": {(*Host).PowerOff, false}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, Config{}, func(t *testing.T, w world) {

@@ -8,30 +8,30 @@ import (
 	"time"
 )
 
-// backlog is how many streams wait to be accepted; who comes then tries again.
+// backlog is the length of a listener's accept queue. A dialler that finds it full retries.
 const backlog = 128
 
-// Requests for a stream are sent again after 1, 2, 4 ... seconds, as Linux does.
+// Connection requests are retransmitted after 1, 2, 4, ... seconds, as on Linux.
 const (
 	firstDialRetry = time.Second
 	maxDialRetries = 6
 )
 
-// listener is a socket for streams.
+// A listener is a listening stream socket.
 type listener struct {
 	host   *Host
 	addr   *net.TCPAddr
 	urgent bool
 
-	// All below is guarded by the network's lock.
+	// The fields below are guarded by Net.mu.
 	arrived    fifo[*conn]
 	acceptable condition
 	deadline   time.Time
 	err        error
 }
 
-// Listen opens a socket for streams at "host:port"; port 0 picks one. It fails with
-// EADDRINUSE if another socket of this host listens at the port.
+// Listen opens a listening stream socket at "host:port". Port 0 selects a free port. Listen fails
+// with EADDRINUSE if another socket of this host listens on the port.
 func (h *Host) Listen(ctx context.Context, addr string) (net.Listener, error) {
 	return h.listen(ctx, addr, false)
 }
@@ -50,7 +50,7 @@ func (h *Host) listen(ctx context.Context, addr string, urgent bool) (net.Listen
 
 func (l *listener) Addr() net.Addr { return l.addr }
 
-// Accept waits for the next stream.
+// Accept waits for the next connection.
 func (l *listener) Accept() (net.Conn, error) {
 	n := l.host.net
 	n.mu.Lock()
@@ -68,7 +68,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// SetDeadline makes Accept fail after t; zero is never.
+// SetDeadline makes Accept fail after t. The zero time means no deadline.
 func (l *listener) SetDeadline(t time.Time) error {
 	n := l.host.net
 	n.mu.Lock()
@@ -77,11 +77,11 @@ func (l *listener) SetDeadline(t time.Time) error {
 		return opError("set", "tcp", nil, l.addr, l.err)
 	}
 	l.deadline = t
-	l.acceptable.open()
+	l.acceptable.broadcast()
 	return nil
 }
 
-// Close ends the socket; streams that nobody has accepted are reset.
+// Close closes the socket and resets the connections that have not been accepted.
 func (l *listener) Close() error {
 	n := l.host.net
 	n.mu.Lock()
@@ -97,9 +97,9 @@ func (l *listener) Close() error {
 			continue
 		}
 		c.closed = true
-		c.abandon(net.ErrClosed)
-		if p := c.out.dataPath.now(now); p.ok {
-			n.plan(now+p.oneWay(), &reset{c.in.from})
+		c.abort(net.ErrClosed)
+		if p := c.out.dataPath.currentPath(now); p.ok {
+			n.schedule(now+p.oneWay(), &reset{c.in.from})
 		}
 	}
 	return nil
@@ -110,43 +110,44 @@ func (l *listener) fail(err error) {
 	if port := uint16(l.addr.Port); l.host.ports.streams[port] == l {
 		delete(l.host.ports.streams, port)
 	}
-	l.acceptable.open()
+	l.acceptable.broadcast()
 }
 
-// take lets c wait to be accepted. It reports false if that cannot be.
-func (l *listener) take(c *conn) bool {
-	if l.err != nil || l.arrived.len() >= 2*backlog { // room was there when it asked
+// enqueue adds c to the accept queue. It reports false if the listener is closed or the queue is
+// full.
+func (l *listener) enqueue(c *conn) bool {
+	if l.err != nil || l.arrived.len() >= 2*backlog { // the queue had space when the request arrived
 		return false
 	}
-	c.enter()
+	c.register()
 	l.arrived.push(c)
-	l.acceptable.open()
+	l.acceptable.broadcast()
 	return true
 }
 
-// matches reports whether l is meant by an address.
+// matches reports whether l accepts connections addressed to ip.
 func (l *listener) matches(ip net.IP) bool { return l.addr.IP.IsUnspecified() || l.addr.IP.Equal(ip) }
 
-// A dial is a stream that is being opened.
+// A dial is a connection attempt in progress.
 type dial struct {
-	from    *Host
-	to      *Host // nil: nobody has the address
-	ip      net.IP
-	port    uint16
-	urgent  bool
-	step    func(d *dial, now time.Duration)
-	tries   int
-	at      *listener     // that has answered
-	toBoot  int           // the boot of to in which it did
-	done    chan struct{} // closed by settle
-	settled bool
-	conn    *conn // guarded by the network's lock, as err
-	err     error
+	from      *Host
+	to        *Host // nil if no host has the address
+	ip        net.IP
+	port      uint16
+	urgent    bool
+	step      func(d *dial, now time.Duration)
+	tries     int
+	at        *listener     // the listener that responded
+	toBoot    int           // the boot counter of the remote host when it responded
+	done      chan struct{} // closed by complete
+	completed bool
+	conn      *conn // conn and err are guarded by Net.mu
+	err       error
 }
 
-// Dial opens a stream to "host:port", whose host is a name or an IP address. It takes
-// one round trip. Where nobody listens it is refused after as long; where nobody
-// answers it blocks until ctx ends, or 127 s.
+// Dial opens a stream to "host:port", where host is a name or an IP address. It takes one round
+// trip, also when the connection is refused because no socket is listening. If the remote host does
+// not respond, Dial blocks until ctx ends or 127 s have passed.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return h.dialAs(ctx, addr, false)
 }
@@ -162,8 +163,8 @@ func (h *Host) dialAs(ctx context.Context, addr string, urgent bool) (net.Conn, 
 	}
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
-	if !d.settled {
-		d.settle(nil, ctx.Err())
+	if !d.completed {
+		d.complete(nil, ctx.Err())
 	}
 	if d.err != nil {
 		return nil, opError("dial", "tcp", nil, &net.TCPAddr{IP: d.ip, Port: int(d.port)}, d.err)
@@ -171,14 +172,14 @@ func (h *Host) dialAs(ctx context.Context, addr string, urgent bool) (net.Conn, 
 	return d.conn, nil
 }
 
-// dial sends the first request.
+// dial validates the address and schedules the first connection request.
 func (h *Host) dial(ctx context.Context, addr string, urgent bool) (*dial, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
-	if err := h.usable(); err != nil {
+	if err := h.checkUsable(); err != nil {
 		return nil, err
 	}
 	ip, port, err := h.resolve(addr)
@@ -191,13 +192,13 @@ func (h *Host) dial(ctx context.Context, addr string, urgent bool) (*dial, error
 	d := &dial{from: h, to: h.hostAt(ip), ip: ip, port: port, urgent: urgent, done: make(chan struct{})}
 	h.ports.dials = append(h.ports.dials, d)
 	d.step = (*dial).request
-	h.net.plan(h.net.now(), d)
+	h.net.schedule(h.net.now(), d)
 	return d, nil
 }
 
-// settle ends d, one way or the other.
-func (d *dial) settle(c *conn, err error) {
-	d.settled, d.conn, d.err = true, c, err
+// complete ends the connection attempt with a connection or an error.
+func (d *dial) complete(c *conn, err error) {
+	d.completed, d.conn, d.err = true, c, err
 	if i := slices.Index(d.from.ports.dials, d); i >= 0 {
 		d.from.ports.dials = slices.Delete(d.from.ports.dials, i, i+1)
 	}
@@ -205,20 +206,20 @@ func (d *dial) settle(c *conn, err error) {
 }
 
 func (d *dial) run(_ *Net, now time.Duration) {
-	if !d.settled {
+	if !d.completed {
 		d.step(d, now)
 	}
 }
 
-// after lets step be the next, at a time.
+// after schedules step as the next step of the handshake.
 func (d *dial) after(at time.Duration, step func(*dial, time.Duration)) {
 	d.step = step
-	d.from.net.plan(at, d)
+	d.from.net.schedule(at, d)
 }
 
-// request asks for the stream.
+// request sends the connection request (SYN).
 func (d *dial) request(now time.Duration) {
-	if d.from.holds(d) {
+	if d.from.deferIfPaused(d) {
 		return
 	}
 	if d.to == nil {
@@ -226,7 +227,7 @@ func (d *dial) request(now time.Duration) {
 		return
 	}
 	out, back := d.from.link(d.to), d.to.link(d.from)
-	p, q := out.now(now), back.now(now)
+	p, q := out.currentPath(now), back.currentPath(now)
 	k := out.nextSegment()
 	if !p.ok || !q.ok || p.clog != nil || q.clog != nil || k.hit(forLoss, p.meanLoss()) || k.hit(forRetry, q.meanLoss()) {
 		d.retry(now)
@@ -234,10 +235,10 @@ func (d *dial) request(now time.Duration) {
 	}
 	d.from.count(d.port).sent(1, tcpHeader)
 	done := p.serve(now, 1, tcpHeader, 0, d.urgent)
-	d.after(done.through+p.delay(k), (*dial).arrive)
+	d.after(done.lastHop+p.delay(k), (*dial).arrive)
 }
 
-// retry waits and asks again, or gives up.
+// retry schedules a retransmission of the request, or fails the attempt after the last retry.
 func (d *dial) retry(now time.Duration) {
 	to := -1
 	if d.to != nil {
@@ -247,24 +248,24 @@ func (d *dial) retry(now time.Duration) {
 	wait := firstDialRetry << d.tries
 	if d.tries++; d.tries > maxDialRetries+1 {
 		e.Kind = TimedOut
-		d.from.net.note(e)
-		d.settle(nil, errTimedOut)
+		d.from.net.record(e)
+		d.complete(nil, errTimedOut)
 		return
 	}
-	d.from.net.note(e)
+	d.from.net.record(e)
 	d.after(now+wait, (*dial).request)
 }
 
-// arrive is the request at the other host.
+// arrive handles the request at the remote host.
 func (d *dial) arrive(now time.Duration) {
-	if d.to.holds(d) {
+	if d.to.deferIfPaused(d) {
 		return
 	}
 	d.at = d.to.ports.streams[d.port]
 	if d.at != nil && !d.at.matches(d.ip) {
 		d.at = nil
 	}
-	if !d.to.wired || d.at != nil && d.at.arrived.len() >= backlog {
+	if !d.to.powered || d.at != nil && d.at.arrived.len() >= backlog {
 		d.retry(now)
 		return
 	}
@@ -272,25 +273,25 @@ func (d *dial) arrive(now time.Duration) {
 	d.to.count(d.port).sent(1, tcpHeader)
 	d.toBoot = d.to.boot
 	back := d.to.link(d.from)
-	p := back.now(now)
+	p := back.currentPath(now)
 	done := p.serve(now, 1, tcpHeader, 0, d.at != nil && d.at.urgent)
-	d.after(done.through+p.delay(back.nextSegment()), (*dial).answer)
+	d.after(done.lastHop+p.delay(back.nextSegment()), (*dial).receiveResponse)
 }
 
-// answer is the answer at the host that asked.
-func (d *dial) answer(now time.Duration) {
-	if d.from.holds(d) {
+// receiveResponse handles the response (SYN-ACK or RST) at the dialling host.
+func (d *dial) receiveResponse(now time.Duration) {
+	if d.from.deferIfPaused(d) {
 		return
 	}
 	d.from.count(d.port).received(1, tcpHeader)
 	if d.at == nil {
-		d.from.net.note(Event{At: now, Kind: Refused, From: d.from.index, To: d.to.index, ToPort: d.port})
-		d.settle(nil, errRefused)
+		d.from.net.record(Event{At: now, Kind: Refused, From: d.from.index, To: d.to.index, ToPort: d.port})
+		d.complete(nil, errRefused)
 		return
 	}
 	port, err := d.from.ports.pick(func(p uint16) bool { return d.from.ports.used[p] > 0 || d.from.ports.streams[p] != nil })
 	if err != nil {
-		d.settle(nil, err)
+		d.complete(nil, err)
 		return
 	}
 	here, there := &net.TCPAddr{IP: d.from.ip, Port: int(port)}, &net.TCPAddr{IP: d.ip, Port: int(d.port)}
@@ -301,10 +302,10 @@ func (d *dial) answer(now time.Duration) {
 	b := &conn{host: d.to, boot: d.toBoot, numbered: d.to.renumbered, local: there, remote: here, listener: d.at, urgent: d.at.urgent}
 	a.out, b.out = newHalfStream(a, b, d.port), newHalfStream(b, a, d.port)
 	a.in, b.in = b.out, a.out
-	handshake := rtt(a.out.dataPath.now(now), a.out.ackPath.now(now))
+	handshake := rtt(a.out.dataPath.currentPath(now), a.out.ackPath.currentPath(now))
 	a.out.info.observeRTT(handshake, 0)
 	b.out.info.observeRTT(handshake, 0)
-	a.enter()
+	a.register()
 	a.out.control(now, Opened)
-	d.settle(a, nil)
+	d.complete(a, nil)
 }

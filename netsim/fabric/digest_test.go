@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// replay runs a swarm of 12 with streams, packets, faults and crashes, driven by one
-// goroutine, and returns what happened.
+// replay runs 12 hosts with streams, packets, faults and crashes from one goroutine, and returns
+// the digest and the trace.
 func replay(t *testing.T, seed uint64, change func(w world)) (digest [32]byte, trace []string) {
 	cfg := Config{Seed: seed, Routing: Mesh, Trace: func(e Event) { trace = append(trace, e.String()) }}
 	bubble(t, cfg, func(t *testing.T, w world) {
@@ -59,7 +59,7 @@ func TestEqualRunsHaveEqualDigests(t *testing.T) {
 	require.Equal(t, one, another, "a fault that does nothing")
 }
 
-// Bytes count, not only their number.
+// The digest covers the payload, not only its length.
 func TestDigestCoversBytes(t *testing.T) {
 	run := func(b byte) (digest [32]byte) {
 		bubble(t, Config{}, func(t *testing.T, w world) {
@@ -101,7 +101,7 @@ func TestTraceReads(t *testing.T) {
 	require.Equal(t, "Kind(200)", Kind(200).String())
 }
 
-// The sockets of a network that has ended fail, and nothing blocks.
+// After Run returns, all sockets fail and nothing blocks.
 func TestEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, err := New(Config{})
@@ -186,8 +186,8 @@ func TestBuffers(t *testing.T) {
 	}
 	require.Len(t, b.free[0], 1, "the same one again")
 	require.GreaterOrEqual(t, cap(b.get(maxPacket)), maxPacket)
-	for range 2 * keep / maxSegment {
+	for range 2 * maxPooledBytes / maxSegment {
 		b.put(make([]byte, maxSegment))
 	}
-	require.Len(t, b.free[3], keep/maxSegment)
+	require.Len(t, b.free[3], maxPooledBytes/maxSegment)
 }

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// Errors of sockets are those of the operating system, inside a *net.OpError: a
-// program under test cannot tell the difference.
+// Sockets return the operating system's errors, wrapped in a *net.OpError, so that the program
+// under test cannot distinguish them from real ones.
 var (
 	errCrashed = fmt.Errorf("fabric: the host has crashed: %w", net.ErrClosed)
 	errEnded   = fmt.Errorf("fabric: the network has ended: %w", net.ErrClosed)
@@ -26,8 +26,8 @@ var (
 	errUnspecified = errors.New("missing address")
 )
 
-// opError is what the net package wraps an error in. It keeps io.EOF, which has no
-// wrapping there, out of the way.
+// opError wraps err as package net does. Callers must not pass io.EOF, which package net does not
+// wrap.
 func opError(op, network string, local, remote net.Addr, err error) error {
 	return &net.OpError{Op: op, Net: network, Source: local, Addr: remote, Err: err}
 }

@@ -1,11 +1,10 @@
-// Package fabric is a network in memory for whole, unmodified nodes: packets and
-// streams between machines with radios, in virtual time.
+// Package fabric is an in-memory network for unmodified nodes. It carries packets and streams
+// between simulated machines with radios, in virtual time.
 //
-// A Net holds Hosts. A Host is one machine: it opens packet sockets and stream
-// sockets exactly as the operating system does, with real addresses, deadlines,
-// half-closed streams, windows, resets, and errors such as "connection refused".
-// What lies between two hosts follows from their Radios, their places, the routing
-// and the Faults laid over it: latency, jitter, rate, queues, loss, shared airtime.
+// A Net holds Hosts. A Host is one machine. Its packet and stream sockets behave like those of the
+// operating system, with real addresses, deadlines, half-close, windows, resets, and errors such as
+// "connection refused". The latency, jitter, rate, queueing, loss and shared airtime between two
+// hosts follow from their Radios, their positions, the routing and the active Faults.
 //
 //	n, err := fabric.New(fabric.Config{Seed: 7, Routing: fabric.Mesh})
 //	go n.Run(ctx)
@@ -13,15 +12,15 @@
 //	b, err := n.AddHost("rover-2", fabric.WiFiMesh, fabric.Point{X: 80})
 //	lift, err := n.Apply(fabric.Loss{Share: 0.2})
 //
-// Guarantees. While Run runs everything moves under one lock, from one heap of events ordered
-// by time and then by the order in which they were made. Every random draw is a
-// hash of (seed, directed link, n-th packet on it, purpose), so a fault or a packet
-// more on one link changes no draw elsewhere. Digest is a hash over everything that
-// was delivered or dropped: two runs with equal digests were equal.
+// The network is deterministic. Run processes all events under one lock, from one heap that is
+// ordered by time and then by creation order. Every random draw is a hash of the seed, the directed
+// link, the packet's sequence number on that link, and the purpose of the draw. An additional fault
+// or packet on one link therefore changes no draw on another. Digest hashes everything that was
+// delivered or dropped, so runs with equal digests were identical.
 //
-// The network is built on channels and timers, so that it works in a testing/synctest
-// bubble; New, and everything after it, must then be called inside that bubble. It
-// works in real time too.
+// The network uses only channels and timers, so it works in a testing/synctest bubble. In that
+// case, New and all later calls must be made inside the bubble. The network also works in real
+// time.
 package fabric
 
 import (
@@ -35,15 +34,15 @@ import (
 	"time"
 )
 
-// Routing says how a packet finds a host.
+// Routing selects how packets are routed between hosts.
 type Routing int
 
-// The routings. A host without a range (lan, lte, satellite) is reached directly by
-// every other such host under None and Mesh.
+// The routing modes. Under None and Mesh, hosts with unlimited range (lan, lte, satellite) reach
+// each other directly.
 const (
-	None Routing = iota // neighbours only
-	Mesh                // the shortest path over hosts within range of each other
-	Star                // everything goes through one host, the hub
+	None Routing = iota // direct neighbours only
+	Mesh                // shortest path through hosts that are within range of each other
+	Star                // all traffic passes through one host, the hub
 )
 
 func (r Routing) String() string {
@@ -60,88 +59,88 @@ func (r Routing) String() string {
 
 // A Config describes a network.
 type Config struct {
-	// Seed decides every random draw.
+	// Seed determines every random draw.
 	Seed uint64
-	// Routing is how packets find their way; zero is None.
+	// Routing is the routing mode. The zero value is None.
 	Routing Routing
-	// Hub is the name of the host in the middle of a Star; it must be set then, and
-	// only then. The host may be added later: until it is, nothing gets through.
+	// Hub is the name of the central host. It must be set if and only if Routing is Star. The host
+	// may be added later, but no traffic passes until then.
 	Hub string
-	// CellMetres is the side of the squares by which hosts with a range share their
-	// airtime; see cell. Zero is the range of the radio.
+	// CellMetres is the side of the grid squares in which hosts with a limited range share airtime;
+	// see cell. Zero means the range of the radio.
 	CellMetres float64
-	// RouteLag is how long a mesh goes on with its old routes when positions or hosts
-	// have changed, as a routing protocol needs time to notice. Zero is DefaultRouteLag.
+	// RouteLag is how long a mesh keeps its old routes after positions or hosts have changed. It
+	// models the convergence time of a routing protocol. Zero means DefaultRouteLag.
 	RouteLag time.Duration
-	// Window bounds the bytes of one direction of a stream that are under way or not
-	// read yet; as many again may wait to be sent. Zero is DefaultWindow.
+	// Window limits the bytes that are in flight or unread in one direction of a stream. The send
+	// buffer has the same size. Zero means DefaultWindow.
 	Window int
-	// Tune, if set, changes for the hop from one host to another what the radio of either end says of rates,
-	// latency, jitter, loss, MTU and queue. It is called as Trace is, and always says the same.
+	// Tune, if set, adjusts the rates, latency, jitter, loss, MTU and queue size of both radios for
+	// the hop between two hosts. It has the same restrictions as Trace and must be deterministic.
 	Tune func(from, to string, sender, receiver *Radio)
-	// Trace, if set, is called with everything that the digest covers, in order. It
-	// runs under the network's lock: it must return soon and call nothing of this package.
+	// Trace, if set, is called in order with every event that the digest covers. It runs under the
+	// network's lock, so it must return quickly and must not call into this package.
 	Trace func(Event)
 }
 
-// Defaults of a Config.
+// Default values for Config.
 const (
-	DefaultRouteLag = time.Second // B.A.T.M.A.N. announces itself once a second
-	DefaultWindow   = 256 << 10   // fills 1 Gbit/s at 2 ms, 10 Mbit/s at 200 ms
+	DefaultRouteLag = time.Second // B.A.T.M.A.N. sends an announcement every second
+	DefaultWindow   = 256 << 10   // saturates 1 Gbit/s at 2 ms, or 10 Mbit/s at 200 ms
 )
 
-// Validate reports all that is wrong with c.
+// Validate returns all errors in c.
 func (c Config) Validate() error {
 	var errs []error
-	complain := func(format string, args ...any) { errs = append(errs, fmt.Errorf("fabric: "+format, args...)) }
+	addError := func(format string, args ...any) { errs = append(errs, fmt.Errorf("fabric: "+format, args...)) }
 	if c.Routing < None || c.Routing > Star {
-		complain("the routing is none, mesh or star, not %v", c.Routing)
+		addError("the routing is none, mesh or star, not %v", c.Routing)
 	}
 	if (c.Routing == Star) != (c.Hub != "") {
-		complain("a star needs the name of its hub, and nothing else does")
+		addError("a star needs the name of its hub, and nothing else does")
 	}
 	if !(c.CellMetres >= 0) || math.IsInf(c.CellMetres, 0) {
-		complain("cells of %v m are no cells", c.CellMetres)
+		addError("cells of %v m are no cells", c.CellMetres)
 	}
 	if c.RouteLag < 0 {
-		complain("routes cannot lag by %v", c.RouteLag)
+		addError("routes cannot lag by %v", c.RouteLag)
 	}
 	if c.Window != 0 && c.Window < maxSegment {
-		complain("a window holds %d bytes or more, not %d", maxSegment, c.Window)
+		addError("a window holds %d bytes or more, not %d", maxSegment, c.Window)
 	}
 	return errors.Join(errs...)
 }
 
-// A Net is a network. It may be used by any number of goroutines.
+// A Net is a simulated network. It is safe for concurrent use.
 type Net struct {
 	cfg   Config
 	start time.Time
 
-	mu       sync.Mutex // guards all that follows, and the fields of hosts and sockets
-	events   events
-	alarms   []*alarm       // those that are set, the earliest last
-	rung     []*alarm       // to be set again
-	ringers  sync.WaitGroup // a goroutine for each alarm
-	resting  bool           // Run goes on, and no event is being run
-	ended    bool           // Run has ended: nothing moves any more
-	hosts    []*Host        // by index
-	named    map[string]*Host
-	byIP     map[[4]byte]*Host
-	cells    map[cellKey]*cell
-	ordered  []*cell // in the order they came to be
-	faults   []*activeFault
-	version  uint64        // counts changes of anything that a path depends on
-	graph    *graph        // a mesh's routes, perhaps old; nil until needed
-	islands  [][]int       // nil until somebody asks
-	changed  time.Duration // when the graph grew old, if it has
-	truth    *graph        // routes as they should be, perhaps of an older version; nil until needed
-	eventLog eventLog
-	buffers  buffers
-	happened [kinds]uint64
-	carried  [1 << 16]uint64 // bytes, by the lower of both ports
+	mu              sync.Mutex // guards the fields below, and the fields of hosts and sockets
+	events          events
+	alarms          []*alarm       // pending alarms, earliest last
+	firedAlarms     []*alarm       // fired alarms, available for reuse
+	alarmGoroutines sync.WaitGroup // one goroutine per alarm
+	idle            bool           // Run is active and no event is being processed
+	ended           bool           // Run has ended; no more events are processed
+	hosts           []*Host        // ordered by host index
+	named           map[string]*Host
+	byIP            map[[4]byte]*Host
+	cells           map[cellKey]*cell
+	cellOrder       []*cell // cells in creation order
+	faults          []*activeFault
+	version         uint64        // incremented whenever an input of path computation changes
+	graph           *graph        // current mesh routes, possibly stale; computed lazily
+	islands         [][]int       // cached result of Islands; computed lazily
+	changed         time.Duration // when graph became stale
+	exactGraph      *graph        // mesh routes without RouteLag, for Reach; computed lazily
+	eventLog        eventLog
+	buffers         buffers
+	eventCounts     [kinds]uint64
+	carried         [1 << 16]uint64 // payload bytes, indexed by the lower of the two ports
 }
 
-// New makes a network without hosts. It starts no goroutine.
+// New returns a network without hosts. It starts no goroutines.
 func New(cfg Config) (*Net, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -155,11 +154,11 @@ func New(cfg Config) (*Net, error) {
 	}, nil
 }
 
-// maxHosts is as many as 10.0.a.b has room for.
+// maxHosts is the number of addresses of the form 10.0.a.b.
 const maxHosts = 256 * 254
 
-// AddHost plugs a machine in, running, at a place. Its name is its own in the
-// network; its address is 10.0.a.b, counted up.
+// AddHost adds a running machine at the given position. The name must be unique in the network.
+// Addresses of the form 10.0.a.b are assigned sequentially.
 func (n *Net) AddHost(name string, r Radio, at Point) (*Host, error) {
 	if err := errors.Join(r.validate(), at.validate()); err != nil {
 		return nil, fmt.Errorf("add host %q: %w", name, err)
@@ -176,7 +175,7 @@ func (n *Net) AddHost(name string, r Radio, at Point) (*Host, error) {
 	ip := [4]byte{10, 0, byte(i / 254), byte(i%254 + 1)}
 	h := &Host{
 		net: n, index: i, name: name, ip: net.IPv4(ip[0], ip[1], ip[2], ip[3]).To4(),
-		radio: r, at: at, running: true, wired: true, ports: newPorts(), counts: map[uint16]*Count{},
+		radio: r, at: at, running: true, powered: true, ports: newPorts(), counts: map[uint16]*Count{},
 	}
 	n.hosts = append(n.hosts, h)
 	n.named[name], n.byIP[ip] = h, h
@@ -184,14 +183,14 @@ func (n *Net) AddHost(name string, r Radio, at Point) (*Host, error) {
 	return h, nil
 }
 
-// Hosts lists all hosts by index.
+// Hosts returns all hosts, ordered by index.
 func (n *Net) Hosts() []*Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.hosts)
 }
 
-// invalidatePaths notes that paths are not as they were.
+// invalidatePaths marks all cached paths and routes as stale.
 func (n *Net) invalidatePaths() {
 	if n.graph != nil && n.graph.version == n.version {
 		n.changed = n.now()
@@ -200,5 +199,5 @@ func (n *Net) invalidatePaths() {
 	n.islands = nil
 }
 
-// now is the time since the network was made.
+// now returns the time since the network was created.
 func (n *Net) now() time.Duration { return time.Since(n.start) }

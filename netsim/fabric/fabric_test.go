@@ -17,19 +17,19 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// plain is a radio without any trouble: each test adds the one it is about.
+// plain is a radio without impairments. Each test adds the one that it examines.
 var plain = Radio{Name: "plain", Rate: 1e9, Latency: 10 * time.Millisecond, MTU: 1500, Queue: 1 << 20}
 
-// channel is plain with a range of 100 m and shared airtime.
+// channel is a radio without impairments, with a range of 100 m and shared airtime.
 var channel = Radio{Name: "air", Range: 100, Shared: true, Rate: 8e6, Latency: time.Millisecond, MTU: 1500, Queue: 1 << 20}
 
-// A world is a network in a bubble.
+// A world is a network in a synctest bubble.
 type world struct {
 	*Net
 	t testing.TB
 }
 
-// bubble runs f in virtual time. After it everything must end by itself.
+// bubble runs f in virtual time. All goroutines must exit afterwards.
 func bubble(t *testing.T, cfg Config, f func(t *testing.T, w world)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -43,7 +43,7 @@ func bubble(t *testing.T, cfg Config, f func(t *testing.T, w world)) {
 	})
 }
 
-// host adds a host named by its index.
+// host adds a host named after its index.
 func (w world) host(r Radio, at ...float64) *Host {
 	w.t.Helper()
 	var p Point
@@ -94,10 +94,10 @@ func (w world) stream(a, b *Host) (net.Conn, net.Conn) {
 	return c, s
 }
 
-// to is where h's packets socket is.
+// to returns the address of h's datagram socket.
 func to(h *Host) net.Addr { return &net.UDPAddr{IP: net.ParseIP(h.IP()), Port: 7946} }
 
-// send sends count packets of a size, one every gap.
+// send sends count packets of the given size, at intervals of gap.
 func (w world) send(p net.PacketConn, to net.Addr, count, size int, gap time.Duration) {
 	w.t.Helper()
 	for i := range count {
@@ -109,14 +109,14 @@ func (w world) send(p net.PacketConn, to net.Addr, count, size int, gap time.Dur
 	}
 }
 
-// An arrival is a packet with its number and its time.
+// An arrival is the sequence number and the arrival time of a packet.
 type arrival struct {
 	number int
 	at     time.Duration
 	data   []byte
 }
 
-// during reads what comes to p while f runs, and after it until nothing has come for a minute.
+// during reads from p while f runs, and afterwards until no packet has arrived for a minute.
 func (w world) during(p net.PacketConn, f func()) []arrival {
 	w.t.Helper()
 	all := make(chan []arrival)
@@ -125,7 +125,7 @@ func (w world) during(p net.PacketConn, f func()) []arrival {
 	return <-all
 }
 
-// drain reads what comes until nothing has come for a minute.
+// drain reads from p until no packet has arrived for a minute.
 func (w world) drain(p net.PacketConn) (out []arrival) {
 	w.t.Helper()
 	b := make([]byte, maxPacket)
@@ -150,7 +150,7 @@ func isTimeout(err error) bool {
 	return ok && ne.Timeout()
 }
 
-// transfer sends size bytes from c to s and returns how long that took.
+// transfer sends size bytes from c to s and returns the elapsed time.
 func (w world) transfer(c, s net.Conn, size int) time.Duration {
 	w.t.Helper()
 	want := pattern(size)
@@ -176,7 +176,7 @@ func pattern(size int) []byte {
 	return b
 }
 
-// about checks a value to a share of it.
+// about requires got to be within the relative tolerance share of want.
 func about(t testing.TB, want, got, share float64, what string) {
 	t.Helper()
 	require.InDelta(t, want, got, want*share, what)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A word on a stream that was idle does not wait for the turns of a dozen transfers.
+// A short message on an idle stream does not wait behind a dozen bulk transfers.
 func TestIdleStreamsGoFirst(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		a, b := w.host(channel), w.host(channel, 50)
@@ -31,8 +31,8 @@ func TestIdleStreamsGoFirst(t *testing.T) {
 	})
 }
 
-// Of two ways as long as each other a mesh takes the one that loses less, and two hops
-// only where the one is worse than both with what a hop costs.
+// Of two routes with equal hop counts, a mesh takes the one with less loss. It takes two hops
+// instead of one only if that outweighs the hop penalty.
 func TestMeshTakesTheBestWay(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -45,7 +45,7 @@ func TestMeshTakesTheBestWay(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			bubble(t, Config{Routing: Mesh}, func(t *testing.T, w world) {
-				a, b := w.host(channel), w.host(channel, 90) // half is lost
+				a, b := w.host(channel), w.host(channel, 90) // 50 % loss
 				for i := 0; i < len(c.middle); i += 2 {
 					w.host(channel, c.middle[i], c.middle[i+1])
 				}
@@ -61,7 +61,7 @@ func TestMeshTakesTheBestWay(t *testing.T) {
 		})
 	}
 	bubble(t, Config{Routing: Mesh}, func(t *testing.T, w world) {
-		a, b := w.host(channel), w.host(channel, 83) // 6 % is lost, and a hop counts as 12 %
+		a, b := w.host(channel), w.host(channel, 83) // 6 % loss, against a hop penalty of 12 %
 		w.host(channel, 41)
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -8,26 +8,27 @@ import (
 	"time"
 )
 
-// A Fault is something wrong with the network, as plain data: one of the types below.
-// It begins when it is applied and ends when it is lifted. Several may lie over each
-// other. On a way of several hops a fault acts on each hop that it covers, or on the
-// whole way if it covers only its ends.
+// A Fault describes a network failure as plain data. It is one of the types below. A fault is
+// active from Apply until it is lifted, and several faults may overlap. On a multi-hop path, a
+// fault affects each hop that it covers. If it covers only the two endpoints, it affects the path
+// once.
 type Fault interface {
 	fmt.Stringer
 	check() error
-	// cover returns which directed pairs of hosts, by index, it covers.
+	// cover returns a predicate that reports whether the fault covers a directed pair of host
+	// indexes.
 	cover(n *Net) (func(from, to int) bool, error)
-	// cuts reports whether nothing passes, so that a mesh looks for another way.
+	// cuts reports whether the fault blocks all traffic, so that a mesh routes around it.
 	cuts() bool
-	// affect changes p, of which it covers a hop; a is the fault as applied.
+	// affect applies the fault to one covered hop of p. a is the fault's active instance.
 	affect(p *path, a *activeFault)
 }
 
-// Links chooses directed links by the names of their ends. An empty list is every
-// host, so the zero Links is every link.
+// Links selects directed links by the names of their endpoints. An empty list matches every host,
+// so the zero value selects all links.
 type Links struct {
 	From, To []string
-	Both     bool // the way back too
+	Both     bool // also select the reverse direction
 }
 
 func (l Links) String() string {
@@ -59,7 +60,7 @@ func (l Links) cover(n *Net) (func(from, to int) bool, error) {
 	}, nil
 }
 
-// A hostSet holds indexes; nil holds all.
+// A hostSet is a sorted list of host indexes. A nil set contains all hosts.
 type hostSet []int
 
 func (s hostSet) has(i int) bool {
@@ -86,11 +87,11 @@ func (n *Net) set(names []string) (hostSet, error) {
 	return out, nil
 }
 
-// Partition splits the hosts into groups that cannot reach each other. All hosts in
-// no group are one more group.
+// Partition splits the hosts into groups that cannot reach each other. The hosts that are in no
+// group form an additional group.
 type Partition struct {
 	Groups [][]string
-	// OneWay lets everything pass but what comes from the first group.
+	// OneWay blocks only the traffic that leaves the first group.
 	OneWay bool
 }
 
@@ -113,7 +114,7 @@ func (f Partition) check() error {
 }
 
 func (f Partition) cover(n *Net) (func(from, to int) bool, error) {
-	group := map[int]int{} // from 1; 0 is the rest
+	group := map[int]int{} // 1-based; 0 is the group of the remaining hosts
 	for i, names := range f.Groups {
 		s, err := n.set(names)
 		if err != nil {
@@ -134,7 +135,7 @@ func (f Partition) cover(n *Net) (func(from, to int) bool, error) {
 func (Partition) cuts() bool                     { return true }
 func (Partition) affect(p *path, _ *activeFault) { p.refuse(Blocked) }
 
-// Clog holds back everything on its links until it is lifted; then all of it goes.
+// Clog holds all traffic on its links, and releases it when the fault is lifted.
 type Clog struct{ On Links }
 
 func (f Clog) String() string                                { return "clog " + f.On.String() }
@@ -143,7 +144,7 @@ func (f Clog) cover(n *Net) (func(from, to int) bool, error) { return f.On.cover
 func (Clog) cuts() bool                                      { return false }
 func (Clog) affect(p *path, a *activeFault)                  { p.clog = a }
 
-// Loss loses Share of the packets, and more if Burst says so.
+// Loss drops the fraction Share of the packets. Burst adds correlated losses.
 type Loss struct {
 	On    Links
 	Share float64
@@ -162,16 +163,16 @@ func (f Loss) check() error                                  { return errors.Joi
 func (f Loss) cover(n *Net) (func(from, to int) bool, error) { return f.On.cover(n) }
 func (f Loss) cuts() bool                                    { return false }
 func (f Loss) affect(p *path, a *activeFault) {
-	p.losses = append(p.losses, chance{a.draws(p), f.Share})
+	p.losses = append(p.losses, probability{a.drawKey(p), f.Share})
 	if f.Burst.Begin > 0 {
-		p.bursts = append(p.bursts, burst{a.draws(p), f.Burst})
+		p.bursts = append(p.bursts, burst{a.drawKey(p), f.Burst})
 	}
 }
 
-// Bandwidth multiplies the rate.
+// Bandwidth multiplies the rate of its links by Factor.
 type Bandwidth struct {
 	On     Links
-	Factor float64 // above 0; 0.1 is a tenth
+	Factor float64 // must be positive; 0.1 leaves a tenth of the rate
 }
 
 func (f Bandwidth) String() string                                { return fmt.Sprintf("bandwidth %s x%g", f.On, f.Factor) }
@@ -191,7 +192,7 @@ func (f Bandwidth) check() error {
 	return nil
 }
 
-// Delay adds to the latency, and Jitter on the average.
+// Delay increases the latency by Add, plus a random delay whose mean is Jitter.
 type Delay struct {
 	On          Links
 	Add, Jitter time.Duration
@@ -203,12 +204,12 @@ func (f Delay) cuts() bool                                    { return false }
 func (f Delay) affect(p *path, a *activeFault) {
 	p.latency += f.Add
 	if f.Jitter > 0 {
-		p.jitter = append(p.jitter, jitter{a.draws(p), f.Jitter})
+		p.jitter = append(p.jitter, jitter{a.drawKey(p), f.Jitter})
 	}
 }
 func (f Delay) check() error { return checkTimes(f.Add, f.Jitter) }
 
-// Duplicate delivers Share of the packets twice.
+// Duplicate delivers the fraction Share of the packets twice.
 type Duplicate struct {
 	On    Links
 	Share float64
@@ -219,10 +220,10 @@ func (f Duplicate) check() error                                  { return check
 func (f Duplicate) cover(n *Net) (func(from, to int) bool, error) { return f.On.cover(n) }
 func (f Duplicate) cuts() bool                                    { return false }
 func (f Duplicate) affect(p *path, a *activeFault) {
-	p.copies = append(p.copies, chance{a.draws(p), f.Share})
+	p.copies = append(p.copies, probability{a.drawKey(p), f.Share})
 }
 
-// Reorder delays Share of the packets by By, so that later ones overtake them.
+// Reorder delays the fraction Share of the packets by By, so that later packets overtake them.
 type Reorder struct {
 	On    Links
 	Share float64
@@ -234,11 +235,11 @@ func (f Reorder) check() error                                  { return errors.
 func (f Reorder) cover(n *Net) (func(from, to int) bool, error) { return f.On.cover(n) }
 func (f Reorder) cuts() bool                                    { return false }
 func (f Reorder) affect(p *path, a *activeFault) {
-	p.late = append(p.late, late{chance{a.draws(p), f.Share}, f.By})
+	p.late = append(p.late, late{probability{a.drawKey(p), f.Share}, f.By})
 }
 
-// Corrupt flips a bit in Share of the packets, below the checksum: packets arrive
-// with it; streams notice, and send again.
+// Corrupt flips one bit in the fraction Share of the packets. Datagrams are delivered with the
+// flipped bit. Streams detect the error and retransmit.
 type Corrupt struct {
 	On    Links
 	Share float64
@@ -249,10 +250,10 @@ func (f Corrupt) check() error                                  { return checkSh
 func (f Corrupt) cover(n *Net) (func(from, to int) bool, error) { return f.On.cover(n) }
 func (f Corrupt) cuts() bool                                    { return false }
 func (f Corrupt) affect(p *path, a *activeFault) {
-	p.flips = append(p.flips, chance{a.draws(p), f.Share})
+	p.flips = append(p.flips, probability{a.drawKey(p), f.Share})
 }
 
-// MTU drops IP packets of more than Bytes; streams send smaller ones.
+// MTU drops IP packets larger than Bytes. Streams reduce their packet size to fit.
 type MTU struct {
 	On    Links
 	Bytes int

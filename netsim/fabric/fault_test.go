@@ -63,7 +63,7 @@ func TestPartition(t *testing.T) {
 	})
 }
 
-// A stream in a partition waits, and nobody is told; what was written comes after it.
+// A stream stalls silently during a partition, and delivers its data afterwards.
 func TestStreamsWaitInPartitions(t *testing.T) {
 	for name, fault := range map[string]Fault{
 		"partition": Partition{Groups: [][]string{{"h0"}}}, "one way": Partition{Groups: [][]string{{"h1"}}, OneWay: true},
@@ -92,8 +92,7 @@ func TestStreamsWaitInPartitions(t *testing.T) {
 	}
 }
 
-// After a quarter of an hour the sender gives up. The other end knows nothing of it
-// until it sends.
+// The sender times out after 15 minutes. The other end notices only when it sends.
 func TestStreamsGiveUp(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		c, s := w.stream(w.host(plain), w.host(plain))
@@ -116,7 +115,7 @@ func TestStreamsGiveUp(t *testing.T) {
 	})
 }
 
-// What reaches an end that is gone is sent again until its reset gets through.
+// A segment for a closed peer is retransmitted until a reset gets through.
 func TestALostResetComesAgain(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		c, s := w.stream(w.host(plain), w.host(plain))
@@ -125,7 +124,7 @@ func TestALostResetComesAgain(t *testing.T) {
 		require.NoError(t, err)
 		_, err = c.Write([]byte("anybody there?"))
 		require.NoError(t, err)
-		time.Sleep(plain.Latency / 2) // on its way
+		time.Sleep(plain.Latency / 2) // the segment is in flight
 		lift := w.apply(Partition{Groups: [][]string{{"h1"}}, OneWay: true})
 		time.Sleep(time.Minute)
 		lift()
@@ -164,7 +163,7 @@ func TestClog(t *testing.T) {
 	})
 }
 
-// What a host sent into a clog before a crash is gone with it.
+// A clog holds a limited amount of data, and drops the packets of a host that has crashed.
 func TestClogIsBounded(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		r := plain
@@ -178,7 +177,7 @@ func TestClogIsBounded(t *testing.T) {
 	})
 }
 
-// Every fault does to packets and streams what it says, where it says so.
+// Each fault has its documented effect on packets and streams, on the selected links only.
 func TestFaults(t *testing.T) {
 	const count = 1000
 	seen := func(got []arrival) (distinct int) {
@@ -269,7 +268,8 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// On a way of several hops a fault acts where it lies, and through a relay on the ends.
+// On a multi-hop path, a fault affects the hops that it covers, or the whole path if it covers only
+// the endpoints.
 func TestFaultsOnHops(t *testing.T) {
 	bubble(t, Config{Routing: Star, Hub: "h1"}, func(t *testing.T, w world) {
 		a := w.host(plain)
@@ -294,6 +294,6 @@ func TestFaultsOnHops(t *testing.T) {
 	})
 }
 
-// What is under way to a host that loses its power is sent again until it has started
-// again, and then refused; or until the sender gives up.
-// A host that crashes while it dials, or with packets in line, sends nothing more.
+// Data for a host that loses power is retransmitted until the host restarts and refuses it, or
+// until the sender times out. A host that crashes while dialling, or with queued packets, sends
+// nothing more.

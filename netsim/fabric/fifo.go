@@ -1,6 +1,6 @@
 package fabric
 
-// A fifo is a queue. It keeps its memory while it is in use.
+// A fifo is a queue that reuses its backing array.
 type fifo[T any] struct {
 	all  []T
 	head int
@@ -29,18 +29,19 @@ func (f *fifo[T]) pop() T {
 	return v
 }
 
-// buffers keeps memory that is free again: a simulator collects garbage seldom.
+// buffers is a pool of byte slices. It keeps the heap small, because a simulation rarely collects
+// garbage.
 type buffers struct{ free [4][][]byte }
 
-// classes are the sizes of buffers: a message, a packet, a burst, a whole segment.
-var classes = [4]int{256, 2 << 10, 16 << 10, maxSegment}
+// sizeClasses are the pooled buffer sizes: a message, a packet, a burst and a full segment.
+var sizeClasses = [4]int{256, 2 << 10, 16 << 10, maxSegment}
 
-// keep bounds the free buffers of each class, in bytes.
-const keep = 16 << 20
+// maxPooledBytes limits the total size of the free buffers in each size class.
+const maxPooledBytes = 16 << 20
 
-// get returns an empty buffer with room for size bytes, which are at most maxSegment.
+// get returns an empty buffer with a capacity of at least size, which is at most maxSegment.
 func (b *buffers) get(size int) []byte {
-	for i, c := range classes {
+	for i, c := range sizeClasses {
 		if size > c {
 			continue
 		}
@@ -54,10 +55,10 @@ func (b *buffers) get(size int) []byte {
 	return make([]byte, 0, size)
 }
 
-// put takes a buffer back; nobody may use it any more.
+// put returns buf to the pool. The caller must not use it afterwards.
 func (b *buffers) put(buf []byte) {
-	for i, c := range classes {
-		if cap(buf) == c && (len(b.free[i])+1)*c <= keep {
+	for i, c := range sizeClasses {
+		if cap(buf) == c && (len(b.free[i])+1)*c <= maxPooledBytes {
 			b.free[i] = append(b.free[i], buf[:0])
 			return
 		}

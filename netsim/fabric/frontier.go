@@ -2,14 +2,14 @@ package fabric
 
 import "container/heap"
 
-// reached is a host that a search has come to, and from where.
-type reached struct {
+// A searchNode is a host that Dijkstra's algorithm has reached, with its predecessor.
+type searchNode struct {
 	cost     float64
 	at, from *Host
 }
 
-// frontier is where a search goes on: a heap, the cheapest first, then the lower index.
-type frontier []reached
+// A frontier is the priority queue of Dijkstra's algorithm, ordered by cost and then by host index.
+type frontier []searchNode
 
 func (f frontier) Len() int { return len(f) }
 func (f frontier) Less(i, j int) bool {
@@ -17,7 +17,7 @@ func (f frontier) Less(i, j int) bool {
 	return a.cost < b.cost || a.cost == b.cost && a.at.index < b.at.index
 }
 func (f frontier) Swap(i, j int) { f[i], f[j] = f[j], f[i] }
-func (f *frontier) Push(x any)   { *f = append(*f, x.(reached)) }
+func (f *frontier) Push(x any)   { *f = append(*f, x.(searchNode)) }
 func (f *frontier) Pop() any {
 	last := len(*f) - 1
 	x := (*f)[last]
@@ -25,5 +25,5 @@ func (f *frontier) Pop() any {
 	return x
 }
 
-func (f *frontier) push(r reached) { heap.Push(f, r) }
-func (f *frontier) pop() reached   { return heap.Pop(f).(reached) }
+func (f *frontier) push(r searchNode) { heap.Push(f, r) }
+func (f *frontier) pop() searchNode   { return heap.Pop(f).(searchNode) }

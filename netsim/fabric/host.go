@@ -10,49 +10,49 @@ import (
 	"time"
 )
 
-// A Host is one machine. It offers what a node asks of a network: ListenPacket,
-// Listen, Dial and Host. Its sockets belong to its present boot; after a Crash they
-// fail for good, and those that it opens after the next Start are new.
+// A Host is one machine. It implements the network interface that a node needs: ListenPacket,
+// Listen, Dial and Host. Sockets belong to the current boot. After a Crash they fail permanently,
+// and the host can open new ones after the next Start.
 type Host struct {
 	net   *Net
 	index int
 	name  string
 	ip    net.IP
 
-	// All below is guarded by the network's lock.
+	// The fields below are guarded by Net.mu.
 	radio   Radio
 	at      Point
-	wired   bool // it has power: it relays, and answers for ports that nobody listens at
-	running bool // its sockets can be used
-	boot    int  // how often it has crashed
+	powered bool // the machine is on: it relays traffic and refuses connections to closed ports
+	running bool // sockets can be used
+	boot    int  // number of crashes so far
 
-	renumbered int             // how often its address has changed
-	watchers   []chan struct{} // one deep, told of that; by WatchAddress
+	renumbered int             // number of address changes so far
+	watchers   []chan struct{} // notified of address changes, with a buffer of one; see WatchAddress
 
-	up, down server  // its own line, or its duty
-	links    []*link // to every host, by index; nil until used
+	up, down server  // the dedicated uplink and downlink; up also enforces the duty cycle
+	links    []*link // indexed by destination host; created lazily
 	counts   map[uint16]*Count
 	ports    ports
-	air      transmitter
+	tx       transmitter
 
-	paused time.Duration // until when nothing goes in or out; zero is not paused
-	held   fifo[task]    // what came in the meantime
+	paused time.Duration // end of the current pause; zero if not paused
+	held   fifo[task]    // events that arrived during the pause
 }
 
-// Name is the host's name.
+// Name returns the host's name.
 func (h *Host) Name() string { return h.name }
 
-// Index counts hosts from 0 in the order in which they were added.
+// Index returns the host's zero-based position in the order of AddHost calls.
 func (h *Host) Index() int { return h.index }
 
-// IP is the host's address now.
+// IP returns the host's current address.
 func (h *Host) IP() string {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	return h.ip.String()
 }
 
-// Host returns the address at which the machine that has addr reaches this one.
+// Host returns the local address at which the machine with address addr can reach this host.
 func (h *Host) Host(addr string) (string, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -66,14 +66,14 @@ func (h *Host) Host(addr string) (string, error) {
 	return h.ip.String(), nil
 }
 
-// Position is where the host is.
+// Position returns the host's position.
 func (h *Host) Position() Point {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	return h.at
 }
 
-// Move puts the host somewhere else. A place that is none is a bug of the caller.
+// Move changes the host's position. It panics if a coordinate is not finite.
 func (h *Host) Move(to Point) {
 	if err := to.validate(); err != nil {
 		panic(err)
@@ -86,23 +86,22 @@ func (h *Host) Move(to Point) {
 	}
 }
 
-// Crash ends the host as the death of its process does: its sockets fail for
-// good, nothing that waited is sent, and nobody is told. The machine itself stays
-// on: it refuses what is sent to it, so peers' streams are reset when their next
-// segment arrives, and in a mesh it goes on relaying.
+// Crash simulates the death of the host's process. Its sockets fail permanently, queued data is
+// discarded, and peers are not notified. The machine stays on, so a peer's stream is reset when its
+// next segment arrives. In a mesh, the machine keeps relaying.
 func (h *Host) Crash() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	h.crash()
 }
 
-// PowerOff is a Crash of the whole machine: until Start it is silent. What is sent to
-// it is lost, and peers' streams are reset only when they reach it after its next Start.
+// PowerOff crashes the host and turns the machine off until Start. Traffic sent to it is lost. A
+// peer's stream is reset only when a segment reaches the host after the next Start.
 func (h *Host) PowerOff() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
-	if h.wired {
-		h.wired = false
+	if h.powered {
+		h.powered = false
 		h.net.invalidatePaths()
 	}
 	h.crash()
@@ -115,43 +114,42 @@ func (h *Host) crash() {
 	h.running = false
 	h.boot++
 	h.fail(errCrashed)
-	h.air.clear()
+	h.tx.clear()
 	if h.paused != 0 {
 		h.resume(h.net.now())
 	}
 }
 
-// Start runs the host again: sockets may be opened. On a running host it does nothing.
+// Start restarts the host, so that it can open sockets again. It has no effect on a running host.
 func (h *Host) Start() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	h.running = true
-	if !h.wired {
-		h.wired = true
+	if !h.powered {
+		h.powered = true
 		h.net.invalidatePaths()
 	}
 }
 
-// Running reports whether the host runs.
+// Running reports whether the host is running.
 func (h *Host) Running() bool {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	return h.running
 }
 
-// Pause stops everything that goes in or out for d; then it happens at once, in
-// order. It is the anomaly of Lifeguard (arXiv 1707.00788, §V). A pause during a
-// pause may make it longer, not shorter.
+// Pause holds all incoming and outgoing traffic for d, and then releases it in order. This is the
+// anomaly of Lifeguard (arXiv 1707.00788, §V). A second call can extend a pause but not shorten it.
 func (h *Host) Pause(d time.Duration) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	if until := h.net.now() + d; d > 0 && h.running && until > h.paused {
 		h.paused = until
-		h.net.plan(until, (*resumeTimer)(h))
+		h.net.schedule(until, (*resumeTimer)(h))
 	}
 }
 
-// resumeTimer ends a pause.
+// resumeTimer is the task that ends a pause.
 type resumeTimer Host
 
 func (r *resumeTimer) run(_ *Net, now time.Duration) {
@@ -166,11 +164,12 @@ func (h *Host) resume(now time.Duration) {
 		t := h.held.pop()
 		t.run(h.net, now)
 	}
-	h.pump(now)
+	h.transmit(now)
 }
 
-// holds keeps what arrives during a pause. It reports whether it did.
-func (h *Host) holds(t task) bool {
+// deferIfPaused queues t until the end of the current pause. It reports false if the host is not
+// paused.
+func (h *Host) deferIfPaused(t task) bool {
 	if h.paused == 0 {
 		return false
 	}
@@ -178,7 +177,7 @@ func (h *Host) holds(t task) bool {
 	return true
 }
 
-// fail ends all sockets, in a fixed order.
+// fail fails all sockets with err, in a deterministic order.
 func (h *Host) fail(err error) {
 	for _, port := range slices.Sorted(maps.Keys(h.ports.packets)) {
 		h.ports.packets[port].fail(err)
@@ -187,31 +186,31 @@ func (h *Host) fail(err error) {
 		h.ports.streams[port].fail(err)
 	}
 	for _, c := range slices.Clone(h.ports.conns) {
-		c.abandon(err)
+		c.abort(err)
 	}
 	for _, d := range slices.Clone(h.ports.dials) {
-		d.settle(nil, err)
+		d.complete(nil, err)
 	}
 }
 
-// ports are a host's sockets.
+// ports holds the sockets of a host.
 type ports struct {
 	packets map[uint16]*packetConn
 	streams map[uint16]*listener
 	conns   []*conn // open, or still sending after Close
 	dials   []*dial
-	used    map[uint16]int // by local port: how many streams began there
-	next    uint16         // where the search for a free port begins
+	used    map[uint16]int // number of connections on each local port
+	next    uint16         // start of the next search for a free port
 }
 
-// Ports that the system picks, as Linux does.
+// The ephemeral port range of Linux.
 const firstFree, lastFree = 32768, 60999
 
 func newPorts() ports {
 	return ports{packets: map[uint16]*packetConn{}, streams: map[uint16]*listener{}, used: map[uint16]int{}, next: firstFree}
 }
 
-// pick finds a port for which taken is false.
+// pick returns the next ephemeral port for which taken reports false.
 func (p *ports) pick(taken func(uint16) bool) (uint16, error) {
 	for range lastFree - firstFree + 1 {
 		port := p.next
@@ -225,7 +224,7 @@ func (p *ports) pick(taken func(uint16) bool) (uint16, error) {
 	return 0, errNoPort
 }
 
-// resolve reads "host:port", where the host is a name, an IP address or empty.
+// resolve parses "host:port", where host is a name, an IP address or empty.
 func (h *Host) resolve(addr string) (net.IP, uint16, error) {
 	host, text, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -250,7 +249,7 @@ func (h *Host) resolve(addr string) (net.IP, uint16, error) {
 	return nil, 0, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 }
 
-// hostAt finds the host that has an address as seen from h; nil is nobody.
+// hostAt returns the host that h reaches at ip, or nil if there is none.
 func (h *Host) hostAt(ip net.IP) *Host {
 	if ip.IsLoopback() || ip.IsUnspecified() {
 		return h
@@ -261,12 +260,12 @@ func (h *Host) hostAt(ip net.IP) *Host {
 	return h.net.byIP[[4]byte(ip)]
 }
 
-// bind checks an address to listen at and picks a port if it has none.
+// bind validates a listen address, and selects an ephemeral port if its port is 0.
 func (h *Host) bind(ctx context.Context, addr string, taken func(uint16) bool) (net.IP, uint16, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, 0, err
 	}
-	if err := h.usable(); err != nil {
+	if err := h.checkUsable(); err != nil {
 		return nil, 0, err
 	}
 	ip, port, err := h.resolve(addr)
@@ -284,8 +283,8 @@ func (h *Host) bind(ctx context.Context, addr string, taken func(uint16) bool) (
 	return ip, port, nil
 }
 
-// usable tells why sockets cannot be opened, if so.
-func (h *Host) usable() error {
+// checkUsable returns an error if the host cannot open sockets.
+func (h *Host) checkUsable() error {
 	if h.net.ended {
 		return errEnded
 	}

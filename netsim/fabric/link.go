@@ -2,24 +2,24 @@ package fabric
 
 import "time"
 
-// A link is one direction between two hosts: the numbers it has drawn, and the path
-// that packets take now.
+// A link is one direction between two hosts. It holds the state of the random draws and the current
+// path.
 type link struct {
 	from, to   *Host
 	key        key
-	packets    uint64          // drawn for so far
-	segments   uint64          // of streams, drawn for so far
-	inBadState map[uint64]bool // by a burst's key: whether the link is in the bad state now
+	packets    uint64          // sequence number of the last datagram's draws
+	segments   uint64          // sequence number of the last stream segment's draws
+	inBadState map[uint64]bool // Gilbert-Elliott state for each burst key
 	path       *path
 }
 
-// Packets and segments of a link draw from different sources.
+// The datagrams and the stream segments of a link use separate random sequences.
 const (
 	packetDraws = iota + 1
 	segmentDraws
 )
 
-// link returns the link from h to another host, or to itself.
+// link returns the link from h to the given host, which may be h itself.
 func (h *Host) link(to *Host) *link {
 	for len(h.links) <= to.index {
 		h.links = append(h.links, nil)
@@ -32,20 +32,20 @@ func (h *Host) link(to *Host) *link {
 	return l
 }
 
-// nextPacket is the key of the link's next packet.
+// nextPacket returns the random key for the link's next datagram.
 func (l *link) nextPacket() key {
 	l.packets++
 	return l.key.with(packetDraws).with(l.packets)
 }
 
-// nextSegment is the key of the link's next stream segment.
+// nextSegment returns the random key for the link's next stream segment.
 func (l *link) nextSegment() key {
 	l.segments++
 	return l.key.with(segmentDraws).with(l.segments)
 }
 
-// lost draws whether a packet is lost on p. Every burst's state moves on with every
-// packet, lost or not.
+// lost randomly decides whether a packet is lost on p. Every packet advances the state of each
+// burst model, whether or not it is lost.
 func (l *link) lost(p *path, k key) bool {
 	lost := k.hit(forLoss, p.loss)
 	for _, c := range p.losses {
@@ -53,42 +53,42 @@ func (l *link) lost(p *path, k key) bool {
 	}
 	for _, b := range p.bursts {
 		draw := k.with(b.key)
-		ill := l.inBadState[b.key]
-		if ill {
-			ill = !draw.hit(forBurst, b.End)
+		bad := l.inBadState[b.key]
+		if bad {
+			bad = !draw.hit(forBurst, b.End)
 		} else {
-			ill = draw.hit(forBurst, b.Begin)
+			bad = draw.hit(forBurst, b.Begin)
 		}
 		if l.inBadState == nil {
 			l.inBadState = map[uint64]bool{}
 		}
-		l.inBadState[b.key] = ill
-		lost = ill && draw.hit(forBurstLoss, b.Share) || lost
+		l.inBadState[b.key] = bad
+		lost = bad && draw.hit(forBurstLoss, b.Share) || lost
 	}
 	return lost
 }
 
-// delay draws how long a packet is under way on p once it is sent.
+// delay draws the propagation delay of a packet on p, including jitter.
 func (p *path) delay(k key) time.Duration {
 	d := p.latency
 	for _, j := range p.jitter {
-		d += k.wait(j.key, j.mean)
+		d += k.exponential(j.key, j.mean)
 	}
 	return d
 }
 
-// A service says when servers are done with something.
-type service struct {
-	mine    time.Duration // the first hop has been sent
-	served  time.Duration // every server has done its work: the next may follow
-	through time.Duration // it is over the last hop; each hop takes its time after the other
+// serviceTimes holds the completion times of a transmission.
+type serviceTimes struct {
+	firstHop time.Duration // the sender has transmitted the first hop
+	served   time.Duration // all servers have finished, so the next transmission may follow
+	lastHop  time.Duration // the last hop is complete, with the hops transmitted in sequence
 }
 
-// serve makes every server on p carry a number of packets with so many bytes in
-// all, and the channels on it the acknowledgements of a stream too. What is urgent goes
-// first in channels that know classes.
-func (p *path) serve(now time.Duration, packets, bytes, acks int, urgent bool) service {
-	s := service{now, now, now}
+// serve queues the given number of packets, with the given total size, on every server of p. Shared
+// channels also carry the stream's acknowledgements. Urgent traffic has priority on channels that
+// support traffic classes.
+func (p *path) serve(now time.Duration, packets, bytes, acks int, urgent bool) serviceTimes {
+	s := serviceTimes{now, now, now}
 	for i := range p.steps {
 		t := &p.steps[i]
 		work := t.work(packets, bytes)
@@ -100,23 +100,23 @@ func (p *path) serve(now time.Duration, packets, bytes, acks int, urgent bool) s
 			serve = t.servePriority
 		}
 		done := serve(now, work)
-		if i < p.own {
-			s.mine = max(s.mine, done)
+		if i < p.senderSteps {
+			s.firstHop = max(s.firstHop, done)
 		}
 		s.served = max(s.served, done)
 	}
 	for i := range p.sends {
 		t := &p.sends[i]
 		work := t.work(packets, bytes)
-		s.through += work
+		s.lastHop += work
 		t.cell.sent += work + t.work(acks, acks*tcpHeader)
 	}
-	s.through = max(s.through, s.served)
+	s.lastHop = max(s.lastHop, s.served)
 	return s
 }
 
-// crowded reports whether a downlink on p has a full queue.
-func (p *path) crowded(now time.Duration) bool {
+// queueFull reports whether a downlink on p has a full queue.
+func (p *path) queueFull(now time.Duration) bool {
 	for i := range p.steps {
 		if s := &p.steps[i]; s.limit > 0 && s.backlog(now) > s.limit {
 			return true

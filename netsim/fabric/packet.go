@@ -7,29 +7,29 @@ import (
 	"time"
 )
 
-// socketBuffer is how many bytes of packets wait to be read; more are dropped.
+// socketBuffer is the receive buffer of a datagram socket, in bytes. Further packets are dropped.
 const socketBuffer = 1 << 20
 
-// maxPacket is the largest payload of a datagram.
+// maxPacket is the maximum payload of a datagram, in bytes.
 const maxPacket = 65507
 
-// packetConn is a socket for packets.
+// A packetConn is a datagram socket.
 type packetConn struct {
 	host   *Host
-	addr   *net.UDPAddr // as bound: it may be unspecified
-	src    *net.UDPAddr // as receivers see it
+	addr   *net.UDPAddr // the bound address, possibly unspecified
+	src    *net.UDPAddr // the source address that receivers see
 	urgent bool
 
-	// All below is guarded by the network's lock.
+	// The fields below are guarded by Net.mu.
 	arrived  fifo[*packet]
-	bytes    int // of arrived
+	bytes    int // total size of arrived
 	readable condition
 	deadline time.Time
-	err      error // it is closed, or its host has crashed
+	err      error // set when the socket is closed or its host crashes
 }
 
-// ListenPacket opens a socket for packets at "host:port"; port 0 picks one. It fails
-// with EADDRINUSE if another socket of this host has the port.
+// ListenPacket opens a datagram socket at "host:port". Port 0 selects a free port. ListenPacket
+// fails with EADDRINUSE if another socket of this host is bound to the port.
 func (h *Host) ListenPacket(ctx context.Context, addr string) (net.PacketConn, error) {
 	return h.listenPacket(ctx, addr, false)
 }
@@ -54,7 +54,7 @@ func (h *Host) listenPacket(ctx context.Context, addr string, urgent bool) (net.
 
 func (p *packetConn) LocalAddr() net.Addr { return p.addr }
 
-// ReadFrom reads one packet; what does not fit into b is lost.
+// ReadFrom reads one packet. Bytes that do not fit into b are discarded.
 func (p *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	n := p.host.net
 	n.mu.Lock()
@@ -76,7 +76,7 @@ func (p *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// WriteTo sends one packet. It never blocks: a packet for which there is no room is lost.
+// WriteTo sends one packet. It never blocks: if the queue is full, the packet is dropped.
 func (p *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	n := p.host.net
 	n.mu.Lock()
@@ -116,7 +116,7 @@ func (p *packetConn) destination(addr net.Addr) (net.IP, uint16, error) {
 	return p.host.resolve(addr.String())
 }
 
-// Close ends the socket; packets on their way still go.
+// Close closes the socket. Packets that were already written are still sent.
 func (p *packetConn) Close() error {
 	n := p.host.net
 	n.mu.Lock()
@@ -137,10 +137,10 @@ func (p *packetConn) fail(err error) {
 		p.host.net.buffers.put(p.arrived.pop().data)
 	}
 	p.bytes = 0
-	p.readable.open()
+	p.readable.broadcast()
 }
 
-// SetReadDeadline makes reads fail after t; zero is never.
+// SetReadDeadline makes reads fail after t. The zero time means no deadline.
 func (p *packetConn) SetReadDeadline(t time.Time) error {
 	n := p.host.net
 	n.mu.Lock()
@@ -149,12 +149,12 @@ func (p *packetConn) SetReadDeadline(t time.Time) error {
 		return opError("set", "udp", p.addr, nil, p.err)
 	}
 	p.deadline = t
-	p.readable.open()
+	p.readable.broadcast()
 	return nil
 }
 
-// SetWriteDeadline does nothing, for writes do not block.
+// SetWriteDeadline has no effect, because writes never block.
 func (p *packetConn) SetWriteDeadline(time.Time) error { return nil }
 
-// SetDeadline is SetReadDeadline.
+// SetDeadline is equivalent to SetReadDeadline.
 func (p *packetConn) SetDeadline(t time.Time) error { return p.SetReadDeadline(t) }

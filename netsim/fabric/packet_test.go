@@ -18,7 +18,7 @@ func TestLatencyAndRate(t *testing.T) {
 		r.Rate = 1e6
 		a, b := w.host(r), w.host(plain)
 		p, q := w.packets(a), w.packets(b)
-		// 1250 bytes take 10 ms each at 1 Mbit/s, and 10 µs at the other end.
+		// Each packet of 1250 bytes takes 10 ms at 1 Mbit/s, plus 10 µs on the receiver's downlink.
 		got := w.during(q, func() { w.send(p, to(b), 3, 1222, 0) })
 		require.Len(t, got, 3)
 		for i, g := range got {
@@ -66,7 +66,7 @@ func TestLossOfPackets(t *testing.T) {
 				about(t, 0.1, float64(lost)/count, 0.1, "share lost")
 				require.EqualValues(t, lost, w.Traffic().Events[Lost])
 
-				gaps := 0 // runs of losses
+				gaps := 0 // number of loss bursts
 				for i, g := range got[1:] {
 					if g.number > got[i].number+1 {
 						gaps++
@@ -83,7 +83,8 @@ func TestLossOfPackets(t *testing.T) {
 	}
 }
 
-// What packets meet with that do not fit, or fit nobody.
+// Packets that are too large, overflow a queue or have no receiver are dropped with the right
+// reason.
 func TestFatesOfPackets(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		slow := plain
@@ -91,12 +92,12 @@ func TestFatesOfPackets(t *testing.T) {
 		a, b, off := w.host(slow), w.host(plain), w.host(plain)
 		p, q := w.packets(a), w.packets(b)
 		off.PowerOff()
-		w.send(p, to(b), 1, 1473, 0)                                          // 1501 bytes of IP
-		w.send(p, &net.UDPAddr{IP: net.IPv4(10, 0, 9, 9), Port: 1}, 1, 10, 0) // nobody
+		w.send(p, to(b), 1, 1473, 0)                                          // an IP packet of 1501 bytes
+		w.send(p, &net.UDPAddr{IP: net.IPv4(10, 0, 9, 9), Port: 1}, 1, 10, 0) // no such host
 		w.send(p, to(off), 1, 10, 0)
 		w.send(p, &net.UDPAddr{IP: net.ParseIP(b.IP()), Port: 1}, 1, 10, 0)
 		require.Empty(t, w.drain(q))
-		w.send(p, to(b), 20, 1000, 0) // one goes out at once, ten wait
+		w.send(p, to(b), 20, 1000, 0) // one is sent immediately, ten are queued
 		require.Len(t, w.drain(q), 11)
 		require.Equal(t, map[Kind]uint64{TooLarge: 1, NoRoute: 1, HostOff: 1, NoSocket: 1, QueueFull: 9, Delivered: 11}, w.Traffic().Events)
 		_, err := p.WriteTo(make([]byte, 65508), to(b))
@@ -104,7 +105,7 @@ func TestFatesOfPackets(t *testing.T) {
 	})
 }
 
-// Many senders fill one downlink; what waits for it is bounded too.
+// Many senders can saturate one downlink, whose queue is also limited.
 func TestDownlinkQueue(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		slow := plain
@@ -150,7 +151,7 @@ func TestPacketSockets(t *testing.T) {
 		require.Equal(t, time.Second, time.Since(began))
 
 		require.NoError(t, q.SetReadDeadline(time.Time{}))
-		time.AfterFunc(time.Second, func() { _ = q.Close() }) // the read below sees it
+		time.AfterFunc(time.Second, func() { _ = q.Close() }) // unblocks the read below
 		_, _, err = q.ReadFrom(buf)
 		require.ErrorIs(t, err, net.ErrClosed)
 		require.ErrorIs(t, q.Close(), net.ErrClosed)
@@ -182,12 +183,12 @@ func TestLoopback(t *testing.T) {
 	})
 }
 
-// One more packet on one link, or one fault less, changes the fate of no other packet.
+// Adding a packet on one link, or removing a fault, does not affect any other packet.
 func TestDrawsAreIndependent(t *testing.T) {
 	run := func(t *testing.T, extra bool, faults ...Fault) (fates []int) {
 		bubble(t, Config{Seed: 9}, func(t *testing.T, w world) {
 			r := plain
-			r.Rate, r.Jitter = 1e15, 2*time.Millisecond // rates are shared, so they would move times a little
+			r.Rate, r.Jitter = 1e15, 2*time.Millisecond // a shared rate would shift the times slightly
 			a, b, c := w.host(r), w.host(r), w.host(r)
 			pa, pb, pc := w.packets(a), w.packets(b), w.packets(c)
 			for _, f := range faults {
@@ -211,7 +212,7 @@ func TestDrawsAreIndependent(t *testing.T) {
 	loss := Loss{Share: 0.3}
 	want := run(t, false, loss)
 	require.InDelta(t, 140, len(want), 20)
-	// The first packet is as long as the extra ones.
+	// The first packet has the same length as the extra ones.
 	without := func(fates []int) []int {
 		return slices.DeleteFunc(slices.Clone(fates), func(f int) bool { return f&1023 == 10 })
 	}

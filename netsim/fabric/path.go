@@ -6,44 +6,44 @@ import (
 	"time"
 )
 
-// A path is what one direction between two hosts is like just now: the sum of its
-// hops and of the faults that lie over it.
+// A path holds the current properties of one direction between two hosts. It combines the hops of
+// the route and the faults that cover them.
 type path struct {
-	version uint64        // of the network when it was made
-	until   time.Duration // it must be made again then, for its route may be old
+	version uint64        // Net.version when the path was computed
+	until   time.Duration // when the path must be recomputed, because its route may be stale
 
-	ok      bool
-	why     Kind // it is not ok
-	hops    []*Host
-	steps   []step // servers that a packet needs, each once; the sender's first
-	own     int    // how many steps are the sender's: it waits for them before it sends more
-	sends   []send // for the counters: whose cell each transmission began in
-	latency time.Duration
-	jitter  []jitter
-	loss    float64  // by the hops themselves
-	losses  []chance // by faults
-	bursts  []burst
-	copies  []chance // duplicates
-	flips   []chance // corruptions
-	late    []late   // reorderings
-	mtu     int
-	clog    *activeFault // what holds everything back, or nil
-	slow    []float64    // by hop: how many times longer it takes to send
+	ok          bool
+	why         Kind // the reason if ok is false
+	hops        []*Host
+	steps       []step // the servers that a packet uses, without duplicates; the sender's come first
+	senderSteps int    // number of leading steps that the sender waits for before it sends more
+	sends       []send // the originating cell of each transmission, for airtime statistics
+	latency     time.Duration
+	jitter      []jitter
+	loss        float64       // loss rate of the hops themselves
+	losses      []probability // losses caused by faults
+	bursts      []burst
+	copies      []probability // duplicates
+	flips       []probability // corruptions
+	late        []late        // reorderings
+	mtu         int
+	clog        *activeFault // the Clog that holds all traffic, or nil
+	slow        []float64    // for each hop, the factor on its transmission time
 
-	hop      int    // while a fault is laid over p: the hop it covers, or -1 for all
-	affected uint64 // what the same fault has drawn keys for
+	hop      int    // while a fault is being applied: the covered hop, or -1 for the whole path
+	affected uint64 // number of keys derived for the fault that is being applied
 }
 
-// A step is a server on a path and what a packet costs there.
+// A step is a server on a path, with the cost of a packet on that server.
 type step struct {
 	*server
 	cost
-	shared  bool          // a radio channel, where acknowledgements need time too
-	classes bool          // what is urgent goes first
-	limit   time.Duration // the backlog at which packets are dropped; zero is none
+	shared  bool          // a radio channel, where acknowledgements also use airtime
+	classes bool          // urgent traffic has priority
+	limit   time.Duration // the backlog above which packets are dropped; zero means unlimited
 }
 
-// A cost is the time for a packet and for each of its bytes.
+// A cost is a transmission time per packet and per byte.
 type cost struct {
 	packet time.Duration
 	byte   float64 // nanoseconds
@@ -58,14 +58,14 @@ type send struct {
 	cost
 }
 
-// A jitter is one exponentially distributed part of a delay, with the key of its draws.
+// A jitter is an exponentially distributed component of a delay, with its random key.
 type jitter struct {
 	key  uint64
 	mean time.Duration
 }
 
-// A chance is a fault's probability, with the key of its draws.
-type chance struct {
+// A probability is the rate of a fault, with its random key.
+type probability struct {
 	key   uint64
 	share float64
 }
@@ -76,26 +76,26 @@ type burst struct {
 }
 
 type late struct {
-	chance
+	probability
 	by time.Duration
 }
 
-// loopback is the way from a host to itself.
+// loopback is the latency from a host to itself.
 const loopback = 10 * time.Microsecond
 
-// now returns the path of l as things are now.
-func (l *link) now(now time.Duration) *path {
+// currentPath returns the path of l, recomputing it if it is stale.
+func (l *link) currentPath(currentPath time.Duration) *path {
 	n := l.from.net
-	if l.path == nil || l.path.version != n.version || now >= l.path.until {
-		l.path = n.findPath(l, now)
+	if l.path == nil || l.path.version != n.version || currentPath >= l.path.until {
+		l.path = n.findPath(l, currentPath)
 	}
 	return l.path
 }
 
-// findPath makes the path of l, with all that it costs.
+// findPath computes the path of l, including its servers and their costs.
 func (n *Net) findPath(l *link, now time.Duration) *path {
 	hops, until := n.route(l.from, l.to, now)
-	p := n.sketch(l.from, l.to, hops)
+	p := n.basePath(l.from, l.to, hops)
 	p.version, p.until = n.version, until
 	if !p.ok {
 		return p
@@ -106,8 +106,8 @@ func (n *Net) findPath(l *link, now time.Duration) *path {
 	return p
 }
 
-// sketch is the path from a to b over these hops, but for the servers it needs.
-func (n *Net) sketch(a, b *Host, hops []*Host) *path {
+// basePath computes the path from a to b over the given hops, without its servers.
+func (n *Net) basePath(a, b *Host, hops []*Host) *path {
 	p := &path{ok: true, mtu: math.MaxUint16, hops: hops}
 	switch {
 	case a == b:
@@ -132,8 +132,8 @@ func (p *path) refuse(why Kind) *path {
 	return p
 }
 
-// overlay lets a fault affect p: once for each hop it covers, and if there is none,
-// once for the ends.
+// overlay applies f to each hop of p that it covers. If f covers no hop but covers the endpoints,
+// it is applied once to the whole path.
 func (p *path) overlay(f *activeFault, from, to int) {
 	hit := false
 	p.affected = 0
@@ -148,8 +148,8 @@ func (p *path) overlay(f *activeFault, from, to int) {
 	}
 }
 
-// signal reports whether b hears a at all, and the share of packets lost by
-// distance. It looks at places and radios only.
+// signal returns the loss rate due to distance, and reports whether b is in range of a. It
+// considers only positions and radios.
 func signal(a, b *Host) (lost float64, ok bool) {
 	if a.radio.Range == 0 || b.radio.Range == 0 {
 		return 0, a.radio.Range == b.radio.Range
@@ -158,14 +158,14 @@ func signal(a, b *Host) (lost float64, ok bool) {
 	return distanceLoss(d, a.radio.Range), a.radio.Name == b.radio.Name && d < a.radio.Range
 }
 
-// addHop adds the hop from a to b to p.
+// addHop adds the latency, jitter, loss and MTU of the hop from a to b to p.
 func (p *path) addHop(a, b *Host) {
 	far, ok := signal(a, b)
 	switch {
 	case !ok:
 		p.refuse(NoRoute)
 		return
-	case !a.wired, b != p.hops[len(p.hops)-1] && !b.wired: // a relay without power
+	case !a.powered, b != p.hops[len(p.hops)-1] && !b.powered: // the sender or a relay is powered off
 		p.refuse(HostOff)
 		return
 	}
@@ -183,12 +183,13 @@ func (p *path) addHop(a, b *Host) {
 	p.mtu = min(p.mtu, from.MTU, to.MTU)
 }
 
-// addSteps adds what the hop from a to b makes busy, slow times longer than it should.
+// addSteps adds the servers that the hop from a to b occupies. Their cost per byte is multiplied by
+// slow.
 func (n *Net) addSteps(p *path, slow float64, a, b *Host) {
 	from, to := radios(a, b)
 	up := costOf(from.Rate/slow, from.Overhead)
 	if from.Shared {
-		n.disturbed(a, b, func(c *cell) { p.step(step{server: &c.server, cost: up, shared: true, classes: from.Classes}) })
+		n.forEachOccupiedCell(a, b, func(c *cell) { p.step(step{server: &c.server, cost: up, shared: true, classes: from.Classes}) })
 		p.sends = append(p.sends, send{n.cell(n.square(a)), up})
 		if d := from.Duty; d > 0 {
 			p.step(step{server: &a.up, cost: cost{time.Duration(float64(up.packet) / d), up.byte / d}})
@@ -196,20 +197,20 @@ func (n *Net) addSteps(p *path, slow float64, a, b *Host) {
 	} else {
 		p.step(step{server: &a.up, cost: up})
 	}
-	if p.own == 0 {
-		p.own = len(p.steps)
+	if p.senderSteps == 0 {
+		p.senderSteps = len(p.steps)
 	}
 	switch {
 	case !to.Shared:
 		down := costOf(cmp.Or(to.Down, to.Rate)/slow, to.Overhead)
 		p.step(step{server: &b.down, cost: down, limit: down.work(0, to.Queue)})
-	case from.Name != to.Name: // it hears the last stretch in its own channel
+	case from.Name != to.Name: // the last stretch uses the receiver's own channel
 		down := costOf(to.Rate/slow, to.Overhead)
-		n.disturbed(b, b, func(c *cell) { p.step(step{server: &c.server, cost: down, shared: true, classes: to.Classes}) })
+		n.forEachOccupiedCell(b, b, func(c *cell) { p.step(step{server: &c.server, cost: down, shared: true, classes: to.Classes}) })
 	}
 }
 
-// radios are those of both ends of the hop from a to b.
+// radios returns the radios at both ends of the hop from a to b, after Config.Tune.
 func radios(a, b *Host) (from, to *Radio) {
 	tune := a.net.cfg.Tune
 	if tune == nil {
@@ -224,7 +225,7 @@ func costOf(bitsPerSecond float64, overhead time.Duration) cost {
 	return cost{overhead, 8e9 / bitsPerSecond}
 }
 
-// step adds s, or its cost where p needs the server already.
+// step appends s to p. If p already uses the server, the costs are added instead.
 func (p *path) step(s step) {
 	for i := range p.steps {
 		if have := &p.steps[i]; have.server == s.server {
@@ -236,18 +237,18 @@ func (p *path) step(s step) {
 	p.steps = append(p.steps, s)
 }
 
-// What an IP packet has beside its payload, in bytes.
+// Packet sizes in bytes. The headers include the IP header.
 const (
 	udpHeader = 28
 	tcpHeader = 40
 	minMTU    = 68 // RFC 791
 )
 
-// mss is how many bytes of a stream fit into a packet.
+// mss returns the maximum segment size: the stream payload of one packet, in bytes.
 func (p *path) mss() int { return min(p.mtu-tcpHeader, 1460) }
 
-// meanLoss is the share of packets lost in the long run; streams, which send every
-// packet again, feel a flipped bit as a loss.
+// meanLoss returns the long-run loss rate. Corruption counts as loss, because streams retransmit
+// corrupted packets.
 func (p *path) meanLoss() float64 {
 	pass := 1 - p.loss
 	for _, c := range p.losses {
@@ -262,7 +263,7 @@ func (p *path) meanLoss() float64 {
 	return 1 - pass
 }
 
-// oneWay is the mean time under way, without queues.
+// oneWay returns the mean one-way delay, excluding queueing.
 func (p *path) oneWay() time.Duration {
 	d := p.latency
 	for _, j := range p.jitter {
@@ -271,8 +272,8 @@ func (p *path) oneWay() time.Duration {
 	return d
 }
 
-// slowest is the time that a byte takes at the narrowest place, in nanoseconds.
-func (p *path) slowest() float64 {
+// bottleneckCost returns the transmission time of one byte at the bottleneck, in nanoseconds.
+func (p *path) bottleneckCost() float64 {
 	var most float64
 	for i := range p.steps {
 		most = max(most, p.steps[i].byte)

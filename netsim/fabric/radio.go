@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A Point is a place in the world, in metres.
+// A Point is a position in metres.
 type Point struct{ X, Y, Z float64 }
 
 func (p Point) validate() error {
@@ -24,15 +24,15 @@ func (p Point) distance(q Point) float64 {
 	return math.Sqrt((p.X-q.X)*(p.X-q.X) + (p.Y-q.Y)*(p.Y-q.Y) + (p.Z-q.Z)*(p.Z-q.Z))
 }
 
-// A Burst makes losses come together (Gilbert 1960, Elliott 1963): a link is good or
-// bad, and loses Share of its packets meanwhile.
+// A Burst models correlated losses (Gilbert 1960, Elliott 1963). A link alternates between a good
+// and a bad state, and loses packets in the bad state.
 type Burst struct {
-	Begin float64 // chance, per packet, that a link in the good state turns bad
-	End   float64 // chance, per packet, that it turns good again; 1/End is the mean length
-	Share float64 // of packets lost in the bad state
+	Begin float64 // probability per packet of changing from the good to the bad state
+	End   float64 // probability per packet of changing back; 1/End is the mean burst length
+	Share float64 // loss rate in the bad state
 }
 
-// mean is the share of packets lost in the long run.
+// mean returns the long-run loss rate.
 func (b Burst) mean() float64 {
 	if b.Begin == 0 {
 		return 0
@@ -49,48 +49,51 @@ func (b Burst) validate() error {
 
 func isShare(v float64) bool { return v >= 0 && v <= 1 } // false for NaN
 
-// A Radio is how a host is attached, and what a single hop between two hosts of the
-// kind is like. Copy a preset and change it at will.
+// A Radio describes a host's network interface, and the properties of one hop between two hosts
+// with that interface. Start from a copy of a preset.
 type Radio struct {
-	// Name names the kind. Hosts with a range hear those of their own kind alone.
+	// Name identifies the radio type. Hosts with a limited range can reach only hosts of the same
+	// type.
 	Name string
-	// Range is how many metres this host is heard from; zero means everywhere, as
-	// through a switch or a provider. From 80 % of it on loss rises smoothly to one.
+	// Range is the transmission range in metres. Zero means unlimited, as through a switch or a
+	// provider. From 80 % of the range, the loss rate rises smoothly to 1.
 	Range float64
-	// Shared is set where hosts near each other share a channel and so Rate; else each
+	// Shared means that nearby hosts share one channel, and therefore Rate. Otherwise, each host
 	// has an uplink of Rate and a downlink of Down.
 	Shared bool
-	// Classes is set where stations whose packets are urgent win the shared channel
-	// before others: WMM, the access categories of IEEE 802.11e. See Host.Urgent.
+	// Classes means that urgent packets have priority on the shared channel, as with WMM, the
+	// access categories of IEEE 802.11e. See Host.Urgent.
 	Classes bool
-	// Rate is in bits per second; Down too, and zero is Rate.
+	// Rate and Down are in bits per second. If Down is zero, Rate is used.
 	Rate, Down float64
-	// Overhead is the airtime or line time of a packet beside its bytes: preamble,
-	// waiting for one's turn, acknowledgement.
+	// Overhead is the fixed transmission time of each packet: preamble, channel contention and
+	// link-layer acknowledgement.
 	Overhead time.Duration
-	// Latency of a hop; between two kinds each end contributes half of its own.
+	// Latency is the delay of one hop. Between different radio types, the mean of both ends is
+	// used.
 	Latency time.Duration
-	// Jitter is the mean of what is added to Latency, exponentially distributed.
+	// Jitter is the mean of an exponentially distributed delay that is added to Latency.
 	Jitter time.Duration
-	// Loss is the share of packets lost at a good distance; between two kinds each
-	// end contributes half. Burst, if set, is beside it; the sender's counts.
+	// Loss is the loss rate at close range. Between different radio types, the mean of both ends is
+	// used. The sender's Burst, if set, causes additional losses.
 	Loss  float64
 	Burst Burst
-	// MTU is the largest IP packet in bytes. Larger packets are dropped; streams
-	// keep below it.
+	// MTU is the maximum size of an IP packet in bytes. Larger datagrams are dropped. Streams size
+	// their packets to fit.
 	MTU int
-	// Queue bounds the bytes of packets that wait to be sent, and of those that wait
-	// for somebody's downlink; what comes then is dropped.
+	// Queue is the size in bytes of the send queue, and of the queue in front of the host's
+	// downlink. Packets that do not fit are dropped.
 	Queue int
-	// Duty is the share of time a host may send at most; zero is no limit.
+	// Duty is the duty cycle: the maximum fraction of time that a host may transmit. Zero means no
+	// limit.
 	Duty float64
 }
 
-// The presets: datasheet class, to be tuned for the radio at hand.
+// The presets use typical datasheet values. Tune them to match the actual radio.
 var (
 	// LAN is a gigabit switch.
 	LAN = Radio{Name: "lan", Rate: 1e9, Latency: 200 * time.Microsecond, Jitter: 20 * time.Microsecond, MTU: 1500, Queue: 512 << 10}
-	// WiFiMesh is 802.11s/n between robots: 20 Mbit/s on one hop, 1/h of it after h.
+	// WiFiMesh is 802.11s/n between robots: 20 Mbit/s over one hop, and 1/h of that over h hops.
 	WiFiMesh = Radio{Name: "wifi-mesh", Range: 150, Shared: true, Classes: true, Rate: 20e6, Overhead: 100 * time.Microsecond,
 		Latency: 3 * time.Millisecond, Jitter: time.Millisecond, Loss: 0.02, MTU: 1500, Queue: 128 << 10}
 	// Tactical is a military or industrial MANET radio.
@@ -102,24 +105,24 @@ var (
 	// XBee900 is a 900 MHz modem at its higher rate, IP adapted to its frames.
 	XBee900 = Radio{Name: "xbee-900", Range: 10000, Shared: true, Rate: 200e3, Overhead: 5 * time.Millisecond,
 		Latency: 100 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.05, MTU: 1280, Queue: 16 << 10}
-	// Crazyradio is the 2.4 GHz dongle of small drones: 2 Mbit/s for all.
+	// Crazyradio is the 2.4 GHz dongle of small drones. All hosts share 2 Mbit/s.
 	Crazyradio = Radio{Name: "crazyradio", Range: 50, Shared: true, Rate: 2e6, Overhead: 200 * time.Microsecond,
 		Latency: 1500 * time.Microsecond, Jitter: 200 * time.Microsecond, Loss: 0.02, MTU: 1280, Queue: 32 << 10}
-	// LoRa carries signed beacons and nothing else; Europe allows 1 % of the time.
+	// LoRa is fast enough only for signed beacons. Europe allows a duty cycle of 1 %.
 	LoRa = Radio{Name: "lora", Range: 8000, Shared: true, Rate: 5e3, Overhead: 50 * time.Millisecond,
 		Latency: 300 * time.Millisecond, Jitter: 100 * time.Millisecond, Loss: 0.1, MTU: 1280, Queue: 4 << 10, Duty: 0.01}
-	// LTE is a mobile phone network, through its provider.
+	// LTE is a cellular network, routed through the provider.
 	LTE = Radio{Name: "lte", Rate: 10e6, Latency: 50 * time.Millisecond, Jitter: 10 * time.Millisecond, Loss: 0.01, MTU: 1500, Queue: 256 << 10}
 	// Satellite is a link over a geostationary satellite.
 	Satellite = Radio{Name: "satellite", Rate: 1e6, Latency: 600 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.01, MTU: 1500, Queue: 128 << 10}
 )
 
-// Presets lists the presets.
+// Presets returns all preset radios.
 func Presets() []Radio {
 	return []Radio{LAN, WiFiMesh, Tactical, XBee, XBee900, Crazyradio, LoRa, LTE, Satellite}
 }
 
-// Preset returns the preset of a name; ok is false if there is none.
+// Preset returns the preset with the given name, and reports whether it exists.
 func Preset(name string) (r Radio, ok bool) {
 	all := Presets()
 	i := slices.IndexFunc(all, func(r Radio) bool { return r.Name == name })
@@ -131,31 +134,31 @@ func Preset(name string) (r Radio, ok bool) {
 
 func (r Radio) validate() error {
 	var errs []error
-	complain := func(ok bool, what string, v any) {
+	check := func(ok bool, what string, v any) {
 		if !ok {
 			errs = append(errs, fmt.Errorf("fabric: radio %q: %s cannot be %v", r.Name, what, v))
 		}
 	}
-	complain(r.Name != "", "the name", "empty")
-	complain(r.Range >= 0 && !math.IsInf(r.Range, 0), "the range", r.Range)
-	complain(r.Rate > 0 && !math.IsInf(r.Rate, 0), "the rate", r.Rate)
-	complain(r.Down >= 0 && !math.IsInf(r.Down, 0), "the downlink's rate", r.Down)
-	complain(!r.Shared || r.Down == 0, "the downlink's rate of a shared channel", r.Down)
-	complain(r.Overhead >= 0, "the overhead", r.Overhead)
-	complain(r.Latency >= 0, "the latency", r.Latency)
-	complain(r.Jitter >= 0, "the jitter", r.Jitter)
-	complain(isShare(r.Loss), "the loss", r.Loss)
-	complain(r.MTU >= minMTU, "the MTU", r.MTU)
-	complain(r.Queue > 0, "the queue", r.Queue)
-	complain(isShare(r.Duty), "the duty", r.Duty)
+	check(r.Name != "", "the name", "empty")
+	check(r.Range >= 0 && !math.IsInf(r.Range, 0), "the range", r.Range)
+	check(r.Rate > 0 && !math.IsInf(r.Rate, 0), "the rate", r.Rate)
+	check(r.Down >= 0 && !math.IsInf(r.Down, 0), "the downlink's rate", r.Down)
+	check(!r.Shared || r.Down == 0, "the downlink's rate of a shared channel", r.Down)
+	check(r.Overhead >= 0, "the overhead", r.Overhead)
+	check(r.Latency >= 0, "the latency", r.Latency)
+	check(r.Jitter >= 0, "the jitter", r.Jitter)
+	check(isShare(r.Loss), "the loss", r.Loss)
+	check(r.MTU >= minMTU, "the MTU", r.MTU)
+	check(r.Queue > 0, "the queue", r.Queue)
+	check(isShare(r.Duty), "the duty", r.Duty)
 	return errors.Join(append(errs, r.Burst.validate())...)
 }
 
-// fullRange is the share of its range up to which a radio is heard well.
+// fullRange is the fraction of a radio's range within which distance causes no loss.
 const fullRange = 0.8
 
-// distanceLoss is the share of packets lost by distance: 0 up to fullRange of the
-// range, 1 from the range on, smooth in between.
+// distanceLoss returns the loss rate due to distance. It rises smoothly from 0 at fullRange*reach
+// to 1 at reach.
 func distanceLoss(distance, reach float64) float64 {
 	x := (distance/reach - fullRange) / (1 - fullRange)
 	x = min(max(x, 0), 1)

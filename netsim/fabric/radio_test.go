@@ -25,7 +25,7 @@ func TestGreyZone(t *testing.T) {
 	}
 }
 
-// Ranges differ: one is heard farther than the other.
+// Radios with different ranges create a one-way link.
 func TestOneWayByPower(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		loud := channel
@@ -40,7 +40,7 @@ func TestOneWayByPower(t *testing.T) {
 	})
 }
 
-// goodput is what a stream over the chain of h hops gets.
+// goodput returns the throughput of a stream over a chain with the given number of hops.
 func goodput(t *testing.T, cfg Config, hops int, spacing float64) (bytesPerSecond float64) {
 	bubble(t, cfg, func(t *testing.T, w world) {
 		r := channel
@@ -67,7 +67,7 @@ func TestMeshSharesTheAir(t *testing.T) {
 	require.Less(t, far, one/3)
 }
 
-// Two pairs in one neighbourhood share the channel; far apart they do not.
+// Two nearby pairs share the channel, and distant pairs do not.
 func TestCells(t *testing.T) {
 	for distance, share := range map[float64]float64{30: 0.5, 5000: 1} {
 		t.Run(fmt.Sprint(distance), func(t *testing.T) {
@@ -87,7 +87,7 @@ func TestCells(t *testing.T) {
 	}
 }
 
-// A hop into the next square costs no more than one within a square.
+// A hop into the next grid square costs no more than one within a square.
 func TestHopOverABorder(t *testing.T) {
 	for _, x := range []float64{10, 90, 110} {
 		bubble(t, Config{}, func(t *testing.T, w world) {
@@ -98,7 +98,7 @@ func TestHopOverABorder(t *testing.T) {
 	}
 }
 
-// Acknowledgements need airtime too: one for every second packet.
+// Acknowledgements use airtime too, one for every second packet.
 func TestAcknowledgementsCost(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		r := channel
@@ -110,7 +110,7 @@ func TestAcknowledgementsCost(t *testing.T) {
 	})
 }
 
-// A duty of a tenth leaves the channel silent for nine tenths.
+// With a duty cycle of 10 %, the channel is idle for 90 % of the time.
 func TestDutyAndAirtime(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		r := channel
@@ -165,7 +165,7 @@ func TestStar(t *testing.T) {
 	})
 }
 
-// A mesh finds a way around a relay that is gone, within the time its routing needs.
+// A mesh routes around a failed relay within the route lag.
 func TestMeshHeals(t *testing.T) {
 	bubble(t, Config{Routing: Mesh}, func(t *testing.T, w world) {
 		a, relay, b := w.host(channel), w.host(channel, 70, 30), w.host(channel, 140)
@@ -191,7 +191,7 @@ func TestMeshHeals(t *testing.T) {
 	})
 }
 
-// Of a bad hop and two good ones a mesh prefers the two.
+// A mesh prefers two good hops to one lossy hop.
 func TestMeshAvoidsTheGreyZone(t *testing.T) {
 	bubble(t, Config{Routing: Mesh, Seed: 1}, func(t *testing.T, w world) {
 		a, b := w.host(channel), w.host(channel, 92)
@@ -219,8 +219,8 @@ func TestMixedRadios(t *testing.T) {
 	})
 }
 
-// In a channel that knows classes an urgent packet does not wait for those of all
-// others; in one that does not, it does. No channel carries more for it.
+// An urgent packet bypasses the queue only on a channel with traffic classes. Priority does not
+// increase the channel's capacity.
 func TestUrgentGoesFirst(t *testing.T) {
 	const pairs, size = 8, 256 << 10
 	took := map[bool]time.Duration{}
@@ -243,7 +243,7 @@ func TestUrgentGoesFirst(t *testing.T) {
 			for _, e := range ends {
 				go func() { done <- w.transfer(e[0], e[1], size) }()
 			}
-			time.Sleep(100 * time.Millisecond) // of virtual time: the channel is full
+			time.Sleep(100 * time.Millisecond) // let the channel saturate
 			took[classes] = w.transfer(c, s, 100)
 			last := time.Duration(0)
 			for range pairs {

@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// A key names one source of random numbers: the n-th packet on a directed link, for
-// one purpose. Draws are hashes of it, not a sequence, so nothing that happens
-// elsewhere moves them.
+// A key identifies a source of random numbers, such as the n-th packet on a directed link. Draws
+// are hashes of the key and a purpose, not elements of a sequence, so unrelated events do not
+// affect them.
 type key uint64
 
-// What a number is drawn for.
+// The purposes of random draws.
 const (
 	forLoss = iota + 1
 	forBurst
 	forBurstLoss
 	forRetry
-	forJitter     // and the numbers after it, one for each hop
-	forFault  = 0 // a fault has a key of its own
+	forJitter     // this and the following values, one per hop
+	forFault  = 0 // each fault has its own key
 )
 
 // mix is the output function of splitmix64 (Steele, Lea and Flood, OOPSLA 2014).
@@ -28,17 +28,17 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// with derives a key.
+// with derives a new key from k and x.
 func (k key) with(x uint64) key { return key(mix(uint64(k) ^ mix(x))) }
 
-// float is a number in [0, 1).
+// float returns a uniformly distributed number in [0, 1).
 func (k key) float(purpose uint64) float64 { return float64(k.with(purpose)>>11) / (1 << 53) }
 
-// hit is true with probability p.
+// hit returns true with probability p.
 func (k key) hit(purpose uint64, p float64) bool { return p > 0 && k.float(purpose) < p }
 
-// wait is exponentially distributed with the given mean.
-func (k key) wait(purpose uint64, mean time.Duration) time.Duration {
+// exponential returns an exponentially distributed duration with the given mean.
+func (k key) exponential(purpose uint64, mean time.Duration) time.Duration {
 	if mean == 0 {
 		return 0
 	}

@@ -7,8 +7,9 @@ import (
 	"slices"
 )
 
-// Renumber gives the host another address, 10.n.a.b with n counted up, as a new lease or
-// another access point does. Its streams are not told: nothing passes over them any more.
+// Renumber assigns the host a new address, as a new DHCP lease or another access point would. The
+// address is 10.n.a.b, where n counts the changes. Open streams are not notified and stop carrying
+// data.
 func (h *Host) Renumber() error {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -35,27 +36,27 @@ func (h *Host) Renumber() error {
 
 // WatchAddress calls changed after each Renumber, until ctx ends.
 func (h *Host) WatchAddress(ctx context.Context, changed func()) {
-	told := make(chan struct{}, 1)
+	notify := make(chan struct{}, 1)
 	h.net.mu.Lock()
-	h.watchers = append(h.watchers, told)
+	h.watchers = append(h.watchers, notify)
 	h.net.mu.Unlock()
 	defer func() {
 		h.net.mu.Lock()
 		defer h.net.mu.Unlock()
-		h.watchers = slices.DeleteFunc(h.watchers, func(w chan struct{}) bool { return w == told })
+		h.watchers = slices.DeleteFunc(h.watchers, func(w chan struct{}) bool { return w == notify })
 	}()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-told:
+		case <-notify:
 			changed()
 		}
 	}
 }
 
-// addressGone reports whether an end of the stream is at an address that its host no longer
-// has.
+// addressGone reports whether the host at either end has changed its address since the stream was
+// opened.
 func (h *halfStream) addressGone() bool {
 	if h.from.host == h.to.host {
 		return false

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A host that gets another address is found there and nowhere else. Its streams are not
-// told; those within the host go on.
+// A renumbered host is reachable only at its new address. Its streams stall silently, except for
+// loopback streams.
 func TestRenumber(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		a, b := w.host(LAN), w.host(LAN)

@@ -6,45 +6,45 @@ import (
 	"time"
 )
 
-// hopPenalty is the share of a route's worth that each hop takes, beside what it
-// loses: of two routes that lose alike, the shorter one needs less airtime. It is that of
-// batman-adv, 30 of 255.
+// hopPenalty is the fraction by which each hop reduces the quality of a route, in addition to its
+// losses. Of two routes with equal loss, the shorter one is preferred because it needs less
+// airtime. The value is that of batman-adv.
 const hopPenalty = 30.0 / 255
 
-// A graph is who hears whom, as a mesh's routing protocol has learned it.
+// A graph is the mesh topology as the routing protocol has learned it.
 type graph struct {
-	version uint64    // of the network then
-	next    [][]hop   // by host: who hears it, by index
-	trees   [][]*Host // by host: for each other one, who comes before it on the way there; nil until asked for
+	version uint64    // Net.version when the graph was built
+	next    [][]hop   // outgoing edges of each host, ordered by index
+	trees   [][]*Host // shortest-path tree of each host, as predecessors; computed lazily
 }
 
-// A hop leads to a host that hears another. Its cost is -ln of its worth, the share of
-// packets that pass times what the penalty leaves, so that costs add up as worths
-// multiply: the way with the least cost is the one that B.A.T.M.A.N. IV takes by its
-// transmit quality.
+// A hop is an edge to a host in range. Its quality is the delivery rate times (1 - hopPenalty), and
+// its cost is -ln(quality), so that adding costs multiplies qualities. The cheapest route is then
+// the one that B.A.T.M.A.N. IV selects by transmit quality.
 type hop struct {
 	to   *Host
 	cost float64
 }
 
-// route lists the hosts from a to b, both included; it is empty if there is no
-// way. It holds until the returned time, unless the network changes before.
+// route returns the hosts on the route from a to b, including both, or nil if there is no route.
+// The route is valid until the returned time, unless the network changes first.
 func (n *Net) route(a, b *Host, now time.Duration) (hops []*Host, until time.Duration) {
 	if n.cfg.Routing != Mesh || n.direct(a, b) {
-		return n.fixed(a, b), never
+		return n.staticRoute(a, b), never
 	}
 	old := n.graph != nil && n.graph.version != n.version
 	if until = n.changed + n.cfg.RouteLag; old && now < until {
-		return n.graph.way(a, b), until
+		return n.graph.shortestPath(a, b), until
 	}
 	if n.graph == nil || old {
-		n.graph = n.learn()
+		n.graph = n.buildGraph()
 	}
-	return n.graph.way(a, b), never
+	return n.graph.shortestPath(a, b), never
 }
 
-// fixed is the way that needs no learning.
-func (n *Net) fixed(a, b *Host) []*Host {
+// staticRoute returns the route that needs no routing protocol: direct, or through the hub of a
+// star.
+func (n *Net) staticRoute(a, b *Host) []*Host {
 	hub := n.named[n.cfg.Hub]
 	switch {
 	case n.cfg.Routing == Star && hub == nil && a != b:
@@ -55,15 +55,15 @@ func (n *Net) fixed(a, b *Host) []*Host {
 	return []*Host{a, b}
 }
 
-// direct reports whether one hop is the best way from a to b: it loses less than a
-// second hop would cost.
+// direct reports whether a single hop is the best route from a to b, because its loss is below the
+// penalty of a second hop.
 func (n *Net) direct(a, b *Host) bool {
 	lost, ok := signal(a, b)
 	return a == b || ok && lost <= hopPenalty && !n.blocked(a, b)
 }
 
-// learn asks every host whom it hears.
-func (n *Net) learn() *graph {
+// buildGraph computes the current mesh topology.
+func (n *Net) buildGraph() *graph {
 	g := &graph{version: n.version, next: make([][]hop, len(n.hosts)), trees: make([][]*Host, len(n.hosts))}
 	for i, a := range n.hosts {
 		for _, b := range n.hosts {
@@ -78,10 +78,10 @@ func (n *Net) learn() *graph {
 	return g
 }
 
-// way is the best way from a to b.
-func (g *graph) way(a, b *Host) []*Host {
+// shortestPath returns the cheapest route from a to b, or nil if there is none.
+func (g *graph) shortestPath(a, b *Host) []*Host {
 	if max(a.index, b.index) >= len(g.trees) {
-		return nil // nobody has heard of it yet
+		return nil // the host was added after the graph was built
 	}
 	if g.trees[a.index] == nil {
 		g.trees[a.index] = dijkstra(a, g.next)
@@ -99,8 +99,8 @@ func (g *graph) way(a, b *Host) []*Host {
 	return out
 }
 
-// dijkstra searches the best ways from a to all (Dijkstra 1959); ties go to the host that
-// was reached first, by lower index.
+// dijkstra returns the shortest-path tree from a (Dijkstra 1959). Ties go to the host that was
+// reached first, and then to the lower index.
 func dijkstra(a *Host, next [][]hop) (prev []*Host) {
 	prev = make([]*Host, len(next))
 	cost := make([]float64, len(next))
@@ -108,20 +108,20 @@ func dijkstra(a *Host, next [][]hop) (prev []*Host) {
 		cost[i] = math.Inf(1)
 	}
 	var todo frontier
-	todo.push(reached{0, a, a})
+	todo.push(searchNode{0, a, a})
 	for len(todo) > 0 {
 		r := todo.pop()
 		if prev[r.at.index] != nil {
-			continue // by a better way before
+			continue // already reached by a cheaper route
 		}
 		prev[r.at.index] = r.from
-		if r.at != a && !r.at.wired {
-			continue // without power it relays nothing
+		if r.at != a && !r.at.powered {
+			continue // a host without power does not relay
 		}
 		for _, h := range next[r.at.index] {
 			if c := r.cost + h.cost; prev[h.to.index] == nil && c < cost[h.to.index] {
 				cost[h.to.index] = c
-				todo.push(reached{c, h.to, r.at})
+				todo.push(searchNode{c, h.to, r.at})
 			}
 		}
 	}
@@ -138,10 +138,9 @@ func (n *Net) blocked(a, b *Host) bool {
 	return false
 }
 
-// Reach reports whether packets from host a come to host b as things are now: both
-// have power, there is a way, and no partition, clog or total loss lies on it. It
-// knows the truth at once, also where a mesh has yet to find it out. Hosts are named
-// by their index; one that does not exist is never reached.
+// Reach reports whether packets from the host with index a currently reach the host with index b.
+// Both must have power, and there must be a route without a partition, a clog or total loss. Reach
+// ignores Config.RouteLag. It reports false for an index that does not exist.
 func (n *Net) Reach(a, b int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -153,37 +152,37 @@ func (n *Net) Reach(a, b int) bool {
 
 func (n *Net) reaches(a, b *Host) bool {
 	if n.cfg.Routing != Mesh || n.direct(a, b) {
-		return n.open(a, b, n.fixed(a, b))
+		return n.connected(a, b, n.staticRoute(a, b))
 	}
-	if n.truth == nil || n.truth.version != n.version {
-		n.truth = n.learn()
+	if n.exactGraph == nil || n.exactGraph.version != n.version {
+		n.exactGraph = n.buildGraph()
 	}
-	return n.open(a, b, n.truth.way(a, b))
+	return n.connected(a, b, n.exactGraph.shortestPath(a, b))
 }
 
-// open reports whether anything gets from a to b over these hops.
-func (n *Net) open(a, b *Host, hops []*Host) bool { return n.passes(a, b, hops) > 0 }
+// connected reports whether any packets get from a to b over the given hops.
+func (n *Net) connected(a, b *Host, hops []*Host) bool { return n.deliveryRate(a, b, hops) > 0 }
 
-// passes is the share of packets that do.
-func (n *Net) passes(a, b *Host, hops []*Host) float64 {
-	if !a.wired || !b.wired || a != b && len(hops) == 0 {
+// deliveryRate returns the fraction of packets that get from a to b over the given hops.
+func (n *Net) deliveryRate(a, b *Host, hops []*Host) float64 {
+	if !a.powered || !b.powered || a != b && len(hops) == 0 {
 		return 0
 	}
-	if a != b { // in a field most pairs are too far apart for a path to be worth making
-		if _, heard := signal(a, hops[1]); !heard {
+	if a != b { // fast path: in a large field, most pairs are out of range
+		if _, inRange := signal(a, hops[1]); !inRange {
 			return 0
 		}
 	}
-	p := n.sketch(a, b, hops)
+	p := n.basePath(a, b, hops)
 	if !p.ok || p.clog != nil {
 		return 0
 	}
 	return 1 - p.meanLoss()
 }
 
-// Islands lists the groups of hosts that reach each other in both directions,
-// directly or over one another, whatever the routing would do for them. Hosts without
-// power are in none. Groups and their members are ordered by index.
+// Islands returns the connected components of the network: the groups of hosts that reach each
+// other in both directions, directly or through other hosts, even if the routing mode would not
+// relay. Hosts without power are omitted. Groups and their members are ordered by index.
 func (n *Net) Islands() [][]int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -200,7 +199,7 @@ func (n *Net) Islands() [][]int {
 func (n *Net) findIslands() (out [][]int) {
 	seen := make([]bool, len(n.hosts))
 	for i, h := range n.hosts {
-		if seen[i] || !h.wired {
+		if seen[i] || !h.powered {
 			continue
 		}
 		seen[i] = true
@@ -208,7 +207,7 @@ func (n *Net) findIslands() (out [][]int) {
 		for k := 0; k < len(island); k++ {
 			a := n.hosts[island[k]]
 			for j, b := range n.hosts {
-				if !seen[j] && n.open(a, b, n.fixed(a, b)) && n.open(b, a, n.fixed(b, a)) {
+				if !seen[j] && n.connected(a, b, n.staticRoute(a, b)) && n.connected(b, a, n.staticRoute(b, a)) {
 					seen[j] = true
 					island = append(island, j)
 				}

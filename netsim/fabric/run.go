@@ -8,23 +8,23 @@ import (
 	"time"
 )
 
-// never is later than anything.
+// never is later than any event.
 const never = time.Duration(math.MaxInt64)
 
-// A task is what an event does when its time has come.
+// A task is the action of an event.
 type task interface {
 	run(n *Net, now time.Duration)
 }
 
-// An event is a task with its time; seq orders events of one time.
+// An event is a scheduled task. seq orders the events that have the same time.
 type event struct {
 	at   time.Duration
 	seq  uint64
 	task task
 }
 
-// events is a heap with four children to a node: half as deep as a binary one, and
-// without the interface calls of container/heap.
+// events is a 4-ary min-heap. It is half as deep as a binary heap and avoids the interface calls of
+// container/heap.
 type events struct {
 	heap []event
 	seq  uint64
@@ -82,56 +82,57 @@ func (e *events) pop() event {
 	return top
 }
 
-// plan makes t happen at a time. The lock is held.
-func (n *Net) plan(at time.Duration, t task) {
+// schedule queues t to run at the given time. The caller must hold n.mu.
+func (n *Net) schedule(at time.Duration, t task) {
 	n.events.push(at, t)
-	if n.resting {
+	if n.idle {
 		n.wakeAt(at)
 	}
 }
 
-// An alarm lets the network advance. One that is set is never brought forward, for which the runtime
-// would look at all timers that there are: an earlier event gets another.
+// An alarm is a timer that advances the network. A pending alarm is never moved to an earlier time,
+// because the runtime would then scan all timers. An earlier event gets another alarm instead.
 type alarm struct {
 	at    time.Duration
 	timer *time.Timer
 }
 
-// wakeAt sees to it that an alarm rings by then.
+// wakeAt ensures that an alarm fires no later than at.
 func (n *Net) wakeAt(at time.Duration) {
 	if len(n.alarms) > 0 && n.alarms[len(n.alarms)-1].at <= at {
 		return
 	}
-	if last := len(n.rung) - 1; last >= 0 {
-		a := n.rung[last]
-		a.at, n.rung, n.alarms = at, n.rung[:last], append(n.alarms, a)
+	if last := len(n.firedAlarms) - 1; last >= 0 {
+		a := n.firedAlarms[last]
+		a.at, n.firedAlarms, n.alarms = at, n.firedAlarms[:last], append(n.alarms, a)
 		a.timer.Reset(at - n.now())
 		return
 	}
 	a := &alarm{at, time.NewTimer(at - n.now())}
 	n.alarms = append(n.alarms, a)
-	n.ringers.Go(func() {
-		for n.ring(a) {
+	n.alarmGoroutines.Go(func() {
+		for n.awaitAlarm(a) {
 		}
 	})
 }
 
-// ring waits for a, and reports whether the network has advanced and not ended.
-func (n *Net) ring(a *alarm) bool {
+// awaitAlarm waits for a to fire and advances the network. It reports false if the network has
+// ended.
+func (n *Net) awaitAlarm(a *alarm) bool {
 	<-a.timer.C
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.ended {
 		return false
 	}
-	i := slices.Index(n.alarms, a) // the last, unless in real time one has overtaken another
-	n.alarms, n.rung = slices.Delete(n.alarms, i, i+1), append(n.rung, a)
+	i := slices.Index(n.alarms, a) // the last element, unless alarms fire out of order in real time
+	n.alarms, n.firedAlarms = slices.Delete(n.alarms, i, i+1), append(n.firedAlarms, a)
 	n.advance()
 	return true
 }
 
-// Run moves the network until ctx ends, and returns nil. It is called once. After
-// it every socket fails, so that whoever waits for one goes on.
+// Run processes events until ctx ends, and returns nil. It must be called only once. Afterwards all
+// sockets fail, which unblocks the goroutines that wait on them.
 func (n *Net) Run(ctx context.Context) error {
 	if ctx.Err() == nil {
 		n.mu.Lock()
@@ -140,61 +141,61 @@ func (n *Net) Run(ctx context.Context) error {
 		<-ctx.Done()
 	}
 	n.end()
-	n.ringers.Wait()
+	n.alarmGoroutines.Wait()
 	return nil
 }
 
-// advance runs what is due, and sets an alarm for what comes next. The lock is held.
+// advance runs the events that are due and sets an alarm for the next one. The caller must hold
+// n.mu.
 func (n *Net) advance() {
-	n.resting = false
+	n.idle = false
 	now := n.now()
 	for len(n.events.heap) > 0 && n.events.heap[0].at <= now {
 		e := n.events.pop()
 		e.task.run(n, now)
 	}
-	if n.resting = true; len(n.events.heap) > 0 {
+	if n.idle = true; len(n.events.heap) > 0 {
 		n.wakeAt(n.events.heap[0].at)
 	}
 }
 
-// end fails all sockets.
+// end fails all sockets and stops the alarm goroutines.
 func (n *Net) end() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.ended, n.resting = true, false
+	n.ended, n.idle = true, false
 	for _, h := range n.hosts {
 		h.fail(errEnded)
 	}
 	n.events = events{}
-	for _, a := range slices.Concat(n.alarms, n.rung) {
+	for _, a := range slices.Concat(n.alarms, n.firedAlarms) {
 		a.timer.Reset(0)
 	}
 }
 
-// A condition lets goroutines wait for a change. Its fields are guarded by the
-// network's lock.
+// A condition is a condition variable that supports deadlines. It is guarded by Net.mu.
 type condition struct {
-	patient sync.Cond     // for those without a deadline: waiting allocates nothing
-	ch      chan struct{} // for the others: closed at the next change; nil while none waits
+	cond sync.Cond     // for waiters without a deadline; waiting does not allocate
+	ch   chan struct{} // for waiters with a deadline; closed by broadcast, nil if there are none
 }
 
-// open wakes everybody who waits.
-func (g *condition) open() {
-	g.patient.Broadcast()
+// broadcast wakes all waiters.
+func (g *condition) broadcast() {
+	g.cond.Broadcast()
 	if g.ch != nil {
 		close(g.ch)
 		g.ch = nil
 	}
 }
 
-// wait blocks until g opens or the deadline passes; the zero deadline never does.
-// The lock is held before and after, not while it waits.
+// wait blocks until g is broadcast or the deadline passes. A zero deadline never passes. The caller
+// must hold n.mu, which is released while waiting.
 func (n *Net) wait(g *condition, deadline time.Time) {
 	if deadline.IsZero() {
-		if g.patient.L == nil {
-			g.patient.L = &n.mu
+		if g.cond.L == nil {
+			g.cond.L = &n.mu
 		}
-		g.patient.Wait()
+		g.cond.Wait()
 		return
 	}
 	if g.ch == nil {

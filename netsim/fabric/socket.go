@@ -9,19 +9,21 @@ import (
 )
 
 // A Socket is a stream with the TCP options and statistics of Linux. Every connection that a Host
-// dials or accepts is one.
+// dials or accepts implements it.
 type Socket interface {
 	net.Conn
-	// TCPInfo describes the sending direction. It fails once the stream is closed.
+	// TCPInfo returns the statistics of the sending direction. It fails once the stream is closed.
 	TCPInfo() (TCPInfo, error)
-	// CongestionControl is "cubic" until SetCongestionControl changes it.
+	// CongestionControl returns the name of the algorithm. The default is "cubic".
 	CongestionControl() (string, error)
 	// SetCongestionControl accepts "bbr", which ignores random loss, and "cubic" and "reno", which
-	// are modelled alike. Anything else is ErrNoAlgorithm.
+	// share one model. It returns ErrNoAlgorithm for any other name.
 	SetCongestionControl(name string) error
-	// SetMaxRetransmitTimeout is TCP_RTO_MAX_MS. It also shortens the time until the stream gives up.
+	// SetMaxRetransmitTimeout sets TCP_RTO_MAX_MS. A lower value also makes the stream time out
+	// sooner.
 	SetMaxRetransmitTimeout(time.Duration) error
-	// AwaitSendable blocks until fewer than that many bytes are unsent, or writing would fail.
+	// AwaitSendable blocks until fewer than the given number of bytes are unsent, or a write would
+	// fail.
 	AwaitSendable(bytes int) error
 }
 
@@ -35,7 +37,8 @@ type TCPInfo struct {
 	Unsent                 int64         // bytes
 }
 
-// observeRTT takes the round trip of a segment's first transmission, as in RFC 6298.
+// observeRTT updates the estimates with the round-trip time of a segment's first transmission, as
+// in RFC 6298.
 func (i *TCPInfo) observeRTT(rtt time.Duration, acks int) {
 	if i.RTT == 0 {
 		i.RTT, i.MinRTT = rtt, rtt
@@ -51,7 +54,7 @@ func (c *conn) option(f func(h *halfStream) error) error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
 	if c.closed {
-		return c.fault("set", net.ErrClosed)
+		return c.opError("set", net.ErrClosed)
 	}
 	return f(c.out)
 }
@@ -94,18 +97,18 @@ func (c *conn) AwaitSendable(bytes int) error {
 	return c.option(func(h *halfStream) error {
 		h.sendMark = bytes
 		defer func() { h.sendMark = 0 }()
-		for h.waiting >= bytes && c.unwritable() == nil {
+		for h.waiting >= bytes && c.checkWritable() == nil {
 			c.host.net.wait(&c.writable, c.writeDeadline)
 		}
 		if expired(c.writeDeadline) {
-			return c.fault("write", os.ErrDeadlineExceeded)
+			return c.opError("write", os.ErrDeadlineExceeded)
 		}
 		return nil
 	})
 }
 
-// giveUpAfter is how long Linux retransmits: as long as maxResend timeouts would take that start at
-// minRetry and double up to the cap. With the default cap that is 15 minutes.
+// giveUpAfter returns how long Linux keeps retransmitting. This is the sum of maxResend timeouts
+// that start at minRetry and double up to cap. With the default cap, it is 15 minutes.
 func giveUpAfter(cap time.Duration) time.Duration {
 	doublings := bits.Len64(uint64(cap/minRetry)) - 1
 	return min(giveUp, (2<<doublings-1)*minRetry+time.Duration(maxResend-doublings)*cap)

@@ -8,48 +8,48 @@ import (
 	"time"
 )
 
-// conn is one end of a stream.
+// A conn is one end of a stream.
 type conn struct {
 	host          *Host
-	boot          int // of the host
-	numbered      int // Host.renumbered when the stream was opened; of one within a host it does not matter
+	boot          int // the host's boot counter when the stream was opened
+	numbered      int // Host.renumbered when the stream was opened; ignored for loopback
 	local, remote *net.TCPAddr
 	in, out       *halfStream
 	urgent        bool
 
-	// All below is guarded by the network's lock.
-	listener      *listener // that shall accept it, until it has come in
+	// The fields below are guarded by Net.mu.
+	listener      *listener // the listener that will accept the connection, on the accepting side
 	readable      condition
 	writable      condition
 	readDeadline  time.Time
 	writeDeadline time.Time
-	closed        bool  // by its user
-	err           error // why it is dead: reset, timed out, crashed, or closed and done
+	closed        bool  // Close was called
+	err           error // why the connection ended: reset, timed out, crashed, or fully closed
 }
 
-// gone reports whether c takes nothing any more, so that s is answered by a reset.
-// The first segment brings c in; it is refused if nobody listens any more.
-func (c *conn) gone(s *segment) bool {
+// rejects reports whether c no longer accepts data, so that s must be answered with a reset. For
+// the first segment, it adds c to the accept queue, and reports true if that fails.
+func (c *conn) rejects(s *segment) bool {
 	switch {
 	case c.boot != c.host.boot || !c.host.running:
 		return true
 	case s.kind == Opened:
-		return !c.listener.take(c)
-	case s.kind == Ended && c.closed: // both have closed
+		return !c.listener.enqueue(c)
+	case s.kind == Ended && c.closed: // both ends have closed
 		return c.err != nil && c.err != net.ErrClosed
 	}
 	return c.err != nil || c.closed
 }
 
-// enter puts c on its host's list.
-func (c *conn) enter() {
+// register adds c to its host's connections.
+func (c *conn) register() {
 	p := &c.host.ports
 	p.conns = append(p.conns, c)
 	p.used[uint16(c.local.Port)]++
 }
 
-// leave takes c off its host's list: it is over.
-func (c *conn) leave() {
+// unregister marks c as ended and removes it from its host's connections.
+func (c *conn) unregister() {
 	if c.err == nil {
 		c.err = net.ErrClosed
 	}
@@ -67,14 +67,14 @@ func (c *conn) leave() {
 	}
 }
 
-// abandon ends c at once: nothing more is sent. What has arrived can still be read,
-// unless the host has crashed.
-func (c *conn) abandon(err error) {
+// abort ends c immediately and discards its unsent data. After a reset or a timeout, received data
+// can still be read.
+func (c *conn) abort(err error) {
 	if c.err != nil {
 		return
 	}
 	c.err = err
-	c.leave()
+	c.unregister()
 	b := &c.host.net.buffers
 	for _, line := range []*fifo[*segment]{&c.out.resend, &c.out.unsent} {
 		for line.len() > 0 {
@@ -85,27 +85,27 @@ func (c *conn) abandon(err error) {
 	if err != errReset && err != errTimedOut {
 		c.in.discard(b)
 	}
-	c.readable.open()
-	c.writable.open()
+	c.readable.broadcast()
+	c.writable.broadcast()
 }
 
-// discard forgets what has arrived.
+// discard drops the unread data.
 func (h *halfStream) discard(b *buffers) {
 	for h.unread.len() > 0 {
 		b.put(h.unread.pop())
 	}
-	h.full, h.begun = 0, 0
+	h.unreadBytes, h.readOffset = 0, 0
 }
 
-func (c *conn) fault(op string, err error) error {
+func (c *conn) opError(op string, err error) error {
 	return opError(op, "tcp", c.local, c.remote, err)
 }
 
 func (c *conn) LocalAddr() net.Addr  { return c.local }
 func (c *conn) RemoteAddr() net.Addr { return c.remote }
 
-// Read reads what has arrived. It returns io.EOF at the end, and after a reset what
-// came before it.
+// Read reads received data. It returns io.EOF at the end of the stream. After a reset, it first
+// returns the data that arrived before the reset.
 func (c *conn) Read(b []byte) (int, error) {
 	n := c.host.net
 	n.mu.Lock()
@@ -113,54 +113,54 @@ func (c *conn) Read(b []byte) (int, error) {
 	for {
 		switch {
 		case c.closed:
-			return 0, c.fault("read", net.ErrClosed)
+			return 0, c.opError("read", net.ErrClosed)
 		case expired(c.readDeadline):
-			return 0, c.fault("read", os.ErrDeadlineExceeded)
+			return 0, c.opError("read", os.ErrDeadlineExceeded)
 		case len(b) == 0:
 			return 0, nil
-		case c.in.full > 0:
+		case c.in.unreadBytes > 0:
 			return c.in.read(b), nil
 		case c.in.ended && c.err != errCrashed && c.err != errEnded:
 			return 0, io.EOF
 		case c.err != nil:
-			return 0, c.fault("read", c.err)
+			return 0, c.opError("read", c.err)
 		}
 		n.wait(&c.readable, c.readDeadline)
 	}
 }
 
-// read takes up to len(b) bytes; there are some.
+// read copies up to len(b) unread bytes into b. At least one byte must be available.
 func (h *halfStream) read(b []byte) (size int) {
 	n := h.from.host.net
-	for size < len(b) && h.full > 0 {
+	for size < len(b) && h.unreadBytes > 0 {
 		first := *h.unread.first()
-		k := copy(b[size:], first[h.begun:])
-		size, h.begun, h.full = size+k, h.begun+k, h.full-k
-		if h.begun == len(first) {
-			h.begun = 0
+		k := copy(b[size:], first[h.readOffset:])
+		size, h.readOffset, h.unreadBytes = size+k, h.readOffset+k, h.unreadBytes-k
+		if h.readOffset == len(first) {
+			h.readOffset = 0
 			n.buffers.put(h.unread.pop())
 		}
 	}
 	if h.next() != nil {
-		h.ready(n.now())
+		h.trySend(n.now())
 	}
 	return size
 }
 
-// Write queues b, and blocks while the stream has as much unsent as its window.
+// Write queues b. It blocks while the send buffer, whose size is Config.Window, is full.
 func (c *conn) Write(b []byte) (int, error) {
 	n := c.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := c.out
-	for h.writing && c.unwritable() == nil {
+	for h.writing && c.checkWritable() == nil {
 		n.wait(&c.writable, c.writeDeadline)
 	}
-	defer c.writable.open() // the next Write has its turn
+	defer c.writable.broadcast() // wake the next Write
 	done := 0
 	for first := true; first || done < len(b); first = false {
-		if err := c.unwritable(); err != nil {
-			return done, c.fault("write", err)
+		if err := c.checkWritable(); err != nil {
+			return done, c.opError("write", err)
 		}
 		if h.waiting >= n.cfg.Window {
 			h.writing = true
@@ -169,13 +169,13 @@ func (c *conn) Write(b []byte) (int, error) {
 			continue
 		}
 		done += h.queue(b[done:min(len(b), done+n.cfg.Window-h.waiting)])
-		h.ready(n.now())
+		h.trySend(n.now())
 	}
 	return done, nil
 }
 
-// unwritable tells why nothing can be written, if so.
-func (c *conn) unwritable() error {
+// checkWritable returns the error that a write would fail with, or nil.
+func (c *conn) checkWritable() error {
 	switch {
 	case c.closed:
 		return net.ErrClosed
@@ -191,7 +191,8 @@ func (c *conn) unwritable() error {
 	return nil
 }
 
-// queue takes some of b: into the last segment if it has room, else into a new one.
+// queue appends a prefix of b to the last unsent segment, or to a new segment if the last is full.
+// It returns the length of the prefix.
 func (h *halfStream) queue(b []byte) int {
 	if len(b) == 0 {
 		return 0
@@ -200,8 +201,8 @@ func (h *halfStream) queue(b []byte) int {
 	if h.unsent.len() > 0 {
 		all := h.unsent.items()
 		s := all[len(all)-1]
-		if room := min(cap(s.data), h.segment) - len(s.data); s.kind == Segment && room > 0 {
-			k := min(room, len(b))
+		if space := min(cap(s.data), h.segment) - len(s.data); s.kind == Segment && space > 0 {
+			k := min(space, len(b))
 			s.data = append(s.data, b[:k]...)
 			s.size += k
 			h.waiting += k
@@ -209,11 +210,11 @@ func (h *halfStream) queue(b []byte) int {
 		}
 	}
 	k := min(len(b), h.segment)
-	room := k
+	space := k
 	if h.waiting > 0 {
-		room = h.segment // more will come before it is sent
+		space = h.segment // more data is likely to follow before the segment is sent
 	}
-	h.unsent.push(&segment{stream: h, kind: Segment, data: append(n.buffers.get(room), b[:k]...), size: k})
+	h.unsent.push(&segment{stream: h, kind: Segment, data: append(n.buffers.get(space), b[:k]...), size: k})
 	h.waiting += k
 	return k
 }
@@ -221,19 +222,19 @@ func (h *halfStream) queue(b []byte) int {
 // control queues a segment without data.
 func (h *halfStream) control(now time.Duration, k Kind) {
 	h.unsent.push(&segment{stream: h, kind: k})
-	h.ready(now)
+	h.trySend(now)
 }
 
-// CloseWrite ends this direction: the peer reads io.EOF after all that was written.
+// CloseWrite closes the sending direction. The peer reads io.EOF after all written data.
 func (c *conn) CloseWrite() error {
 	n := c.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
 	case c.closed:
-		return c.fault("close", net.ErrClosed)
+		return c.opError("close", net.ErrClosed)
 	case c.err != nil:
-		return c.fault("close", c.err)
+		return c.opError("close", c.err)
 	}
 	c.finish(n.now())
 	return nil
@@ -243,50 +244,50 @@ func (c *conn) finish(now time.Duration) {
 	if !c.out.finished {
 		c.out.finished = true
 		c.out.control(now, Ended)
-		c.writable.open()
+		c.writable.broadcast()
 	}
 }
 
-// Close ends both directions. What was written still goes out, for as long as the
-// host runs; but with data unread the peer is told at once by a reset, and what
-// was not yet sent is lost, as Linux does it (RFC 2525, 2.17).
+// Close closes both directions. Written data is still sent while the host is running. If there is
+// unread data, Close instead sends a reset and discards the unsent data, as Linux does (RFC 2525,
+// 2.17).
 func (c *conn) Close() error {
 	n := c.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if c.closed {
-		return c.fault("close", net.ErrClosed)
+		return c.opError("close", net.ErrClosed)
 	}
 	c.closed = true
-	c.readable.open()
-	c.writable.open()
+	c.readable.broadcast()
+	c.writable.broadcast()
 	if c.err != nil {
 		c.in.discard(&n.buffers)
 		return nil
 	}
 	now := n.now()
-	if c.in.full > 0 {
+	if c.in.unreadBytes > 0 {
 		c.in.discard(&n.buffers)
-		c.abandon(net.ErrClosed)
-		if p := c.out.dataPath.now(now); p.ok {
-			n.plan(now+p.oneWay(), &reset{c.in.from})
+		c.abort(net.ErrClosed)
+		if p := c.out.dataPath.currentPath(now); p.ok {
+			n.schedule(now+p.oneWay(), &reset{c.in.from})
 		}
 		return nil
 	}
 	if c.out.done {
-		c.leave()
+		c.unregister()
 	}
 	c.finish(now)
 	return nil
 }
 
-// SetReadDeadline makes reads fail after t; zero is never.
+// SetReadDeadline makes reads fail after t. The zero time means no deadline.
 func (c *conn) SetReadDeadline(t time.Time) error { return c.deadlines(&t, nil) }
 
-// SetWriteDeadline makes writes fail after t; zero is never.
+// SetWriteDeadline makes writes fail after t. The zero time means no deadline.
 func (c *conn) SetWriteDeadline(t time.Time) error { return c.deadlines(nil, &t) }
 
-// SetDeadline sets both.
+// SetDeadline sets the read and write deadlines.
 func (c *conn) SetDeadline(t time.Time) error { return c.deadlines(&t, &t) }
 
 func (c *conn) deadlines(read, write *time.Time) error {
@@ -294,15 +295,15 @@ func (c *conn) deadlines(read, write *time.Time) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if c.closed {
-		return c.fault("set", net.ErrClosed)
+		return c.opError("set", net.ErrClosed)
 	}
 	if read != nil {
 		c.readDeadline = *read
-		c.readable.open()
+		c.readable.broadcast()
 	}
 	if write != nil {
 		c.writeDeadline = *write
-		c.writable.open()
+		c.writable.broadcast()
 	}
 	return nil
 }

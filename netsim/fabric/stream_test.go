@@ -16,7 +16,7 @@ import (
 	"golang.org/x/net/nettest"
 )
 
-// TestConn is the standard library's own test of connections; it needs real time.
+// TestConn runs the net.Conn conformance suite of package nettest, which needs real time.
 func TestConn(t *testing.T) {
 	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
 		n, err := New(Config{})
@@ -56,7 +56,7 @@ func TestRateOfStreams(t *testing.T) {
 	}
 }
 
-// Streams share a line alike, and leave room for a heartbeat.
+// Streams share a link equally and do not delay a heartbeat.
 func TestSharing(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		r := plain
@@ -85,7 +85,7 @@ func TestSharing(t *testing.T) {
 	})
 }
 
-// Packets that fill the queue leave half of the line to a stream.
+// A datagram flood leaves half of the link to a stream.
 func TestFlood(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		r := plain
@@ -97,7 +97,7 @@ func TestFlood(t *testing.T) {
 		const size = 1 << 20
 		done := make(chan time.Duration, 1)
 		go func() { done <- w.transfer(c, s, size) }()
-		w.send(p, to(b), 5000, 1472, time.Millisecond) // 1.5 times what the line carries
+		w.send(p, to(b), 5000, 1472, time.Millisecond) // 1.5 times the link's capacity
 		took := <-done
 		require.Less(t, took, 3*time.Second)
 		require.NotZero(t, w.Traffic().Events[QueueFull])
@@ -127,7 +127,7 @@ func TestBackPressure(t *testing.T) {
 	})
 }
 
-// A Write that comes while another is blocked waits for it, though there is room.
+// A Write waits for an earlier blocked Write, even if there is buffer space.
 func TestWritesTakeTurns(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		c, s := w.stream(w.host(plain), w.host(plain))
@@ -181,7 +181,7 @@ func TestHalfClose(t *testing.T) {
 	})
 }
 
-// What is written before Close arrives, though the writer is gone.
+// Data written before Close is still delivered.
 func TestCloseLingers(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		c, s := w.stream(w.host(plain), w.host(plain))
@@ -198,7 +198,7 @@ func TestCloseLingers(t *testing.T) {
 	})
 }
 
-// Who writes to an end that is closed gets a reset; who closes with data unread sends one.
+// Writing to a closed peer causes a reset, and so does closing with unread data.
 func TestReset(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		c, s := w.stream(w.host(plain), w.host(plain))
@@ -221,7 +221,7 @@ func TestReset(t *testing.T) {
 	})
 }
 
-// A small message that is lost comes after a timeout, and what follows waits for it.
+// A lost small message arrives after a timeout, and later data waits for it.
 func TestLossDelaysAndKeepsOrder(t *testing.T) {
 	bubble(t, Config{Seed: 2}, func(t *testing.T, w world) {
 		r := plain
@@ -287,7 +287,7 @@ func TestHTTP(t *testing.T) {
 	})
 }
 
-// A lost message that another follows is missed at once; only the last waits for a timeout.
+// A following message reveals a loss immediately. Only a tail loss waits for a timeout.
 func TestLossIsToldByWhatFollows(t *testing.T) {
 	bubble(t, Config{Seed: 2}, func(t *testing.T, w world) {
 		r := plain

@@ -9,26 +9,26 @@ import (
 	"time"
 )
 
-// A Kind says what happened to a packet or a stream.
+// A Kind is the type of an event on a packet or a stream.
 type Kind uint8
 
-// What can happen. The names end a line of a trace.
+// The event kinds. Their names appear at the end of each trace line.
 const (
 	Delivered Kind = iota // a packet reached its socket
-	Lost                  // a packet was lost on the way
-	NoRoute               // there was no way for a packet
-	Blocked               // a partition was in a packet's way
-	TooLarge              // a packet was larger than the MTU
-	QueueFull             // a packet found a full queue
-	HostOff               // a packet came to a host, or to a relay, without power
-	NoSocket              // nobody listened at a packet's port
+	Lost                  // a packet was lost in transit
+	NoRoute               // a packet had no route
+	Blocked               // a partition blocked a packet
+	TooLarge              // a packet exceeded the MTU
+	QueueFull             // a packet was dropped at a full queue
+	HostOff               // a packet's destination or a relay was powered off
+	NoSocket              // no socket was bound to a packet's port
 	Opened                // a stream was accepted
-	Refused               // a stream was refused: nobody listened, or too many waited
-	Segment               // a piece of a stream arrived
-	Retried               // a piece of a stream, or the request for one, went nowhere and waits to be sent again
-	Ended                 // a direction of a stream came to its end
-	Reset                 // a reset arrived: the receiver of the stream was gone
-	TimedOut              // a stream or the request for one was given up
+	Refused               // a stream was refused because no socket was listening
+	Segment               // a stream segment arrived
+	Retried               // a segment or a connection request was not delivered and will be retransmitted
+	Ended                 // one direction of a stream was closed
+	Reset                 // a reset arrived because the stream's receiver was gone
+	TimedOut              // a stream or a connection attempt timed out
 	kinds
 )
 
@@ -44,13 +44,13 @@ func (k Kind) String() string {
 	return fmt.Sprintf("Kind(%d)", uint8(k))
 }
 
-// An Event is one line of the network's log.
+// An Event is one entry of the network's trace.
 type Event struct {
-	At               time.Duration // since the network was made
+	At               time.Duration // time since the network was created
 	Kind             Kind
-	From, To         int // index of the hosts; To is -1 for an address that nobody has
+	From, To         int // host indexes; To is -1 if no host has the address
 	FromPort, ToPort uint16
-	Len              int    // bytes of payload
+	Len              int    // payload size in bytes
 	Sum              uint32 // CRC-32C of the payload
 }
 
@@ -87,47 +87,45 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func sum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// Digest is a SHA-256 over everything that has happened so far, in order: time,
-// hosts, ports, length and checksum of every packet delivered or dropped and of
-// every piece of a stream.
+// Digest returns a SHA-256 hash of all events so far, in order. It covers the time, hosts, ports,
+// length and checksum of every delivered or dropped packet and of every stream segment.
 func (n *Net) Digest() [32]byte {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return [32]byte(n.eventLog.hash.Sum(nil))
 }
 
-// A Count is what one host has sent and received. Bytes are those of IP packets with
-// their headers, but for what a radio adds. What was sent counts though it was lost.
+// A Count holds the traffic counters of one host. Bytes include the IP and transport headers, but
+// not the radio's framing. Lost packets count as sent.
 type Count struct {
 	SentPackets, SentBytes         uint64
 	ReceivedPackets, ReceivedBytes uint64
 }
 
-// HostTraffic is what one host has sent and received, by the port that the receiver
-// of a packet, or whoever accepted a stream, listens at. Both directions of a stream
-// count under that port.
+// HostTraffic is the traffic of one host, by port. A datagram counts under its destination port.
+// Both directions of a stream count under the listener's port.
 type HostTraffic struct {
 	Name    string
 	Ports   map[uint16]Count
-	Streams int // ends that are open now
+	Streams int // number of open connections
 }
 
 // CellTraffic is the airtime of one cell.
 type CellTraffic struct {
-	Radio string        // its kind
-	X, Y  int           // the square, counted in sides of a cell
-	Sent  time.Duration // airtime of what hosts in this square sent
-	Busy  time.Duration // the time in which it was busy, by its neighbours' transmissions too
+	Radio string        // the radio type
+	X, Y  int           // grid coordinates of the square
+	Sent  time.Duration // airtime used by the hosts in this square
+	Busy  time.Duration // time the channel was busy, including transmissions from neighbouring squares
 }
 
-// Traffic is all that the network has carried.
+// Traffic holds the traffic statistics of the whole network.
 type Traffic struct {
-	Hosts  []HostTraffic   // by index
-	Cells  []CellTraffic   // in which somebody sent, in the order in which they came to be
-	Events map[Kind]uint64 // how often each happened
+	Hosts  []HostTraffic   // ordered by host index
+	Cells  []CellTraffic   // cells with at least one transmission, in creation order
+	Events map[Kind]uint64 // number of events of each kind
 }
 
-// Traffic counts what the network has carried so far.
+// Traffic returns the traffic statistics so far.
 func (n *Net) Traffic() Traffic {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -139,12 +137,12 @@ func (n *Net) Traffic() Traffic {
 		}
 		t.Hosts = append(t.Hosts, HostTraffic{h.name, ports, len(h.ports.conns)})
 	}
-	for _, c := range n.ordered {
+	for _, c := range n.cellOrder {
 		if c.sent > 0 {
 			t.Cells = append(t.Cells, CellTraffic{c.place.radio, c.place.x, c.place.y, c.sent, c.used - c.backlog(n.now())})
 		}
 	}
-	for k, c := range n.happened {
+	for k, c := range n.eventCounts {
 		if c > 0 {
 			t.Events[Kind(k)] = c
 		}
@@ -152,17 +150,17 @@ func (n *Net) Traffic() Traffic {
 	return t
 }
 
-// Happened counts all events so far: a measure of the work that they made.
+// Happened returns the total number of events so far, a measure of the simulation's work.
 func (n *Net) Happened() (all uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, c := range n.happened {
+	for _, c := range n.eventCounts {
 		all += c
 	}
 	return all
 }
 
-// Carried counts the bytes of all events so far between a port and those that are not below it.
+// Carried returns the total payload bytes of the events whose lower port number is port.
 func (n *Net) Carried(port uint16) uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()

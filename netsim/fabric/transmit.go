@@ -2,69 +2,68 @@ package fabric
 
 import "time"
 
-// A transmitter is what sends for a host. Its flows take turns, one packet or one
-// segment each, as fq_codel, the default of Linux, makes them: the packets of all
-// sockets are one flow, and each direction of a stream is one. A stream that was
-// idle has its turn before those that send on and on (RFC 8290, 4.2). So large
-// transfers do not hold up a heartbeat; packets alone can fill the queue.
+// A transmitter is the send queue of a host. Like fq_codel, the Linux default, it serves its flows
+// round-robin, one packet or segment at a time. All datagrams form one flow, and each direction of
+// a stream is another. A stream that was idle goes before bulk streams (RFC 8290, 4.2). Large
+// transfers therefore do not delay a heartbeat, and only datagrams can fill the queue.
 type transmitter struct {
 	packets fifo[*packet]
-	bytes   int               // of packets
-	flows   fifo[*halfStream] // with something that may be sent now
-	fresh   fifo[*halfStream] // the same, and nothing of theirs is under way; they go first
-	streams bool              // it is the streams' turn
-	free    time.Duration     // when what was sent last will be out
-	due     time.Duration     // when it looks again; zero is not planned
+	bytes   int               // total size of packets
+	flows   fifo[*halfStream] // streams that are ready to send
+	fresh   fifo[*halfStream] // ready streams with nothing in flight; served first
+	streams bool              // whether a stream goes next, rather than a datagram
+	free    time.Duration     // when the last transmission ends
+	due     time.Duration     // when the next sendTimer fires; zero if none is scheduled
 }
 
-// ring is how far ahead of the channel or the line a host works, as a network card has a
-// ring of packets to send.
-const ring = time.Millisecond
+// txRingTime is how far ahead of the channel a host dequeues packets. It models the transmit ring
+// of a network card.
+const txRingTime = time.Millisecond
 
-// clear forgets everything that waits.
+// clear discards everything that is queued.
 func (t *transmitter) clear() {
 	for t.waiting() > 0 {
-		t.flow().queued = false
+		t.nextStream().queued = false
 	}
 	*t = transmitter{free: t.free, due: t.due}
 }
 
-// waiting is how many streams are in line.
+// waiting returns the number of queued streams.
 func (t *transmitter) waiting() int { return t.flows.len() + t.fresh.len() }
 
-// flow takes the next stream out of the line; there is one.
-func (t *transmitter) flow() *halfStream {
+// nextStream dequeues the next stream. At least one must be queued.
+func (t *transmitter) nextStream() *halfStream {
 	if t.fresh.len() > 0 {
 		return t.fresh.pop()
 	}
 	return t.flows.pop()
 }
 
-// sendTimer is a transmitter that looks again.
+// sendTimer is the task that resumes transmission when the channel becomes free.
 type sendTimer Host
 
 func (p *sendTimer) run(_ *Net, now time.Duration) {
 	h := (*Host)(p)
-	if now >= h.air.due {
-		h.air.due = 0
+	if now >= h.tx.due {
+		h.tx.due = 0
 	}
-	h.pump(now)
+	h.transmit(now)
 }
 
-// pump sends what may be sent now.
-func (h *Host) pump(now time.Duration) {
-	t := &h.air
+// transmit sends as much of the queued data as the channel currently allows.
+func (h *Host) transmit(now time.Duration) {
+	t := &h.tx
 	for h.paused == 0 && t.packets.len()+t.waiting() > 0 {
-		if at := t.free - ring; at > now {
+		if at := t.free - txRingTime; at > now {
 			if t.due == 0 || at < t.due {
 				t.due = at
-				h.net.plan(at, (*sendTimer)(h))
+				h.net.schedule(at, (*sendTimer)(h))
 			}
 			return
 		}
 		t.streams = !t.streams
 		if t.waiting() > 0 && (t.streams || t.packets.len() == 0) {
-			s := t.flow()
+			s := t.nextStream()
 			s.queued = false
 			s.send(now)
 			continue
@@ -75,48 +74,49 @@ func (h *Host) pump(now time.Duration) {
 	}
 }
 
-// pausedQueue is how many bytes of packets wait during a pause, instead of the radio's queue.
+// pausedQueue is the minimum size of the send queue during a pause, in bytes.
 const pausedQueue = 4 << 20
 
-// queue puts a packet into line; it is dropped if the queue is full.
+// queue adds p to the send queue, or drops it if the queue is full.
 func (h *Host) queue(now time.Duration, p *packet) {
-	if p.link.to == h { // it does not go through the radio
+	if p.link.to == h { // loopback bypasses the radio
 		h.send(now, p)
 		return
 	}
-	room := h.radio.Queue
+	capacity := h.radio.Queue
 	if h.net.cfg.Tune != nil {
-		if hops := p.link.now(now).hops; len(hops) > 1 {
+		if hops := p.link.currentPath(now).hops; len(hops) > 1 {
 			from, _ := radios(h, hops[1])
-			room = from.Queue
+			capacity = from.Queue
 		}
 	}
 	if h.paused != 0 {
-		room = max(room, pausedQueue)
+		capacity = max(capacity, pausedQueue)
 	}
-	t := &h.air
-	if t.bytes+len(p.data) > room {
+	t := &h.tx
+	if t.bytes+len(p.data) > capacity {
 		p.drop(now, QueueFull)
 		return
 	}
 	t.bytes += len(p.data)
 	t.packets.push(p)
-	h.pump(now)
+	h.transmit(now)
 }
 
 // A packet is one datagram.
 type packet struct {
-	link     *link // nil if nobody has the address
+	link     *link // nil if no host has the destination address
 	from     *packetConn
 	fromPort uint16
 	toPort   uint16
-	boot     int // of the sender
+	boot     int // the sender's boot counter
 	data     []byte
 }
 
-// send puts p on its way and decides its fate.
+// send transmits p. It applies loss, corruption, duplication and reordering, and schedules the
+// arrival.
 func (h *Host) send(now time.Duration, p *packet) {
-	path := p.link.now(now)
+	path := p.link.currentPath(now)
 	if path.clog != nil && path.ok {
 		if !path.clog.hold(p) {
 			p.drop(now, QueueFull)
@@ -131,14 +131,14 @@ func (h *Host) send(now time.Duration, p *packet) {
 	case size > path.mtu:
 		p.drop(now, TooLarge)
 		return
-	case path.crowded(now):
+	case path.queueFull(now):
 		p.drop(now, QueueFull)
 		return
 	}
 	h.count(p.toPort).sent(1, size)
 	served := path.serve(now, 1, size, 0, p.from.urgent)
-	h.air.free = max(h.air.free, served.mine)
-	done := served.through
+	h.tx.free = max(h.tx.free, served.firstHop)
+	done := served.lastHop
 	k := p.link.nextPacket()
 	if p.link.lost(path, k) {
 		p.drop(now, Lost)
@@ -154,7 +154,7 @@ func (h *Host) send(now time.Duration, p *packet) {
 		if f := k.with(c.key); f.hit(forFault, c.share) {
 			duplicate := *p
 			duplicate.data = append(h.net.buffers.get(len(p.data)), p.data...)
-			h.net.plan(done+path.delay(f), &duplicate)
+			h.net.schedule(done+path.delay(f), &duplicate)
 		}
 	}
 	for _, l := range path.late {
@@ -162,18 +162,18 @@ func (h *Host) send(now time.Duration, p *packet) {
 			done += l.by
 		}
 	}
-	h.net.plan(done+path.delay(k), p)
+	h.net.schedule(done+path.delay(k), p)
 }
 
-// run lets p arrive.
+// run handles the arrival of p at its destination.
 func (p *packet) run(n *Net, now time.Duration) {
 	h := p.link.to
-	if h.holds(p) {
+	if h.deferIfPaused(p) {
 		return
 	}
 	s := h.ports.packets[p.toPort]
 	switch {
-	case !h.wired:
+	case !h.powered:
 		p.drop(now, HostOff)
 	case s == nil, s.addr.IP.IsLoopback() && p.link.from != h:
 		p.drop(now, NoSocket)
@@ -181,17 +181,17 @@ func (p *packet) run(n *Net, now time.Duration) {
 		p.drop(now, QueueFull)
 	default:
 		h.count(p.toPort).received(1, len(p.data)+udpHeader)
-		n.note(p.event(now, Delivered))
+		n.record(p.event(now, Delivered))
 		s.bytes += len(p.data)
 		s.arrived.push(p)
-		s.readable.open()
+		s.readable.broadcast()
 	}
 }
 
-// drop ends p.
+// drop records why p was dropped and frees its buffer.
 func (p *packet) drop(now time.Duration, why Kind) {
 	n := p.from.host.net
-	n.note(p.event(now, why))
+	n.record(p.event(now, why))
 	n.buffers.put(p.data)
 }
 
@@ -203,9 +203,9 @@ func (p *packet) event(now time.Duration, k Kind) Event {
 	return Event{now, k, p.from.host.index, to, p.fromPort, p.toPort, len(p.data), sum(p.data)}
 }
 
-// note writes an event down.
-func (n *Net) note(e Event) {
-	n.happened[e.Kind]++
+// record adds e to the statistics, the digest and the trace.
+func (n *Net) record(e Event) {
+	n.eventCounts[e.Kind]++
 	n.carried[min(e.FromPort, e.ToPort)] += uint64(e.Len)
 	n.eventLog.add(e)
 }

@@ -5,24 +5,24 @@ import (
 	"net"
 )
 
-// Urgent is a host whose sockets' packets are marked, as with a DSCP of CS6: where the
-// radio knows classes they go first. Nothing else tells them from others.
+// Urgent opens sockets whose packets are marked as high priority, as with a DSCP of CS6. They are
+// sent first on radios that support traffic classes. The marking has no other effect.
 type Urgent struct{ host *Host }
 
-// Urgent returns the host as one that opens such sockets.
+// Urgent returns a view of h that opens high-priority sockets.
 func (h *Host) Urgent() Urgent { return Urgent{h} }
 
-// ListenPacket is Host.ListenPacket.
+// ListenPacket is like Host.ListenPacket, but the socket sends with high priority.
 func (u Urgent) ListenPacket(ctx context.Context, addr string) (net.PacketConn, error) {
 	return u.host.listenPacket(ctx, addr, true)
 }
 
-// Listen is Host.Listen. What the streams accepted send is urgent.
+// Listen is like Host.Listen, but accepted connections send with high priority.
 func (u Urgent) Listen(ctx context.Context, addr string) (net.Listener, error) {
 	return u.host.listen(ctx, addr, true)
 }
 
-// Dial is Host.Dial. What this end sends is urgent.
+// Dial is like Host.Dial, but the local end sends with high priority.
 func (u Urgent) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return u.host.dialAs(ctx, addr, true)
 }
