@@ -12,37 +12,38 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Loss says what a power cut undid.
+// A Loss summarises the effect of a power cut.
 type Loss struct {
-	Files int // some of whose last writes are gone
-	Names int // made, removed or moved, that were not
-	Whole int // files and names not synced that came through
+	Files int // files that lost unsynced writes
+	Names int // creations, removals and renames that were undone
+	Whole int // unsynced files and directory changes that survived
 }
 
-// String is what a report says of it.
+// String formats l for a report.
 func (l Loss) String() string {
 	return fmt.Sprintf("forgets writes to %d files and %d names; of what was not synced %d are kept", l.Files, l.Names, l.Whole)
 }
 
-// Cut is a loss of power. Of what was not synced each file keeps all that was written, or
-// none of it, as drawn from r; if torn, single pages and sectors too. Each directory keeps
-// its changes up to one of them. Until PowerOn nothing can be written, and by descriptors from before
-// never.
+// Cut simulates a power failure, with random choices from r. Each file keeps either all or none of
+// its unsynced writes. If torn is true, it may also keep individual pages and sectors. Each
+// directory keeps a prefix of its unsynced changes.
+//
+// Writes fail until PowerOn. Descriptors that were opened before the cut can never write again.
 func (d *Disk) Cut(r *rand.Rand, torn bool) (l Loss) {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
 	d.writeBack()
 	for _, f := range d.dirty {
-		if f.forget(r, torn) {
+		if f.loseUnsynced(r, torn) {
 			l.Files++
 		} else {
 			l.Whole++
 		}
-		f.synced()
+		f.markSynced()
 	}
 	d.dirty = nil
-	undone := d.undone(r)
-	for _, c := range slices.Backward(d.names) {
+	undone := d.chooseUndone(r)
+	for _, c := range slices.Backward(d.entryChanges) {
 		if undone[c] {
 			d.undo(c)
 			l.Names++
@@ -50,35 +51,35 @@ func (d *Disk) Cut(r *rand.Rand, torn bool) (l Loss) {
 			l.Whole++
 		}
 	}
-	d.settleNames(func(*change) bool { return true })
+	d.syncEntries(func(*change) bool { return true })
 	d.off = true
 	d.powerCycle++
 	return l
 }
 
-// PowerOff ends a disk in order: all is synced.
+// PowerOff syncs everything and then turns the disk off, as in a clean shutdown.
 func (d *Disk) PowerOff() {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
-	d.settle()
+	d.syncAll()
 	d.off = true
 	d.powerCycle++
 }
 
-// PowerOn lets a disk work again.
+// PowerOn turns the disk back on.
 func (d *Disk) PowerOn() {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
 	d.off = false
 }
 
-// forget lets a file have lost some of what was not synced, and reports whether it has.
-func (f *file) forget(r *rand.Rand, torn bool) bool {
+// loseUnsynced randomly reverts unsynced writes to f, and reports whether it did.
+func (f *file) loseUnsynced(r *rand.Rand, torn bool) bool {
 	now := f.length()
 	const all, none = 0, 1
 	how := r.IntN(2)
 	if torn {
-		how = r.IntN(4) // half of them mixed
+		how = r.IntN(4) // half of the files keep a mix of old and new data
 	}
 	if how == all {
 		return false
@@ -93,7 +94,7 @@ func (f *file) forget(r *rand.Rand, torn bool) bool {
 			kept = []int{0, page, r.IntN(page/sector) * sector}[r.IntN(3)]
 		}
 		if n*page+int64(kept) >= size {
-			continue // beyond the end
+			continue // beyond the end of the file
 		}
 		was := f.pages[n]
 		if was == nil {
@@ -105,16 +106,17 @@ func (f *file) forget(r *rand.Rand, torn bool) bool {
 	return true
 }
 
-// mustSucceed is for writes of ours to a RAM disk: if they fail, the run means nothing.
+// mustSucceed panics if one of the simulator's own writes failed, because the run would be
+// meaningless.
 func (f *file) mustSucceed(_ int, e syscall.Errno) {
 	if e != 0 {
 		panic(fmt.Sprintf("disk: take back a write on %s: %v", f.d.name, e))
 	}
 }
 
-// undone draws which changes of names are undone: in each directory the last ones, from
-// some on. Directories between which a name was moved count as one.
-func (d *Disk) undone(r *rand.Rand) map[*change]bool {
+// chooseUndone randomly selects the changes to undo: a suffix of each directory's changes.
+// Directories that are connected by a rename count as one.
+func (d *Disk) chooseUndone(r *rand.Rand) map[*change]bool {
 	group := map[*directory]*directory{}
 	root := func(f *directory) *directory {
 		for group[f] != nil {
@@ -122,14 +124,14 @@ func (d *Disk) undone(r *rand.Rand) map[*change]bool {
 		}
 		return f
 	}
-	for _, c := range d.names {
+	for _, c := range d.entryChanges {
 		if c.from != nil && c.to != nil && root(c.from) != root(c.to) {
 			group[root(c.to)] = root(c.from)
 		}
 	}
-	var roots []*directory // in the order of their first change
+	var roots []*directory // ordered by first change
 	of := map[*directory][]*change{}
-	for _, c := range d.names {
+	for _, c := range d.entryChanges {
 		f := c.to
 		if f == nil {
 			f = c.from
@@ -149,26 +151,26 @@ func (d *Disk) undone(r *rand.Rand) map[*change]bool {
 	return undone
 }
 
-// undo takes a change back. What a change in another directory has taken away is not
-// missed.
+// undo reverts a change. It tolerates entries that are missing because a change in another
+// directory was reverted.
 func (d *Disk) undo(c *change) {
 	lost := d.set.trash
 	switch {
-	case c.from == nil: // made
-		_ = renameAt(c.to.fd, c.name, lost, d.set.trashFor())
+	case c.from == nil: // created
+		_ = renameAt(c.to.fd, c.name, lost, d.set.newTrashName())
 	case c.to == nil: // removed
-		d.back(lost, c.trashName, c.from.fd, c.old)
+		d.restoreEntry(lost, c.trashName, c.from.fd, c.old)
 	default:
-		d.back(c.to.fd, c.name, c.from.fd, c.old)
+		d.restoreEntry(c.to.fd, c.name, c.from.fd, c.old)
 		if c.trashName != "" {
-			d.back(lost, c.trashName, c.to.fd, c.name)
+			d.restoreEntry(lost, c.trashName, c.to.fd, c.name)
 		}
 	}
 	c.trashName = ""
 }
 
-// back moves a name back to where it was.
-func (d *Disk) back(from int, name string, to int, old string) {
+// restoreEntry renames a directory entry back to its previous location.
+func (d *Disk) restoreEntry(from int, name string, to int, old string) {
 	e := renameAt(from, name, to, old)
 	if e != 0 && e != unix.ENOENT {
 		panic(fmt.Sprintf("disk: take back the name %s on %s: %v", old, d.name, e))

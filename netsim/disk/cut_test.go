@@ -15,11 +15,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What a power cut may leave is exactly what some order of writing back leaves.
+// The possible states after a power cut are exactly those of some write-back order.
 func TestCut(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		do   func(x *sys) // from a disk that has f=old, synced
+		do   func(x *sys) // starts with a synced file f that contains "old"
 		want []string
 	}{
 		{"all synced", func(x *sys) {
@@ -112,8 +112,7 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// A torn cut leaves pages and sectors of before among those of after; what was synced
-// is whole.
+// A torn cut leaves a mix of old and new pages and sectors. Synced data stays intact.
 func TestTornCut(t *testing.T) {
 	const pages = 6
 	before, after := strings.Repeat("o", pages*page), strings.Repeat("n", pages*page)
@@ -162,7 +161,7 @@ func TestEqualSeedsForgetAlike(t *testing.T) {
 	require.Equal(t, run(), run())
 }
 
-// A process that the cut has killed writes nothing any more, also after the next start.
+// Descriptors from before a power cut cannot write, even after the power returns.
 func TestTheDeadDoNotWrite(t *testing.T) {
 	x := newSys(t, true)
 	fd := x.open("f", unix.O_RDWR|unix.O_CREAT)
@@ -201,7 +200,7 @@ func TestAnOrderlyEndForgetsNothing(t *testing.T) {
 	require.Equal(t, "f=new", x.holds())
 }
 
-// What is old the kernel has written back.
+// Changes older than WriteBack survive a power cut.
 func TestWriteBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newSys(t, true)
@@ -214,7 +213,7 @@ func TestWriteBack(t *testing.T) {
 	})
 }
 
-// A Set that was not told to remember costs nothing and forgets nothing.
+// Without Config.Forgets, a Set tracks nothing and loses nothing.
 func TestForgetsNothingUnlessTold(t *testing.T) {
 	x := newSys(t, false)
 	x.fill("f", "new", false)

@@ -13,62 +13,62 @@ import (
 	"github.com/starling-swarm/starling/netsim/exact"
 )
 
-// WriteBack is after how long the kernel has written back by itself: pages expire
-// after 30 s (vm.dirty_expire_centisecs), and are looked at every 5 s.
+// WriteBack is the time after which the kernel has written dirty pages back without a sync. Pages
+// expire after 30 s (vm.dirty_expire_centisecs), and the kernel checks every 5 s.
 const WriteBack = 35 * time.Second
 
-// Config says what disks a Set holds.
+// Config configures a Set.
 type Config struct {
-	// Dir holds the directories that are disks. It is made if need be.
+	// Dir contains one subdirectory for each disk. It is created if needed.
 	Dir string
-	// Forgets keeps account of what is not synced, so that Cut can forget it. Without,
-	// Cut forgets nothing, and files cost less.
+	// Forgets enables the tracking of unsynced changes, so that Cut can discard them. If it is
+	// false, Cut loses nothing and file operations are cheaper.
 	Forgets bool
 }
 
-// A Set is all disks of a simulation. It may be used by several goroutines.
+// A Set holds all disks of a simulation. It is safe for concurrent use.
 type Set struct {
 	forgets bool
-	base    pathBuffer // the Set's directory
-	trash   int        // descriptor of the directory where names go that can come back
+	base    pathBuffer // the resolved path of Config.Dir
+	trash   int        // descriptor of trashDir
 
 	mu      sync.Mutex
-	disks   map[string]*Disk // guarded by mu, like all below and what disks hold; by name below base
-	handles []*handle        // by descriptor: of open files and directories on disks
-	files   table[*file]     // open for writing, or not synced
-	trashed int              // names given in lost
-	look    pathBuffer       // where something is, see diskOf
+	disks   map[string]*Disk // by directory name; mu guards the fields from here on, and all disks
+	handles []*handle        // open files and directories on disks, indexed by descriptor
+	files   table[*file]     // files that are open for writing or have unsynced writes
+	trashed int              // number of names allocated in trashDir
+	scratch pathBuffer       // scratch buffer for diskOf
 }
 
-// A Disk is one machine's.
+// A Disk is the disk of one simulated machine.
 type Disk struct {
 	set        *Set
 	name       string
 	off        bool // the power is off
-	powerCycle int  // counts cuts: a descriptor from before writes nothing any more
+	powerCycle int  // number of power-offs; descriptors from an earlier cycle cannot write
 
-	dirty       []*file // not synced, in the order in which they became so
-	names       []*change
-	directories table[*directory] // those of names
+	dirty        []*file // files with unsynced writes, in the order in which they became dirty
+	entryChanges []*change
+	directories  table[*directory] // the directories that entryChanges refers to
 
-	free       int64 // bytes left; unlimited if full is nil
-	full       bool
-	writeFault *writeFault // nil if the disk is honest
+	free       int64 // free bytes; applies only if limited is true
+	limited    bool
+	writeFault *writeFault // nil unless write faults are being injected
 }
 
-// A handle is an open descriptor.
+// A handle is the state of an open descriptor.
 type handle struct {
 	d          *Disk
 	f          *file // nil for a directory
-	dir        inode // of a directory
+	dir        inode // set for a directory
 	appends    bool
 	powerCycle int
 }
 
-// trashDir is where removed names wait, below the Set's own directory.
+// trashDir holds removed files until the removal is synced. It is a subdirectory of Config.Dir.
 const trashDir = ".lost"
 
-// New makes a Set without disks.
+// New returns a Set without disks.
 func New(c Config) (*Set, error) {
 	lost := filepath.Join(c.Dir, trashDir)
 	if err := os.MkdirAll(lost, 0o700); err != nil {
@@ -80,7 +80,7 @@ func New(c Config) (*Set, error) {
 		return nil, fmt.Errorf("open %s: %w", c.Dir, errno)
 	}
 	defer closeFD(dir)
-	s.base.of(dir)
+	s.base.resolve(dir)
 	if s.trash, errno = openAt(dir, trashDir, pathOnly, 0); errno != 0 {
 		return nil, fmt.Errorf("open %s: %w", lost, errno)
 	}
@@ -90,11 +90,11 @@ func New(c Config) (*Set, error) {
 // Available reports whether Hook works in this program.
 func Available() bool { return exact.HasFiles() }
 
-// Hook lets the Set answer this program's calls on files from now on. It returns
-// exact.ErrPlain in a program that exact.Build has not made.
-func (s *Set) Hook() error { return exact.HookFiles(s.answer, hookedCalls) }
+// Hook makes the Set intercept this program's file system calls. It returns exact.ErrPlain if the
+// program was not built by exact.Build.
+func (s *Set) Hook() error { return exact.HookFiles(s.intercept, hookedCalls) }
 
-// Add makes the directory of that name a disk. It need not exist yet.
+// Add registers the named subdirectory as a disk. The directory does not have to exist yet.
 func (s *Set) Add(name string) *Disk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,10 +103,10 @@ func (s *Set) Add(name string) *Disk {
 	return d
 }
 
-// diskOf is the disk that what fd is open for lies on, or nil.
+// diskOf returns the disk that holds the file open as fd, or nil.
 func (s *Set) diskOf(fd int) *Disk {
-	s.look.of(fd)
-	rest, ok := bytes.CutPrefix(s.look.path(), s.base.path())
+	s.scratch.resolve(fd)
+	rest, ok := bytes.CutPrefix(s.scratch.path(), s.base.path())
 	if !ok || len(rest) == 0 || rest[0] != '/' {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (s *Set) diskOf(fd int) *Disk {
 	return s.disks[string(name)]
 }
 
-// handle is what a descriptor was opened for, or nil.
+// handle returns the handle of fd, or nil if fd is not tracked.
 func (s *Set) handle(fd int) *handle {
 	if fd < 0 || fd >= len(s.handles) {
 		return nil
@@ -122,8 +122,8 @@ func (s *Set) handle(fd int) *handle {
 	return s.handles[fd]
 }
 
-// follow sets what a descriptor is open for.
-func (s *Set) follow(fd int, h *handle) {
+// setHandle sets the handle of fd. A nil handle stops tracking fd.
+func (s *Set) setHandle(fd int, h *handle) {
 	if n := fd + 1 - len(s.handles); n > 0 && h != nil {
 		s.handles = append(s.handles, make([]*handle, n)...)
 	}
@@ -132,5 +132,5 @@ func (s *Set) follow(fd int, h *handle) {
 	}
 }
 
-// dead reports whether what a handle belonged to has ended in a power cut.
-func (h *handle) dead() bool { return h.d.off || h.powerCycle != h.d.powerCycle }
+// stale reports whether the disk has lost power since h was opened.
+func (h *handle) stale() bool { return h.d.off || h.powerCycle != h.d.powerCycle }

@@ -1,30 +1,33 @@
-// Package disk gives simulated machines disks that fill up, that lie, and that forget
-// what was not synced when the power fails.
+// Package disk gives simulated machines disks that can fill up, corrupt writes, and lose unsynced
+// data on a power failure.
 //
 //	set, err := disk.New(disk.Config{Dir: "swarm", Forgets: true})
-//	err = set.Hook()           // the program must be made by exact.Build
-//	d, err := set.Add("cart-1") // all below swarm/cart-1 is on it
+//	err = set.Hook()       // the program must be built by exact.Build
+//	d := set.Add("cart-1") // holds everything under swarm/cart-1
 //	d.Fill(64 << 10)
 //	lost := d.Cut(random, true)
 //	d.PowerOn()
 //
-// Files stay the host's own, on a RAM disk at best; what they hold is what a running
-// machine sees. A Set answers the system calls that change them, so package os and
-// golang.org/x/sys/unix are covered alike, whatever uses them. Beside the host's files it remembers, for each
-// disk, what a power cut can undo:
+// The files are real files on the host, preferably on a RAM disk. Their contents are what a running
+// machine sees. A Set intercepts the system calls that modify them, so it covers all users of
+// package os and golang.org/x/sys/unix. For each disk, it records the changes that a power cut can
+// undo:
 //
-//   - of each file, the pages written since it was last synced, as they were then, and
-//     its size then;
-//   - of each directory, the names made, removed and renamed since it was last synced.
+//   - for each file, its size at the last sync, and the previous contents of the pages that were
+//     written since then;
+//   - for each directory, the entries created, removed and renamed since its last sync.
 //
-// That is what POSIX promises, and less than most file systems keep: a sync of a new
-// file does not save its name, for which its directory must be synced. What is older
-// than the kernel's own writing back (WriteBack) is taken as synced.
+// This matches the guarantees of POSIX, which are weaker than those of most file systems. For
+// example, syncing a new file does not persist its name, so its directory must be synced too.
+// Changes older than WriteBack count as synced.
 //
-// Left out: what a cut does to modes, times and extended attributes; wrong bytes from
-// a lying disk are seen at once, and not when the page cache has let the right ones go. Calls
-// that no robot's software here makes are refused on a disk, so that nothing passes
-// by unseen: shared writable mappings, truncation by path, vectored and
-// kernel-to-kernel writes, preallocation, unnamed temporary files, renaming over a
-// directory. Not seen at all: descriptors copied by fcntl, and io_uring.
+// The model has these limits:
+//
+//   - A power cut does not affect modes, times or extended attributes.
+//   - A corrupted write is visible immediately, rather than after the page cache has evicted the
+//     correct data.
+//   - Calls that Starling does not use fail on a disk, so that no write escapes tracking: shared
+//     writable mappings, truncation by path, vectored and in-kernel copies, preallocation, unnamed
+//     temporary files, and renaming over a directory.
+//   - Descriptors duplicated by fcntl, and io_uring, are not tracked.
 package disk

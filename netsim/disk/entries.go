@@ -11,31 +11,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A change is one of a disk's names that a power cut can undo.
+// A change is an unsynced change to a directory entry, which a power cut can undo.
 type change struct {
 	at   time.Time
-	from *directory // nil if the name was made, and not moved
+	from *directory // nil if the entry was created
 	old  string
-	to   *directory // nil if the name was removed
+	to   *directory // nil if the entry was removed
 	name string
-	// trashName is the name, in the Set's trash directory, of what was removed or
-	// replaced; empty if nothing was.
+	// trashName is the name in trashDir of the file that was removed or replaced. It is empty if
+	// there is no such file.
 	trashName string
 }
 
-// in reports whether a change was made in a directory.
+// in reports whether c affects the directory dir.
 func (c *change) in(dir inode) bool {
 	return c.from != nil && c.from.id == dir || c.to != nil && c.to.id == dir
 }
 
-// A directory is a directory with changes.
+// A directory is a directory with unsynced changes.
 type directory struct {
 	id      inode
 	fd      int
 	changes int
 }
 
-// directory is the directory of a dirEntry, for one more change.
+// directory returns the directory that contains p, and increments its count of changes.
 func (d *Disk) directory(p dirEntry) *directory {
 	st, e := stat(p.dir)
 	if e != 0 {
@@ -54,7 +54,7 @@ func (d *Disk) directory(p dirEntry) *directory {
 	return f
 }
 
-func (d *Disk) leave(f *directory) {
+func (d *Disk) releaseDirectory(f *directory) {
 	if f == nil {
 		return
 	}
@@ -64,44 +64,45 @@ func (d *Disk) leave(f *directory) {
 	}
 }
 
-// manyChanges is after how many changes, or files, a disk looks which ones are old.
-const manyChanges = 256
+// writeBackEvery is the number of changes, or of dirty files, between two calls of writeBack.
+const writeBackEvery = 256
 
-// note keeps a change.
-func (d *Disk) note(c change) {
+// recordChange records an unsynced change.
+func (d *Disk) recordChange(c change) {
 	c.at = time.Now()
-	d.names = append(d.names, &c)
-	if len(d.names)%manyChanges == 0 {
+	d.entryChanges = append(d.entryChanges, &c)
+	if len(d.entryChanges)%writeBackEvery == 0 {
 		d.writeBack()
 	}
 }
 
-// made keeps that a name was made.
-func (d *Disk) made(p dirEntry) {
+// recordCreation records that the entry p was created.
+func (d *Disk) recordCreation(p dirEntry) {
 	if d.set.forgets {
-		d.note(change{to: d.directory(p), name: p.base})
+		d.recordChange(change{to: d.directory(p), name: p.base})
 	}
 }
 
-// trashFor is a new name for what may come back.
-func (s *Set) trashFor() string {
+// newTrashName returns an unused name in trashDir.
+func (s *Set) newTrashName() string {
 	s.trashed++
 	return strconv.Itoa(s.trashed)
 }
 
-// settleNames says that some changes are on the disk. What they removed is gone.
-func (d *Disk) settleNames(which func(*change) bool) {
-	rest := d.names[:0:0]
-	for _, c := range d.names {
+// syncEntries marks the selected changes as synced, and permanently deletes the files that they
+// removed.
+func (d *Disk) syncEntries(which func(*change) bool) {
+	rest := d.entryChanges[:0:0]
+	for _, c := range d.entryChanges {
 		if !which(c) {
 			rest = append(rest, c)
 			continue
 		}
 		d.deleteTrash(c)
-		d.leave(c.from)
-		d.leave(c.to)
+		d.releaseDirectory(c.from)
+		d.releaseDirectory(c.to)
 	}
-	d.names = rest
+	d.entryChanges = rest
 }
 
 func (d *Disk) deleteTrash(c *change) {
@@ -109,133 +110,133 @@ func (d *Disk) deleteTrash(c *change) {
 		return
 	}
 	if unlinkAt(d.set.trash, c.trashName, 0) != 0 {
-		_ = unlinkAt(d.set.trash, c.trashName, unix.AT_REMOVEDIR) // an empty directory; it ends with the run else
+		_ = unlinkAt(d.set.trash, c.trashName, unix.AT_REMOVEDIR) // an empty directory; on failure it is removed with the run
 	}
 }
 
-// make makes a name on a disk by a call.
-func (s *Set) make(dir int, path string, call func(dirEntry) syscall.Errno) (int, syscall.Errno, bool) {
-	where, d := s.under(dir, path)
+// createEntry creates a directory entry on a disk by running call, and accounts for its space.
+func (s *Set) createEntry(dir int, path string, call func(dirEntry) syscall.Errno) (int, syscall.Errno, bool) {
+	where, d := s.resolveEntry(dir, path)
 	if d == nil {
-		return notOurs()
+		return passThrough()
 	}
 	defer where.close()
 	if d.off {
-		return did(unix.EIO)
+		return handled(unix.EIO)
 	}
-	if e := d.takeName(); e != 0 {
+	if e := d.allocateEntry(); e != 0 {
 		if _, missing := statAt(where.dir, where.base); missing == 0 {
 			e = unix.EEXIST
 		}
-		return did(e)
+		return handled(e)
 	}
 	e := call(where)
 	if e != 0 {
-		d.giveName()
+		d.freeEntry()
 	} else {
-		d.made(where)
+		d.recordCreation(where)
 	}
-	return did(e)
+	return handled(e)
 }
 
 func (s *Set) mkdir(dir int, path string, mode uint32) (int, syscall.Errno, bool) {
-	return s.make(dir, path, func(p dirEntry) syscall.Errno {
+	return s.createEntry(dir, path, func(p dirEntry) syscall.Errno {
 		_, _, e := syscall.RawSyscall6(unix.SYS_MKDIRAT, uintptr(p.dir), uintptr(unsafe.Pointer(cstring(p.base))), uintptr(mode), 0, 0, 0)
 		return e
 	})
 }
 
 func (s *Set) symlink(target string, dir int, path string) (int, syscall.Errno, bool) {
-	return s.make(dir, path, func(p dirEntry) syscall.Errno {
+	return s.createEntry(dir, path, func(p dirEntry) syscall.Errno {
 		_, _, e := syscall.RawSyscall6(unix.SYS_SYMLINKAT, uintptr(unsafe.Pointer(cstring(target))), uintptr(p.dir), uintptr(unsafe.Pointer(cstring(p.base))), 0, 0, 0)
 		return e
 	})
 }
 
 func (s *Set) link(from int, old string, dir int, path string) (int, syscall.Errno, bool) {
-	return s.make(dir, path, func(p dirEntry) syscall.Errno { return linkAt(from, old, p.dir, p.base) })
+	return s.createEntry(dir, path, func(p dirEntry) syscall.Errno { return linkAt(from, old, p.dir, p.base) })
 }
 
-// unlink removes a name: what it named waits in the trash.
+// unlink removes a directory entry. The file stays in trashDir until the removal is synced.
 func (s *Set) unlink(dir int, path string, flags int) (int, syscall.Errno, bool) {
-	where, d := s.under(dir, path)
+	where, d := s.resolveEntry(dir, path)
 	if d == nil {
-		return notOurs()
+		return passThrough()
 	}
 	defer where.close()
 	if d.off {
-		return did(unix.EIO)
+		return handled(unix.EIO)
 	}
 	st, e := statAt(where.dir, where.base)
 	isDir := st.Mode&unix.S_IFMT == unix.S_IFDIR
 	if e != 0 || !s.forgets || isDir != (flags&unix.AT_REMOVEDIR != 0) || isDir && hasEntries(where.dir, where.base) {
 		if e = unlinkAt(where.dir, where.base, flags); e == 0 {
-			d.giveFile(&st)
+			d.freeFile(&st)
 		}
-		return did(e)
+		return handled(e)
 	}
-	grave := s.trashFor()
-	if e = renameAt(where.dir, where.base, s.trash, grave); e == 0 {
-		d.giveFile(&st)
-		d.note(change{from: d.directory(where), old: where.base, trashName: grave})
+	trashName := s.newTrashName()
+	if e = renameAt(where.dir, where.base, s.trash, trashName); e == 0 {
+		d.freeFile(&st)
+		d.recordChange(change{from: d.directory(where), old: where.base, trashName: trashName})
 	}
-	return did(e)
+	return handled(e)
 }
 
-// rename moves a name, and replaces what stood there.
+// rename moves a directory entry, replacing any existing target.
 func (s *Set) rename(dir int, path string, newDir int, newPath string, flags int) (int, syscall.Errno, bool) {
-	from, d := s.under(dir, path)
+	from, d := s.resolveEntry(dir, path)
 	if d != nil {
 		defer from.close()
 	}
-	to, other := s.under(newDir, newPath)
+	to, other := s.resolveEntry(newDir, newPath)
 	if other != nil {
 		defer to.close()
 	}
 	switch {
 	case d == nil && other == nil:
-		return notOurs()
+		return passThrough()
 	case d != other:
-		return did(unix.EXDEV)
+		return handled(unix.EXDEV)
 	case d.off:
-		return did(unix.EIO)
+		return handled(unix.EIO)
 	case flags&^unix.RENAME_NOREPLACE != 0:
-		return did(unix.EINVAL)
+		return handled(unix.EINVAL)
 	}
 	target, missing := statAt(to.dir, to.base)
 	if missing == 0 && flags != 0 {
-		return did(unix.EEXIST)
+		return handled(unix.EEXIST)
 	}
 	if what, e := statAt(from.dir, from.base); e != 0 || missing == 0 && idOf(&what) == idOf(&target) {
-		return did(e)
+		return handled(e)
 	}
-	grave, e := s.replaced(to, &target, missing == 0)
+	trashName, e := s.saveReplaced(to, &target, missing == 0)
 	if e != 0 {
-		return did(e)
+		return handled(e)
 	}
 	if e := renameAt(from.dir, from.base, to.dir, to.base); e != 0 {
-		if grave != "" {
-			_ = unlinkAt(s.trash, grave, 0) // what it names stands where it stood
+		if trashName != "" {
+			_ = unlinkAt(s.trash, trashName, 0) // the target was not replaced
 		}
-		return did(e)
+		return handled(e)
 	}
 	if missing == 0 {
-		d.giveFile(&target)
+		d.freeFile(&target)
 	}
 	if s.forgets {
-		d.note(change{from: d.directory(from), old: from.base, to: d.directory(to), name: to.base, trashName: grave})
+		d.recordChange(change{from: d.directory(from), old: from.base, to: d.directory(to), name: to.base, trashName: trashName})
 	}
-	return did(0)
+	return handled(0)
 }
 
-// replaced keeps what a rename is about to replace.
-func (s *Set) replaced(p dirEntry, st *unix.Stat_t, exists bool) (grave string, e syscall.Errno) {
+// saveReplaced links the file that a rename is about to replace into trashDir.
+func (s *Set) saveReplaced(p dirEntry, st *unix.Stat_t, exists bool) (trashName string, e syscall.Errno) {
 	if !s.forgets || !exists {
 		return "", 0
 	}
 	if st.Mode&unix.S_IFMT == unix.S_IFDIR {
-		return "", unix.EEXIST // as if it were not empty: nothing here renames over a directory
+		return "", unix.EEXIST // as for a non-empty directory; Starling never renames over one
 	}
-	grave = s.trashFor()
-	return grave, linkAt(p.dir, p.base, s.trash, grave)
+	trashName = s.newTrashName()
+	return trashName, linkAt(p.dir, p.base, s.trash, trashName)
 }

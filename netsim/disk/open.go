@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A dirEntry is where a name stands or would stand: its directory, open, and the last part
-// of its path.
+// A dirEntry locates a name that may or may not exist. It holds an open descriptor of the parent
+// directory and the last element of the path.
 type dirEntry struct {
 	dir  int
 	base string
@@ -19,20 +19,20 @@ type dirEntry struct {
 
 func (p dirEntry) close() { closeFD(p.dir) }
 
-// under finds the dirEntry of a path and the disk it is on. It is open only if there
-// is a disk.
-func (s *Set) under(dir int, path string) (dirEntry, *Disk) {
+// resolveEntry returns the dirEntry for path and the disk that holds it. The entry is open only if
+// the disk is not nil.
+func (s *Set) resolveEntry(dir int, path string) (dirEntry, *Disk) {
 	path = strings.TrimRight(path, "/")
 	up, base := filepath.Split(path)
 	if base == "" || base == "." || base == ".." {
-		return dirEntry{}, nil // a root, or a directory that exists: no call here changes its name
+		return dirEntry{}, nil // the root or an existing directory, which no hooked call renames
 	}
 	if up == "" {
 		up = "."
 	}
 	fd, e := openAt(dir, up, pathOnly|unix.O_DIRECTORY, 0)
 	if e != 0 {
-		return dirEntry{}, nil // the kernel will say so
+		return dirEntry{}, nil // the kernel reports the error
 	}
 	d := s.diskOf(fd)
 	if d == nil {
@@ -41,57 +41,57 @@ func (s *Set) under(dir int, path string) (dirEntry, *Disk) {
 	return dirEntry{fd, base}, d
 }
 
-// open opens a file, and follows it if it is on a disk.
+// open opens a file, and tracks the descriptor if the file is on a disk.
 func (s *Set) open(dir int, path string, flags int, mode uint32) (int, syscall.Errno, bool) {
 	if flags&unix.O_TMPFILE == unix.O_TMPFILE {
-		if d := s.at(dir, path); d != nil {
-			return did(unix.EOPNOTSUPP)
+		if d := s.diskAt(dir, path); d != nil {
+			return handled(unix.EOPNOTSUPP)
 		}
-		return notOurs()
+		return passThrough()
 	}
 	writes := flags&unix.O_ACCMODE != unix.O_RDONLY
 	if flags&unix.O_CREAT == 0 && !writes {
 		fd, e := openAt(dir, path, flags, mode)
 		if e == 0 {
-			s.opened(fd, flags)
+			s.trackReader(fd, flags)
 		}
 		return fd, e, true
 	}
-	where, d := s.under(dir, path)
+	where, d := s.resolveEntry(dir, path)
 	if d == nil {
-		return notOurs()
+		return passThrough()
 	}
 	defer where.close()
 	if d.off {
-		return did(unix.EIO)
+		return handled(unix.EIO)
 	}
 	_, missing := statAt(where.dir, where.base)
 	made := missing == unix.ENOENT && flags&unix.O_CREAT != 0
 	if made {
-		if e := d.takeName(); e != 0 {
-			return did(e)
+		if e := d.allocateEntry(); e != 0 {
+			return handled(e)
 		}
 	}
-	// A link that leads off the disk, or whose target is still to be made, is beyond this.
+	// Symbolic links that are dangling or point outside the disk are not modelled.
 	fd, e := openAt(where.dir, where.base, flags&^unix.O_TRUNC, mode)
 	if e != 0 {
 		if made {
-			d.giveName()
+			d.freeEntry()
 		}
-		return did(e)
+		return handled(e)
 	}
 	if made {
-		d.made(where)
+		d.recordCreation(where)
 	}
-	if e := s.openedToWrite(d, fd, flags); e != 0 {
+	if e := s.trackWriter(d, fd, flags); e != 0 {
 		closeFD(fd)
-		return did(e)
+		return handled(e)
 	}
 	return fd, 0, true
 }
 
-// at is the disk that a directory or file is on, if it exists.
-func (s *Set) at(dir int, path string) *Disk {
+// diskAt returns the disk that holds an existing file or directory, or nil.
+func (s *Set) diskAt(dir int, path string) *Disk {
 	fd, e := openAt(dir, path, pathOnly, 0)
 	if e != 0 {
 		return nil
@@ -100,9 +100,10 @@ func (s *Set) at(dir int, path string) *Disk {
 	return s.diskOf(fd)
 }
 
-// opened follows a descriptor for reading if it is one of a directory: it can be synced.
-func (s *Set) opened(fd, flags int) {
-	s.follow(fd, nil)
+// trackReader tracks a read-only descriptor if it refers to a directory, which can be synced
+// through it.
+func (s *Set) trackReader(fd, flags int) {
+	s.setHandle(fd, nil)
 	if flags&unix.O_PATH != 0 {
 		return
 	}
@@ -111,13 +112,13 @@ func (s *Set) opened(fd, flags int) {
 		return
 	}
 	if d := s.diskOf(fd); d != nil {
-		s.follow(fd, &handle{d: d, powerCycle: d.powerCycle, dir: idOf(&st)})
+		s.setHandle(fd, &handle{d: d, powerCycle: d.powerCycle, dir: idOf(&st)})
 	}
 }
 
-// openedToWrite follows a descriptor for writing, and empties its file if it must.
-func (s *Set) openedToWrite(d *Disk, fd, flags int) syscall.Errno {
-	s.follow(fd, nil)
+// trackWriter tracks a writable descriptor, and truncates the file if flags contains O_TRUNC.
+func (s *Set) trackWriter(d *Disk, fd, flags int) syscall.Errno {
+	s.setHandle(fd, nil)
 	st, e := stat(fd)
 	if e != 0 || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return e
@@ -126,31 +127,31 @@ func (s *Set) openedToWrite(d *Disk, fd, flags int) syscall.Errno {
 	if f == nil {
 		own, e := reopen(fd)
 		if e != 0 {
-			return unix.EOPNOTSUPP // a file that may be written and not read: nothing here does that
+			return unix.EOPNOTSUPP // the file is write-only, which Starling never uses
 		}
 		f = &file{d: d, id: idOf(&st), fd: own}
 		s.files.put(f.id, f)
 	}
 	f.handles++
 	h := &handle{d: d, f: f, powerCycle: d.powerCycle, appends: flags&unix.O_APPEND != 0}
-	s.follow(fd, h)
+	s.setHandle(fd, h)
 	if flags&unix.O_TRUNC != 0 && st.Size > 0 {
 		return h.truncate(0)
 	}
 	return 0
 }
 
-// close ends a descriptor; the kernel closes it.
+// close stops tracking fd. The kernel closes the descriptor.
 func (s *Set) close(fd int) {
 	h := s.handle(fd)
-	s.follow(fd, nil)
+	s.setHandle(fd, nil)
 	if h != nil && h.f != nil {
 		h.f.handles--
 		s.release(h.f)
 	}
 }
 
-// release forgets a file that nobody has open and that is synced.
+// release stops tracking f if it is synced and has no open descriptors.
 func (s *Set) release(f *file) {
 	if f.handles == 0 && f.pages == nil && s.files.at(f.id) == f {
 		s.files.remove(f.id)
@@ -158,15 +159,15 @@ func (s *Set) release(f *file) {
 	}
 }
 
-// dup lets a descriptor have another number besides.
+// dup duplicates a descriptor and tracks the copy.
 func (s *Set) dup(trap, a1, a2, a3 uintptr) (int, syscall.Errno, bool) {
 	fd, e := result(syscall.RawSyscall6(trap, a1, a2, a3, 0, 0, 0))
 	if e != 0 {
-		return did(e)
+		return handled(e)
 	}
-	s.close(fd) // dup3 has closed it, if it was open
+	s.close(fd) // dup3 closed the target descriptor if it was open
 	if h := s.handle(int(int32(a1))); h != nil {
-		s.follow(fd, h)
+		s.setHandle(fd, h)
 		if h.f != nil {
 			h.f.handles++
 		}

@@ -7,27 +7,27 @@ import (
 	"math/rand/v2"
 )
 
-// ErrUnsupported is returned where there are no simulated disks.
+// ErrUnsupported is returned on platforms that do not support simulated disks.
 var ErrUnsupported = errors.New("disk: simulated disks need Linux on amd64 or arm64")
 
 type (
-	// Config says what disks a Set holds.
+	// Config configures a Set.
 	Config struct {
 		Dir     string
 		Forgets bool
 	}
-	// A Set is all disks of a simulation.
+	// A Set holds all disks of a simulation.
 	Set struct{}
-	// A Disk is one machine's.
+	// A Disk is the disk of one simulated machine.
 	Disk struct{}
-	// A Loss says what a power cut undid.
+	// A Loss summarises the effect of a power cut.
 	Loss struct{}
 )
 
 // Available reports whether Hook works in this program.
 func Available() bool { return false }
 
-// New returns ErrUnsupported: the methods below are never called.
+// New returns ErrUnsupported, so the methods below are never called.
 func New(Config) (*Set, error) { return nil, ErrUnsupported }
 
 func (*Set) Hook() error                   { return ErrUnsupported }

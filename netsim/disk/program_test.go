@@ -13,7 +13,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/exact"
 )
 
-// In a real program every route to a file is seen, and machines have their clocks.
+// In a real program, every way of writing a file is intercepted, and each machine has its own
+// clock.
 func TestProgram(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a program with a pinned runtime")
@@ -25,7 +26,7 @@ func TestProgram(t *testing.T) {
 	cmd.Dir, cmd.Env = t.TempDir(), exact.Env(1)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	// Names and contents: os 2, link 1, root 2, copy 2, sys 2, deep 2.
+	// Unsynced entries and contents: os 2, link 1, root 2, copy 2, sys 2, deep 2.
 	require.Equal(t, `record synced, 11 at risk
 full: open a/more: no space left on device
 goroutine 7200h0m0s
@@ -39,7 +40,7 @@ stays 1m45s
 `, string(out))
 }
 
-// In a plain program there is no such thing, and it says so.
+// Hook returns an error in a program that exact.Build did not build.
 func TestPlainProgram(t *testing.T) {
 	if Available() {
 		t.Skip("this test binary has the pins")

@@ -10,26 +10,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The functions of this file call the kernel past the hook.
+// The functions in this file call the kernel directly, bypassing the hook.
 
 const (
 	atCwd    = unix.AT_FDCWD
 	pathOnly = unix.O_PATH | unix.O_CLOEXEC
-	page     = 4096 // of the page cache, and of the space that disks give
-	sector   = 512  // what a disk writes whole or not at all
+	page     = 4096 // unit of the page cache and of space allocation, in bytes
+	sector   = 512  // unit that a disk writes atomically, in bytes
 )
 
 func result(r1, _ uintptr, e syscall.Errno) (int, syscall.Errno) { return int(r1), e }
 
-// text is the string that the argument of a call points at.
-func text(p unsafe.Pointer) string {
+// goString returns the NUL-terminated string at p.
+func goString(p unsafe.Pointer) string {
 	if p == nil {
 		return ""
 	}
 	return unix.BytePtrToString((*byte)(p))
 }
 
-// cstring is s for the kernel; one with a zero in it names nothing.
+// cstring converts s to a NUL-terminated string. If s contains a NUL, the result is empty.
 func cstring(s string) *byte {
 	b, err := unix.BytePtrFromString(s)
 	if err != nil {
@@ -43,23 +43,24 @@ func openAt(dir int, name string, flags int, mode uint32) (int, syscall.Errno) {
 }
 
 func closeFD(fd int) {
-	_, _, _ = syscall.RawSyscall6(unix.SYS_CLOSE, uintptr(fd), 0, 0, 0, 0, 0) // RAM disks have nothing to say at the end
+	_, _, _ = syscall.RawSyscall6(unix.SYS_CLOSE, uintptr(fd), 0, 0, 0, 0, 0) // close reports no write errors on a RAM disk
 }
 
-// reopen opens what fd is open for once more, for reading and writing.
+// reopen opens the file of fd again, for reading and writing.
 func reopen(fd int) (int, syscall.Errno) {
 	var b [32]byte
-	return result(syscall.RawSyscall6(unix.SYS_OPENAT, uintptr(cwd), uintptr(unsafe.Pointer(link(&b, fd))), unix.O_RDWR|unix.O_CLOEXEC, 0, 0, 0))
+	return result(syscall.RawSyscall6(unix.SYS_OPENAT, uintptr(cwd), uintptr(unsafe.Pointer(procLink(&b, fd))), unix.O_RDWR|unix.O_CLOEXEC, 0, 0, 0))
 }
 
-// link is the name by which the kernel shows what fd is open for.
-func link(b *[32]byte, fd int) *byte {
+// procLink writes the path /proc/self/fd/<fd> into b and returns it as a C string.
+func procLink(b *[32]byte, fd int) *byte {
 	strconv.AppendInt(append(b[:0], "/proc/self/fd/"...), int64(fd), 10)
 	return &b[0]
 }
 
-// A pathBuffer is a path without links. Runs have temporary directories whose names
-// differ in length: a string would move the objects after it, and the replay with them.
+// A pathBuffer holds a resolved path in a fixed-size array. The names of temporary directories
+// differ in length between runs. A string would shift the addresses of later allocations and break
+// exact replay.
 type pathBuffer struct {
 	buf [unix.PathMax]byte
 	n   int
@@ -67,17 +68,17 @@ type pathBuffer struct {
 
 func (p *pathBuffer) path() []byte { return p.buf[:p.n] }
 
-// of makes p where fd leads; empty if nowhere.
-func (p *pathBuffer) of(fd int) {
+// resolve sets p to the path of fd, or to the empty path on an error.
+func (p *pathBuffer) resolve(fd int) {
 	var b [32]byte
-	n, e := result(syscall.RawSyscall6(unix.SYS_READLINKAT, uintptr(cwd), uintptr(unsafe.Pointer(link(&b, fd))),
+	n, e := result(syscall.RawSyscall6(unix.SYS_READLINKAT, uintptr(cwd), uintptr(unsafe.Pointer(procLink(&b, fd))),
 		uintptr(unsafe.Pointer(&p.buf[0])), uintptr(len(p.buf)), 0, 0))
 	if p.n = n; e != 0 {
 		p.n = 0
 	}
 }
 
-// cwd is atCwd as the kernel takes it.
+// cwd is atCwd as a variable, because the negative constant cannot be converted to uintptr.
 var cwd = func() int { return atCwd }()
 
 func statAt(dir int, name string) (st unix.Stat_t, e syscall.Errno) {
@@ -106,7 +107,7 @@ func readAt(fd int, b []byte, off int64) (n int, e syscall.Errno) {
 	return n, 0
 }
 
-// writeAt writes all of b, or says why not.
+// writeAt writes all of b or returns an error.
 func writeAt(fd int, b []byte, off int64) (n int, e syscall.Errno) {
 	for n < len(b) {
 		k, e := result(syscall.RawSyscall6(unix.SYS_PWRITE64, uintptr(fd), uintptr(unsafe.Pointer(&b[n])), uintptr(len(b)-n), uintptr(off)+uintptr(n), 0, 0))
@@ -146,7 +147,7 @@ func unlinkAt(dir int, name string, flags int) syscall.Errno {
 	return e
 }
 
-// hasEntries reports whether a directory holds anything.
+// hasEntries reports whether a directory is not empty.
 func hasEntries(dir int, name string) bool {
 	fd, e := openAt(dir, name, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if e != 0 {

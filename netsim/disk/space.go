@@ -9,30 +9,30 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Fill leaves so many bytes free. Files take them in pages, and each name takes one; what is cut or
-// removed gives them back.
+// Fill limits the free space to the given number of bytes. File data uses space in whole pages, and
+// each directory entry uses one page. Truncation and removal free space.
 func (d *Disk) Fill(free int64) {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
-	d.full, d.free = true, free
+	d.limited, d.free = true, free
 }
 
-// Empty ends Fill: there is space for everything.
+// Empty removes the limit set by Fill.
 func (d *Disk) Empty() {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
-	d.full = false
+	d.limited = false
 }
 
-// Free is how many bytes are left; false if there is no end of them.
+// Free returns the number of free bytes, and reports whether the space is limited.
 func (d *Disk) Free() (int64, bool) {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
-	return d.free, d.full
+	return d.free, d.limited
 }
 
-func (d *Disk) take(n int64) syscall.Errno {
-	if !d.full {
+func (d *Disk) allocate(n int64) syscall.Errno {
+	if !d.limited {
 		return 0
 	}
 	if d.free < n {
@@ -42,26 +42,26 @@ func (d *Disk) take(n int64) syscall.Errno {
 	return 0
 }
 
-func (d *Disk) give(n int64) {
-	if d.full {
+func (d *Disk) deallocate(n int64) {
+	if d.limited {
 		d.free += n
 	}
 }
 
-func (d *Disk) takeName() syscall.Errno { return d.take(page) }
-func (d *Disk) giveName()               { d.give(page) }
+func (d *Disk) allocateEntry() syscall.Errno { return d.allocate(page) }
+func (d *Disk) freeEntry()                   { d.deallocate(page) }
 
-// giveFile gives back what a removed name took, and its file if that was the last one.
-func (d *Disk) giveFile(st *unix.Stat_t) {
-	d.giveName()
+// freeFile frees the space of a removed entry, and of its file if this was the last link.
+func (d *Disk) freeFile(st *unix.Stat_t) {
+	d.freeEntry()
 	if st.Mode&unix.S_IFMT == unix.S_IFREG && st.Nlink <= 1 {
-		d.give(st.Blocks * sector)
+		d.deallocate(st.Blocks * sector)
 	}
 }
 
-// blocks is how many bytes the file takes.
-func (f *file) blocks() int64 {
-	if !f.d.full {
+// allocatedBytes returns the space that f uses, or 0 if the disk's space is not limited.
+func (f *file) allocatedBytes() int64 {
+	if !f.d.limited {
 		return 0
 	}
 	st, e := stat(f.fd)
@@ -71,17 +71,17 @@ func (f *file) blocks() int64 {
 	return st.Blocks * sector
 }
 
-// takePages takes the space that a write of n bytes needs, and says for how many there
-// is some.
-func (d *Disk) takePages(f *file, off int64, n int) (int, syscall.Errno) {
-	if !d.full {
+// allocatePages allocates the pages for a write of n bytes at off. It returns the number of bytes
+// that fit.
+func (d *Disk) allocatePages(f *file, off int64, n int) (int, syscall.Errno) {
+	if !d.limited {
 		return n, 0
 	}
 	for at := off / page * page; at < off+int64(n); at += page {
-		if f.holds(at) {
+		if f.isAllocated(at) {
 			continue
 		}
-		if e := d.take(page); e != 0 {
+		if e := d.allocate(page); e != 0 {
 			if fits := at - off; fits > 0 {
 				return int(fits), 0
 			}
@@ -91,32 +91,32 @@ func (d *Disk) takePages(f *file, off int64, n int) (int, syscall.Errno) {
 	return n, 0
 }
 
-// holds reports whether the page at an offset has space already.
-func (f *file) holds(at int64) bool {
+// isAllocated reports whether the page at the given offset is already allocated.
+func (f *file) isAllocated(at int64) bool {
 	data, e := seek(f.fd, at, unix.SEEK_DATA)
 	return e == 0 && data < at+page
 }
 
-// statfs tells of a disk's space by a path.
+// statfs handles the statfs call for a path on a disk.
 func (s *Set) statfs(path string, st *unix.Statfs_t) (int, syscall.Errno, bool) {
-	d := s.at(atCwd, path)
+	d := s.diskAt(atCwd, path)
 	if d == nil {
-		return notOurs()
+		return passThrough()
 	}
 	_, _, e := syscall.RawSyscall6(unix.SYS_STATFS, uintptr(unsafe.Pointer(cstring(path))), uintptr(unsafe.Pointer(st)), 0, 0, 0, 0)
-	d.tell(st)
-	return did(e)
+	d.setFreeBlocks(st)
+	return handled(e)
 }
 
 func (d *Disk) fstatfs(fd int, st *unix.Statfs_t) (int, syscall.Errno) {
 	n, e := result(syscall.RawSyscall6(unix.SYS_FSTATFS, uintptr(fd), uintptr(unsafe.Pointer(st)), 0, 0, 0, 0))
-	d.tell(st)
+	d.setFreeBlocks(st)
 	return n, e
 }
 
-// tell puts in what is free on the disk.
-func (d *Disk) tell(st *unix.Statfs_t) {
-	if d.full && st.Bsize > 0 {
+// setFreeBlocks overwrites the free space in st with the simulated value.
+func (d *Disk) setFreeBlocks(st *unix.Statfs_t) {
+	if d.limited && st.Bsize > 0 {
 		st.Bavail = uint64(d.free) / uint64(st.Bsize)
 		st.Bfree = st.Bavail
 	}

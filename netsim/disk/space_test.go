@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A full disk gives what it has, then nothing, and takes back what is freed.
+// A full disk accepts writes up to its free space, then fails, and reuses freed space.
 func TestFullDisk(t *testing.T) {
 	for _, forgets := range []bool{false, true} {
 		x := newSys(t, forgets)
@@ -58,7 +58,7 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// A lying disk says that all is well, and spoils what its rate says.
+// Write faults report success, and corrupt the configured fraction of writes.
 func TestLies(t *testing.T) {
 	const n = 400
 	for _, kind := range []string{Torn, Lost, Flipped} {
@@ -100,7 +100,7 @@ func TestLies(t *testing.T) {
 	}
 }
 
-// What would pass by unseen is refused, with the error after which programs go another way.
+// Calls that cannot be tracked fail with the error that makes programs use a fallback.
 func TestRefused(t *testing.T) {
 	x := newSys(t, true)
 	fd := x.open("f", unix.O_RDWR|unix.O_CREAT)
@@ -118,7 +118,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// A descriptor that was copied is the same file, until both are closed.
+// A duplicated descriptor refers to the same tracked file until both are closed.
 func TestCopiedDescriptors(t *testing.T) {
 	x := newSys(t, true)
 	fd := x.open("f", unix.O_RDWR|unix.O_CREAT)

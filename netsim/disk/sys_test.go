@@ -16,12 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sys makes the calls of a program on the disk "a", as the hook would hand them over.
+// sys passes system calls on the disk "a" directly to the hook.
 type sys struct {
 	t    *testing.T
 	set  *Set
 	disk *Disk
-	dir  string // of the disk
+	dir  string // the disk's directory
 }
 
 func newSys(t *testing.T, forgets bool) *sys {
@@ -45,7 +45,7 @@ func newSys(t *testing.T, forgets bool) *sys {
 	return x
 }
 
-// try makes a call; arguments are numbers, strings, and pointers.
+// try makes a system call. Arguments may be numbers, strings and pointers.
 func (x *sys) try(trap uintptr, args ...any) (int, syscall.Errno) {
 	var a [6]uintptr
 	var ptr [3]unsafe.Pointer
@@ -65,7 +65,7 @@ func (x *sys) try(trap uintptr, args ...any) (int, syscall.Errno) {
 		a[i] = uintptr(ptr[n])
 		n++
 	}
-	r, e, done := x.set.answer(trap, a[0], a[1], a[2], a[3], a[4], a[5], ptr[0], ptr[1])
+	r, e, done := x.set.intercept(trap, a[0], a[1], a[2], a[3], a[4], a[5], ptr[0], ptr[1])
 	if !done {
 		r1, _, errno := syscall.RawSyscall6(trap, a[0], a[1], a[2], a[3], a[4], a[5])
 		r, e = r1, uintptr(errno)
@@ -96,7 +96,7 @@ func (x *sys) write(fd int, data string) {
 
 func (x *sys) close(fd int) { x.must(unix.SYS_CLOSE, fd) }
 
-// fill makes a file hold data, and syncs it if told so.
+// fill writes data to a file, and optionally syncs it.
 func (x *sys) fill(name, data string, sync bool) {
 	x.t.Helper()
 	fd := x.open(name, unix.O_WRONLY|unix.O_CREAT|unix.O_TRUNC)
@@ -117,7 +117,7 @@ func (x *sys) rename(old, name string) {
 	x.must(unix.SYS_RENAMEAT, atCwd, x.path(old), atCwd, x.path(name))
 }
 
-// holds is what the disk holds: names and contents, in order.
+// holds returns the sorted names and contents of the files on the disk.
 func (x *sys) holds() string {
 	var all []string
 	require.NoError(x.t, filepath.WalkDir(x.dir, func(path string, e os.DirEntry, err error) error {

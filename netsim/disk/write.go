@@ -9,21 +9,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file is one that is open for writing, or not synced.
+// A file is a tracked file: it is open for writing or has unsynced writes.
 type file struct {
 	d       *Disk
 	id      inode
-	fd      int // our own, for reading and writing
-	handles int // descriptors of the program
+	fd      int // the simulator's own read-write descriptor
+	handles int // number of descriptors that the program has open
 
-	// pages are those written since the last sync, as they were then, by number; nil is
-	// zeros, or beyond the file's end. The map is nil if all is synced.
+	// pages holds the last synced contents of each page that was written since, by page number. A
+	// nil value stands for zeros or a page beyond the end of the file. The map is nil if the file
+	// is synced.
 	pages map[int64][]byte
-	size  int64     // then
-	last  time.Time // when it was last written
+	size  int64     // size at the last sync
+	last  time.Time // time of the last write
 }
 
-// length is how long the file is now.
+// length returns the current size of the file.
 func (f *file) length() int64 {
 	st, e := stat(f.fd)
 	if e != 0 {
@@ -32,8 +33,8 @@ func (f *file) length() int64 {
 	return st.Size
 }
 
-// touch keeps what the bytes from off to end were at the last sync, before they change.
-func (f *file) touch(off, end int64) {
+// savePages saves the synced contents of the pages from off to end before they are modified.
+func (f *file) savePages(off, end int64) {
 	if !f.d.set.forgets {
 		return
 	}
@@ -41,7 +42,7 @@ func (f *file) touch(off, end int64) {
 	if f.pages == nil {
 		f.pages, f.size = map[int64][]byte{}, f.length()
 		f.d.dirty = append(f.d.dirty, f)
-		if len(f.d.dirty)%manyChanges == 0 {
+		if len(f.d.dirty)%writeBackEvery == 0 {
 			f.d.writeBack()
 		}
 	}
@@ -54,7 +55,7 @@ func (f *file) touch(off, end int64) {
 			continue
 		}
 		was := make([]byte, page)
-		k, _ := readAt(f.fd, was[:min(page, f.size-n*page)], n*page) // a RAM disk reads what it holds
+		k, _ := readAt(f.fd, was[:min(page, f.size-n*page)], n*page) // reads from a RAM disk do not fail
 		if !zero(was[:k]) {
 			f.pages[n] = was
 		}
@@ -70,38 +71,38 @@ func zero(b []byte) bool {
 	return true
 }
 
-// synced says that the file is on the disk as it is.
-func (f *file) synced() {
+// markSynced records that the current contents of f are durable.
+func (f *file) markSynced() {
 	f.pages = nil
 	f.d.set.release(f)
 }
 
-// write writes at an offset.
+// write writes data at the offset off.
 func (h *handle) write(data []byte, off int64) (int, syscall.Errno) {
 	f, d := h.f, h.d
-	if h.dead() {
+	if h.stale() {
 		return 0, unix.EIO
 	}
 	if off < 0 {
 		return 0, unix.EINVAL
 	}
-	n, e := d.takePages(f, off, len(data))
+	n, e := d.allocatePages(f, off, len(data))
 	if e != 0 || n == 0 {
 		return 0, e
 	}
 	data = data[:n]
-	f.touch(off, off+int64(n))
+	f.savePages(off, off+int64(n))
 	if d.writeFault != nil {
 		return n, d.writeFault.write(f, data, off)
 	}
 	if n, e = writeAt(f.fd, data, off); n > 0 {
-		e = 0 // the kernel tells the rest at the next write
+		e = 0 // a short write; the next write reports the error
 	}
 	return n, e
 }
 
-// writeOn writes where the descriptor stands, and moves it.
-func (h *handle) writeOn(fd int, data []byte) (int, syscall.Errno) {
+// writeAtCursor writes data at the file offset of fd, and advances the offset.
+func (h *handle) writeAtCursor(fd int, data []byte) (int, syscall.Errno) {
 	off, e := int64(0), syscall.Errno(0)
 	if h.appends {
 		off = h.f.length()
@@ -115,67 +116,67 @@ func (h *handle) writeOn(fd int, data []byte) (int, syscall.Errno) {
 	return n, e
 }
 
-// truncate cuts a file, or makes it longer.
+// truncate changes the size of the file.
 func (h *handle) truncate(size int64) syscall.Errno {
 	f := h.f
-	if h.dead() {
+	if h.stale() {
 		return unix.EIO
 	}
 	if size < 0 {
 		return unix.EINVAL
 	}
 	if was := f.length(); size < was {
-		f.touch(size, was)
+		f.savePages(size, was)
 	} else {
-		f.touch(was, was) // the size alone
+		f.savePages(was, was) // only the size changes
 	}
-	used := f.blocks()
+	used := f.allocatedBytes()
 	e := truncate(f.fd, size)
-	h.d.give(used - f.blocks())
+	h.d.deallocate(used - f.allocatedBytes())
 	return e
 }
 
-// sync brings a file to the disk, or the names of a directory.
+// sync makes the contents of a file, or the entries of a directory, durable.
 func (h *handle) sync() syscall.Errno {
 	switch {
-	case h.dead():
+	case h.stale():
 		return unix.EIO
 	case h.f != nil:
-		h.d.clean(func(f *file) bool { return f == h.f })
+		h.d.syncFiles(func(f *file) bool { return f == h.f })
 	default:
-		h.d.settleNames(func(c *change) bool { return c.in(h.dir) })
+		h.d.syncEntries(func(c *change) bool { return c.in(h.dir) })
 	}
 	return 0
 }
 
-// syncAll brings all of a disk to it.
+// syncAll handles syncfs, which makes the whole disk durable.
 func (h *handle) syncAll() syscall.Errno {
-	if h.dead() {
+	if h.stale() {
 		return unix.EIO
 	}
-	h.d.settle()
+	h.d.syncAll()
 	return 0
 }
 
-// settle brings all to the disk.
-func (d *Disk) settle() {
-	d.clean(func(*file) bool { return true })
-	d.settleNames(func(*change) bool { return true })
+// syncAll marks all files and directory changes as synced.
+func (d *Disk) syncAll() {
+	d.syncFiles(func(*file) bool { return true })
+	d.syncEntries(func(*change) bool { return true })
 }
 
-// writeBack takes as synced what the kernel has written back by itself.
+// writeBack marks changes older than WriteBack as synced.
 func (d *Disk) writeBack() {
 	now := time.Now()
-	d.clean(func(f *file) bool { return now.Sub(f.last) > WriteBack })
-	d.settleNames(func(c *change) bool { return now.Sub(c.at) > WriteBack })
+	d.syncFiles(func(f *file) bool { return now.Sub(f.last) > WriteBack })
+	d.syncEntries(func(c *change) bool { return now.Sub(c.at) > WriteBack })
 }
 
-// clean says that some of the files that are not synced are.
-func (d *Disk) clean(which func(*file) bool) {
+// syncFiles marks the selected dirty files as synced.
+func (d *Disk) syncFiles(which func(*file) bool) {
 	rest := d.dirty[:0:0]
 	for _, f := range d.dirty {
 		if which(f) {
-			f.synced()
+			f.markSynced()
 		} else {
 			rest = append(rest, f)
 		}

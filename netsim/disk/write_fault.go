@@ -7,42 +7,44 @@ import (
 	"syscall"
 )
 
-// The ways in which a disk lies about a write.
+// The kinds of write faults.
 const (
-	Torn    = "torn"    // only its first sectors are written
-	Lost    = "lost"    // nothing is
-	Flipped = "flipped" // one bit is another
+	Torn    = "torn"    // only the first sectors are written
+	Lost    = "lost"    // nothing is written
+	Flipped = "flipped" // one bit is flipped
 )
 
-// A writeFault is what a disk does to some of its writes.
+// A writeFault corrupts a fraction of a disk's writes.
 type writeFault struct {
 	kind string
 	rate float64
 	seed uint64
-	n    uint64 // writes so far
+	n    uint64 // number of writes so far
 	lost int
 }
 
-// Lie lets the disk spoil a part of its writes, from now on, in one of the three ways.
-// Which ones is drawn from the seed and the number of the write.
+// Lie makes the disk silently corrupt the fraction rate of all later writes. kind is Torn, Lost or
+// Flipped. The affected writes depend only on seed and on the write's sequence number.
 func (d *Disk) Lie(kind string, rate float64, seed uint64) {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
 	d.writeFault = &writeFault{kind: kind, rate: rate, seed: seed}
 }
 
-// Honest ends Lie, and says how many writes of how many were spoilt.
-func (d *Disk) Honest() (spoilt, writes int) {
+// Honest stops the fault injection started by Lie. It returns the number of corrupted writes and
+// the total number of writes.
+func (d *Disk) Honest() (corrupted, writes int) {
 	d.set.mu.Lock()
 	defer d.set.mu.Unlock()
 	if d.writeFault != nil {
-		spoilt, writes = d.writeFault.lost, int(d.writeFault.n)
+		corrupted, writes = d.writeFault.lost, int(d.writeFault.n)
 	}
 	d.writeFault = nil
-	return spoilt, writes
+	return corrupted, writes
 }
 
-// write writes data, or says so. The file is as long afterwards as if it had.
+// write writes data, possibly corrupted. The file always gets the size that a correct write would
+// give it.
 func (l *writeFault) write(f *file, data []byte, off int64) syscall.Errno {
 	l.n++
 	r := rand.New(rand.NewPCG(l.seed, l.n))
