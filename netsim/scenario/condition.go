@@ -11,49 +11,49 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// The events that a Condition can wait for, besides the phases of a robot, from
-// fetching to reverted. Those of a release take its name. A stage is reached when the swarm opens it, a phase
-// when the first robot reaches it, or the one that is named.
+// The events that a Condition can wait for, in addition to the robot phases. Release events take
+// the name of a release. A stage event occurs when the swarm opens the stage. A phase event occurs
+// when the first robot, or the named robot, enters the phase.
 const (
-	Joined        = "joined"         // every robot that is not late runs the first releases
-	HasLeader     = "leader"         // somebody leads
-	Halted        = "halted"         // a halt token is out
-	Published     = "published"      // the release is in the trust documents
-	SafeToLeave   = "safe-to-leave"  // every piece is out: the operator is not needed
-	Started       = "started"        // the swarm has decided the rollout
-	Canary        = "canary"         // its canary stage is open
-	Wave          = "wave"           // its first wave is open
-	Soak          = "soak"           // its last stage, watching all robots, is open
-	Held          = "held"           // the rollout waits for a person
-	Done          = "done"           // the rollout is over, and went well
-	Expired       = "expired"        // the plan ran out
-	Aborted       = "aborted"        // the rollout was taken back for good
-	Reverted      = "rolled-back"    // the rollout went back
-	InQuarantine  = "in-quarantine"  // the release may not go out again
-	VotersChanged = "voters-changed" // the electorate is another than at the start
+	Joined        = "joined"         // every robot that is not late runs the initial releases
+	HasLeader     = "leader"         // a leader is elected
+	Halted        = "halted"         // a halt token was issued
+	Published     = "published"      // the release is in the trust metadata
+	SafeToLeave   = "safe-to-leave"  // robots hold every piece, so the operator can leave
+	Started       = "started"        // the swarm has committed the rollout
+	Canary        = "canary"         // the canary stage is open
+	Wave          = "wave"           // the first wave is open
+	Soak          = "soak"           // the final soak stage is open
+	Held          = "held"           // the rollout is waiting for an operator
+	Done          = "done"           // the rollout completed successfully
+	Expired       = "expired"        // the plan expired
+	Aborted       = "aborted"        // the rollout was aborted permanently
+	Reverted      = "rolled-back"    // the rollout was rolled back
+	InQuarantine  = "in-quarantine"  // the release is blocked from further rollouts
+	VotersChanged = "voters-changed" // the set of voters differs from the initial one
 )
 
-// plainEvents take no release, releaseEvents need one.
+// plainEvents take no release; releaseEvents require one.
 var (
 	plainEvents   = []string{Joined, HasLeader, Halted, VotersChanged}
 	releaseEvents = append([]string{Published, SafeToLeave, Started, Canary, Wave, Soak, Held, Done, Expired, Aborted, Reverted, InQuarantine}, robotPhases...)
 )
 
-// robotPhases are the phases of one robot, in the swarm's words.
+// robotPhases are the names of a robot's update phases, as the swarm reports them.
 var robotPhases = []string{"fetching", "fetched", "staging", "staged", "armed", "trial", "committed", "reverting", "reverted"}
 
-// A Condition is something that comes true during a run, and a while after it.
+// A Condition is an event during a run, plus an optional delay.
 type Condition struct {
 	Event   string
-	Release Ref // of an event that takes one
+	Release Ref // set for release events
 	Delay   time.Duration
-	Robot   string // whose phase it is; empty is anybody's
+	Robot   string // the robot of a phase event; empty means any robot
 }
 
-// IsPhase reports whether c is about a phase of a robot.
+// IsPhase reports whether c waits for a robot phase.
 func (c Condition) IsPhase() bool { return slices.Contains(robotPhases, c.Event) }
 
-// UnmarshalText reads "joined", "done 1.1", "trial 1.1 + 5s" or "trial 1.1 on cart-2".
+// UnmarshalText parses "joined", "done 1.1", "trial 1.1 + 5s" or "trial 1.1 on cart-2".
 func (c *Condition) UnmarshalText(text []byte) error {
 	*c = Condition{}
 	event, delay, late := cutDelay(string(text))
@@ -78,7 +78,8 @@ func (c *Condition) UnmarshalText(text []byte) error {
 	return c.Check()
 }
 
-// cutDelay cuts at a plus that cannot be part of a version, as that of 1.1+b is.
+// cutDelay splits text at the plus sign before the delay. It ignores a plus sign within a version,
+// as in 1.1+b.
 func cutDelay(text string) (event, delay string, found bool) {
 	for _, plus := range []string{" +", "+ "} {
 		if event, delay, found = strings.Cut(text, plus); found {
@@ -91,7 +92,7 @@ func cutDelay(text string) (event, delay string, found bool) {
 	return text, "", false
 }
 
-// Check reports a condition that can never come true.
+// Check returns an error if c can never become true.
 func (c Condition) Check() error {
 	alone, ofRelease := slices.Contains(plainEvents, c.Event), slices.Contains(releaseEvents, c.Event)
 	switch {
@@ -111,7 +112,7 @@ func (c Condition) Check() error {
 	return nil
 }
 
-// String undoes UnmarshalText.
+// String returns the text form that UnmarshalText parses.
 func (c Condition) String() string {
 	s := c.Event
 	if c.Release != "" {
@@ -126,5 +127,5 @@ func (c Condition) String() string {
 	return s
 }
 
-// MarshalText is String.
+// MarshalText returns the same text as String.
 func (c Condition) MarshalText() ([]byte, error) { return []byte(c.String()), nil }

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// base is a scenario that is right; each case puts one line into it that is not.
+// base is a valid scenario. Each test case adds one invalid line to it.
 const base = `name: base
 about: Nothing happens.
 duration: 10m
@@ -22,8 +22,8 @@ releases: [{version: "1.0"}, {version: "1.1"}]
 
 const invited = "story: [{at: 1m, invite: {groups: new}}]\n"
 
-// wrong are lines with a ^ before what is complained of, and the complaint; without
-// a ^ the complaint says line and column itself.
+// wrong lists invalid lines and their expected errors. A ^ marks the position of the error. Without
+// one, the expected error includes the line and column.
 var wrong = []struct{ name, line, want string }{
 	{"unknown key", `^sede: 4`, `unknown field "sede"; did you mean seed?`},
 	{"wrong type", `seed: ^many`, `want a whole number from 0, got "many"`},

@@ -2,54 +2,60 @@ package scenario
 
 import "time"
 
-// Expect is what must be so. What happens at every step is Safety; the rest is
-// judged when the run ends. It changes nothing of the run.
+// Expect holds the assertions of a scenario. Safety is checked throughout the run, and the other
+// fields at its end. Expect does not influence the run.
 type Expect struct {
-	// Safety are invariants by name, or all, or none.
+	// Safety lists the invariants to check by name, or is "all" or "none".
 	Safety []string `yaml:"safety,one" default:"all"`
-	// Except are invariants that all does not mean here, each with a reason in About.
+	// Except lists invariants to exclude from "all". Scenario.About should give the reason for
+	// each.
 	Except []string `yaml:"except,one"`
-	// ConvergeWithin is when every robot that can be reached must have come to rest.
+	// ConvergeWithin is the time by which every reachable robot must have reached a stable state.
 	ConvergeWithin time.Duration `yaml:"converge_within"`
-	// Active releases run, committed, on every robot that they are for.
+	// Active lists releases that must be committed and running on every robot that they target.
 	Active []Ref `yaml:"active,one"`
-	// Reverted releases went out and came back: no robot runs them.
+	// Reverted lists releases that must have been rolled out and rolled back, so that no robot runs
+	// them.
 	Reverted []Ref `yaml:"reverted,one"`
-	// RevertedRanOn at most is how many robots ever ran each of those.
+	// RevertedRanOn is the maximum number of robots that may have run each release in Reverted.
 	RevertedRanOn *Amount `yaml:"reverted_ran_on"`
-	// MaxOutOfService of the robots at most are between two releases at once.
+	// MaxOutOfService is the maximum number of robots that may be switching releases at the same
+	// time.
 	MaxOutOfService *Amount `yaml:"max_out_of_service"`
-	// Untouched robots never ran anything but the first releases.
+	// Untouched selects robots that must never run anything except the initial releases.
 	Untouched *Pick `yaml:"untouched"`
-	// LeftBehind at most may be elsewhere than the others in the end.
+	// LeftBehind is the maximum number of robots that may end on a different release than the
+	// others.
 	LeftBehind Amount `yaml:"left_behind" default:"0"`
-	// AtOnce is how many rollouts at least were under way at one time.
+	// AtOnce is the minimum number of rollouts that must have been in progress concurrently.
 	AtOnce int `yaml:"at_once" max:"8"`
-	// Holds is text in the reason for which the last rollout holds in the end.
+	// Holds is a substring of the reason for which the last rollout must be held at the end.
 	Holds string `yaml:"holds"`
-	// Says is text in the reason for which the last rollout ended.
+	// Says is a substring of the reason with which the last rollout must have ended.
 	Says string `yaml:"says"`
-	// SeedSends is how often at most the operator sends the image of a release; 0
-	// does not ask.
+	// SeedSends limits the operator's upload, as a multiple of the release's image size. Zero
+	// disables the check.
 	SeedSends float64 `yaml:"seed_sends" min:"0" max:"1000"`
-	// SafeToLeaveWithin is how long after a ship the operator may be needed; 0 does
-	// not ask.
+	// SafeToLeaveWithin limits how long the operator is needed after a ship step. Zero disables the
+	// check.
 	SafeToLeaveWithin time.Duration `yaml:"safe_to_leave_within"`
 }
 
-// An Invariant is a promise that the simulator checks from ground truth.
+// An Invariant is a property that the simulator checks against ground truth.
 type Invariant struct {
 	Name  string
 	Means string
-	// Live ones are about what happens at last, among the connected, after the
-	// faults; the others hold at every step.
+	// Live marks a liveness property, which must eventually hold among the connected machines after
+	// the faults have ended. The other invariants are safety properties, which must always hold.
 	Live bool
 }
 
-// Invariants are all promises, in the order in which reports show them.
-// Two of the reference's list are not among them: an interlock that stays closed while a
-// robot switches, for simulated payloads have none; and memory and goroutines per node,
-// for all nodes of a run share one heap (a report has the run's own).
+// Invariants returns all invariants, in the order in which reports show them.
+//
+// Two properties are not checked. The first is that an interlock stays closed while a robot
+// switches, because simulated programs have no interlock. The second is the memory and goroutine
+// use per node, because all nodes of a run share one heap. A report contains the totals for the run
+// instead.
 func Invariants() []Invariant {
 	return []Invariant{
 		{"one-leader", "at most one leader in a term, and one command at an index", false},
@@ -83,7 +89,7 @@ func Invariants() []Invariant {
 	}
 }
 
-// Checked are the names of the invariants that e asks for.
+// Checked returns the names of the invariants that e enables.
 func (e *Expect) Checked() []string {
 	var names []string
 	for _, i := range Invariants() {

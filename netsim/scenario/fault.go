@@ -7,32 +7,38 @@ import (
 	"time"
 )
 
-// A Fault is one thing that goes wrong, when, for how long, and to whom. Exactly
-// one action is set.
+// A Fault describes one failure, with its start, its duration and its target machines. Exactly one
+// action is set.
 //
-// When it starts is said by one of: At, a moment; From, a moment from which a
-// lasting fault stays, until For is over or the run ends; Every, again and again
-// (then From is when first, else after one Every); When, as soon as something is
-// so. A lasting fault that starts with At, Every or When needs For; one that
-// happens in a moment (a crash) takes none.
+// One of these fields sets the start:
+//
+//   - At is a point in time.
+//   - From starts a lasting fault that continues for the duration For, or until the run ends.
+//   - Every repeats the fault. The first start is at From if that is set, and otherwise after one
+//     interval.
+//   - When starts the fault as soon as a condition is true.
+//
+// A lasting fault that starts with At, Every or When requires For. An instantaneous fault, such as
+// a crash, does not accept For.
 type Fault struct {
 	At    *time.Duration `yaml:"at"`
 	From  *time.Duration `yaml:"from"`
 	Every time.Duration  `yaml:"every" min:"0s"`
-	// Jitter moves each start by up to so much either way, by seed.
+	// Jitter shifts each start by a random amount of up to ±Jitter.
 	Jitter time.Duration `yaml:"jitter"`
-	// Times ends an Every; 0 goes on to the end of the run.
+	// Times limits the number of repetitions. Zero repeats until the run ends.
 	Times int           `yaml:"times" max:"5000"`
 	When  *Condition    `yaml:"when"`
 	For   time.Duration `yaml:"for"`
 	Pick  *Pick         `yaml:"pick"`
-	// Spread hits those picked one by one, in an order by seed, evenly over a time.
+	// Spread applies the fault to the selected machines one by one, in random order, evenly over
+	// this duration.
 	Spread time.Duration `yaml:"spread"`
-	// Draw is the seed of what is drawn during the run; 0 is drawn from the
-	// scenario's. A timeline sets it, so that a replay draws the same.
+	// Draw seeds the random choices that are made during the run. Zero derives it from the
+	// scenario's seed. Timeline sets it, so that a replay makes the same choices.
 	Draw uint64 `yaml:"draw"`
 
-	// The network.
+	// Network faults.
 	Partition *Partition `yaml:"partition" does:"lasting" pick:"none"`
 	Clog      *Clog      `yaml:"clog" does:"lasting"`
 	Swizzle   *Swizzle   `yaml:"swizzle" does:"lasting"`
@@ -43,44 +49,44 @@ type Fault struct {
 	Reorder   *Reorder   `yaml:"reorder" does:"lasting"`
 	Garble    *Garble    `yaml:"garble" does:"lasting"`
 	MTU       *MTU       `yaml:"mtu" does:"lasting"`
-	// One machine.
+	// Machine faults.
 	Crash    *Crash    `yaml:"crash" does:"moment"`
 	PowerCut *PowerCut `yaml:"power_cut" does:"moment"`
 	Restart  *Restart  `yaml:"restart" does:"moment"`
-	// NewAddress changes where others reach the machine, also one that is off.
+	// NewAddress changes the machine's IP address, even if the machine is off.
 	NewAddress *NewAddress `yaml:"new_address" does:"moment"`
 	Pause      *Pause      `yaml:"pause" does:"lasting"`
 	SlowCPU    *SlowCPU    `yaml:"slow_cpu" does:"lasting"`
 	Clock      *Clock      `yaml:"clock" does:"either"`
 	DiskFull   *DiskFull   `yaml:"disk_full" does:"lasting"`
 	BadWrite   *BadWrite   `yaml:"bad_write" does:"lasting"`
-	// Its software, and its honesty.
+	// Software faults and Byzantine behaviour.
 	Behave      *Behave      `yaml:"behave" does:"either"`
 	OutOfMemory *OutOfMemory `yaml:"out_of_memory" does:"moment"`
 	StopProgram *StopProgram `yaml:"stop_program" does:"either"`
 	Lie         *Lie         `yaml:"lie" does:"lasting" pick:"optional"`
-	// The swarm.
+	// Swarm faults.
 	MoveVoters *MoveVoters `yaml:"move_voters" does:"moment" pick:"none"`
 	SwitchOff  *SwitchOff  `yaml:"switch_off" does:"either"`
 	Move       *Move       `yaml:"move" does:"either"`
 	Race       []Word      `yaml:"race,one" does:"moment" pick:"none"`
 }
 
-// How a fault's action lies in time.
+// The timing classes of fault actions.
 const (
-	Lasting = "lasting" // from a moment to another
-	Moment  = "moment"  // happens, and is over
-	Either  = "either"  // For undoes it, if it is set
+	Lasting = "lasting" // has a start and an end
+	Moment  = "moment"  // is instantaneous
+	Either  = "either"  // is undone after For, if For is set
 )
 
-// An action says what one key of a Fault is.
+// An action describes one action field of Fault.
 type action struct {
 	key  string
 	does string // Lasting, Moment or Either
-	pick string // "none", "optional", or "" where a pick is needed
+	pick string // "none", "optional", or "" if a pick is required
 }
 
-// faultActions are the actions of a Fault in the order of its fields.
+// faultActions lists the actions of Fault in field order.
 var faultActions = func() (list []action) {
 	t := reflect.TypeFor[Fault]()
 	for i := range t.NumField() {
@@ -92,13 +98,13 @@ var faultActions = func() (list []action) {
 	return list
 }()
 
-// Action is the key of what the fault does, and its value behind a pointer (Race:
-// the list); "" if not exactly one action is set.
+// Action returns the YAML key of the fault's action and a pointer to its value, or the slice for
+// Race. The key is empty unless exactly one action is set.
 func (f *Fault) Action() (key string, value any) {
 	return soleAction(f, "at", "from", "every", "jitter", "times", "when", "for", "pick", "spread", "draw")
 }
 
-// action describes what f does; false if not exactly one action is set.
+// action describes the action of f. It reports false unless exactly one action is set.
 func (f *Fault) action() (action, bool) {
 	key, _ := f.Action()
 	i := slices.IndexFunc(faultActions, func(a action) bool { return a.key == key })
@@ -108,7 +114,8 @@ func (f *Fault) action() (action, bool) {
 	return faultActions[i], true
 }
 
-// soleAction finds the one field of the struct at v that is set, except for some.
+// soleAction returns the YAML key and the value of the only non-zero field of the struct at v,
+// ignoring the keys in except. The key is empty unless there is exactly one.
 func soleAction(v any, except ...string) (key string, value any) {
 	for _, name := range setKeys(v, except...) {
 		if key != "" {
@@ -122,7 +129,8 @@ func soleAction(v any, except ...string) (key string, value any) {
 	return key, fieldByKey(v, key).Interface()
 }
 
-// setKeys lists the keys of the struct at v that hold something, except for some.
+// setKeys returns the YAML keys of the non-zero fields of the struct at v, ignoring the keys in
+// except.
 func setKeys(v any, except ...string) (keys []string) {
 	s := reflect.ValueOf(v).Elem()
 	for i := range s.NumField() {

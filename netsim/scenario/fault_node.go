@@ -2,110 +2,112 @@ package scenario
 
 import "time"
 
-// A Crash ends a node's process, with what it had not told anybody. Written files
-// stay, as after kill -9.
+// A Crash kills a node's process like kill -9. Unsent data is lost, and written files remain.
 type Crash struct {
-	// Restart is when it restarts; nil is never.
+	// Restart is the delay before the node restarts. Nil means never.
 	Restart *time.Duration `yaml:"restart"`
-	// Step waits until the machine's update reaches a step such as app/armed; empty
-	// is at once.
+	// Step delays the crash until the machine's update reaches a step such as app/armed. Empty
+	// means immediately.
 	Step string `yaml:"step"`
 }
 
-// A PowerCut ends a machine: what was not synced is forgotten.
+// A PowerCut turns a machine off abruptly, so that unsynced data is lost.
 type PowerCut struct {
-	Restart *time.Duration `yaml:"restart"` // nil is never
-	Step    string         `yaml:"step"`    // as Crash.Step
-	// Torn keeps some pages and sectors of what was written and not synced; else each file
-	// keeps all of that or nothing.
+	Restart *time.Duration `yaml:"restart"` // nil means never
+	Step    string         `yaml:"step"`    // see Crash.Step
+	// Torn keeps a random subset of the unsynced pages and sectors. Otherwise, each file keeps all
+	// or none of its unsynced writes.
 	Torn bool `yaml:"torn"`
 }
 
-// Restart stops a machine in order, and boots it after Down.
+// Restart shuts a machine down cleanly and boots it after Down.
 type Restart struct {
 	Down time.Duration `yaml:"down" default:"5s"`
-	// ProgramFirst is how long before the node the system kills the payloads; 0 is after it.
+	// ProgramFirst makes the system kill the programs this long before the node. Zero kills them
+	// after the node.
 	ProgramFirst time.Duration `yaml:"program_first" max:"1m"`
 }
 
-// OutOfMemory is the kernel killing payloads at their cgroup's limit. The node goes on.
+// OutOfMemory simulates the kernel killing the programs at their cgroup's memory limit. The node
+// keeps running.
 type OutOfMemory struct{}
 
-// StopProgram is a person who stops payloads with systemctl, and starts them after For.
+// StopProgram simulates a person who stops the programs with systemctl and starts them again after
+// For.
 type StopProgram struct{}
 
-// NewAddress gives a machine another IP address, as a lease that ends or another access
-// point does. Nobody is told; streams over the old one are dead.
+// NewAddress gives a machine another IP address, as an expired DHCP lease or another access point
+// would. Peers are not notified, and existing streams stop working.
 type NewAddress struct{}
 
-// Pause freezes a machine's packets: none leaves, and those for it come late, all
-// at once (the anomaly of Lifeguard, arXiv 1707.00788 §V).
+// Pause holds all of a machine's packets and delivers them together when it ends. This is the
+// anomaly of Lifeguard (arXiv 1707.00788, §V).
 type Pause struct{}
 
-// SlowCPU makes computing slower, so many times.
+// SlowCPU slows a machine's computation down by Factor.
 type SlowCPU struct {
 	Factor int `yaml:"factor" default:"8" min:"2" max:"1000"`
 }
 
-// A Clock goes wrong: it jumps, or runs fast (slow, if negative) by millionths.
-// What is undone after For is the drift.
+// Clock makes a machine's clock jump, or drift by DriftPPM parts per million. A negative drift
+// makes the clock slow. For ends the drift but does not undo the jump.
 type Clock struct {
 	Jump     time.Duration `yaml:"jump" min:"-365d"`
 	DriftPPM int           `yaml:"drift_ppm" min:"-100000" max:"100000"`
 }
 
-// DiskFull leaves so much space.
+// DiskFull limits a machine's free disk space to Free.
 type DiskFull struct {
 	Free Bytes `yaml:"free"`
 }
 
-// A BadWrite is a disk that lies: a write is torn (its start only), lost, or has a
-// bit flipped.
+// BadWrite makes a disk silently corrupt writes. A write is torn (only its start is stored), is
+// lost, or has a flipped bit.
 type BadWrite struct {
 	Kind string `yaml:"kind" oneof:"torn lost flipped"`
 	Rate Share  `yaml:"rate" default:"1%"`
 }
 
-// Behave makes payloads behave otherwise than their release says.
+// Behave overrides the behaviour that a release defines for its program.
 type Behave struct {
 	As Behaviour `yaml:"as" default:"crash-at-start"`
-	// Release it is about; empty is whatever runs.
+	// Release restricts the fault to one release. Empty means whichever release is running.
 	Release Ref `yaml:"release"`
 }
 
 // The kinds of Lie.
 const (
-	LieCorrupt     = "corrupt"           // pieces with other bytes
-	LieStall       = "stall"             // takes requests and answers none
-	LieHave        = "false-have"        // offers pieces that it does not have
-	LieCertificate = "stale-certificate" // shows old orders as the newest
-	LieMembership  = "forged-membership" // says that members are dead or elsewhere
-	LieHealth      = "forged-health"     // reports the contrary of what is so
+	LieCorrupt     = "corrupt"           // serves corrupted pieces
+	LieStall       = "stall"             // accepts requests but never responds
+	LieHave        = "false-have"        // advertises pieces that it does not have
+	LieCertificate = "stale-certificate" // presents old orders as the newest
+	LieMembership  = "forged-membership" // reports false states or addresses for members
+	LieHealth      = "forged-health"     // reports the opposite of its real health
 	LieVoter       = "lying-voter"       // signs two orders for one index
-	LieLeader      = "captured-leader"   // a leader that decides what no plan allows
-	LieTerm        = "last-term"         // a voter that claims a term after which none can come
-	LieStranger    = "stranger-raft"     // a machine outside the roster that speaks raft
+	LieLeader      = "captured-leader"   // a leader that proposes decisions that no plan allows
+	LieTerm        = "last-term"         // a voter that claims the highest possible Raft term
+	LieStranger    = "stranger-raft"     // a machine outside the roster that sends Raft messages
 )
 
-// A Lie is a machine in the wrong hands.
+// A Lie makes a machine Byzantine, as if it had been compromised.
 type Lie struct {
 	How  string `yaml:"how" oneof:"corrupt stall false-have stale-certificate forged-membership forged-health lying-voter captured-leader last-term stranger-raft"`
-	Rate Share  `yaml:"rate" default:"100%"` // of its answers
+	Rate Share  `yaml:"rate" default:"100%"` // fraction of its responses that are affected
 }
 
-// MoveVoters swaps so many voters for others, one after the other.
+// MoveVoters replaces Count voters, one at a time.
 type MoveVoters struct {
 	Count int `yaml:"count" default:"1" min:"1" max:"7"`
 }
 
-// SwitchOff is a machine going off, saying so first unless Silent: robots at dusk,
-// or a laptop that is closed. After For it is switched on again.
+// SwitchOff turns a machine off, like a robot at dusk or a laptop that is closed. The machine
+// announces this first, unless Silent is set. It is turned on again after For.
 type SwitchOff struct {
 	Silent bool `yaml:"silent"`
 }
 
-// Move sends machines away at a speed in metres per second, to a point or by a
-// distance. After For they come back.
+// Move sends machines to the point To, or by the offset By, at Speed metres per second. They return
+// after For.
 type Move struct {
 	To    *Point  `yaml:"to"`
 	By    *Point  `yaml:"by"`

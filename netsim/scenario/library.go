@@ -13,16 +13,16 @@ var libraryFiles embed.FS
 // An Entry is one scenario of the library.
 type Entry struct {
 	Name, About string
-	Source      []byte // the file, with its comments
+	Source      []byte // the YAML file, including comments
 	Scenario    *Scenario
 }
 
-// Library lists the scenarios that come with the simulator, by name: one for each
-// family of faults, and stories from the field.
+// Library returns the built-in scenarios, sorted by file name. There is one for each family of
+// faults, plus some realistic deployments.
 func Library() []Entry {
 	files, err := libraryFiles.ReadDir("library")
 	if err != nil {
-		panic("scenario: " + err.Error()) // compiled in
+		panic("scenario: " + err.Error()) // the files are embedded
 	}
 	var list []Entry
 	for _, f := range files {
@@ -39,7 +39,7 @@ func Library() []Entry {
 	return list
 }
 
-// Open returns the scenario of the library called name.
+// Open returns the library scenario with the given name.
 func Open(name string) (*Scenario, error) {
 	var names []string
 	for _, e := range Library() {

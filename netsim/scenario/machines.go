@@ -9,11 +9,11 @@ import (
 type Machine struct {
 	Name  string
 	Kind  string // Robots, Bases or Operators
-	Group int    // index in Fleet of a robot, in Operators of an operator; else 0
-	Index int    // from 0 inside its group, or among the base machines
+	Group int    // index in Fleet for a robot, in Operators for an operator; otherwise 0
+	Index int    // zero-based index within the group, or among the base machines
 }
 
-// Machines lists all machines: operators, base machines, then robots by group.
+// Machines returns all machines: operators, then base machines, then robots by group.
 func (s *Scenario) Machines() []Machine {
 	var list []Machine
 	for i, o := range s.Operators {
@@ -30,23 +30,23 @@ func (s *Scenario) Machines() []Machine {
 	return list
 }
 
-// Robot is the name of the group's robot i, from 0.
+// Robot returns the name of the group's robot with the zero-based index i.
 func (g *Group) Robot(i int) string { return g.Name + "-" + strconv.Itoa(i+1) }
 
-// Who lists the machines that t names, in the order of Machines; nobody if t is a
-// matter of truth (see Term.Truth), or names somebody who is not there.
+// Who returns the names of the machines that match t, in the order of Machines. The result is empty
+// if t depends on run-time state (see Term.Truth) or matches no machine.
 func (s *Scenario) Who(t Term) []string { return s.machinesOf(s.Machines(), t) }
 
 func (s *Scenario) machinesOf(machines []Machine, t Term) (names []string) {
 	for _, m := range machines {
-		if s.is(m, t) {
+		if s.matches(m, t) {
 			names = append(names, m.Name)
 		}
 	}
 	return names
 }
 
-func (s *Scenario) is(m Machine, t Term) bool {
+func (s *Scenario) matches(m Machine, t Term) bool {
 	switch {
 	case t.Truth():
 		return false
@@ -62,7 +62,8 @@ func (s *Scenario) is(m Machine, t Term) bool {
 	return s.Fleet[m.Group].Labels[t.Key] == t.Value
 }
 
-// hasMachine reports whether a machine is called so: that goes before a group of the same name.
+// hasMachine reports whether a machine has the given name. A machine name takes precedence over a
+// group name.
 func (s *Scenario) hasMachine(name string) bool {
 	return slices.ContainsFunc(s.Machines(), func(m Machine) bool { return m.Name == name })
 }

@@ -10,28 +10,28 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// maxMetrics bounds the metrics of a scenario, and maxWatched those of a plan.
+// maxMetrics limits the metrics of a scenario, and maxWatched those of a plan.
 const maxMetrics, maxWatched = 32, 8
 
-// A Metric is what every robot measures while its first component runs.
+// A Metric is a value that every robot measures while its first component is running.
 type Metric struct {
 	Name string `yaml:"name"`
-	// Usual is its value. Robots differ from that for good by Spread, and each measurement by Noise:
-	// both are standard deviations.
+	// Usual is the mean value. Spread is the standard deviation of the constant offset of each
+	// robot, and Noise is that of each measurement.
 	Usual  float64 `yaml:"usual" default:"1" min:"0.000001" max:"1000000000"`
 	Spread Share   `yaml:"spread" default:"10%"`
 	Noise  Share   `yaml:"noise" default:"10%"`
-	// Every is the time between two measurements.
+	// Every is the interval between measurements.
 	Every time.Duration `yaml:"every" default:"10s" min:"2s"`
 }
 
-// A Change is what a release does to a metric.
+// A Change is the effect of a release on a metric.
 type Change struct {
 	Metric string `yaml:"metric"`
-	// Times is the factor; with Gone robots measure it no more.
+	// Times multiplies the value. Gone makes robots stop measuring the metric.
 	Times float64 `yaml:"times" default:"1" min:"0" max:"1000"`
 	Gone  bool    `yaml:"gone"`
-	// Model, unless it is empty, is the only one on which it does.
+	// Model, if set, restricts the change to robots of that model.
 	Model string `yaml:"model"`
 }
 
@@ -63,8 +63,8 @@ func (c *checker) metrics() {
 	}
 }
 
-// watched checks the metrics of a plan.
-func (c *checker) watched(path string, all []string) {
+// planMetrics checks the metrics that a plan compares.
+func (c *checker) planMetrics(path string, all []string) {
 	if len(all) > maxWatched {
 		c.fail(path, "%d metrics: at most %d", len(all), maxWatched)
 	}

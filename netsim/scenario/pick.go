@@ -11,54 +11,54 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A Pick says which machines, in words:
+// A Pick is a selector for machines. Its text forms are:
 //
-//	cart-3 base-1            by name; cart is all of that group
-//	robots, base, operator   all of a kind; all is every machine
-//	model=quad site=north    by model, or by another label; group=cart by group
+//	cart-3 base-1            by name; cart selects the whole group
+//	robots, base, operator   by kind; all selects every machine
+//	model=quad site=north    by model or another label; group=cart selects a group
 //	leader, followers, voters, canaries, cohort, phase=armed, running=1.1
-//	                         by what is so at that moment
-//	3, random 3, 25%         that many of the robots, by seed
+//	                         by run-time state
+//	3, random 3, 25%         a random sample of the robots
 //	random 25% of model=quad, majority of voters
-//	robots but leader        all except
+//	robots but leader        with exclusions
 //
-// Several terms in a row mean each of them. The zero Pick is nobody.
+// Several terms select their union. The zero Pick selects nothing.
 type Pick struct {
-	// Amount is how many of Of, less But, are drawn; nil is all of them.
+	// Amount is the size of the random sample from the matching machines. Nil selects all of them.
 	Amount *Amount
-	Of     []Term // any of these
+	Of     []Term // machines must match one of these terms
 	But    []Term // and none of these
 }
 
-// A Term is one word of a pick. Without a Value, Key is a name or a word of Kinds.
+// A Term is one word of a Pick. If Value is empty, Key is a name or one of the keywords below.
 type Term struct{ Key, Value string }
 
-// The words of a Term that are not names.
+// The keywords of a Term.
 const (
 	All, Robots, Bases, Operators                  = "all", "robots", "base", "operator"
 	Leader, Followers, TheVoters, Canaries, Opened = "leader", "followers", "voters", "canaries", "cohort"
 )
 
-// Keys with a meaning of their own; any other key is a label.
+// The reserved keys of key=value terms. Any other key is a label.
 const (
 	keyModel, keyGroup, keyPhase, keyRunning = "model", "group", "phase", "running"
 )
 
 var (
-	staticWords = []string{All, Robots, Bases, Operators}
-	truthWords  = []string{Leader, Followers, TheVoters, Canaries, Opened}
-	grammar     = []string{"random", "of", "but", "majority"}
+	staticWords  = []string{All, Robots, Bases, Operators}
+	runtimeWords = []string{Leader, Followers, TheVoters, Canaries, Opened}
+	grammar      = []string{"random", "of", "but", "majority"}
 )
 
-// valuePattern is what follows the = of a term.
+// valuePattern matches the value of a key=value term.
 var valuePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._/+:@-]{0,63}$`)
 
-// reserved reports whether a machine cannot be called name.
+// reserved reports whether name is a keyword, which cannot name a machine.
 func reserved(name string) bool {
-	return slices.Contains(staticWords, name) || slices.Contains(truthWords, name) || slices.Contains(grammar, name)
+	return slices.Contains(staticWords, name) || slices.Contains(runtimeWords, name) || slices.Contains(grammar, name)
 }
 
-// String is the term as it is written.
+// String returns the text form of t.
 func (t Term) String() string {
 	if t.Value != "" {
 		return t.Key + "=" + t.Value
@@ -66,20 +66,20 @@ func (t Term) String() string {
 	return t.Key
 }
 
-// Truth reports whether only the run itself can tell who t is.
+// Truth reports whether t depends on run-time state, such as which machine is the leader.
 func (t Term) Truth() bool {
 	if t.Value != "" {
 		return t.Key == keyPhase || t.Key == keyRunning
 	}
-	return slices.Contains(truthWords, t.Key)
+	return slices.Contains(runtimeWords, t.Key)
 }
 
-// Truth reports whether p depends on what happens in the run.
+// Truth reports whether p depends on run-time state.
 func (p Pick) Truth() bool {
 	return slices.ContainsFunc(p.Of, Term.Truth) || slices.ContainsFunc(p.But, Term.Truth)
 }
 
-// Named is the pick of machines by name.
+// Named returns a Pick that selects the named machines.
 func Named(names ...string) Pick {
 	var p Pick
 	for _, n := range names {
@@ -88,12 +88,12 @@ func Named(names ...string) Pick {
 	return p
 }
 
-// IsZero reports whether p is nobody, as opposed to somebody who is not there.
+// IsZero reports whether p is unset. A pick that matches no machine is not zero.
 func (p Pick) IsZero() bool { return p.Amount == nil && len(p.Of) == 0 && len(p.But) == 0 }
 
 var errPick = errors.New("want names, kinds, label=value or an amount (3, 25%, majority), perhaps with of and but")
 
-// UnmarshalText reads a pick.
+// UnmarshalText parses a pick.
 func (p *Pick) UnmarshalText(text []byte) error {
 	*p = Pick{}
 	words := strings.Fields(string(text))
@@ -120,11 +120,11 @@ func (p *Pick) UnmarshalText(text []byte) error {
 	} else if drawn {
 		return fmt.Errorf("%q: random how many? write random 3, random 25%% of voters", text)
 	}
-	return p.terms(string(text), words)
+	return p.parseTerms(string(text), words)
 }
 
-// terms reads what follows the amount.
-func (p *Pick) terms(text string, words []string) error {
+// parseTerms parses the words after the amount.
+func (p *Pick) parseTerms(text string, words []string) error {
 	to := &p.Of
 	for i, w := range words {
 		if w == "but" {
@@ -162,10 +162,10 @@ func (t Term) check() error {
 	return nil
 }
 
-// Check reports a pick that its own words make impossible.
+// Check returns an error if p is invalid regardless of the scenario.
 func (p Pick) Check() error {
 	if p.IsZero() {
-		return nil // where somebody is needed, the owner of the field says so
+		return nil // required picks are checked where they are used
 	}
 	if p.Amount != nil {
 		if err := p.Amount.Check(); err != nil {
@@ -186,7 +186,7 @@ func (p Pick) Check() error {
 	return nil
 }
 
-// String undoes UnmarshalText.
+// String returns the text form that UnmarshalText parses.
 func (p Pick) String() string {
 	var words []string
 	all := len(p.Of) == 1 && p.Of[0] == Term{Key: Robots}
@@ -216,13 +216,12 @@ func (p Pick) String() string {
 	return strings.Join(words, " ")
 }
 
-// MarshalText is String.
+// MarshalText returns the same text as String.
 func (p Pick) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// Choose is who p means: names without repetition. who says which machines a term
-// names, in an order that is the same in every run; draw is the seed of the
-// amount's choice. Without an amount the order is that of the terms, with one it
-// is the order in which they were drawn.
+// Choose returns the names of the machines that p selects, without duplicates. who must return the
+// machines that match a term, in a deterministic order. draw seeds the random sample. The names are
+// in term order, or in sampling order if p has an amount.
 func (p Pick) Choose(draw uint64, who func(Term) []string) []string {
 	var list []string
 	seen := map[string]bool{}

@@ -2,21 +2,21 @@ package scenario
 
 import "math"
 
-// Start is where a machine stands before anything moves.
+// Start returns the initial position of m.
 func (s *Scenario) Start(m Machine) Point {
 	switch m.Kind {
 	case Operators:
 		return s.Operators[m.Group].At
 	case Bases:
-		return s.spot(&s.Base.Place, m.Index, s.Base.Count, m.Name)
+		return s.position(&s.Base.Place, m.Index, s.Base.Count, m.Name)
 	}
 	g := &s.Fleet[m.Group]
-	return s.spot(&g.Place, m.Index, g.Count, m.Name)
+	return s.position(&g.Place, m.Index, g.Count, m.Name)
 }
 
-// spot is the place of number i of n; where chance decides, it decides for each
-// name by itself.
-func (s *Scenario) spot(p *Place, i, n int, name string) Point {
+// position returns the position of machine i of n. A random position depends only on the seed and
+// the machine's name.
+func (s *Scenario) position(p *Place, i, n int, name string) Point {
 	switch {
 	case p.At != nil:
 		return *p.At
@@ -25,11 +25,11 @@ func (s *Scenario) spot(p *Place, i, n int, name string) Point {
 		return Point{between(p.Area.From.X, p.Area.To.X, r.Float64()), between(p.Area.From.Y, p.Area.To.Y, r.Float64()),
 			between(p.Area.From.Z, p.Area.To.Z, r.Float64())}
 	case p.Line != nil:
-		return mix(p.Line.From, p.Line.To, part(i, n))
+		return interpolate(p.Line.From, p.Line.To, fraction(i, n))
 	case p.Grid != nil:
 		rows := (n + p.Grid.Columns - 1) / p.Grid.Columns
-		spot := mix(p.Grid.From, p.Grid.To, part(i/p.Grid.Columns, rows))
-		spot.X = between(p.Grid.From.X, p.Grid.To.X, part(i%p.Grid.Columns, min(n, p.Grid.Columns)))
+		spot := interpolate(p.Grid.From, p.Grid.To, fraction(i/p.Grid.Columns, rows))
+		spot.X = between(p.Grid.From.X, p.Grid.To.X, fraction(i%p.Grid.Columns, min(n, p.Grid.Columns)))
 		return spot
 	case p.Circle != nil:
 		sin, cos := math.Sincos(2 * math.Pi * float64(i) / float64(n))
@@ -39,13 +39,13 @@ func (s *Scenario) spot(p *Place, i, n int, name string) Point {
 	return Point{}
 }
 
-// part is how far along number i of n is, from 0 to 1; alone is at the start.
-func part(i, n int) float64 { return float64(i) / float64(max(1, n-1)) }
+// fraction maps the index i of n items to the range 0 to 1. A single item maps to 0.
+func fraction(i, n int) float64 { return float64(i) / float64(max(1, n-1)) }
 
 func between(a, b, at float64) float64 { return a + (b-a)*at }
 
-// mix is the point at a part of the way from a to b.
-func mix(a, b Point, at float64) Point {
+// interpolate returns the point at the fraction at of the distance from a to b.
+func interpolate(a, b Point, at float64) Point {
 	return Point{between(a.X, b.X, at), between(a.Y, b.Y, at), between(a.Z, b.Z, at)}
 }
 

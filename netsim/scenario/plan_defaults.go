@@ -8,20 +8,21 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// planDefaults gives plans the command line's times where the file has none.
+// planDefaults applies the command line's defaults to the plan times that the file omits.
 func (s *Scenario) planDefaults(written func(path string) bool) {
 	for i, step := range s.Story {
 		if p := step.Ship; p != nil && p.Brief {
 			p.Brief = false
 		} else if p != nil {
-			*p = s.asOnTheCommandLine(*p, func(key string) bool { return written(fmt.Sprintf("story[%d].ship.%s", i, key)) })
+			*p = s.withCommandLineDefaults(*p, func(key string) bool { return written(fmt.Sprintf("story[%d].ship.%s", i, key)) })
 		}
 	}
 }
 
-// asOnTheCommandLine takes the deadlines, and then the watch times, each if the run can see them end.
-// A test of package netsim holds these values against rollout.DefaultPlan.
-func (s *Scenario) asOnTheCommandLine(p Ship, written func(key string) bool) Ship {
+// withCommandLineDefaults returns p with the command line's default deadlines and soak times. Each
+// of the two sets is applied only if the run is long enough for it. A test in package netsim
+// compares these values with rollout.DefaultPlan.
+func (s *Scenario) withCommandLineDefaults(p Ship, written func(key string) bool) Ship {
 	q := p
 	or := func(key string, have, usual time.Duration) time.Duration {
 		if written(key) {
@@ -54,15 +55,16 @@ func (s *Scenario) asOnTheCommandLine(p Ship, written func(key string) bool) Shi
 	return p
 }
 
-// spelledOut is s with Brief wherever Parse would else read more into its canonical form than it says.
-func (s *Scenario) spelledOut() *Scenario {
+// withBriefFlags returns a copy of s in which Brief is set on each plan that Parse would otherwise
+// change by applying the command line's defaults.
+func (s *Scenario) withBriefFlags() *Scenario {
 	c := s.Clone()
 	var brief Ship
 	strict.Fill(&brief)
 	for _, step := range c.Story {
 		if p := step.Ship; p != nil {
 			printed := func(key string) bool { return !fieldByKey(p, key).Equal(fieldByKey(&brief, key)) }
-			p.Brief = !reflect.DeepEqual(*p, c.asOnTheCommandLine(*p, printed))
+			p.Brief = !reflect.DeepEqual(*p, c.withCommandLineDefaults(*p, printed))
 		}
 	}
 	return c

@@ -42,7 +42,7 @@ func TestPlanDefaults(t *testing.T) {
 func TestTheHelpHasEveryKey(t *testing.T) {
 	help, err := os.ReadFile("../../cmd/netsim/scenario.txt")
 	require.NoError(t, err)
-	for _, key := range slices.Concat(keysOf(reflect.TypeFor[Scenario](), nil), plainEvents, releaseEvents, truthWords) {
+	for _, key := range slices.Concat(keysOf(reflect.TypeFor[Scenario](), nil), plainEvents, releaseEvents, runtimeWords) {
 		require.True(t, regexp.MustCompile(`\b`+key+`\b`).Match(help), key)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-// golden compares got with the file, or writes it.
+// golden compares got with the file, or updates the file.
 func golden(t *testing.T, file string, got []byte) {
 	t.Helper()
 	if *update {
@@ -24,7 +24,7 @@ func golden(t *testing.T, file string, got []byte) {
 	require.Equal(t, string(want), string(got), "%s; -update writes it anew", file)
 }
 
-// everything.yaml says every key there is, in forms that Print does not choose.
+// everything parses everything.yaml, which uses every key, in non-canonical forms.
 func everything(t *testing.T) *Scenario {
 	t.Helper()
 	in, err := os.ReadFile("testdata/everything.yaml")
@@ -46,14 +46,14 @@ func TestPrintIsCanonical(t *testing.T) {
 func TestEverythingSaysEveryKey(t *testing.T) {
 	text := string(everything(t).Print())
 	for _, key := range keysOf(reflect.TypeFor[Scenario](), nil) {
-		if key == "safety" { // all, its default, is the only one that goes with except
+		if key == "safety" { // only the default, all, can be combined with except
 			continue
 		}
 		require.Regexp(t, `(^|[\s{])`+key+`:`, text)
 	}
 }
 
-// keysOf collects the keys of t and of what lies in it.
+// keysOf collects the YAML keys of t and of its nested types.
 func keysOf(t reflect.Type, keys []string) []string {
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice:
@@ -80,8 +80,8 @@ func TestCloneSharesNothing(t *testing.T) {
 	require.Equal(t, text, string(s.Print()))
 }
 
-// What parses prints back to an equal scenario, whose text is its own canonical
-// form; counted out and shrunk it stays valid.
+// A parsed scenario survives a round trip through Print, whose output is canonical. It stays valid
+// when it is expanded or shrunk.
 func FuzzParse(f *testing.F) {
 	for _, e := range Library() {
 		f.Add(e.Source)

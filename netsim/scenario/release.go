@@ -10,10 +10,10 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// A Ref names a release: "1.1", or "nav/1.1" of a component other than app.
+// A Ref names a release: "1.1" for the component app, or "nav/1.1" for another component.
 type Ref string
 
-// Split is the component and the version that r names.
+// Split returns the component and the version of r.
 func (r Ref) Split() (component, version string) {
 	if c, v, ok := strings.Cut(string(r), "/"); ok {
 		return c, v
@@ -21,25 +21,26 @@ func (r Ref) Split() (component, version string) {
 	return manifest.DefaultComponent, string(r)
 }
 
-// A Release is one version of one component, and how it behaves when it runs.
+// A Release is one version of one component, with the simulated behaviour of its program.
 type Release struct {
 	Version   string `yaml:"version"`
 	Component string `yaml:"component" default:"app"`
-	// Size is that of each variant's image.
+	// Size is the size of each variant's image.
 	Size Bytes `yaml:"size" default:"1MiB" min:"1KiB" max:"4GiB" below:"a number without a unit counts bytes"`
-	// Shared is how much of the image is that of the component's release before.
+	// Shared is the fraction of the image that is identical to the component's previous release.
 	Shared Share `yaml:"shared"`
-	// Installed, of a component's first release, says that robots have it at the start: no link carries it.
+	// Installed means that robots already have the release at the start, so it is not transferred.
+	// It applies only to the first release of a component.
 	Installed bool `yaml:"installed"`
-	// Behaviour is what the payload does on every robot.
+	// Behaviour is how the program behaves on every robot.
 	Behaviour Behaviour `yaml:"behaviour" default:"ok"`
-	// Variants are one for each model they name; none is one variant for all.
+	// Variants lists one variant per model. If it is empty, a single variant serves all models.
 	Variants []Variant `yaml:"variants"`
-	// Changes are what it does to metrics.
+	// Changes are the release's effects on metrics.
 	Changes []Change `yaml:"changes"`
 }
 
-// Ref is how others name r.
+// Ref returns the reference that names r.
 func (r *Release) Ref() Ref {
 	if r.Component == manifest.DefaultComponent {
 		return Ref(r.Version)
@@ -47,8 +48,7 @@ func (r *Release) Ref() Ref {
 	return Ref(r.Component + "/" + r.Version)
 }
 
-// A Variant is the release's form for one model; what it leaves out is the
-// release's.
+// A Variant is the build of a release for one model. Unset fields are inherited from the release.
 type Variant struct {
 	Model     string     `yaml:"model"`
 	Size      *Bytes     `yaml:"size" min:"1KiB" max:"4GiB" below:"a number without a unit counts bytes"`
@@ -59,29 +59,29 @@ type Variant struct {
 const (
 	OK               = "ok"
 	CrashAtStart     = "crash-at-start"
-	CrashAfter       = "crash-after"        // a time
-	UnhealthyAfter   = "unhealthy-after"    // a time: from then on its probe fails
-	SlowLeak         = "slow-leak"          // a time: it slows down, and dies then
-	WrongPlatform    = "wrong-platform"     // the bytes are for another machine
-	FailsOn          = "fails-on"           // a model: it crashes at start there only
-	FailsAfterReboot = "fails-after-reboot" // well until the machine restarts
+	CrashAfter       = "crash-after"        // takes a duration
+	UnhealthyAfter   = "unhealthy-after"    // takes a duration, after which the probe fails
+	SlowLeak         = "slow-leak"          // takes a duration; slows down until then, and crashes
+	WrongPlatform    = "wrong-platform"     // is built for another platform
+	FailsOn          = "fails-on"           // takes a model; crashes at start on that model only
+	FailsAfterReboot = "fails-after-reboot" // is healthy until the machine reboots
 )
 
-// behaviours says what each kind is followed by.
+// behaviours maps each kind to the type of its argument.
 var behaviours = map[string]string{OK: "", CrashAtStart: "", CrashAfter: "time", UnhealthyAfter: "time",
 	SlowLeak: "time", WrongPlatform: "", FailsOn: "model", FailsAfterReboot: ""}
 
 const behaviourHelp = "ok, crash-at-start, crash-after 30s, unhealthy-after 2s, slow-leak 5m, wrong-platform, fails-on MODEL or fails-after-reboot"
 
-// A Behaviour is what a payload does: a kind, and a time since its start or a model
-// where the kind takes one.
+// A Behaviour describes how a simulated program behaves. Depending on Kind, it has a time since the
+// program's start or a model as its argument.
 type Behaviour struct {
 	Kind  string
 	After time.Duration
 	Model string
 }
 
-// UnmarshalText reads "ok", "crash-after 30s", "fails-on quad" and so on.
+// UnmarshalText parses "ok", "crash-after 30s", "fails-on quad" and so on.
 func (b *Behaviour) UnmarshalText(text []byte) error {
 	bad := fmt.Errorf("%q is no behaviour: want %s", text, behaviourHelp)
 	words := strings.Fields(string(text))
@@ -112,7 +112,7 @@ func (b *Behaviour) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// String undoes UnmarshalText.
+// String returns the text form that UnmarshalText parses.
 func (b Behaviour) String() string {
 	switch behaviours[b.Kind] {
 	case "time":
@@ -123,10 +123,10 @@ func (b Behaviour) String() string {
 	return b.Kind
 }
 
-// MarshalText is String.
+// MarshalText returns the same text as String.
 func (b Behaviour) MarshalText() ([]byte, error) { return []byte(b.String()), nil }
 
-// Check reports a behaviour that cannot be.
+// Check returns an error if b is invalid.
 func (b Behaviour) Check() error {
 	if takes, known := behaviours[b.Kind]; !known || (takes == "model") != (b.Model != "") || b.After < 0 || (b.After > 0 && takes != "time") {
 		return fmt.Errorf("%q is no behaviour: want %s", b.String(), behaviourHelp)
@@ -134,7 +134,7 @@ func (b Behaviour) Check() error {
 	return nil
 }
 
-// At is how release r behaves on a robot of a model.
+// At returns the behaviour of r on a robot of the given model.
 func (r *Release) At(model string) Behaviour {
 	b := r.Behaviour
 	for _, v := range r.Variants {
@@ -151,7 +151,7 @@ func (r *Release) At(model string) Behaviour {
 	return Behaviour{Kind: OK}
 }
 
-// Bytes is the size of r's image for a model.
+// Bytes returns the size of r's image for the given model.
 func (r *Release) Bytes(model string) Bytes {
 	for _, v := range r.Variants {
 		if v.Model == model && v.Size != nil {

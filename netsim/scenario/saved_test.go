@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// However a person types and saves a scenario, it is the same one.
+// Differences in spelling and file encoding do not change a scenario.
 func TestAScenarioAsPeopleWriteIt(t *testing.T) {
 	const clean = `name: typed
 about: A link is slow for a while.

@@ -1,11 +1,9 @@
-// Package scenario is the text form of a simulated swarm: its robots and their
-// world, its releases, what its operators do, what goes wrong, and what must hold
-// in the end.
+// Package scenario defines the input of a swarm simulation: the robots and their environment, the
+// releases, the operators' actions, the faults, and the expected outcome.
 //
-// A [Scenario] is plain data. [Parse] reads its YAML strictly and checks it,
-// [Scenario.Print] writes the canonical form, and Parse gives back what Print was
-// given. This package runs nothing and knows nothing of nodes or networks: package
-// netsim translates a scenario for both.
+// A [Scenario] is plain data. [Parse] reads and validates its YAML form, and [Scenario.Print]
+// writes the canonical form, which Parse reads back unchanged. This package runs nothing and does
+// not depend on nodes or networks. Package netsim executes scenarios.
 //
 //	name: canary-with-split
 //	about: The swarm splits while canaries soak, and nothing starts in the minority.
@@ -23,12 +21,11 @@
 //	  - {at: 6m, pick: leader, crash: {restart: 40s}}
 //	expect: {active: "1.1", converge_within: 12m}
 //
-// Chance is drawn from the seed before the run wherever it can be:
-// [Scenario.Timeline] turns "every 2m, give or take 30s, 3 of the carts" into times
-// and names. Only picks that depend on what happens (leader, voters, canaries)
-// stay as they are. Each fault has its own generator, so leaving one out does not
-// move the others, and [Scenario.Smaller] can look for the smallest scenario that
-// still fails.
+// Random choices are made from the seed before the run wherever possible. [Scenario.Timeline]
+// expands "every 2m ± 30s, 3 of the carts" into concrete times and names. Only picks that depend on
+// run-time state (leader, voters, canaries) remain unresolved. Each fault has its own random
+// generator, so removing one does not change the others. This lets [Scenario.Smaller] search for
+// the smallest scenario that still fails.
 package scenario
 
 import (
@@ -38,75 +35,79 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// ErrScenario is wrapped by every complaint about a scenario. The complaints
-// themselves are [*strict.Problem]s.
+// ErrScenario is wrapped by every error about an invalid scenario. The individual errors are of
+// type [*strict.Problem].
 var ErrScenario = errors.New("scenario")
 
-// maxMachines bounds all machines of a scenario together.
+// maxMachines limits the total number of machines in a scenario.
 const maxMachines = 5000
 
-// A Scenario is one story about a swarm. All times count from its start.
+// A Scenario describes one simulation of a swarm. All times are relative to its start.
 type Scenario struct {
-	// Name is 1 to 32 of a-z 0-9 . - _ and names its file in a library.
+	// Name consists of 1 to 32 characters from a-z 0-9 . - _ and is also the file name in a
+	// library.
 	Name string `yaml:"name"`
-	// About is one sentence for people.
+	// About is a one-sentence description.
 	About string `yaml:"about"`
-	// Seed starts every generator of the run.
+	// Seed initialises all random generators of the run.
 	Seed uint64 `yaml:"seed" default:"1"`
-	// Duration is when the run ends, if the swarm has not come to rest before.
+	// Duration is the maximum length of the run. The run ends earlier if the swarm reaches a stable
+	// state.
 	Duration time.Duration `yaml:"duration" default:"10m" min:"1s" max:"30d"`
-	// ToTheEnd has it go on though: promises about what happens at last may need the time.
+	// ToTheEnd continues the run for the whole Duration, which liveness invariants may need.
 	ToTheEnd bool  `yaml:"to_the_end"`
 	World    World `yaml:"world"`
-	// Fleet are the robots, by kind.
+	// Fleet lists the groups of robots.
 	Fleet []Group `yaml:"fleet"`
-	// Base are machines without payload that vote, seed and relay.
+	// Base describes the base stations, which vote, seed and relay but run no program.
 	Base Base `yaml:"base"`
-	// Operators are one or two laptops with the keys. The first founds the swarm.
+	// Operators lists one or two laptops that hold the keys. The first bootstraps the swarm.
 	Operators []Operator `yaml:"operators" default:"[{name: operator}]"`
-	// Metrics are what robots measure.
+	// Metrics lists the values that robots measure.
 	Metrics []Metric `yaml:"metrics"`
-	// Releases in the order in which they are built. The first of each component
-	// is what robots join with.
+	// Releases lists the releases in build order. Robots join with the first release of each
+	// component.
 	Releases []Release `yaml:"releases"`
-	// Story is what the operators do, one step after the other.
+	// Story is the sequence of operator actions.
 	Story []Step `yaml:"story"`
-	// Faults are what goes wrong, in any order.
+	// Faults lists the faults to inject, in any order.
 	Faults []Fault `yaml:"faults"`
 	Expect Expect  `yaml:"expect"`
 }
 
-// A World is where the robots are and how they hear each other.
+// A World describes the environment and the network of the robots.
 type World struct {
-	// Area is the far corner of the rectangle from [0, 0] that random waypoints
-	// stay in, in metres; [0, 0] is no such rectangle.
+	// Area is the far corner, in metres, of the rectangle from [0, 0] that contains the random
+	// waypoints. [0, 0] means unset.
 	Area Point `yaml:"area"`
-	// Routing says who reaches whom: none (neighbours in range only), mesh (over
-	// several hops) or star (through Hub).
+	// Routing is "none" (direct neighbours only), "mesh" (multi-hop) or "star" (through Hub).
 	Routing string `yaml:"routing" default:"mesh" oneof:"none mesh star"`
-	// Hub is the machine in the middle of a star.
+	// Hub is the central machine of a star.
 	Hub string `yaml:"hub"`
 	// Profile sets the nodes' timers: lan, mesh, narrow or local.
 	Profile string `yaml:"profile" default:"lan" oneof:"lan mesh narrow local"`
 	Voters  Voters `yaml:"voters"`
-	// Control is what each node may send per second beside images and documents: see
-	// node.Config.ControlBytesPerSec. Zero is no limit.
+	// Control limits each node's control traffic, which excludes images and documents, in bytes per
+	// second. Zero means no limit. See node.Config.ControlBytesPerSec.
 	Control Bytes `yaml:"control"`
-	// Links are differences from what radios and places give.
+	// Links overrides the link properties that follow from radios and positions.
 	Links []Link `yaml:"links"`
 }
 
-// Voters says who should carry the replicated log.
+// Voters configures which machines replicate the log.
 type Voters struct {
-	// Count is how many vote. 4 bear one that lies or is away, 7 bear two.
+	// Count is the number of voters. 4 voters tolerate one faulty or offline voter, and 7 tolerate
+	// two.
 	Count int `yaml:"count" default:"4" min:"1" max:"7"`
-	// Prefer are machines that should vote: they join first, as those do that found a swarm.
+	// Prefer selects the machines that should become voters. They join first, like the founding
+	// members of a real swarm.
 	Prefer *Pick `yaml:"prefer"`
 }
 
-// A Link changes what lies between two sets of machines that hear each other, in both directions
-// unless OneWay. What is not set stays as it was. Rate is that at which a machine sends to those: it
-// sends to one at a time. Of several links the later counts.
+// A Link overrides the properties of the existing links between two sets of machines, in both
+// directions unless OneWay is set. Nil fields keep their values. Rate is the total rate at which a
+// machine sends to the other set, because it sends to one peer at a time. If several Links match,
+// the last takes precedence.
 type Link struct {
 	From    Pick           `yaml:"from"`
 	To      Pick           `yaml:"to"`
@@ -116,12 +117,11 @@ type Link struct {
 	Queue   *Bytes         `yaml:"queue"`
 	Loss    *Share         `yaml:"loss"`
 	MTU     *Bytes         `yaml:"mtu" min:"64B"`
-	OneWay  bool           `yaml:"one_way"` // only from From to To
+	OneWay  bool           `yaml:"one_way"` // apply only in the direction from From to To
 }
 
-// Parse reads and checks a scenario. name is what its errors call the file. Every
-// complaint that can be found is reported; each wraps ErrScenario and shows file,
-// line and column. On an error there is no scenario.
+// Parse reads and validates a scenario. name identifies the file in errors. The error lists every
+// problem with its file, line and column, and wraps ErrScenario. On an error, the scenario is nil.
 func Parse(name string, data []byte) (*Scenario, error) {
 	s := new(Scenario)
 	doc, err := strict.Decode(name, data, s)
@@ -135,23 +135,23 @@ func Parse(name string, data []byte) (*Scenario, error) {
 	return s, nil
 }
 
-// Print writes s in canonical form: Parse gives an equal scenario back if s is
-// valid. What has its default is left out, and comments are not kept.
-func (s *Scenario) Print() []byte { return strict.Encode(s.spelledOut()) }
+// Print returns the canonical YAML form of s, without default values or comments. If s is valid,
+// Parse returns an equal scenario for it.
+func (s *Scenario) Print() []byte { return strict.Encode(s.withBriefFlags()) }
 
-// Defaults fills in what a scenario made in Go leaves zero, as Parse does for keys
-// that a file leaves out.
+// Defaults sets the zero fields of a scenario built in Go to their defaults, as Parse does for
+// omitted keys.
 func (s *Scenario) Defaults() { strict.Fill(s) }
 
-// Validate reports everything that makes s impossible, by the path of the value,
-// each complaint wrapping ErrScenario. Parse has done so already.
+// Validate returns all problems in s, each with the path of its value. The error wraps ErrScenario.
+// Scenarios returned by Parse are already validated.
 func (s *Scenario) Validate() error { return s.validate(nil) }
 
-// Clone is a copy of s that shares nothing with it.
+// Clone returns a deep copy of s.
 func (s *Scenario) Clone() *Scenario { return strict.Clone(s) }
 
-// scenarioError wraps the problems of one scenario without text of its own, so that
-// a message starts with the place.
+// scenarioError wraps ErrScenario around a scenario's problems. It adds no text, so that each
+// message starts with its position.
 type scenarioError struct{ err error }
 
 func wrap(err error) error {

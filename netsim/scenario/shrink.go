@@ -9,20 +9,19 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// A Measure says how large a scenario is. Measures are compared field by field, the
-// first that differs decides; all are whole and never below 0, so that a way down
-// ends.
+// A Measure is the size of a scenario. Measures are compared lexicographically by field. All fields
+// are non-negative integers, so shrinking terminates.
 type Measure struct {
 	Faults    int
-	Steps     int // of the story
+	Steps     int // number of story steps
 	Releases  int
 	Machines  int
 	Duration  time.Duration
-	Magnitude int64 // sizes, shares, amounts and times, each in its unit, added up
-	Text      int   // bytes of the canonical form
+	Magnitude int64 // sum of all sizes, shares, amounts and durations, each in its own unit
+	Text      int   // length of the canonical form in bytes
 }
 
-// Measure is how large s is.
+// Measure returns the size of s.
 func (s *Scenario) Measure() Measure {
 	m := Measure{Faults: len(s.Faults), Steps: len(s.Story), Releases: len(s.Releases), Machines: s.Base.Count + len(s.Operators),
 		Duration: s.Duration, Text: len(s.Print())}
@@ -33,29 +32,32 @@ func (s *Scenario) Measure() Measure {
 	return m
 }
 
-// Compare is below 0 if m is smaller than o.
+// Compare returns a negative number if m is smaller than o, zero if they are equal, and a positive
+// number otherwise.
 func (m Measure) Compare(o Measure) int {
 	return cmp.Or(cmp.Compare(m.Faults, o.Faults), cmp.Compare(m.Steps, o.Steps), cmp.Compare(m.Releases, o.Releases),
 		cmp.Compare(m.Machines, o.Machines), cmp.Compare(m.Duration, o.Duration), cmp.Compare(m.Magnitude, o.Magnitude), cmp.Compare(m.Text, o.Text))
 }
 
-// Smaller yields scenarios that are s with something taken away, the boldest first:
-// halves, quarters and so on of the faults down to single ones (ddmin: Zeller and
-// Hildebrandt, 2002), steps and releases, robots, time, sizes, and what is optional.
-// Each is valid and smaller than s by Measure, so that taking the first one that
-// still fails, again and again, ends. s must be valid.
+// Smaller yields reduced versions of s, with the largest reductions first. It removes halves,
+// quarters and finally single faults (ddmin: Zeller and Hildebrandt, 2002), and then reduces steps,
+// releases, robots, time, sizes and optional settings.
+//
+// s must be valid. Each result is valid and has a smaller Measure than s, so repeatedly choosing
+// the first result that still fails terminates.
 func (s *Scenario) Smaller() iter.Seq[*Scenario] {
 	return s.smaller(s.fewerFaults, s.fewerSteps, s.fewerMachines, s.shorter, s.halvedMagnitudes, s.simpler)
 }
 
-// Easier yields those of Smaller in which what is expected should come as it does in s,
-// or sooner: with fewer faults or robots, or smaller sizes. The story, the time, the
-// world and what is expected stay, for without them anything fails to come.
+// Easier yields the subset of Smaller that has fewer faults, fewer robots or smaller sizes, so that
+// the expectations should be met no later than in s. It keeps the story, the duration, the world
+// and the expectations, because removing those would make an expectation fail trivially.
 func (s *Scenario) Easier() iter.Seq[*Scenario] {
 	return s.smaller(s.fewerFaults, s.fewerMachines, s.halvedMagnitudes)
 }
 
-// smaller yields the scenarios that moves make of s, in their order.
+// smaller applies the given reductions to s in order. It yields each distinct result that is valid
+// and smaller.
 func (s *Scenario) smaller(all ...func(func(func(*Scenario)))) iter.Seq[*Scenario] {
 	return func(yield func(*Scenario) bool) {
 		size, seen, on := s.Measure(), map[string]bool{}, true
@@ -81,7 +83,8 @@ func (s *Scenario) smaller(all ...func(func(func(*Scenario)))) iter.Seq[*Scenari
 	}
 }
 
-// fewerFaults tries each part of the list alone, then all without one part.
+// fewerFaults splits the faults into ever smaller parts, and tries each part alone and its
+// complement.
 func (s *Scenario) fewerFaults(try func(func(*Scenario))) {
 	total := len(s.Faults)
 	if total == 0 {
@@ -102,19 +105,18 @@ func (s *Scenario) fewerFaults(try func(func(*Scenario))) {
 	}
 }
 
-// fewerSteps tries to end the story earlier, and to leave out single steps and
-// releases.
+// fewerSteps tries truncating the story, and removing single steps and releases.
 func (s *Scenario) fewerSteps(try func(func(*Scenario))) {
 	if n := len(s.Story); n > 1 {
 		try(func(c *Scenario) { c.Story = c.Story[:n/2] })
 	}
 	for i := len(s.Story) - 1; i >= 0; i-- {
 		try(func(c *Scenario) {
-			if in := c.Story[i].Invite; in != nil { // who is not invited is not there
+			if in := c.Story[i].Invite; in != nil { // a late group cannot remain without its invitation
 				c.Fleet = slices.DeleteFunc(c.Fleet, func(g Group) bool { return slices.Contains(in.Groups, g.Name) })
 			}
 			c.Story = slices.Delete(c.Story, i, i+1)
-			c.forget()
+			c.pruneReferences()
 		})
 	}
 	for i := len(s.Releases) - 1; i >= 0; i-- {
@@ -122,8 +124,7 @@ func (s *Scenario) fewerSteps(try func(func(*Scenario))) {
 	}
 }
 
-// fewerMachines tries without whole groups, with half of a group, and with one
-// robot less.
+// fewerMachines tries removing a whole group, half of a group, and one machine.
 func (s *Scenario) fewerMachines(try func(func(*Scenario))) {
 	for i := range s.Fleet {
 		try(func(c *Scenario) {
@@ -135,23 +136,23 @@ func (s *Scenario) fewerMachines(try func(func(*Scenario))) {
 				}
 			}
 			c.Story = slices.DeleteFunc(c.Story, func(st Step) bool { return st.Invite != nil && len(st.Invite.Groups) == 0 })
-			c.forget()
+			c.pruneReferences()
 		})
 	}
 	for _, less := range []func(int) int{func(n int) int { return n / 2 }, func(n int) int { return n - 1 }} {
 		for i := range s.Fleet {
 			if n := less(s.Fleet[i].Count); n > 0 {
-				try(func(c *Scenario) { c.Fleet[i].Count = n; c.forget() })
+				try(func(c *Scenario) { c.Fleet[i].Count = n; c.pruneReferences() })
 			}
 		}
-		try(func(c *Scenario) { c.Base.Count = max(0, less(c.Base.Count)); c.forget() })
+		try(func(c *Scenario) { c.Base.Count = max(0, less(c.Base.Count)); c.pruneReferences() })
 	}
 	if n := len(s.Operators) - 1; n > 0 {
-		try(func(c *Scenario) { c.Operators = c.Operators[:n]; c.forget() })
+		try(func(c *Scenario) { c.Operators = c.Operators[:n]; c.pruneReferences() })
 	}
 }
 
-// shorter tries to end the run earlier, dropping what would come later.
+// shorter tries ending the run earlier, without the steps and faults after the new end.
 func (s *Scenario) shorter(try func(func(*Scenario))) {
 	for _, d := range []time.Duration{s.Duration / 2, s.Duration * 3 / 4, s.Duration * 9 / 10} {
 		if d = d.Round(time.Second); d < time.Second {
@@ -168,8 +169,8 @@ func (s *Scenario) shorter(try func(func(*Scenario))) {
 	}
 }
 
-// simpler tries without single parts that need not be there, and less of them: what
-// groups have besides robots, links, and what is expected.
+// simpler tries removing or resetting each optional setting, such as group properties, links and
+// expectations.
 func (s *Scenario) simpler(try func(func(*Scenario))) {
 	for i := range s.Fleet {
 		try(func(c *Scenario) { c.Fleet[i].Mobility = Mobility{} })
@@ -196,7 +197,7 @@ func (s *Scenario) simpler(try func(func(*Scenario))) {
 		try(func(c *Scenario) { c.Operators[i] = Operator{Name: c.Operators[i].Name}; strict.Fill(&c.Operators[i]) })
 	}
 	if len(s.Operators) == 1 {
-		try(func(c *Scenario) { c.Operators[0].Name = Operators; c.forget() })
+		try(func(c *Scenario) { c.Operators[0].Name = Operators; c.pruneReferences() })
 	}
 	for i := range s.Releases {
 		try(func(c *Scenario) { c.Releases[i].Variants = nil })

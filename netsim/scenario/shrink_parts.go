@@ -7,9 +7,9 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// forget takes machines that are not there any more out of every pick, and what
-// was about them alone out of the scenario.
-func (s *Scenario) forget() {
+// pruneReferences removes deleted machines from every pick. It also removes the faults, steps and
+// links that referred only to those machines.
+func (s *Scenario) pruneReferences() {
 	here := map[string]bool{}
 	for _, m := range s.Machines() {
 		here[m.Name] = true
@@ -57,19 +57,18 @@ func (s *Scenario) operates(name string) bool {
 	return name == "" || slices.ContainsFunc(s.Operators, func(o Operator) bool { return o.Name == name })
 }
 
-// A magnitude is one number of a scenario that may be smaller.
+// A magnitude is a number in a scenario that shrinking may reduce.
 type magnitude struct {
 	value int64
 	set   func(int64)
-	least int64 // below which it is not tried
+	least int64 // the smallest value to try
 	total *int64
 }
 
 func (m *magnitude) count() { *m.total += m.value }
 
-// magnitudes calls do for each size, share, amount, time and whole number of
-// releases, story and faults; starts are not among them. Times count in
-// milliseconds.
+// magnitudes calls do for each size, share, amount, duration and count in the releases, the story
+// and the faults. Start times are excluded. Durations are in milliseconds.
 func (s *Scenario) magnitudes(do func(*magnitude), total *int64) {
 	share := func(_ string, v *Share) {
 		do(&magnitude{int64(*v), func(n int64) { *v = Share(n) / 1000 * 1000 }, int64(Percent), total})
@@ -112,7 +111,7 @@ func (s *Scenario) magnitudes(do func(*magnitude), total *int64) {
 	}
 }
 
-// halvedMagnitudes tries each magnitude at half of what it is.
+// halvedMagnitudes tries halving each magnitude.
 func (s *Scenario) halvedMagnitudes(try func(func(*Scenario))) {
 	var unused int64
 	n := 0

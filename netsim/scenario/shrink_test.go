@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Every move down from every scenario of the library is valid, is smaller, and is
-// read back as it was printed.
+// Every reduction of every library scenario is valid, is smaller, and survives a round trip through
+// Print.
 func TestSmallerIsSmaller(t *testing.T) {
 	list := append(Library(), Entry{Name: "everything", Scenario: everything(t)})
 	if testing.Short() {
@@ -20,7 +20,7 @@ func TestSmallerIsSmaller(t *testing.T) {
 			n++
 			small := c.Print()
 			require.Negative(t, c.Measure().Compare(size), "%s: %s", e.Name, small)
-			again, err := Parse(e.Name, small) // and Validate with it
+			again, err := Parse(e.Name, small) // also validates
 			require.NoError(t, err, "%s: %s", e.Name, small)
 			require.Equal(t, c, again)
 		}
@@ -29,8 +29,8 @@ func TestSmallerIsSmaller(t *testing.T) {
 	}
 }
 
-// What makes something come stays while a scenario becomes easier: the story, the time,
-// the world, and what is expected. Steps go only with whom they are about.
+// Easier keeps the story, the duration, the world and the expectations. It removes a step only
+// together with the machines that the step refers to.
 func TestEasierKeepsWhatMakesThingsCome(t *testing.T) {
 	for _, name := range []string{"demo", "orchard-rovers", "partition", "kill-the-leader"} {
 		s, err := Open(name)
@@ -51,7 +51,7 @@ func TestEasierKeepsWhatMakesThingsCome(t *testing.T) {
 	}
 }
 
-// shrink takes the first smaller scenario that still fails, again and again.
+// shrink repeatedly replaces s with the first smaller scenario that still fails.
 func shrink(s *Scenario, fails func(*Scenario) bool) (smallest *Scenario, tried int) {
 	for {
 		next := s

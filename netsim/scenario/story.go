@@ -7,155 +7,163 @@ import (
 	"time"
 )
 
-// A Step is one thing an operator does. Steps happen in order: one that waits for a
-// time or a condition keeps those after it waiting, and one without either follows
-// at once. Exactly one action is set.
+// A Step is one operator action. Steps run in order. A step that waits for a time or a condition
+// blocks the later steps, and a step with neither runs immediately. Exactly one action is set.
 type Step struct {
 	At    *time.Duration `yaml:"at"`
 	After *Condition     `yaml:"after"`
-	// By is the operator who acts; empty is the first.
+	// By names the acting operator. Empty means the first operator.
 	By string `yaml:"by"`
 
-	Ship     *Ship     `yaml:"ship"`     // publish, if it is not yet, and start a rollout
-	Publish  *Ref      `yaml:"publish"`  // put a release into the trust documents only
-	Pause    *string   `yaml:"pause"`    // the rollout that runs; the text is the reason
-	Resume   *string   `yaml:"resume"`   // also past a gate that holds
-	Renew    *string   `yaml:"renew"`    // the operator's lease
-	Rollback *Rollback `yaml:"rollback"` // everybody back
-	Halt     *string   `yaml:"halt"`     // freeze all robots, without quorum
-	Clear    *string   `yaml:"clear"`    // the halt
-	Leave    *Pick     `yaml:"leave"`    // operators close their laptops
-	Return   *Pick     `yaml:"return"`   // and open them again
-	Revoke   *Pick     `yaml:"revoke"`   // robots lose their membership for good
-	Skip     *Pick     `yaml:"skip"`     // rollouts that are open go on without these robots
+	Ship     *Ship     `yaml:"ship"`     // publish if needed, and start a rollout
+	Publish  *Ref      `yaml:"publish"`  // only add a release to the trust metadata
+	Pause    *string   `yaml:"pause"`    // pause the current rollout; the text is the reason
+	Resume   *string   `yaml:"resume"`   // resume, also past a gate that is holding
+	Renew    *string   `yaml:"renew"`    // renew the operator's lease
+	Rollback *Rollback `yaml:"rollback"` // roll back all robots
+	Halt     *string   `yaml:"halt"`     // freeze updates; needs no quorum
+	Clear    *string   `yaml:"clear"`    // lift the freeze
+	Leave    *Pick     `yaml:"leave"`    // take operators' laptops offline
+	Return   *Pick     `yaml:"return"`   // bring them back online
+	Revoke   *Pick     `yaml:"revoke"`   // revoke robots' membership permanently
+	Skip     *Pick     `yaml:"skip"`     // continue the open rollouts without these robots
 	Label    *Label    `yaml:"label"`
-	Invite   *Invite   `yaml:"invite"`  // late groups join
-	Genesis  *Genesis  `yaml:"genesis"` // a new generation after the quorum is lost
-	Rotate   *string   `yaml:"rotate"`  // the operator's key is replaced; the text is the reason
+	Invite   *Invite   `yaml:"invite"`  // let late groups join
+	Genesis  *Genesis  `yaml:"genesis"` // re-bootstrap after the quorum is lost
+	Rotate   *string   `yaml:"rotate"`  // rotate the operator's key; the text is the reason
 }
 
-// Rollback takes a release back, or goes to one of its fallbacks.
+// Rollback rolls back to the previous release, or to one of the fallback releases.
 type Rollback struct {
-	To     Ref    `yaml:"to"` // empty: what was active before
+	To     Ref    `yaml:"to"` // empty means the previously active release
 	Reason string `yaml:"reason"`
 }
 
-// Label sets labels of robots; an empty value takes a label away.
+// Label sets labels on robots. An empty value removes the label.
 type Label struct {
 	Pick Pick              `yaml:"pick"`
 	Set  map[string]string `yaml:"set"`
 }
 
-// Invite switches late groups on, evenly within Over; 0 is all at once.
+// Invite starts late groups, evenly spread over the duration Over. Zero starts all robots at once.
 type Invite struct {
 	Groups []string      `yaml:"groups,one"`
 	Over   time.Duration `yaml:"over"`
 }
 
-// Genesis is a new generation with so many voters; 0 is World.Voters.Count.
+// Genesis re-bootstraps the swarm with the given number of voters. Zero means World.Voters.Count.
 type Genesis struct {
 	Voters int `yaml:"voters" max:"7"`
 }
 
-// A Ship is a plan: the knobs that an operator has, under the names that the command
-// line gives them. What a file leaves out is as on the command line, if the run is long enough for that;
-// the brief times in the tags here are for runs that are not. Times are whole seconds, shares whole per mille, as in plans.
+// A Ship is a rollout plan, with the same option names as the command line. Omitted options get the
+// command line's defaults if the run is long enough for them, and otherwise the short defaults in
+// the struct tags. As in real plans, times are whole seconds and shares are whole per mille.
 type Ship struct {
 	Version Ref `yaml:"version"`
-	// Brief tells Parse to take the brief times however long the run is. Parse leaves it false.
+	// Brief makes Parse use the short defaults regardless of the run's duration. Parse resets it to
+	// false.
 	Brief bool `yaml:"brief"`
 
-	// Canary of the robots, CanaryMin at least, go first; 0% and 0 are no canary.
+	// Canary is the fraction of robots that update first, and CanaryMin their minimum number. If
+	// both are zero, there is no canary stage.
 	Canary    Share `yaml:"canary" default:"5%"`
 	CanaryMin int   `yaml:"canary_min" default:"1" max:"1000"`
-	// CanaryMaxFailures of them, MaxFailures robots of a wave, may fail.
+	// CanaryMaxFailures is the number of canaries that may fail, and MaxFailures that of the robots
+	// in each wave.
 	CanaryMaxFailures int `yaml:"canary_max_failures" max:"1000"`
 	MaxFailures       int `yaml:"max_failures" default:"1" max:"1000"`
-	// MaxFailuresShare of a wave at most may fail, whatever MaxFailures says; 0% is no such bound.
+	// MaxFailuresShare additionally limits the failures to a fraction of the wave. 0% means no
+	// limit.
 	MaxFailuresShare Share `yaml:"max_failures_share"`
-	// Waves are rising shares of the robots; the last is 100%.
+	// Waves lists increasing fractions of the robots, ending with 100%.
 	Waves []Share `yaml:"waves" default:"[10%, 20%, 40%, 100%]"`
 
-	// First are the canaries, in the place of those that Canary draws. Together switch at one
-	// moment, after all others. Only, unless it is absent, are the robots that take part.
+	// First selects the canaries explicitly, overriding Canary. Together selects robots that switch
+	// simultaneously, after all others. Only, if set, restricts the rollout to the selected robots.
 	First    *Pick `yaml:"first"`
 	Together *Pick `yaml:"together"`
 	Only     *Pick `yaml:"only"`
-	// Replace ends the component's open rollout; robots that have its release are the canaries,
-	// unless First says others.
+	// Replace ends the component's open rollout. The robots that run its release become the
+	// canaries, unless First is set.
 	Replace bool `yaml:"replace"`
 
-	// Soak is how long each canary must stay healthy; WaveSoak and FinalSoak are the
-	// same for a wave's robots and for all in the end, and like Soak if absent.
-	// Exposure is what the canaries need together.
+	// Soak is how long each canary must stay healthy. WaveSoak and FinalSoak are the soak times of
+	// each wave and of the final stage, and default to Soak. Exposure is the minimum total soak
+	// time of all canaries.
 	Soak      time.Duration  `yaml:"soak" also:"watch" default:"10s"`
 	WaveSoak  *time.Duration `yaml:"wave_soak" also:"wave_watch"`
 	FinalSoak *time.Duration `yaml:"final_soak" also:"final_watch"`
 	Exposure  time.Duration  `yaml:"exposure" also:"robot_hours"`
 
-	// Metrics are compared when a watch time is over: path_error_m, speed_mps=-10%.
+	// Metrics lists the metrics to compare at the end of a soak time, such as path_error_m or
+	// speed_mps=-10%.
 	Metrics []string `yaml:"metrics,one"`
 
-	// Batch is how many may switch at once.
+	// Batch is the number of robots that may switch concurrently.
 	Batch  Amount  `yaml:"batch" default:"25%"`
 	Floors []Floor `yaml:"floors"`
 
-	// MinHealthy of trial commits a robot; HealthyDeadline after activation it goes
-	// back. SilenceDeadline after arming its silence is a failure. InstallDeadline
-	// after its batch opened it is deferred.
+	// A robot commits after it has been healthy for MinHealthy. It rolls back if it has not
+	// committed within HealthyDeadline of activation. It counts as failed if it is silent for
+	// SilenceDeadline after arming. It is deferred if it has not switched within InstallDeadline of
+	// the start of its batch.
 	MinHealthy      time.Duration `yaml:"min_healthy" default:"5s" min:"1s"`
 	HealthyDeadline time.Duration `yaml:"healthy_deadline" default:"1m"`
 	SilenceDeadline time.Duration `yaml:"silence_deadline" default:"2m"`
 	InstallDeadline time.Duration `yaml:"install_deadline" default:"2h" min:"1s"`
 
-	// Prefetch says who may fetch before their turn.
+	// Prefetch selects which robots may download the image before their stage opens.
 	Prefetch string `yaml:"prefetch" default:"next" oneof:"stage next all"`
-	// MaxRate, per second, is how much of images a machine sends, and how much it takes in,
-	// while the rollout is open; 0 is no limit of the plan's. OnlyWhen are conditions
-	// (charging, still, idle) in which robots fetch it; no application here says the first
-	// two, so that robots which are to charge are deferred.
+	// MaxRate limits each machine's image upload and download while the rollout is open, in bytes
+	// per second. Zero means that the plan sets no limit.
+	//
+	// OnlyWhen lists the conditions (charging, still, idle) under which robots download. Simulated
+	// programs never report charging or still, so a robot that must be charging is deferred.
 	MaxRate  Bytes    `yaml:"max_rate"`
 	OnlyWhen []string `yaml:"only_when,one"`
-	// Expires is the plan's life: nothing starts after it.
+	// Expires is the lifetime of the plan. No update starts after it.
 	Expires time.Duration `yaml:"expires" default:"14d" min:"1s"`
-	// Lease without a command of the operator makes OnOperatorLost happen; 0 is as long
-	// as the plan.
+	// Lease is how long the operator may be inactive before OnOperatorLost applies. Zero means the
+	// lifetime of the plan.
 	Lease          time.Duration `yaml:"lease"`
 	OnOperatorLost string        `yaml:"on_operator_lost" default:"finish" oneof:"advance hold finish"`
 	OnCanaryFail   string        `yaml:"on_canary_fail" default:"revert" oneof:"revert hold"`
 	OnWaveFail     string        `yaml:"on_wave_fail" default:"hold" oneof:"revert hold"`
-	// HoldAfter waits for a person after this stage; none does not.
+	// HoldAfter names the stage after which the rollout waits for approval, or is "none".
 	HoldAfter string `yaml:"hold_after" default:"none" oneof:"none canary wave"`
-	// Sim and HIL ask for a signed report first; Waived says why none is needed.
+	// Sim and HIL require a signed simulation or hardware-in-the-loop report first. Waived gives
+	// the reason for requiring none.
 	Sim    bool   `yaml:"sim"`
 	HIL    bool   `yaml:"hil" also:"bench_result"`
 	Waived string `yaml:"waived"`
-	// DespiteQuarantine lets a release out again that failed; Reason says why.
+	// DespiteQuarantine allows the rollout of a release that has failed before. Reason gives the
+	// justification.
 	DespiteQuarantine bool   `yaml:"despite_quarantine" also:"allow_blocked"`
 	Reason            string `yaml:"reason"`
 }
 
-// A Floor keeps robots of one kind in service.
+// A Floor is the minimum number of robots with a given label that must stay in service.
 type Floor struct {
 	Label        string `yaml:"label"`
 	Value        string `yaml:"value"`
 	MinAvailable int    `yaml:"min_available" max:"5000"`
 }
 
-// Action is the key of what the step does, and its value behind a pointer; "" if
-// not exactly one action is set.
+// Action returns the YAML key of the step's action and a pointer to its value. The key is empty
+// unless exactly one action is set.
 func (s *Step) Action() (key string, value any) { return soleAction(s, "at", "after", "by") }
 
-// Racing verbs of operators.
+// raceVerbs are the commands that operators can issue in a race.
 var raceVerbs = []string{"ship", "publish", "pause", "resume", "rollback", "renew"}
 
-// A Word is what one of several operators says in a race: a verb and a release.
+// A Word is the command of one operator in a race between operators: a verb and a release.
 type Word struct {
 	Verb    string
 	Release Ref
 }
 
-// UnmarshalText reads "ship 1.1".
+// UnmarshalText parses a command such as "ship 1.1".
 func (w *Word) UnmarshalText(text []byte) error {
 	words := strings.Fields(string(text))
 	if len(words) != 2 {
@@ -165,7 +173,7 @@ func (w *Word) UnmarshalText(text []byte) error {
 	return w.Check()
 }
 
-// Check reports a verb that there is not.
+// Check returns an error if the verb is unknown or the release is missing.
 func (w Word) Check() error {
 	if !slices.Contains(raceVerbs, w.Verb) {
 		return fmt.Errorf("no verb %q in a race; there is %s", w.Verb, strings.Join(raceVerbs, ", "))
@@ -176,5 +184,5 @@ func (w Word) Check() error {
 	return nil
 }
 
-// MarshalText undoes UnmarshalText.
+// MarshalText returns the text form that UnmarshalText parses.
 func (w Word) MarshalText() ([]byte, error) { return []byte(w.Verb + " " + string(w.Release)), nil }

@@ -11,20 +11,21 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// An Occurrence is one start of one fault, with nothing left to chance but what
-// depends on the run: its Fault has At or When, and names instead of shares. Where
-// only the run knows who is meant, the pick stays, with Spread or Swizzle if there is
-// one, and Draw is the seed for Pick.Choose and for the order.
+// An Occurrence is one start of a fault, with its random choices resolved. Its Fault has At or When
+// set, and names machines instead of shares. A pick that depends on run-time state stays
+// unresolved, along with any Spread or Swizzle. Draw then seeds Pick.Choose and the order of the
+// machines.
 type Occurrence struct {
-	Source int           // index in Scenario.Faults of where it comes from
-	At     time.Duration // when it starts; 0 with a condition
+	Source int           // index of the original in Scenario.Faults
+	At     time.Duration // start time; 0 if the fault waits for a condition
 	Fault  Fault
 }
 
-// Timeline counts the faults out: one occurrence for each start, ordered by time,
-// those that wait for a condition last. A fault's chances come from seed, its own
-// text, and how many equal ones stand before it, so that another fault can be left
-// out without moving it. s must be valid.
+// Timeline expands the faults into one occurrence per start. The result is ordered by time,
+// followed by the occurrences that wait for a condition. s must be valid.
+//
+// A fault's random choices depend only on seed, on its text, and on the number of identical faults
+// before it. Removing a different fault therefore does not change them.
 func (s *Scenario) Timeline(seed uint64) []Occurrence {
 	machines := s.Machines()
 	twins := map[string]int{}
@@ -55,8 +56,8 @@ func (s *Scenario) Timeline(seed uint64) []Occurrence {
 
 func (o Occurrence) timed() bool { return o.Fault.When == nil }
 
-// Replay is s with its faults counted out for seed: a scenario that leaves nothing
-// about them to chance. Its own timeline is its faults again.
+// Replay returns a copy of s whose faults are expanded for seed, so that they contain no random
+// choices. Expanding the copy again yields the same faults.
 func (s *Scenario) Replay(seed uint64) *Scenario {
 	r := s.Clone()
 	r.Seed, r.Faults = seed, nil
@@ -66,13 +67,13 @@ func (s *Scenario) Replay(seed uint64) *Scenario {
 	return r
 }
 
-// generator is the source of one fault's chances.
+// generator returns the random source for a fault or a position, identified by text.
 func generator(seed uint64, text string, sameFault int) *rand.Rand {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", seed, sameFault, text))
 	return rand.New(rand.NewPCG(binary.BigEndian.Uint64(sum[:8]), binary.BigEndian.Uint64(sum[8:16])))
 }
 
-// first is when a fault with Every starts first, without jitter.
+// first returns the first start of a repeating fault, without jitter.
 func (f *Fault) first() time.Duration {
 	if f.From != nil {
 		return *f.From
@@ -80,24 +81,24 @@ func (f *Fault) first() time.Duration {
 	return f.Every
 }
 
-// An expander counts out one fault.
+// An expander expands one fault into its occurrences.
 type expander struct {
 	s        *Scenario
 	machines []Machine
 	rng      *rand.Rand
 }
 
-// starts lists the occurrences of f, those of one start together.
+// starts returns the occurrences of f, grouped by start.
 func (x *expander) starts(f Fault) (list []Fault) {
 	if f.When != nil {
-		return x.once(f)
+		return x.expandStart(f)
 	}
 	if f.Every == 0 {
 		at := f.At
 		if at == nil {
 			at = f.From
 		}
-		return x.once(x.from(f, *at))
+		return x.expandStart(x.startingAt(f, *at))
 	}
 	for n, base := 0, f.first(); base < x.s.Duration && (f.Times == 0 || n < f.Times); n, base = n+1, base+f.Every {
 		t := base
@@ -108,14 +109,14 @@ func (x *expander) starts(f Fault) (list []Fault) {
 		if t >= x.s.Duration {
 			break
 		}
-		list = append(list, x.once(x.from(f, t))...)
+		list = append(list, x.expandStart(x.startingAt(f, t))...)
 	}
 	return list
 }
 
-// from is f starting at t; without For a lasting fault that has a From stays to the
-// end.
-func (x *expander) from(f Fault, t time.Duration) Fault {
+// startingAt returns a copy of f that starts at t. A lasting fault without For continues until the
+// run ends.
+func (x *expander) startingAt(f Fault, t time.Duration) Fault {
 	if a, _ := f.action(); a.does == Lasting && f.For == 0 {
 		f.For = x.s.Duration - t
 	}
@@ -123,8 +124,8 @@ func (x *expander) from(f Fault, t time.Duration) Fault {
 	return *strict.Clone(&f)
 }
 
-// later is f, d after its start, lasting for so long.
-func later(f Fault, d, lasts time.Duration) Fault {
+// delayed returns a copy of f that starts d later and has the duration lasts.
+func delayed(f Fault, d, lasts time.Duration) Fault {
 	f = *strict.Clone(&f)
 	if f.When != nil {
 		f.When.Delay += d
@@ -135,8 +136,9 @@ func later(f Fault, d, lasts time.Duration) Fault {
 	return f
 }
 
-// once draws what can be drawn of one start of f.
-func (x *expander) once(f Fault) []Fault {
+// expandStart resolves the random choices of one start of f, as far as they are known before the
+// run.
+func (x *expander) expandStart(f Fault) []Fault {
 	f = *strict.Clone(&f)
 	if f.Partition != nil && len(f.Partition.Shares) > 0 {
 		f.Partition.Groups, f.Partition.Shares = x.split(f.Partition.Shares), nil
@@ -146,12 +148,12 @@ func (x *expander) once(f Fault) []Fault {
 		draw = max(1, x.rng.Uint64())
 	}
 	f.Draw = 0
-	if x.others(&f, draw); f.Pick == nil {
+	if x.resolveOtherPicks(&f, draw); f.Pick == nil {
 		return []Fault{f}
 	}
 	names := f.Pick.Choose(draw, func(t Term) []string { return x.s.machinesOf(x.machines, t) })
 	switch {
-	case f.Pick.Truth(), len(names) == 0: // nobody yet: a label that the story sets
+	case f.Pick.Truth(), len(names) == 0: // no match yet: the story may set the label later
 		if f.Pick.Amount != nil || f.Spread > 0 || f.Swizzle != nil {
 			f.Draw = draw
 		}
@@ -165,9 +167,9 @@ func (x *expander) once(f Fault) []Fault {
 	return []Fault{f}
 }
 
-// others draws who else the action of f names: the groups of a partition, the other
-// ends of links.
-func (x *expander) others(f *Fault, draw uint64) {
+// resolveOtherPicks resolves the picks inside the action of f, such as the groups of a partition or
+// the far ends of links.
+func (x *expander) resolveOtherPicks(f *Fault, draw uint64) {
 	n := uint64(0)
 	strict.Each(f, func(path string, p *Pick) {
 		if path == "pick" || p.Amount == nil {
@@ -183,8 +185,8 @@ func (x *expander) others(f *Fault, draw uint64) {
 	})
 }
 
-// split cuts all machines into groups of the given shares; who is left over is in
-// the network's own last group.
+// split randomly divides all machines into groups with the given shares. The remaining machines
+// form the partition's implicit last group.
 func (x *expander) split(shares []Share) (groups []Pick) {
 	names := make([]string, len(x.machines))
 	for i, m := range x.machines {
@@ -201,26 +203,26 @@ func (x *expander) split(shares []Share) (groups []Pick) {
 		}
 		at = end
 	}
-	if groups == nil { // shares too small for so few machines: one is alone
+	if groups == nil { // all shares round to zero machines, so isolate one
 		groups = append(groups, Named(names[0]))
 	}
 	return groups
 }
 
-// spread hits names one by one, the last one Spread after the first.
+// spread returns one fault per machine, in random order. The last starts f.Spread after the first.
 func (x *expander) spread(f Fault, names []string) (list []Fault) {
 	x.rng.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	over := f.Spread
 	f.Spread = 0
 	for i, name := range names {
-		one := later(f, over*time.Duration(i)/time.Duration(max(1, len(names)-1)), f.For)
+		one := delayed(f, over*time.Duration(i)/time.Duration(max(1, len(names)-1)), f.For)
 		*one.Pick = Named(name)
 		list = x.keep(list, one)
 	}
 	return list
 }
 
-// swizzle clogs names one by one, and releases them in another order.
+// swizzle returns one clog per machine. The clogs start one by one and end in a different order.
 func (x *expander) swizzle(f Fault, names []string) (list []Fault) {
 	gap, release := f.Swizzle.Gap, x.rng.Perm(len(names))
 	f.Swizzle, f.Clog = nil, &Clog{Ends{Direction: "both"}}
@@ -228,7 +230,7 @@ func (x *expander) swizzle(f Fault, names []string) (list []Fault) {
 	for i, name := range names {
 		begin := gap * time.Duration(i)
 		end := f.For + gap*time.Duration(release[i])
-		one := later(f, begin, max(end-begin, time.Millisecond))
+		one := delayed(f, begin, max(end-begin, time.Millisecond))
 		*one.Pick = Named(name)
 		list = x.keep(list, one)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// withFaults makes a scenario of six carts with these faults.
+// withFaults returns a scenario with six carts and the given faults.
 func withFaults(t *testing.T, faults ...string) *Scenario {
 	t.Helper()
 	text := `name: timeline
@@ -28,7 +28,7 @@ faults:
 	return s
 }
 
-// told is a timeline as text.
+// told formats a timeline as text.
 func told(list []Occurrence) string {
 	var b strings.Builder
 	s := &Scenario{}
@@ -83,7 +83,7 @@ func TestTimelineIsOrderedAndFollowsTheSeed(t *testing.T) {
 
 func TestLeavingAFaultOutMovesNoOther(t *testing.T) {
 	faults := []string{"{every: 1m, jitter: 20s, pick: random 2, crash: {}}", "{every: 2m, jitter: 50s, pick: random 3, restart: {}}",
-		"{every: 1m, jitter: 20s, pick: random 2, crash: {}}"} // a twin of the first
+		"{every: 1m, jitter: 20s, pick: random 2, crash: {}}"} // identical to the first
 	all := withFaults(t, faults...).Timeline(3)
 	without := withFaults(t, faults[0], faults[2]).Timeline(3)
 	rest := slices.DeleteFunc(slices.Clone(all), func(o Occurrence) bool { return o.Source == 1 })

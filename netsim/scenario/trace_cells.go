@@ -39,7 +39,7 @@ var (
 // traceCells converts the cells of one file, and checks that they use one notation.
 type traceCells struct {
 	layout *traceLayout
-	line   int // of the current row
+	line   int // line number of the current row
 
 	stamped, elapsed bool // kinds of time seen
 	point, comma     bool // marks seen in numbers

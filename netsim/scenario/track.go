@@ -9,27 +9,27 @@ import (
 	"time"
 )
 
-// maxWaypoints bounds a track; who would turn more often stands still after that.
+// maxWaypoints limits the length of a random track. A robot stands still after the last waypoint.
 const maxWaypoints = 10_000
 
-// A Knot is where a machine is at a time.
+// A Knot is the position of a machine at a given time.
 type Knot struct {
 	At time.Duration
 	To Point
 }
 
-// A Track is the way of one machine through the run: straight lines at constant
-// speed between knots. It stands still before the first and after the last, unless
-// it goes round.
+// A Track is the trajectory of one machine. The machine moves between knots in straight lines at
+// constant speed. It stands still before the first knot and after the last, unless the track is a
+// loop.
 type Track struct {
-	waypoints []Knot // at least one; At rises
-	closed    bool   // from the last knot back to the first, which are the same place
+	waypoints []Knot // not empty; ordered by At
+	closed    bool   // the track is a loop: the last knot has the position of the first
 }
 
 // Still reports whether the machine never moves.
 func (t Track) Still() bool { return len(t.waypoints) == 1 }
 
-// At is where the machine is at a time.
+// At returns the machine's position at the given time.
 func (t Track) At(at time.Duration) Point {
 	k := t.waypoints
 	last := k[len(k)-1].At
@@ -44,11 +44,11 @@ func (t Track) At(at time.Duration) Point {
 		return k[i-1].To
 	}
 	a, b := k[i-1], k[i]
-	return mix(a.To, b.To, float64(at-a.At)/float64(b.At-a.At))
+	return interpolate(a.To, b.To, float64(at-a.At)/float64(b.At-a.At))
 }
 
-// Track is the way of m. trace is what ParseTrace made of the group's trace file; it
-// is not needed for groups without one.
+// Track returns the trajectory of m. trace is the parsed trace file of m's group, and may be nil if
+// the group has none.
 func (s *Scenario) Track(m Machine, trace Trace) (Track, error) {
 	start := s.Start(m)
 	still := Track{waypoints: []Knot{{0, start}}}
@@ -70,7 +70,7 @@ func (s *Scenario) Track(m Machine, trace Trace) (Track, error) {
 	case mob.Patrol != nil:
 		return mob.Patrol.track(offset), nil
 	case mob.RandomWaypoint != nil:
-		return s.wander(mob.RandomWaypoint, m.Name, start), nil
+		return s.randomTrack(mob.RandomWaypoint, m.Name, start), nil
 	case mob.Trace != "":
 		waypoints := trace[m.Name]
 		if len(waypoints) == 0 {
@@ -82,8 +82,8 @@ func (s *Scenario) Track(m Machine, trace Trace) (Track, error) {
 	return still, nil
 }
 
-// travel is how long a distance takes, at least the shortest time there is.
-func travel(a, b Point, speed float64) time.Duration {
+// travelTime returns the time needed to move from a to b, which is at least one nanosecond.
+func travelTime(a, b Point, speed float64) time.Duration {
 	return max(1, time.Duration(a.Distance(b)/speed*float64(time.Second)))
 }
 
@@ -92,19 +92,19 @@ func (p *Patrol) track(offset Point) Track {
 	for i := range p.Points {
 		from, to := p.Points[i], p.Points[(i+1)%len(p.Points)]
 		if from != to {
-			t.waypoints = append(t.waypoints, Knot{t.waypoints[len(t.waypoints)-1].At + travel(from, to, p.Speed), to.plus(offset)})
+			t.waypoints = append(t.waypoints, Knot{t.waypoints[len(t.waypoints)-1].At + travelTime(from, to, p.Speed), to.plus(offset)})
 		}
 	}
 	return t
 }
 
-// wander draws points until the end of the run.
-func (s *Scenario) wander(w *RandomWaypoint, name string, at Point) Track {
+// randomTrack returns a track through random waypoints that lasts until the end of the run.
+func (s *Scenario) randomTrack(w *RandomWaypoint, name string, at Point) Track {
 	r := generator(s.Seed, "wander "+name, 0)
 	t := Track{waypoints: []Knot{{0, at}}}
 	for now := time.Duration(0); now < s.Duration && len(t.waypoints) < maxWaypoints; {
 		to := Point{r.Float64() * s.World.Area.X, r.Float64() * s.World.Area.Y, at.Z}
-		now += travel(at, to, w.Speed)
+		now += travelTime(at, to, w.Speed)
 		t.waypoints = append(t.waypoints, Knot{now, to})
 		if w.Pause > 0 {
 			now += w.Pause

@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// places puts a group of four with this place and mobility into a world of 100 m.
+// places returns a scenario with a group of four robots with the given place and mobility, in a
+// world of 100 m.
 func places(t *testing.T, place, mobility string) (*Scenario, []Machine) {
 	t.Helper()
 	s, err := Parse("places.yaml", []byte(`name: places

@@ -12,7 +12,7 @@ import (
 // Bytes is a size: "8MiB", "500kB", "512B" or a plain number of bytes.
 type Bytes int64
 
-// UnmarshalText reads a size.
+// UnmarshalText parses a size.
 func (b *Bytes) UnmarshalText(text []byte) error {
 	n, err := human.Bytes(string(text))
 	if err == nil {
@@ -21,12 +21,12 @@ func (b *Bytes) UnmarshalText(text []byte) error {
 	return err
 }
 
-// MarshalText writes b in the largest binary unit that keeps it whole.
+// MarshalText formats b in the largest binary unit that divides it.
 func (b Bytes) MarshalText() ([]byte, error) {
 	return []byte(human.FormatBytesExact(int64(b))), nil
 }
 
-// Rate is a speed of a link in bits per second: "2Mbit/s", "250kbit/s", "96bit/s".
+// Rate is a link speed in bits per second: "2Mbit/s", "250kbit/s", "96bit/s".
 type Rate int64
 
 var rateUnits = []struct {
@@ -34,7 +34,7 @@ var rateUnits = []struct {
 	n      int64
 }{{"Gbit/s", 1e9}, {"Mbit/s", 1e6}, {"kbit/s", 1e3}, {"bit/s", 1}}
 
-// UnmarshalText reads a rate.
+// UnmarshalText parses a rate.
 func (r *Rate) UnmarshalText(text []byte) error {
 	n, err := human.BitRate(string(text))
 	if err == nil {
@@ -43,7 +43,7 @@ func (r *Rate) UnmarshalText(text []byte) error {
 	return err
 }
 
-// MarshalText writes r in the largest unit that keeps it whole.
+// MarshalText formats r in the largest unit that divides it.
 func (r Rate) MarshalText() ([]byte, error) {
 	for _, u := range rateUnits {
 		if u.n == 1 || (r > 0 && int64(r)%u.n == 0) {
@@ -53,22 +53,23 @@ func (r Rate) MarshalText() ([]byte, error) {
 	return nil, fmt.Errorf("rate %d", int64(r)) // unreachable: the last unit is 1
 }
 
-// Share is a part of a whole in millionths: "5%", "0.25%", at most four decimals.
+// Share is a fraction in millionths. Its text form is a percentage with at most four decimals:
+// "5%", "0.25%".
 type Share int32
 
-// Percent is one hundredth of a whole, and Whole all of it.
+// Percent is 1 %, and Whole is 100 %.
 const (
 	Percent Share = 10_000
 	Whole   Share = 1_000_000
 )
 
-// Permille is s in per mille, rounded down.
+// Permille returns s in per mille, rounded down.
 func (s Share) Permille() int { return int(s / 1000) }
 
-// Float is s as a number from 0 to 1.
+// Float returns s as a number from 0 to 1.
 func (s Share) Float() float64 { return float64(s) / float64(Whole) }
 
-// Check reports a share that is no part of a whole.
+// Check returns an error if s is outside the range 0% to 100%.
 func (s Share) Check() error {
 	if s < 0 || s > Whole {
 		return fmt.Errorf("a share of %d millionths: want 0%% to 100%%", s)
@@ -76,7 +77,7 @@ func (s Share) Check() error {
 	return nil
 }
 
-// UnmarshalText reads a share of 0% to 100%.
+// UnmarshalText parses a percentage from 0% to 100%.
 func (s *Share) UnmarshalText(text []byte) error {
 	percent, err := human.Percentage(string(text))
 	millionths := math.Round(percent * float64(Percent))
@@ -87,21 +88,21 @@ func (s *Share) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// MarshalText writes s without needless zeros.
+// MarshalText formats s as a percentage without trailing zeros.
 func (s Share) MarshalText() ([]byte, error) {
 	text := fmt.Sprintf("%d.%04d", s/Percent, s%Percent)
 	return []byte(strings.TrimSuffix(strings.TrimRight(text, "0"), ".") + "%"), nil
 }
 
-// Amount is how many of some machines: a number, a share of them (rounded up), or
-// the smallest majority. At most one of the fields is set.
+// Amount is a quantity of machines: a count, a share (rounded up), or the smallest majority. At
+// most one field is set.
 type Amount struct {
 	Count    int
 	Share    Share
 	Majority bool
 }
 
-// Of is how many of n machines a means, at most n.
+// Of returns the number that a selects from n machines. The result is at most n.
 func (a Amount) Of(n int) int {
 	switch {
 	case a.Majority:
@@ -112,7 +113,7 @@ func (a Amount) Of(n int) int {
 	return min(n, a.Count)
 }
 
-// Check reports an amount that is impossible.
+// Check returns an error if a is invalid.
 func (a Amount) Check() error {
 	set := 0
 	for _, is := range []bool{a.Count != 0, a.Share != 0, a.Majority} {
@@ -126,7 +127,7 @@ func (a Amount) Check() error {
 	return nil
 }
 
-// UnmarshalText reads "3", "25%" or "majority".
+// UnmarshalText parses "3", "25%" or "majority".
 func (a *Amount) UnmarshalText(text []byte) error {
 	*a = Amount{}
 	typed := human.Word(string(text))
@@ -145,7 +146,7 @@ func (a *Amount) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// MarshalText undoes UnmarshalText.
+// MarshalText returns the text form that UnmarshalText parses.
 func (a Amount) MarshalText() ([]byte, error) {
 	switch {
 	case a.Majority:
@@ -156,10 +157,10 @@ func (a Amount) MarshalText() ([]byte, error) {
 	return strconv.AppendInt(nil, int64(a.Count), 10), nil
 }
 
-// Point is a place in metres: [x, y], or [x, y, z] above ground.
+// Point is a position in metres: [x, y], or [x, y, z] with a height.
 type Point struct{ X, Y, Z float64 }
 
-// Numbers is p as a list, without a height of 0.
+// Numbers returns the coordinates of p, omitting a height of 0.
 func (p Point) Numbers() []float64 {
 	if p.Z == 0 {
 		return []float64{p.X, p.Y}
@@ -167,7 +168,7 @@ func (p Point) Numbers() []float64 {
 	return []float64{p.X, p.Y, p.Z}
 }
 
-// SetNumbers reads two or three numbers.
+// SetNumbers sets p from two or three coordinates.
 func (p *Point) SetNumbers(list []float64) error {
 	if len(list) != 2 && len(list) != 3 {
 		return fmt.Errorf("a point has 2 or 3 numbers, [x, y] or [x, y, z], not %d", len(list))
@@ -179,7 +180,7 @@ func (p *Point) SetNumbers(list []float64) error {
 	return nil
 }
 
-// Distance is how far p is from q, in metres.
+// Distance returns the distance between p and q in metres.
 func (p Point) Distance(q Point) float64 {
 	return math.Hypot(math.Hypot(p.X-q.X, p.Y-q.Y), p.Z-q.Z)
 }

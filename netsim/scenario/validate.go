@@ -13,8 +13,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// Bounds of a scenario's lists. What people write is far below; a timeline may
-// come near the last.
+// Limits of a scenario's lists and texts. Hand-written scenarios stay far below them, but an
+// expanded timeline may approach maxOccurrences.
 const (
 	maxGroups      = 100
 	maxReleases    = 100
@@ -24,13 +24,13 @@ const (
 	maxReason      = 200
 )
 
-// A checker collects what is wrong with one scenario.
+// A checker collects the problems of one scenario.
 type checker struct {
 	s        *Scenario
-	doc      *strict.Document // nil for a scenario made in Go
+	doc      *strict.Document // nil for a scenario built in Go
 	problems []*strict.Problem
 	machines []Machine
-	kinds    map[string]string // name of a machine -> its kind
+	kinds    map[string]string // the kind of each machine, by name
 	refs     map[Ref]bool
 }
 
@@ -38,13 +38,13 @@ func (c *checker) fail(path, format string, args ...any) {
 	c.problems = append(c.problems, c.doc.At(path, fmt.Sprintf(format, args...)))
 }
 
-// validate reports everything, with places in doc if there is one.
+// validate returns all problems in s. If doc is not nil, they include their positions in the file.
 func (s *Scenario) validate(doc *strict.Document) error {
 	c := &checker{s: s, doc: doc, kinds: map[string]string{}, refs: map[Ref]bool{}}
 	strict.Check(s, func(path, message string) { c.fail(path, "%s", message) })
 	c.head()
 	if !c.sizes() {
-		return c.report() // the rest would only repeat it, at length
+		return c.report() // further checks would only add follow-up errors
 	}
 	c.machines = s.Machines()
 	c.fleet()
@@ -59,7 +59,7 @@ func (s *Scenario) validate(doc *strict.Document) error {
 	return c.report()
 }
 
-// report is all problems in the order of the file, or of the paths without one.
+// report returns all problems, ordered by position, or by path if there is no file.
 func (c *checker) report() error {
 	slices.SortStableFunc(c.problems, func(a, b *strict.Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column), cmp.Compare(a.Path, b.Path))
@@ -79,15 +79,15 @@ func (c *checker) head() {
 	c.text("about", c.s.About, 300)
 }
 
-// text refuses what does not fit one line of a terminal.
+// text checks that s is one printable line of at most limit bytes.
 func (c *checker) text(path, s string, limit int) {
 	if len(s) > limit || !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }) {
 		c.fail(path, "want one line of at most %d bytes", limit)
 	}
 }
 
-// sizes bounds the lists before anything loops over their products, and says
-// whether there is anything to loop over.
+// sizes checks the lengths of the lists before other checks run nested loops over them. It reports
+// whether they are acceptable.
 func (c *checker) sizes() bool {
 	before := len(c.problems)
 	total := min(max(c.s.Base.Count, 0), maxMachines+1) + len(c.s.Operators)
@@ -117,7 +117,7 @@ func (c *checker) sizes() bool {
 	return len(c.problems) == before
 }
 
-// names checks that every machine has a name of its own that a pick can say.
+// names checks that every machine has a unique name that a pick can refer to.
 func (c *checker) names() {
 	for i, o := range c.s.Operators {
 		path := fmt.Sprintf("operators[%d].name", i)
@@ -168,14 +168,14 @@ func (c *checker) fleet() {
 			here += g.Count
 		}
 	}
-	if here == 0 && !slices.ContainsFunc(c.s.Fleet, func(g Group) bool { return g.Count < 1 }) { // which is told already
+	if here == 0 && !slices.ContainsFunc(c.s.Fleet, func(g Group) bool { return g.Count < 1 }) { // an invalid count is already reported
 		c.fail("fleet", "every group is late: nobody is there at the start")
 	}
 	c.place("base.place", &c.s.Base.Place)
 }
 
-// labels checks keys and values; an empty value is allowed where it takes a label
-// away.
+// labels checks label keys and values. If remove is true, an empty value is allowed and removes the
+// label.
 func (c *checker) labels(path string, labels map[string]string, remove bool) {
 	for _, key := range sortedKeys(labels) {
 		switch value := labels[key]; {

@@ -51,13 +51,13 @@ func (c *checker) expect() {
 		}
 	}
 	if p := e.Untouched; p != nil {
-		c.certain("expect.untouched", *p)
+		c.requireStatic("expect.untouched", *p)
 	}
 	c.text("expect.holds", e.Holds, maxReason)
 	c.text("expect.says", e.Says, maxReason)
 }
 
-// invariantNames is what a complaint about a name lists.
+// invariantNames returns the list of invariant names for an error message.
 func invariantNames() (list string) {
 	for _, i := range Invariants() {
 		list += ", " + i.Name

@@ -20,12 +20,12 @@ func (c *checker) faults() {
 				keys[i] = faultActions[i].key
 			}
 			set := slices.DeleteFunc(setKeys(f), func(k string) bool { return !slices.Contains(keys, k) })
-			c.one(path, set, strings.Join(keys, ", "))
+			c.failActionCount(path, set, strings.Join(keys, ", "))
 			continue
 		}
 		before := len(c.problems)
 		c.timing(path, f, a)
-		c.whom(path, f, a)
+		c.targets(path, f, a)
 		if len(c.problems) == before {
 			total += c.occurrences(f)
 		}
@@ -37,7 +37,7 @@ func (c *checker) faults() {
 	}
 }
 
-// timing checks when f starts and ends.
+// timing checks the start and the duration of f.
 func (c *checker) timing(path string, f *Fault, a action) {
 	var starts []string
 	for _, k := range setKeys(f) {
@@ -86,8 +86,8 @@ func (c *checker) repeats(path string, f *Fault) {
 	}
 }
 
-// whom checks who is hit.
-func (c *checker) whom(path string, f *Fault, a action) {
+// targets checks which machines f applies to.
+func (c *checker) targets(path string, f *Fault, a action) {
 	none := a.pick == "none" || (f.Lie != nil && f.Lie.How == LieStranger)
 	switch {
 	case none && f.Pick != nil:
@@ -101,7 +101,7 @@ func (c *checker) whom(path string, f *Fault, a action) {
 	}
 }
 
-// occurrences is how many faults f is, at most, when it is counted out.
+// occurrences returns an upper bound on the number of occurrences that f expands to.
 func (c *checker) occurrences(f *Fault) int {
 	n := 1
 	if f.Every > 0 {
@@ -116,7 +116,7 @@ func (c *checker) occurrences(f *Fault) int {
 	return n
 }
 
-// faultNet checks the network's faults.
+// faultNet checks the parameters of network faults.
 func (c *checker) faultNet(path string, f *Fault) {
 	if f.Partition != nil {
 		c.partition(path, f.Partition)
@@ -167,7 +167,7 @@ func (c *checker) partition(path string, p *Partition) {
 		}
 	}
 	for i, g := range p.Groups {
-		c.need(fmt.Sprintf("%s.groups[%d]", path, i), g)
+		c.requirePick(fmt.Sprintf("%s.groups[%d]", path, i), g)
 	}
 	for key, cuts := range map[string][]float64{"x": p.X, "y": p.Y} {
 		if !slices.IsSorted(cuts) {
@@ -179,7 +179,7 @@ func (c *checker) partition(path string, p *Partition) {
 	}
 }
 
-// faultNode checks the faults of machines and of the swarm.
+// faultNode checks the parameters of machine and swarm faults.
 func (c *checker) faultNode(path string, f *Fault) {
 	switch {
 	case f.Crash != nil:
@@ -201,7 +201,8 @@ func (c *checker) faultNode(path string, f *Fault) {
 	}
 }
 
-// noRobot reports whether p can be no robot: what is about payloads does nothing then.
+// noRobot reports whether p selects only machines that are not robots. A fault on programs would
+// then have no effect.
 func (c *checker) noRobot(p *Pick) bool {
 	if p == nil || p.IsZero() || p.Truth() || c.labelled(p) {
 		return false
@@ -210,7 +211,7 @@ func (c *checker) noRobot(p *Pick) bool {
 	return len(all) > 0 && !slices.ContainsFunc(all, func(name string) bool { return c.kinds[name] == Robots })
 }
 
-// failPoint checks a named step of an update.
+// failPoint checks the update step at which a crash or a power cut is injected.
 func (c *checker) failPoint(path, step string, whom *Pick) {
 	switch {
 	case step == "":

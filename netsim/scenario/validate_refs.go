@@ -63,8 +63,7 @@ func (c *checker) hasGroup(name string) bool {
 	return slices.ContainsFunc(c.s.Fleet, func(g Group) bool { return g.Name == name })
 }
 
-// references checks that every release and every machine that is spoken of is
-// there.
+// references checks that every referenced release and machine exists.
 func (c *checker) references() {
 	strict.Each(c.s, func(path string, r *Ref) {
 		if *r != "" && !c.refs[*r] {
@@ -80,7 +79,7 @@ func (c *checker) references() {
 		case c.hasGroup(w.Robot) || c.kinds[w.Robot] != "":
 			c.fail(path, "after on comes one robot, and %s is none", w.Robot)
 		default:
-			c.fail(path, "nobody here is %q%s", w.Robot, c.meant(Term{Key: w.Robot}))
+			c.fail(path, "nobody here is %q%s", w.Robot, c.suggestion(Term{Key: w.Robot}))
 		}
 	})
 	strict.Each(c.s, func(path string, w *Word) {
@@ -91,7 +90,7 @@ func (c *checker) references() {
 	strict.Each(c.s, func(path string, p *Pick) { c.pick(path, p) })
 }
 
-// pick checks that p can be somebody.
+// pick checks that p can match at least one machine.
 func (c *checker) pick(path string, p *Pick) {
 	if p.IsZero() {
 		return
@@ -105,7 +104,7 @@ func (c *checker) pick(path string, p *Pick) {
 			}
 		case t.Value == "" && slices.Contains(staticWords, t.Key), t.Value == "" && (c.kinds[t.Key] != "" || c.hasGroup(t.Key)):
 		case t.Value == "", t.Key == keyModel && !c.hasModel(t.Value), t.Key == keyGroup && !c.hasGroup(t.Value):
-			c.fail(path, "nobody here is %q%s", t, c.meant(t))
+			c.fail(path, "nobody here is %q%s", t, c.suggestion(t))
 			return
 		}
 	}
@@ -122,9 +121,9 @@ func (c *checker) pick(path string, p *Pick) {
 	}
 }
 
-// meant is the end of a sentence about a term that names nobody: what it may have been meant to be, if anything.
-func (c *checker) meant(t Term) string {
-	words := slices.Concat(staticWords, truthWords)
+// suggestion returns a hint to append to the error about a term that matches no machine, or "".
+func (c *checker) suggestion(t Term) string {
+	words := slices.Concat(staticWords, runtimeWords)
 	for _, g := range c.s.Fleet {
 		if t.Value == "" && strings.HasPrefix(t.Key, g.Name+"-") && strings.Trim(t.Key[len(g.Name)+1:], "0123456789") == "" {
 			return fmt.Sprintf(": the last of its group is %s-%d", g.Name, g.Count)
@@ -134,7 +133,7 @@ func (c *checker) meant(t Term) string {
 	for _, m := range c.machines {
 		words = append(words, m.Name)
 	}
-	// With its dash a name is nearer than its group, which is as few letters away.
+	// For "cart3", prefer "cart-3" to "cart", which has the same edit distance.
 	if dashed := strings.TrimRight(t.Key, "0123456789"); c.kinds[dashed+"-"+t.Key[len(dashed):]] != "" {
 		words = []string{dashed + "-" + t.Key[len(dashed):]}
 	}
@@ -144,7 +143,7 @@ func (c *checker) meant(t Term) string {
 	return ""
 }
 
-// labelled reports whether p speaks of a label that the story sets later.
+// labelled reports whether p refers to a label that the story sets later.
 func (c *checker) labelled(p *Pick) bool {
 	for _, step := range c.s.Story {
 		if step.Label == nil {
@@ -159,15 +158,16 @@ func (c *checker) labelled(p *Pick) bool {
 	return false
 }
 
-// need checks that somebody is picked at all.
-func (c *checker) need(path string, p Pick) {
+// requirePick checks that p is set.
+func (c *checker) requirePick(path string, p Pick) {
 	if p.IsZero() {
 		c.fail(path, "pick is missing: say which machines")
 	}
 }
 
-// certain checks that p is neither a matter of truth nor of chance.
-func (c *checker) certain(path string, p Pick) bool {
+// requireStatic checks that p depends neither on run-time state nor on a random sample, and reports
+// whether this is so.
+func (c *checker) requireStatic(path string, p Pick) bool {
 	switch {
 	case p.Truth():
 		c.fail(path, "%q is known only during the run: name machines", p.String())
@@ -179,18 +179,18 @@ func (c *checker) certain(path string, p Pick) bool {
 	return false
 }
 
-// fixed checks that p is certain machines of one kind.
-func (c *checker) fixed(path string, p Pick, kind string) {
-	if c.certain(path, p) {
-		c.kind(path, p, kind)
+// requireStaticKind checks that p statically selects machines of the given kind.
+func (c *checker) requireStaticKind(path string, p Pick, kind string) {
+	if c.requireStatic(path, p) {
+		c.requireKind(path, p, kind)
 	}
 }
 
-// kind checks that p is machines of one kind.
-func (c *checker) kind(path string, p Pick, kind string) {
+// requireKind checks that p selects only machines of the given kind.
+func (c *checker) requireKind(path string, p Pick, requireKind string) {
 	for _, name := range (Pick{Of: p.Of, But: p.But}).Choose(0, func(t Term) []string { return c.s.machinesOf(c.machines, t) }) {
-		if c.kinds[name] != kind {
-			c.fail(path, "%s is no %s", name, strings.TrimSuffix(kind, "s"))
+		if c.kinds[name] != requireKind {
+			c.fail(path, "%s is no %s", name, strings.TrimSuffix(requireKind, "s"))
 			return
 		}
 	}

@@ -29,7 +29,7 @@ func (c *checker) story() {
 			c.fail(path+".by", "no operator %q", step.By)
 		}
 		if key, _ := step.Action(); key == "" {
-			c.one(path, setKeys(step, "at", "after", "by"), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, rotate")
+			c.failActionCount(path, setKeys(step, "at", "after", "by"), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, rotate")
 			continue
 		}
 		c.step(path, step, invited)
@@ -41,8 +41,8 @@ func (c *checker) story() {
 	}
 }
 
-// one complains about none or several actions.
-func (c *checker) one(path string, keys []string, choice string) {
+// failActionCount reports that no action, or more than one, is set.
+func (c *checker) failActionCount(path string, keys []string, choice string) {
 	if len(keys) == 0 {
 		c.fail(path, "nothing happens here: want one of %s", choice)
 		return
@@ -56,7 +56,7 @@ func (c *checker) inTime(path string, t time.Duration) {
 	}
 }
 
-// step checks what one action alone makes impossible.
+// step checks the action of one step.
 func (c *checker) step(path string, step *Step, invited map[string]bool) {
 	for key, reason := range map[string]*string{"pause": step.Pause, "resume": step.Resume, "renew": step.Renew, "halt": step.Halt, "clear": step.Clear, "rotate": step.Rotate} {
 		if reason != nil {
@@ -68,8 +68,8 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 		kind string
 	}{"leave": {step.Leave, Operators}, "return": {step.Return, Operators}, "revoke": {step.Revoke, Robots}} {
 		if of.Pick != nil {
-			c.need(path+"."+key, *of.Pick)
-			c.fixed(path+"."+key, *of.Pick, of.kind)
+			c.requirePick(path+"."+key, *of.Pick)
+			c.requireStaticKind(path+"."+key, *of.Pick, of.kind)
 		}
 	}
 	switch {
@@ -78,15 +78,15 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 	case step.Publish != nil && *step.Publish == "":
 		c.fail(path+".publish", "publish which release?")
 	case step.Skip != nil:
-		c.need(path+".skip", *step.Skip)
+		c.requirePick(path+".skip", *step.Skip)
 		if !step.Skip.Truth() {
-			c.kind(path+".skip", *step.Skip, Robots)
+			c.requireKind(path+".skip", *step.Skip, Robots)
 		}
 	case step.Rollback != nil:
 		c.text(path+".rollback.reason", step.Rollback.Reason, maxReason)
 	case step.Label != nil:
-		c.need(path+".label.pick", step.Label.Pick)
-		c.fixed(path+".label.pick", step.Label.Pick, Robots)
+		c.requirePick(path+".label.pick", step.Label.Pick)
+		c.requireStaticKind(path+".label.pick", step.Label.Pick, Robots)
 		if len(step.Label.Set) == 0 {
 			c.fail(path+".label", "set which labels?")
 		}
@@ -118,7 +118,7 @@ func (c *checker) invite(path string, in *Invite, invited map[string]bool) {
 // minPlanRate is the lowest limit that a plan may set, in bytes per second.
 const minPlanRate = 4 << 10
 
-// ship checks a plan by the rules of plans.
+// ship checks p against the rules for real plans.
 func (c *checker) ship(path string, p *Ship) {
 	switch first, _ := c.first(p.Version); {
 	case p.Version == "":
@@ -126,7 +126,7 @@ func (c *checker) ship(path string, p *Ship) {
 	case c.refs[p.Version] && first:
 		c.fail(path+".version", "%s is what robots join with: ship a later one", p.Version)
 	}
-	c.choice(path, p)
+	c.planPicks(path, p)
 	c.waves(path+".waves", p.Waves)
 	for _, s := range []struct {
 		key string
@@ -162,7 +162,7 @@ func (c *checker) ship(path string, p *Ship) {
 			c.fail(fmt.Sprintf("%s.only_when[%d]", path, i), "want charging, still or idle, each once")
 		}
 	}
-	c.watched(path+".metrics", p.Metrics)
+	c.planMetrics(path+".metrics", p.Metrics)
 	c.text(path+".waived", p.Waived, maxReason)
 	c.text(path+".reason", p.Reason, maxReason)
 	if p.DespiteQuarantine && p.Reason == "" {
@@ -170,8 +170,8 @@ func (c *checker) ship(path string, p *Ship) {
 	}
 }
 
-// choice checks the robots that a plan names.
-func (c *checker) choice(path string, p *Ship) {
+// planPicks checks the picks of a plan: first, together and only.
+func (c *checker) planPicks(path string, p *Ship) {
 	who := map[string][]string{}
 	for _, k := range []struct {
 		key string
@@ -180,8 +180,8 @@ func (c *checker) choice(path string, p *Ship) {
 		if k.Pick == nil {
 			continue
 		}
-		c.need(path+"."+k.key, *k.Pick)
-		c.fixed(path+"."+k.key, *k.Pick, Robots)
+		c.requirePick(path+"."+k.key, *k.Pick)
+		c.requireStaticKind(path+"."+k.key, *k.Pick, Robots)
 		who[k.key] = k.Choose(0, func(t Term) []string { return c.s.machinesOf(c.machines, t) })
 	}
 	for _, name := range who["first"] {
@@ -227,7 +227,7 @@ func (c *checker) waves(path string, waves []Share) {
 	}
 }
 
-// seconds checks that the plan's times are what a plan can say.
+// seconds checks that the plan's durations are whole seconds.
 func (c *checker) seconds(path string, p *Ship) {
 	for _, t := range []struct {
 		key string

@@ -28,8 +28,8 @@ func (c *checker) world() {
 	}
 	for i := range w.Links {
 		l, path := &w.Links[i], fmt.Sprintf("world.links[%d]", i)
-		c.need(path+".from", l.From)
-		c.need(path+".to", l.To)
+		c.requirePick(path+".from", l.From)
+		c.requirePick(path+".to", l.To)
 		if len(setKeys(l, "from", "to", "one_way")) == 0 {
 			c.fail(path, "this link changes nothing: set latency, jitter, rate, queue, loss or mtu")
 		}
@@ -52,7 +52,7 @@ func (c *checker) rates(path, radio string, down Rate) {
 
 func (c *checker) voters() {
 	v := c.s.World.Voters
-	if v.Prefer == nil || !c.certain("world.voters.prefer", *v.Prefer) {
+	if v.Prefer == nil || !c.requireStatic("world.voters.prefer", *v.Prefer) {
 		return
 	}
 	preferred := v.Prefer.Choose(0, func(t Term) []string { return c.s.machinesOf(c.machines, t) })

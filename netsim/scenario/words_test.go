@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Each notation reads what people write, and writes one form of it.
+// Each notation accepts common spellings and prints one canonical form.
 func TestNotations(t *testing.T) {
 	for _, c := range []struct {
 		v interface {
