@@ -12,30 +12,30 @@ import (
 	"github.com/starling-swarm/starling/netsim"
 )
 
-// moreSeeds is with how many further seeds a change must make the same difference.
+// moreSeeds is the number of additional seeds with which a change must show the same effect.
 const moreSeeds = 2
 
-// advise tries the alternatives to s, and adds what they come to to its report.
-func (e *engine) advise(ctx context.Context, s source, r *netsim.Report, news io.Writer) error {
+// advise runs the alternatives to s and adds their results to the report r.
+func (e *engine) advise(ctx context.Context, s source, r *netsim.Report, messages io.Writer) error {
 	all := netsim.Alternatives(s.Scenario, r)
 	if len(all) == 0 {
-		fmt.Fprintln(news, "nothing to advise: no rollout has started, or none that a change could help")
+		fmt.Fprintln(messages, "nothing to advise: no rollout has started, or none that a change could help")
 		return nil
 	}
 	takes := func(runs int) time.Duration {
 		return time.Duration(math.Ceil(float64(runs)/float64(cap(e.slots)))*math.Ceil(r.Wall)) * time.Second
 	}
-	fmt.Fprintf(news, "trying %d changes, %d at once: about %s, and up to %s more to try with other seeds those that make a difference\n",
+	fmt.Fprintf(messages, "trying %d changes, %d at once: about %s, and up to %s more to try with other seeds those that make a difference\n",
 		len(all), cap(e.slots), takes(len(all)), moreSeeds*takes(len(all)+1))
 	tried := make([]netsim.Tried, len(all))
-	var saying sync.Mutex
-	_, err := e.many(len(all), func(i int) (*netsim.Report, error) {
+	var mu sync.Mutex
+	_, err := e.runAll(len(all), func(i int) (*netsim.Report, error) {
 		other, err := e.run(ctx, s.with(all[i].Scenario), runOptions{seed: r.Seed})
 		if err == nil {
-			saying.Lock()
-			defer saying.Unlock()
+			mu.Lock()
+			defer mu.Unlock()
 			tried[i] = all[i].Compare(r, other)
-			fmt.Fprintf(news, "  with seed %d, %s → %s\n", r.Seed, tried[i].Change, tried[i].Findings())
+			fmt.Fprintf(messages, "  with seed %d, %s → %s\n", r.Seed, tried[i].Change, tried[i].Findings())
 		}
 		return other, err
 	})
@@ -44,15 +44,15 @@ func (e *engine) advise(ctx context.Context, s source, r *netsim.Report, news io
 	}
 	r.Tried = tried
 	for more := range uint64(moreSeeds) {
-		if err := e.confirm(ctx, s, r, all, r.Seed+1+more, news); err != nil {
+		if err := e.confirm(ctx, s, r, all, r.Seed+1+more, messages); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// confirm plays s, and those of its alternatives that have made a difference in r, with another seed.
-func (e *engine) confirm(ctx context.Context, s source, r *netsim.Report, all []netsim.Alternative, seed uint64, news io.Writer) error {
+// confirm reruns s with another seed, together with the alternatives that changed the result in r.
+func (e *engine) confirm(ctx context.Context, s source, r *netsim.Report, all []netsim.Alternative, seed uint64, messages io.Writer) error {
 	var differ []int
 	runs := []source{s}
 	for i, t := range r.Tried {
@@ -63,8 +63,8 @@ func (e *engine) confirm(ctx context.Context, s source, r *netsim.Report, all []
 	if len(differ) == 0 {
 		return nil
 	}
-	fmt.Fprintf(news, "%d of them differ so far, perhaps by chance: trying whether they do with seed %d\n", len(differ), seed)
-	again, err := e.many(len(runs), func(i int) (*netsim.Report, error) { return e.run(ctx, runs[i], runOptions{seed: seed}) })
+	fmt.Fprintf(messages, "%d of them differ so far, perhaps by chance: trying whether they do with seed %d\n", len(differ), seed)
+	again, err := e.runAll(len(runs), func(i int) (*netsim.Report, error) { return e.run(ctx, runs[i], runOptions{seed: seed}) })
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (e *engine) confirm(ctx context.Context, s source, r *netsim.Report, all []
 	base.Rollouts = slices.DeleteFunc(base.Rollouts, func(x netsim.RolloutResult) bool { return x.Release != release })
 	for k, i := range differ {
 		var other netsim.Tried
-		if len(base.Rollouts) > 0 { // with this seed it may not start
+		if len(base.Rollouts) > 0 { // the rollout may not start with this seed
 			other = all[i].Compare(base, again[k+1])
 		}
 		r.Tried[i].Confirm(other)

@@ -18,7 +18,8 @@ const (
 	shipToAll   = "story: [{after: joined, ship: {version: b, prefetch: all, soak: 1s, min_healthy: 1s, waves: [100%]}}]"
 )
 
-// played is the exact run of a scenario of these lines, which breaks no promise.
+// played runs a scenario made of the given lines with exact replay, and requires that no invariant
+// is violated.
 func played(t *testing.T, lines ...string) (*netsim.Report, source) {
 	t.Helper()
 	r, s := playedAnyhow(t, lines...)
@@ -26,7 +27,7 @@ func played(t *testing.T, lines ...string) (*netsim.Report, source) {
 	return r, s
 }
 
-// playedAnyhow is the same, whatever it breaks.
+// playedAnyhow is like played, but allows violations.
 func playedAnyhow(t *testing.T, lines ...string) (*netsim.Report, source) {
 	t.Helper()
 	if testing.Short() {
@@ -90,13 +91,13 @@ func TestALaptopThatLeavesTooSoon(t *testing.T) {
 	r, s := played(t, fourCarts, twoReleases, "duration: 3m\noperators: [{name: laptop, up: 1Mbit/s}]",
 		"story: [{at: 40s, ship: {version: b, soak: 1s}}, {at: 50s, leave: laptop}]")
 	require.Regexp(t, `^b: the laptop left after \d+\.\d s with [4-8]\d % sent: nobody can finish`, r.Answers[1])
-	var news strings.Builder
-	require.NoError(t, exactEngine(t).advise(t.Context(), s, r, &news))
+	var messages strings.Builder
+	require.NoError(t, exactEngine(t).advise(t.Context(), s, r, &messages))
 	var b strings.Builder
 	require.NoError(t, netsim.Text(&b, []*netsim.Report{r}))
 	require.Regexp(t, `helps +the laptop stays until it is safe to leave → 4 of 4 robots have it when the run ends, not 0; safe to leave after (1[6-9]|2\d)\.`, b.String())
 	require.Contains(t, b.String(), "no effect  a base node where the laptop stands")
-	require.Contains(t, news.String(), fmt.Sprintf("trying whether they do with seed %d\n", r.Seed+2))
+	require.Contains(t, messages.String(), fmt.Sprintf("trying whether they do with seed %d\n", r.Seed+2))
 	require.Contains(t, b.String(), "but b is on 0 of 4 robots\n")
 	require.NotContains(t, b.String(), "raise duration")
 }

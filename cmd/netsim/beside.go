@@ -16,10 +16,9 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// besideText is the demo's swarm, as cmd/starling starts it: the same robots, images,
-// plan, profile and misfortunes. The demo's robots fetch 2 MiB/s at most.
-// Their computers are as fast as a laptop.
-const besideText = `
+// demoScenario models the swarm of "starling demo", with the same robots, images, plan, profile and
+// faults. The demo's robots download at most 2 MiB/s and are as fast as a laptop.
+const demoScenario = `
 name: beside-demo
 about: The good release of starling demo, with the same robots, images, plan and profile.
 duration: 10m
@@ -41,7 +40,8 @@ faults:
 expect: {active: "1.1"}
 `
 
-// whyTheyDiffer is said with the times, for neither is the truth about the other.
+// whyTheyDiffer is printed after the comparison, because the two sides are not expected to match
+// exactly.
 const whyTheyDiffer = `
 Waiting is the same on both sides: probes, watch times, elections, the time to be healthy.
 Real processes start, sync to a disk, ask their programs, and share the cores of this machine; simulated ones
@@ -76,7 +76,7 @@ in its row only.
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if other != "" {
-				f, err := besideScenario(cmd.Context(), other, args[0], seed, cmd.ErrOrStderr())
+				f, err := calibrateScenario(cmd.Context(), other, args[0], seed, cmd.ErrOrStderr())
 				if err != nil {
 					return err
 				}
@@ -89,7 +89,7 @@ in its row only.
 			if err != nil {
 				return err
 			}
-			s, err := scenario.Parse("beside-demo", fmt.Appendf(nil, besideText, (d.Robots+1)/2, d.Robots/2))
+			s, err := scenario.Parse("beside-demo", fmt.Appendf(nil, demoScenario, (d.Robots+1)/2, d.Robots/2))
 			if err != nil {
 				return err
 			}
@@ -98,7 +98,7 @@ in its row only.
 				return err
 			}
 			var phases []phase
-			r, err := e.run(cmd.Context(), source{Scenario: s, name: s.Name}, runOptions{seed: seed, said: func(n netsim.Note) {
+			r, err := e.run(cmd.Context(), source{Scenario: s, name: s.Name}, runOptions{seed: seed, onNote: func(n netsim.Note) {
 				if p, ok := phaseOf(n, "1.1"); ok {
 					phases = append(phases, p)
 				}
@@ -122,14 +122,14 @@ in its row only.
 	return cmd
 }
 
-// A phase is a robot that came to a phase of the release.
+// A phase records when a robot entered an update phase.
 type phase struct {
 	Seconds float64 `json:"seconds"`
 	Robot   string  `json:"robot"`
 	Phase   string  `json:"phase"`
 }
 
-// A demo is what is needed of the summary of a real one.
+// demo holds the required fields of the output of "starling demo --json".
 type demo struct {
 	Schema       string  `json:"schema"`
 	Robots       int     `json:"robots"`
@@ -137,13 +137,13 @@ type demo struct {
 	Phases       []phase `json:"phases"`
 }
 
-// maxMeasuredBytes bounds the output of starling demo, or a file of measured runs.
+// maxMeasuredBytes limits the size of the demo's output and of a file of measured runs.
 const maxMeasuredBytes = 16 << 20
 
 func readDemo(path string) (*demo, error) {
 	data, err := bounded.ReadFile(path, "measured runs", maxMeasuredBytes)
 	if err != nil {
-		return nil, usage{err}
+		return nil, usageError{err}
 	}
 	var d demo
 	if err := json.Unmarshal(data, &d); err != nil || d.Schema != "starling.demo/v1" || d.Robots < 6 || len(d.Phases) == 0 {
@@ -152,7 +152,8 @@ func readDemo(path string) (*demo, error) {
 	return &d, nil
 }
 
-// phaseOf reads the note of a robot that came to a phase: "staging 1.1 (1f90cc6141ff) …".
+// phaseOf parses a phase note such as "staging 1.1 (1f90cc6141ff) …". It reports false for other
+// notes and other versions.
 func phaseOf(n netsim.Note, version string) (phase, bool) {
 	words := strings.Fields(n.Text)
 	if n.Kind != "phase" || len(words) < 2 || words[1] != version {
@@ -161,22 +162,22 @@ func phaseOf(n netsim.Note, version string) (phase, bool) {
 	return phase{n.At.Seconds(), n.Machine, words[0]}, true
 }
 
-// Times are when a rollout had come how far, in seconds since the first robot began to
-// fetch; 0 is never.
+// times holds the milestones of a rollout, in seconds since the first robot began to download. Zero
+// means never reached.
 type times struct {
-	Fetched    float64 `json:"all_fetched"`      // by the last robot
-	Canaries   float64 `json:"canaries_done"`    // the first two had committed
+	Fetched    float64 `json:"all_fetched"`      // the last robot had the image
+	Canaries   float64 `json:"canaries_done"`    // the first two robots had committed
 	WaveBegins float64 `json:"first_wave_opens"` // the third robot switched
 	Committed  float64 `json:"all_committed"`
 }
 
-// demoCanaries is how many canaries the demo's plan has.
+// demoCanaries is the number of canaries in the demo's plan.
 const demoCanaries = 2
 
-// measure takes the times from what robots came to.
+// measure computes the milestones from the robots' phase changes.
 func measure(all []phase) (t times) {
 	slices.SortStableFunc(all, func(a, b phase) int { return cmp.Compare(a.Seconds, b.Seconds) })
-	first := map[string]map[string]bool{} // by phase and robot
+	first := map[string]map[string]bool{} // phases already seen, by phase and robot
 	comes := func(p phase, to string) int {
 		if first[to] == nil {
 			first[to] = map[string]bool{}
@@ -215,14 +216,14 @@ func measure(all []phase) (t times) {
 	return t
 }
 
-// comparison are both sides.
+// A comparison holds the milestones of the real demo and of its simulation.
 type comparison struct {
 	Robots         int     `json:"robots"`
 	Real           times   `json:"real"`
 	Simulated      times   `json:"simulated"`
-	RealSeconds    float64 `json:"real_seconds"`    // the whole demo took
-	WallSeconds    float64 `json:"wall_seconds"`    // the simulation took
-	VirtualSeconds float64 `json:"virtual_seconds"` // and played
+	RealSeconds    float64 `json:"real_seconds"`    // duration of the whole real demo
+	WallSeconds    float64 `json:"wall_seconds"`    // wall-clock duration of the simulation
+	VirtualSeconds float64 `json:"virtual_seconds"` // virtual duration of the simulation
 }
 
 func (b *comparison) text(out io.Writer) error {

@@ -19,50 +19,54 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// measured are real runs of one rollout: when each robot came to each phase, in seconds since the command.
+// measured holds real runs of one rollout. A run lists when each robot entered each phase, in
+// seconds since the command.
 type measured struct {
 	Schema string    `json:"schema"`
 	Runs   [][]phase `json:"runs"`
-	// Starts are more times from the command until a robot fetched: that is short, and varies most.
+	// Starts holds additional samples of the time from the command to the first download. That
+	// interval is short and has the highest variance.
 	Starts []float64 `json:"starts,omitempty"`
 
-	unread error // names the first key that means nothing here
+	unknownKey error // names the first unknown key in the file
 }
 
 const measuredSchema = "starling.measured/v1"
 
-// A part is a stretch of a rollout on both sides, in seconds: see typical.
+// A part holds the typical real and simulated duration of one interval of a rollout, in seconds.
 type part struct {
 	Name      string  `json:"name"`
 	Real      float64 `json:"real"`
 	Simulated float64 `json:"simulated"`
 	Differs   bool    `json:"differs"`
-	// The shortest and the longest real time: no scenario is nearer to real runs than they are to each other.
+	// The shortest and longest real durations. A simulation cannot match real runs more closely
+	// than they match each other.
 	least, most float64
 }
 
-// A forecast is a scenario held against real runs.
-type forecast struct {
+// A calibration compares a scenario with real runs.
+type calibration struct {
 	Scenario string `json:"scenario"`
 	Runs     int    `json:"runs"`
 	Parts    []part `json:"parts"`
-	// How many robots have come through, in the first run of each side.
+	// The number of robots in the first real run and in the first simulated run.
 	robots, simulatedRobots int
 }
 
-// A part differs by more than tolerance, if that is more than two real runs may: noise seconds.
+// A part differs if the error exceeds both the fraction tolerance and noise. noise is the usual
+// variation between real runs, in seconds.
 const tolerance, noise = 0.1, 0.1
 
-// Marks in a rollout.
+// The milestones of a rollout.
 const (
 	atCommand = iota
 	atFirstFetch
 	atLastImage
 	atLastCommit
-	marks
+	numMilestones
 )
 
-var stretches = []struct {
+var intervals = []struct {
 	name, about, check string
 	from, to           int
 }{
@@ -73,8 +77,8 @@ var stretches = []struct {
 	{"all", "all three", "", atCommand, atLastCommit},
 }
 
-// marksOf finds the marks in one run; whole is false if a robot has not come through.
-func marksOf(run []phase) (at [marks]float64, whole bool) {
+// milestonesOf returns the milestones of one run. whole is false if a robot did not commit.
+func milestonesOf(run []phase) (at [numMilestones]float64, whole bool) {
 	at[atFirstFetch] = math.Inf(1)
 	image, committed := map[string]float64{}, map[string]bool{}
 	for _, p := range run {
@@ -95,10 +99,11 @@ func marksOf(run []phase) (at [marks]float64, whole bool) {
 	return at, whole
 }
 
-// partsOf compares runs. starts count beside those of the actual ones.
-func partsOf(actual, simulated [][marks]float64, starts []float64) (all []part) {
-	for _, s := range stretches {
-		took := func(runs [][marks]float64, more []float64) (times []float64) {
+// partsOf compares real and simulated runs. starts holds additional real samples of the first
+// interval.
+func partsOf(actual, simulated [][numMilestones]float64, starts []float64) (all []part) {
+	for _, s := range intervals {
+		took := func(runs [][numMilestones]float64, more []float64) (times []float64) {
 			if s.to == atFirstFetch {
 				times = slices.Clone(more)
 			}
@@ -108,16 +113,17 @@ func partsOf(actual, simulated [][marks]float64, starts []float64) (all []part) 
 			return times
 		}
 		times := took(actual, starts)
-		p := part{Name: s.name, Real: typical(times), Simulated: typical(took(simulated, nil)), least: slices.Min(times), most: slices.Max(times)}
+		p := part{Name: s.name, Real: trimmedMean(times), Simulated: trimmedMean(took(simulated, nil)), least: slices.Min(times), most: slices.Max(times)}
 		p.Differs = math.Abs(p.Simulated-p.Real) > max(tolerance*p.Real, noise)
 		all = append(all, p)
 	}
 	return all
 }
 
-// typical is the mean without the shortest and the longest tenth; of three or four times, their median. Where
-// packets are lost, times lie a retransmission apart, and the median of many jumps from one heap to the next.
-func typical(times []float64) (mean float64) {
+// trimmedMean returns the mean without the lowest and highest tenth. For three or four values, this
+// is the median. The median is unsuitable for larger samples: with packet loss, times form clusters
+// one retransmission apart, and the median jumps between them.
+func trimmedMean(times []float64) (mean float64) {
 	slices.Sort(times)
 	if n := len(times); n > 2 {
 		times = times[max(1, n/10) : n-max(1, n/10)]
@@ -137,17 +143,17 @@ func robotsIn(run []phase) int {
 	return len(all)
 }
 
-func readMeasured(path string) (runs [][marks]float64, m *measured, err error) {
+func readMeasured(path string) (runs [][numMilestones]float64, m *measured, err error) {
 	data, err := bounded.ReadFile(path, "measured runs", maxMeasuredBytes)
 	if err != nil {
-		return nil, nil, usage{err}
+		return nil, nil, usageError{err}
 	}
 	m = new(measured)
 	if err = json.Unmarshal(data, m); err == nil {
 		strict := json.NewDecoder(bytes.NewReader(data))
 		strict.DisallowUnknownFields()
-		m.unread = strict.Decode(new(measured))
-		runs, err = m.marks()
+		m.unknownKey = strict.Decode(new(measured))
+		runs, err = m.milestones()
 	}
 	if err != nil {
 		return nil, nil, usagef("%s: %v; netsim beside --help shows the form of measured runs", path, err)
@@ -155,8 +161,9 @@ func readMeasured(path string) (runs [][marks]float64, m *measured, err error) {
 	return runs, m, nil
 }
 
-// marks finds those of each run, or says why these cannot be times of a rollout.
-func (m *measured) marks() (runs [][marks]float64, err error) {
+// milestones returns the milestones of each run, or an error if the times are implausible for a
+// rollout.
+func (m *measured) milestones() (runs [][numMilestones]float64, err error) {
 	const year = 365 * 24 * 3600
 	odd := func(seconds float64) bool { return seconds <= 0 || seconds > year }
 	switch i := slices.IndexFunc(m.Starts, odd); {
@@ -169,14 +176,14 @@ func (m *measured) marks() (runs [][marks]float64, err error) {
 	}
 	for i, run := range m.Runs {
 		for _, p := range run {
-			if p.Seconds != 0 && odd(p.Seconds) { // a log in whole seconds says 0
+			if p.Seconds != 0 && odd(p.Seconds) { // 0 occurs in logs with whole seconds
 				return nil, fmt.Errorf("in run %d, %g is no number of seconds after the command", i+1, p.Seconds)
 			}
 			if !isPhase(p.Phase) {
 				return nil, fmt.Errorf("in run %d, %q is no phase", i+1, p.Phase)
 			}
 		}
-		at, whole := marksOf(run)
+		at, whole := milestonesOf(run)
 		if !whole || !slices.IsSorted(at[:]) {
 			return nil, fmt.Errorf("in run %d not every robot goes from fetching to committed", i+1)
 		}
@@ -194,18 +201,19 @@ func isPhase(name string) bool {
 	return false
 }
 
-// moreRuns bounds the runs that are played for further starts.
+// moreRuns limits the additional simulations that are run to match measured.Starts.
 const moreRuns = 24
 
-// besideScenario plays a scenario as often as the file has runs and starts of its last rollout: where packets
-// are lost, whether a start waits for one is chance on both sides.
-func besideScenario(ctx context.Context, name, path string, seed uint64, news io.Writer) (*forecast, error) {
+// calibrateScenario compares the last rollout of a scenario with the real runs in the file at path.
+// It simulates once for each real run and start sample, because packet loss delays starts randomly
+// on both sides.
+func calibrateScenario(ctx context.Context, name, path string, seed uint64, messages io.Writer) (*calibration, error) {
 	actual, m, err := readMeasured(path)
 	if err != nil {
 		return nil, err
 	}
-	if m.unread != nil {
-		fmt.Fprintf(news, "warning: %s: %s does not count; netsim beside --help shows the keys that do\n", path, strings.TrimPrefix(m.unread.Error(), "json: "))
+	if m.unknownKey != nil {
+		fmt.Fprintf(messages, "warning: %s: %s does not count; netsim beside --help shows the keys that do\n", path, strings.TrimPrefix(m.unknownKey.Error(), "json: "))
 	}
 	s, err := open(name)
 	if err != nil {
@@ -215,11 +223,11 @@ func besideScenario(ctx context.Context, name, path string, seed uint64, news io
 	if err != nil {
 		return nil, err
 	}
-	f := &forecast{Scenario: s.Name, Runs: len(actual), robots: robotsIn(m.Runs[0])}
-	simulated := make([][marks]float64, len(actual)+min(len(m.Starts), moreRuns))
-	_, err = e.many(len(simulated), func(i int) (*netsim.Report, error) {
+	f := &calibration{Scenario: s.Name, Runs: len(actual), robots: robotsIn(m.Runs[0])}
+	simulated := make([][numMilestones]float64, len(actual)+min(len(m.Starts), moreRuns))
+	_, err = e.runAll(len(simulated), func(i int) (*netsim.Report, error) {
 		var notes []netsim.Note
-		r, err := e.run(ctx, s, runOptions{seed: seed + uint64(i), said: func(n netsim.Note) { notes = append(notes, n) }})
+		r, err := e.run(ctx, s, runOptions{seed: seed + uint64(i), onNote: func(n netsim.Note) { notes = append(notes, n) }})
 		if err != nil {
 			return nil, err
 		}
@@ -227,7 +235,7 @@ func besideScenario(ctx context.Context, name, path string, seed uint64, news io
 		if i == 0 {
 			f.simulatedRobots = robotsIn(run)
 		}
-		if simulated[i], whole = marksOf(run); !whole {
+		if simulated[i], whole = milestonesOf(run); !whole {
 			return nil, usagef("no rollout of %s comes to its end: netsim run %s --seed %d says why", s.Name, human.ShellQuote(name), r.Seed)
 		}
 		return r, nil
@@ -236,7 +244,7 @@ func besideScenario(ctx context.Context, name, path string, seed uint64, news io
 	return f, err
 }
 
-// lastRollout are the phases of robots in it, from its command on.
+// lastRollout returns the phase changes of the last rollout, with times relative to its command.
 func lastRollout(r *netsim.Report, notes []netsim.Note) (run []phase) {
 	if len(r.Rollouts) == 0 {
 		return nil
@@ -252,14 +260,14 @@ func lastRollout(r *netsim.Report, notes []netsim.Note) (run []phase) {
 	return run
 }
 
-func (f *forecast) text(out io.Writer) error {
+func (f *calibration) text(out io.Writer) error {
 	fmt.Fprintf(out, "%-46s %8s %10s\n", fmt.Sprintf("%s, typical of %d", f.Scenario, f.Runs), "real", "simulated")
 	verdict := ""
 	if f.robots != f.simulatedRobots {
 		verdict = fmt.Sprintf("these are different swarms: the real runs have %d robots, the scenario has %d\n", f.robots, f.simulatedRobots)
 	}
 	for i, p := range f.Parts {
-		s := stretches[i]
+		s := intervals[i]
 		fmt.Fprintf(out, "%-9s %-36s %7.2fs %9.2fs %+5.0f %%\n", s.name, s.about, p.Real, p.Simulated, 100*(p.Simulated-p.Real)/max(p.Real, 0.001))
 		if p.Differs && s.check != "" {
 			spread := ""

@@ -55,23 +55,23 @@ func TestBeside(t *testing.T) {
 
 func TestThePartThatDiffersIsNamed(t *testing.T) {
 	run := []phase{{0.5, "a", "fetching"}, {0.6, "b", "fetching"}, {9, "a", "staging"}, {10.5, "b", "staging"}, {12, "a", "committed"}, {15.5, "b", "committed"}}
-	at, whole := marksOf(run)
+	at, whole := milestonesOf(run)
 	require.True(t, whole)
-	require.Equal(t, [marks]float64{0, 0.5, 10.5, 15.5}, at)
-	_, whole = marksOf(run[:5])
+	require.Equal(t, [numMilestones]float64{0, 0.5, 10.5, 15.5}, at)
+	_, whole = milestonesOf(run[:5])
 	require.False(t, whole)
 
 	var b strings.Builder
-	f := forecast{Parts: partsOf([][marks]float64{at}, [][marks]float64{{0, 2.5, 10.5, 15.5}}, nil)}
+	f := calibration{Parts: partsOf([][numMilestones]float64{at}, [][numMilestones]float64{{0, 2.5, 10.5, 15.5}}, nil)}
 	require.NoError(t, f.text(&b))
 	require.Regexp(t, `the start differs, by 2.0 s: .*\nthe transfer differs, by 2.0 s.*\n$`, b.String(), "though the two cancel")
 	f.robots, f.simulatedRobots = robotsIn(run), 12
 	require.NoError(t, f.text(&b))
 	require.Contains(t, b.String(), "the real runs have 2 robots, the scenario has 12\n")
 
-	parts := partsOf([][marks]float64{at}, [][marks]float64{at}, []float64{0.9, 0.7})
+	parts := partsOf([][numMilestones]float64{at}, [][numMilestones]float64{at}, []float64{0.9, 0.7})
 	require.Equal(t, part{Name: "start", Real: 0.7, Simulated: 0.5, Differs: true, least: 0.5, most: 0.9}, parts[0])
-	require.NoError(t, (&forecast{Parts: parts}).text(&b))
+	require.NoError(t, (&calibration{Parts: parts}).text(&b))
 	require.Contains(t, b.String(), "the start differs, by 0.2 s (real ones took 0.5 to 0.9 s): look at")
 	for _, p := range parts[1:] {
 		require.Equal(t, p.Simulated, p.Real, "further starts are no part of %s", p.Name)
@@ -79,12 +79,13 @@ func TestThePartThatDiffersIsNamed(t *testing.T) {
 }
 
 func TestTypical(t *testing.T) {
-	require.Equal(t, 3.0, typical([]float64{3}))
-	require.Equal(t, 2.0, typical([]float64{90, 1, 2}))
-	require.Equal(t, 4.5, typical([]float64{3, 7, 3, 90, 3, 7, 3, 7, 3, 1}), "two heaps, and one that is far off")
+	require.Equal(t, 3.0, trimmedMean([]float64{3}))
+	require.Equal(t, 2.0, trimmedMean([]float64{90, 1, 2}))
+	require.Equal(t, 4.5, trimmedMean([]float64{3, 7, 3, 90, 3, 7, 3, 7, 3, 1}), "two heaps, and one that is far off")
 }
 
-// TestMeasuredRunsAreChecked bends the example of the help, which is taken as it stands.
+// TestMeasuredRunsAreChecked checks that the example in the help text is accepted and that invalid
+// variations are rejected.
 func TestMeasuredRunsAreChecked(t *testing.T) {
 	help := besideCommand().Long
 	example := help[strings.Index(help, `{"schema"`):]

@@ -19,29 +19,29 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// childName is the hidden command that a run's own process executes.
+// childName is the hidden command that the child process of a run executes.
 const childName = "one-run"
 
-// What the parent puts into the directory of a run: names of the same length for every
-// run, since the length of a path moves memory.
+// The files that the parent creates in the directory of a run. The names are the same for every
+// run, because the length of a path affects the memory layout and therefore exact replay.
 const (
-	stateDir  = "swarm"
-	tracesDir = "traces"
-	planFile  = "plan"
-	wholeFile = "judge" // the scenario with what it expects
+	stateDir   = "swarm"
+	tracesDir  = "traces"
+	planFile   = "plan"
+	expectFile = "judge" // the scenario including its expectations
 )
 
-// A childMessage is what a child prints, as JSON: what happened, how far it is, and in
-// the end the report.
+// A childMessage is one JSON line of a child's output: an event, a progress update, or the final
+// report.
 type childMessage struct {
 	Note   *netsim.Note   `json:"note,omitempty"`
 	Beat   *netsim.Beat   `json:"beat,omitempty"`
 	Report *netsim.Report `json:"report,omitempty"`
 }
 
-// childCommand runs one scenario, read from standard input, in a bubble, in the
-// working directory, which holds no more than what the parent put there. Virtual time
-// needs a process of its own.
+// childCommand returns the command that runs one scenario, read from standard input, in a synctest
+// bubble. The working directory contains only the files that the parent created. Virtual time
+// requires a separate process for each run.
 func childCommand() *cobra.Command {
 	var seed uint64
 	var trace, log, profile string
@@ -75,7 +75,7 @@ func childCommand() *cobra.Command {
 			out := json.NewEncoder(cmd.OutOrStdout())
 			o.Said = func(n netsim.Note) { _ = out.Encode(childMessage{Note: &n}) }
 			if record {
-				done = newOnlooker(s, os.NewFile(glimpseFile, "glimpses")).attach(&o, done)
+				done = newObserver(s, os.NewFile(snapshotFD, "glimpses")).attach(&o, done)
 			}
 			inBubble(s, o, out, done)
 			return nil
@@ -89,8 +89,8 @@ func childCommand() *cobra.Command {
 	return cmd
 }
 
-// inBubble runs s and ends the process. Whether anybody listens shows when the report
-// is printed; lines before it may be lost.
+// inBubble runs s and exits the process. Write errors on out are ignored until the report is
+// written.
 func inBubble(s *scenario.Scenario, o netsim.Options, out *json.Encoder, done func() error) {
 	o.Beat = func(b netsim.Beat) { _ = out.Encode(childMessage{Beat: &b}) }
 	exact.InBubble(exact.Bubble{Seed: o.Seed, Start: netsim.Start}, func(ctx context.Context) int {
@@ -110,11 +110,12 @@ func inBubble(s *scenario.Scenario, o netsim.Options, out *json.Encoder, done fu
 	})
 }
 
-// readExpect is what the parent expects of s, or else s itself.
+// readExpect returns the expectations from the parent's file, or those of s if the file does not
+// exist.
 func readExpect(s *scenario.Scenario) (*scenario.Expect, error) {
-	text, err := os.ReadFile(wholeFile)
+	text, err := os.ReadFile(expectFile)
 	if err == nil {
-		s, err = scenario.Parse(wholeFile, text)
+		s, err = scenario.Parse(expectFile, text)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -122,7 +123,8 @@ func readExpect(s *scenario.Scenario) (*scenario.Expect, error) {
 	return &s.Expect, nil
 }
 
-// readPlan reads a plan whose signature the parent has checked; nil if there is none.
+// readPlan reads a plan whose signature the parent has verified. It returns nil if the file does
+// not exist.
 func readPlan(path string) (*rollout.Plan, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -142,10 +144,10 @@ func tracer(path string) (*exact.Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return exact.NewWriter(f), nil // closed by the end of the process
+	return exact.NewWriter(f), nil // f is closed when the process exits
 }
 
-// logger writes what the nodes log; an empty path discards it.
+// logger returns a logger that writes the nodes' logs to path, or nil if path is empty.
 func logger(path string) (*slog.Logger, error) {
 	if path == "" {
 		return nil, nil
@@ -157,7 +159,8 @@ func logger(path string) (*slog.Logger, error) {
 	return slog.New(slog.NewTextHandler(f, &slog.HandlerOptions{Level: slog.LevelDebug})), nil
 }
 
-// profiler writes where processor time goes to path until done is called, and then what was allocated beside it.
+// profiler starts writing a CPU profile to path. done stops it and writes a heap profile to path +
+// ".heap".
 func profiler(path string) (done func() error, err error) {
 	if path == "" {
 		return func() error { return nil }, nil

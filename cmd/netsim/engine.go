@@ -24,24 +24,24 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// An engine runs scenarios, each in a process of its own: virtual time, and a pinned
-// runtime, are a process's. Its processes need one core each.
+// An engine runs each scenario in a child process, because virtual time and the deterministic
+// runtime apply to a whole process. Each child needs one core.
 type engine struct {
 	program string
-	held    *os.File // program, held open; nil if it is used by its path
-	loose   error    // why runs will not be exact; nil if they will
+	held    *os.File // the open executable; nil if it is run by its path
+	inexact error    // why runs will not replay exactly; nil if they will
 	slots   chan struct{}
 }
 
-// makeEngine is newEngine; tests that need no exact runs put a quicker one here.
+// makeEngine is newEngine. Tests that do not need exact replay substitute a faster function.
 var makeEngine = newEngine
 
-// newEngine builds this program with a pinned runtime if its sources are here, and
-// else uses it as it is. parallel 0 is as many runs at once as there are cores.
+// newEngine rebuilds this program with the deterministic runtime if its sources are available, and
+// otherwise uses the running executable. If parallel is 0, the engine runs one child per core.
 func newEngine(ctx context.Context, parallel int) (*engine, error) {
 	const pkg = "github.com/starling-swarm/starling/cmd/netsim"
 	dir, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", pkg).Output()
-	if info, ok := debug.ReadBuildInfo(); err != nil && ok && info.Main.Sum != "" { // go install has left them in its cache
+	if info, ok := debug.ReadBuildInfo(); err != nil && ok && info.Main.Sum != "" { // "go install" leaves the sources in the module cache
 		list := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", info.Main.Path+"@"+info.Main.Version)
 		list.Env = append(os.Environ(), "GOPROXY=off", "GONOPROXY=none")
 		dir, err = list.Output()
@@ -53,14 +53,14 @@ func newEngine(ctx context.Context, parallel int) (*engine, error) {
 		return plainEngine(parallel, errors.New("its sources are not here: run it inside a clone, with Go, for runs that replay exactly"))
 	}
 	e := &engine{slots: slots(parallel)}
-	defer sayBuilding(os.Stderr)()
-	err = oneBuild(ctx, func() error {
+	defer reportBuildProgress(os.Stderr)()
+	err = withBuildLock(ctx, func() error {
 		built, err := exact.Build(ctx, exact.Source{Package: pkg, Dir: strings.TrimSpace(string(dir))}, "")
 		if err != nil {
 			return err
 		}
-		e.program, e.loose = built.Path, built.Why
-		return e.hold()
+		e.program, e.inexact = built.Path, built.Why
+		return e.pinExecutable()
 	})
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -71,18 +71,19 @@ func newEngine(ctx context.Context, parallel int) (*engine, error) {
 	return e, nil
 }
 
-// buildNews is how often a person hears of a build that lasts: the first compiles Go's own library.
-const buildNews = 15 * time.Second
+// buildProgressInterval is how often a slow build prints a message. The first build is slow because
+// it compiles the standard library.
+const buildProgressInterval = 15 * time.Second
 
-// sayBuilding says so until done is called.
-func sayBuilding(w io.Writer) (done func()) {
+// reportBuildProgress periodically prints a message to w until done is called.
+func reportBuildProgress(w io.Writer) (done func()) {
 	over := make(chan struct{})
 	go func() {
-		for took := buildNews; ; took += buildNews {
+		for took := buildProgressInterval; ; took += buildProgressInterval {
 			select {
 			case <-over:
 				return
-			case <-time.After(buildNews):
+			case <-time.After(buildProgressInterval):
 				fmt.Fprintf(w, "netsim builds itself for exact runs, which takes minutes the first time: %s\n", took)
 			}
 		}
@@ -90,9 +91,9 @@ func sayBuilding(w io.Writer) (done func()) {
 	return func() { close(over) }
 }
 
-// oneBuild calls build while no other process of this user does: two that are started
-// together would write the same program, and neither can run what is being written.
-func oneBuild(ctx context.Context, build func() error) error {
+// withBuildLock calls build while holding a per-user file lock. Concurrent builds would write the
+// same executable, and an executable cannot be run while it is being written.
+func withBuildLock(ctx context.Context, build func() error) error {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return err
@@ -109,24 +110,25 @@ func oneBuild(ctx context.Context, build func() error) error {
 	return errors.Join(build(), l.Close())
 }
 
-// hold keeps the program as it is now: a sweep lasts for hours, and whoever runs netsim
-// from changed sources meanwhile builds another one in its place.
-func (e *engine) hold() (err error) {
+// pinExecutable opens the executable so that later runs use the same file. A sweep takes hours, and
+// another netsim may rebuild the executable from changed sources in the meantime.
+func (e *engine) pinExecutable() (err error) {
 	if runtime.GOOS != "linux" {
 		return nil
 	}
 	if e.held, err = os.Open(e.program); err != nil {
 		return err
 	}
-	// Not /proc/self: between fork and exec a child moves its own files about, over this one too.
+	// /proc/self would not work: between fork and exec, the child renumbers its descriptors and may
+	// overwrite this one.
 	e.program = fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), e.held.Fd())
 	return nil
 }
 
-// plainEngine uses this very program.
+// plainEngine returns an engine that uses the running executable, without exact replay.
 func plainEngine(parallel int, why error) (*engine, error) {
 	program, err := os.Executable()
-	return &engine{program: program, loose: why, slots: slots(parallel)}, err
+	return &engine{program: program, inexact: why, slots: slots(parallel)}, err
 }
 
 func slots(parallel int) chan struct{} {
@@ -136,34 +138,34 @@ func slots(parallel int) chan struct{} {
 	return make(chan struct{}, parallel)
 }
 
-// runOptions are how one run is done.
+// runOptions configures one run.
 type runOptions struct {
 	seed                uint64
-	trace, log, profile string     // files, empty for none
+	trace, log, profile string     // output paths; empty disables the output
 	plan                []byte     // a signed plan to rehearse, or nil
-	record              *recording // nil for none
-	said                func(netsim.Note)
-	beat                func(netsim.Beat)
-	budget              time.Duration // of real time; 0 is no limit
+	record              *recording // nil disables recording
+	onNote              func(netsim.Note)
+	onProgress          func(netsim.Beat)
+	budget              time.Duration // wall-clock limit; zero means none
 }
 
-// failure is a run that came to no report: the simulation, or a node in it, died.
-type failure struct {
+// A crashError is a run that produced no report because the simulation, or a node in it, crashed.
+type crashError struct {
 	what   string
 	stderr string
 }
 
-func (f *failure) Error() string {
+func (f *crashError) Error() string {
 	first, _, _ := strings.Cut(strings.TrimSpace(f.stderr), "\n")
 	return f.what + ": " + first
 }
 
-// shownStderr is how many lines of a dead run's last words are worth a screen.
+// shownStderr limits the lines of a crashed run's standard error that are printed.
 const shownStderr = 60
 
-// lastWords is the beginning of what the run said before it died, each line after a line
-// break; nothing if Error says it all.
-func (f *failure) lastWords() string {
+// stderrExcerpt returns the first lines of the run's standard error, each preceded by a newline. It
+// returns "" if Error already includes all of it.
+func (f *crashError) stderrExcerpt() string {
 	lines := strings.Split(strings.TrimSpace(f.stderr), "\n")
 	if len(lines) == 1 {
 		return ""
@@ -174,7 +176,7 @@ func (f *failure) lastWords() string {
 	return "\n" + strings.Join(lines, "\n")
 }
 
-// run plays s once.
+// run runs s once in a child process.
 func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Report, error) {
 	select {
 	case e.slots <- struct{}{}:
@@ -192,7 +194,7 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 		return nil, err
 	}
 	defer remove()
-	if err := s.traces(filepath.Join(dir, tracesDir)); err != nil {
+	if err := s.copyTraces(filepath.Join(dir, tracesDir)); err != nil {
 		return nil, err
 	}
 	if o.plan != nil {
@@ -200,7 +202,7 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 			return nil, err
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, wholeFile), s.Print(), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, expectFile), s.Print(), 0o644); err != nil {
 		return nil, err
 	}
 	played := s.Clone()
@@ -210,7 +212,7 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, e.program, args...)
-	cmd.Args[0] = "netsim" // of the same length wherever the program is
+	cmd.Args[0] = "netsim" // the length must not depend on the executable's path
 	var stderr bytes.Buffer
 	cmd.Dir, cmd.Env, cmd.Stderr, cmd.Stdin = dir, exact.Env(o.seed), &stderr, bytes.NewReader(played.Print())
 	out, err := cmd.StdoutPipe()
@@ -218,7 +220,7 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 		return nil, err
 	}
 	if o.record != nil {
-		wait, err := o.record.follow(cmd)
+		wait, err := o.record.attach(cmd)
 		if err != nil {
 			return nil, err
 		}
@@ -228,21 +230,21 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	report, read := listen(out, o)
+	report, read := readMessages(out, o)
 	err = cmd.Wait()
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("run of seed %d: %w", o.seed, context.Cause(ctx))
 	}
 	if err != nil || report == nil || !report.OK() {
-		if full := fullDisk(dir); full != nil {
+		if full := checkDiskSpace(dir); full != nil {
 			return nil, fmt.Errorf("run of seed %d: %w", o.seed, full)
 		}
 	}
 	switch {
 	case err != nil:
-		return nil, &failure{fmt.Sprintf("seed %d: %v", o.seed, err), stderr.String()}
+		return nil, &crashError{fmt.Sprintf("seed %d: %v", o.seed, err), stderr.String()}
 	case read != nil || report == nil:
-		return nil, &failure{fmt.Sprintf("seed %d: its output ends early: %v", o.seed, read), stderr.String()}
+		return nil, &crashError{fmt.Sprintf("seed %d: its output ends early: %v", o.seed, read), stderr.String()}
 	}
 	report.Wall = time.Since(began).Seconds()
 	if u, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
@@ -270,23 +272,24 @@ func childArgs(o runOptions) ([]string, error) {
 	return args, nil
 }
 
-// listen reads what a child prints.
-func listen(out io.Reader, o runOptions) (*netsim.Report, error) {
+// readMessages reads a child's output, passes events and progress to the callbacks in o, and
+// returns the report.
+func readMessages(out io.Reader, o runOptions) (*netsim.Report, error) {
 	d := json.NewDecoder(out)
 	for {
 		var l childMessage
 		if err := d.Decode(&l); err != nil {
-			_, _ = io.Copy(io.Discard, out) // so that the child can end
+			_, _ = io.Copy(io.Discard, out) // drain the pipe so that the child can exit
 			if errors.Is(err, io.EOF) {
 				return nil, nil
 			}
 			return nil, err
 		}
 		switch {
-		case l.Note != nil && o.said != nil:
-			o.said(*l.Note)
-		case l.Beat != nil && o.beat != nil:
-			o.beat(*l.Beat)
+		case l.Note != nil && o.onNote != nil:
+			o.onNote(*l.Note)
+		case l.Beat != nil && o.onProgress != nil:
+			o.onProgress(*l.Beat)
 		case l.Report != nil:
 			return l.Report, nil
 		}

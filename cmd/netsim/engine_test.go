@@ -19,7 +19,8 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// dyingProgram is a program that says why it dies, as a run whose node panics does.
+// dyingProgram returns an engine whose child prints a panic message and exits, like a run in which
+// a node panics.
 func dyingProgram(t *testing.T) *engine {
 	path := filepath.Join(t.TempDir(), "dying")
 	require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\necho 'panic: out of luck' >&2\necho 'goroutine 1' >&2\nexit 2\n"), 0o755))
@@ -42,12 +43,12 @@ func TestARunThatDies(t *testing.T) {
 	require.Contains(t, reports[1].Why(), "out of luck")
 }
 
-// A disk that is full makes robots fail, and is no fault of theirs; a run that goes well
-// in spite of it goes well.
+// A failure on a full host disk is not blamed on the swarm. A run that passes despite the full disk
+// counts as passed.
 func TestAFullDiskIsNotTheSwarmsFault(t *testing.T) {
-	was := leastFree
-	leastFree = 1 << 62
-	defer func() { leastFree = was }()
+	was := minFreeAfterRun
+	minFreeAfterRun = 1 << 62
+	defer func() { minFreeAfterRun = was }()
 	code, _, errs := play(t, "run", file(t))
 	require.Zero(t, code, errs)
 	bad := file(t, `active: "1.1"`, `active: "1.0"`)
@@ -59,18 +60,18 @@ func TestAFullDiskIsNotTheSwarmsFault(t *testing.T) {
 	}
 }
 
-// A small RAM disk is left alone.
+// A small RAM disk is not used.
 func TestWhereRunsKeepTheirState(t *testing.T) {
-	ram, was := ramDisk, roomyFree
-	defer func() { ramDisk, roomyFree = ram, was }()
+	ram, was := ramDisk, minRAMDiskFree
+	defer func() { ramDisk, minRAMDiskFree = ram, was }()
 	ramDisk = t.TempDir()
 	t.Setenv("TMPDIR", t.TempDir())
-	roomyFree = 1
+	minRAMDiskFree = 1
 	dir, remove, err := tempDir()
 	require.NoError(t, err)
 	remove()
 	require.Equal(t, ramDisk, filepath.Dir(dir))
-	roomyFree = 1 << 62
+	minRAMDiskFree = 1 << 62
 	dir, remove, err = tempDir()
 	require.NoError(t, err)
 	remove()
@@ -97,9 +98,9 @@ func TestTheStateOfAKilledRunGoesWithTheNext(t *testing.T) {
 func TestTracesComeAlong(t *testing.T) {
 	s := source{Scenario: &scenario.Scenario{Fleet: []scenario.Group{{}, {Mobility: scenario.Mobility{Trace: "ways/walk.csv"}}}}}
 	dir := t.TempDir()
-	require.ErrorContains(t, s.traces(dir), "ways/walk.csv")
+	require.ErrorContains(t, s.copyTraces(dir), "ways/walk.csv")
 	s.files = fstest.MapFS{"ways/walk.csv": {Data: []byte("0,a,1,2,3\n")}}
-	require.NoError(t, s.traces(dir))
+	require.NoError(t, s.copyTraces(dir))
 	data, err := os.ReadFile(filepath.Join(dir, "ways", "walk.csv"))
 	require.NoError(t, err)
 	require.Equal(t, "0,a,1,2,3\n", string(data))
@@ -181,7 +182,7 @@ func TestQuote(t *testing.T) {
 	require.Equal(t, "''", human.ShellQuote(""))
 }
 
-// Whoever rebuilds the program changes nothing for an engine that runs already.
+// Rebuilding the executable does not affect a running engine.
 func TestTheProgramIsHeld(t *testing.T) {
 	self, err := os.Executable()
 	require.NoError(t, err)
@@ -190,7 +191,7 @@ func TestTheProgramIsHeld(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "netsim")
 	require.NoError(t, os.WriteFile(path, data, 0o755))
 	e := &engine{program: path, slots: slots(1)}
-	require.NoError(t, e.hold())
+	require.NoError(t, e.pinExecutable())
 	require.NoError(t, os.Remove(path))
 	require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\nexit 1\n"), 0o755))
 	s, err := open(file(t))
@@ -200,12 +201,12 @@ func TestTheProgramIsHeld(t *testing.T) {
 	require.True(t, r.OK(), r.Why())
 }
 
-// A child that has yet to run the program puts its own files in order first. Here the
-// held program is the very next one after them, and what it moves lands on its number.
+// A child renumbers its descriptors before exec. Here, the pinned executable has the next
+// descriptor number, so the renumbering overwrites it.
 func TestTheProgramIsHeldWhateverAChildOpens(t *testing.T) {
 	self, err := os.Executable()
 	require.NoError(t, err)
-	var low [16]*os.File // room for the child's pipe below the others
+	var low [16]*os.File // reserves low descriptors for the child's pipe
 	for i := range low {
 		low[i], err = os.Open(os.DevNull)
 		require.NoError(t, err)
@@ -214,7 +215,7 @@ func TestTheProgramIsHeldWhateverAChildOpens(t *testing.T) {
 	require.NoError(t, err)
 	defer null.Close()
 	e := &engine{program: self}
-	require.NoError(t, e.hold())
+	require.NoError(t, e.pinExecutable())
 	if e.held == nil {
 		t.Skip("the program is used by its path here")
 	}
@@ -242,7 +243,7 @@ func TestFar(t *testing.T) {
 	require.Contains(t, out.String(), "\r\x1b[K0s  3 runs\r\x1b[K")
 }
 
-// Several that are started together, before there is a program, build one after the other.
+// Engines that start concurrently without an executable build one after the other.
 func TestEnginesTogether(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds netsim")
@@ -260,7 +261,7 @@ func TestEnginesTogether(t *testing.T) {
 			e, err := newEngine(t.Context(), 1)
 			if err == nil {
 				err = exec.Command(e.program, "ls").Run()
-				runtime.KeepAlive(e) // and the program that it holds
+				runtime.KeepAlive(e) // keeps the pinned executable open
 			}
 			errs <- err
 		}()

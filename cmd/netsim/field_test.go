@@ -12,7 +12,7 @@ import (
 
 const tinyReleases = "releases: [{version: a, size: 1KiB}, {version: b, size: 1KiB}]"
 
-// The cut comes in the instant of the switch, before or after it.
+// The power cut happens at the moment of the switch, just before or after it.
 func TestACanaryThatLosesPowerWhileSwitchingIsNamed(t *testing.T) {
 	r, _ := played(t, "fleet: [{name: r, count: 6}]", tinyReleases, "story: [{after: joined, ship: {version: b, first: r-6}}]",
 		"faults: [{when: trial b, pick: r-6, power_cut: {}}]")
@@ -53,7 +53,8 @@ func TestAPromiseThatBreaksOverAWeakLinkNamesIt(t *testing.T) {
 	require.Less(t, strings.Count(b.String(), "\nBROKEN "), len(r.Violations), "what repeats is said once")
 }
 
-// A handshake for every second report adds 80 bytes, and passing on each repeat at once 50.
+// A handshake for every second report would add 80 bytes, and relaying each repeated report
+// immediately would add 50.
 func TestWatchingALargeMeshCostsNoHandshakes(t *testing.T) {
 	const robots, settled = 64, 420
 	r, _ := played(t, "world: {profile: mesh}\nfleet: [{name: r, count: 64}]", tinyReleases, "story: [{after: joined, ship: {version: b, soak: 1h}}]")

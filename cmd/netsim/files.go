@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/netsim"
 )
 
-// writeHTML writes one self-contained page about all runs.
+// writeHTML writes a self-contained HTML report of all runs.
 func writeHTML(path string, s source, reports []*netsim.Report) error {
 	var b bytes.Buffer
 	if err := netsim.HTML(&b, s.Scenario, reports); err != nil {
@@ -19,12 +19,12 @@ func writeHTML(path string, s source, reports []*netsim.Report) error {
 	return writeFile(path, b.Bytes())
 }
 
-// writeFile writes a report or a scenario: whole, or not at all.
+// writeFile writes a report or a scenario atomically.
 func writeFile(path string, data []byte) error { return durable.WriteFile(path, data, 0o644) }
 
-// writable makes sure that writeFile will find a place for each path, empty ones left out:
-// whoever waits for hours should hear of a wrong path before.
-func writable(paths ...string) error {
+// checkWritable checks that writeFile can write each non-empty path, so that a wrong path is
+// reported before hours of simulation.
+func checkWritable(paths ...string) error {
 	for _, path := range paths {
 		if path == "" {
 			continue
@@ -43,11 +43,11 @@ func writable(paths ...string) error {
 	return nil
 }
 
-// spares makes sure that writing to path, which may be empty, destroys none of the files that are read.
-func spares(path string, read ...string) error {
+// checkNotInput returns an error if the output path, which may be empty, is one of the input files.
+func checkNotInput(path string, read ...string) error {
 	out, err := os.Stat(path)
 	if err != nil {
-		return nil // nothing is there to be lost
+		return nil // there is no file to overwrite
 	}
 	for _, name := range read {
 		if in, err := os.Stat(name); err == nil && os.SameFile(in, out) {
@@ -57,5 +57,5 @@ func spares(path string, read ...string) error {
 	return nil
 }
 
-// makeDir makes a directory for files of a sweep.
+// makeDir creates the output directory of a sweep.
 func makeDir(path string) error { return os.MkdirAll(path, 0o755) }

@@ -8,13 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// foundBugs are scenarios that once went wrong, one for each bug that the simulator
-// found in nodes, shrunk to what showed it. Each says what went wrong, and fails on the
-// sources of that time with its own seed.
+// foundBugs holds one shrunk regression scenario for each bug that the simulator has found. Each
+// describes its bug, and fails with its own seed on the unfixed sources.
 const foundBugs = "../../netsim/testdata/found"
 
-// TestFoundBugsStayAway plays them in the exact build: every promise holds now, and
-// what is expected comes.
+// TestFoundBugsStayAway runs the regression scenarios in the exact build. All invariants must hold
+// and all expectations must be met.
 func TestFoundBugsStayAway(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")

@@ -22,20 +22,22 @@ var (
 	strict = flag.Bool("strict", false, "compare the golden transcript event for event")
 )
 
-// goldenDemo is what happens in the library's demo, and what came of it.
+// goldenDemo is the expected transcript and report of the library's demo scenario.
 const goldenDemo = "../../netsim/testdata/demo.golden"
 
-// howLong is all in a report that is not the scenario's and the seed's.
+// howLong matches the parts of a report that depend on the host rather than on the scenario and
+// seed.
 var howLong = regexp.MustCompile(` in [0-9.]+ s of real time \([0-9.]+ x\)|\n  [0-9.]+ s of a core [^\n]*`)
 
-// stages finds what becomes of a rollout, in a transcript.
+// stages matches the rollout states in a transcript.
 var stages = regexp.MustCompile(`rollout \d+ of \S+: \w+( in (wave \d+|\w+))?`)
 
-// TestDemoIsAsEver plays the demo's story in the exact build. Its rollouts go through
-// the stages of the golden transcript, and with -strict it goes event for event as it
-// went when that was written. A change of what nodes do or send changes it: read the
-// difference, then renew it. Libraries choose their code by what a processor can do; on
-// one that can more or less than the golden file's, it is not compared strictly.
+// TestDemoIsAsEver runs the demo scenario in the exact build. Its rollouts must pass through the
+// stages of the golden transcript, and with -strict every event must match. Any change to the
+// nodes' behaviour or messages changes the transcript, so review the diff before updating it.
+//
+// Libraries select code paths by CPU features. The strict comparison is therefore skipped on a CPU
+// whose features differ from those in the golden file.
 func TestDemoIsAsEver(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")
@@ -48,7 +50,7 @@ func TestDemoIsAsEver(t *testing.T) {
 	require.NoError(t, err)
 	e := exactEngine(t)
 	var notes []netsim.Note
-	r, err := e.run(t.Context(), demo, runOptions{seed: demo.Seed, said: func(n netsim.Note) { notes = append(notes, n) }})
+	r, err := e.run(t.Context(), demo, runOptions{seed: demo.Seed, onNote: func(n netsim.Note) { notes = append(notes, n) }})
 	require.NoError(t, err)
 	require.True(t, r.Exact, "%v", r.Loose)
 
@@ -68,7 +70,7 @@ func TestDemoIsAsEver(t *testing.T) {
 	require.Equal(t, string(want), string(got), "the demo goes otherwise than before; if it should: go test ./cmd/netsim -run DemoIsAsEver -update")
 }
 
-// features are those of the processor that libraries ask for, a word each.
+// features returns the names of the CPU features that libraries check.
 func features() (list string) {
 	x := cpu.X86
 	for _, f := range []struct {
@@ -85,8 +87,8 @@ func features() (list string) {
 	return list
 }
 
-// stagePath is through which stages the rollouts went. Verifying and rolling back are left out:
-// they may be over before an order shows them.
+// stagePath returns the stages that the rollouts passed through. It omits verification and
+// rollback, which may end before an order shows them.
 func stagePath(transcript []byte) []string {
 	all := slices.DeleteFunc(stages.FindAllString(string(transcript), -1), func(s string) bool {
 		return strings.Contains(s, ": reverting in ") || strings.HasSuffix(s, ": running in verify")
@@ -94,8 +96,8 @@ func stagePath(transcript []byte) []string {
 	return slices.Compact(all)
 }
 
-// transcript is the story, in the order of time, and the report on it. What a robot's
-// phases are is left out: what its payload did is there.
+// transcript returns the notes in time order, followed by the report. It omits the robots' phases
+// but includes the events of their programs.
 func transcript(t *testing.T, notes []netsim.Note, r *netsim.Report) string {
 	var b bytes.Buffer
 	slices.SortStableFunc(notes, func(x, y netsim.Note) int { return int(x.At - y.At) })

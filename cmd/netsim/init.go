@@ -21,8 +21,8 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// askTime is how long the node may take for all answers.
-const askTime = 30 * time.Second
+// queryTimeout limits the total time of all requests to the node.
+const queryTimeout = 30 * time.Second
 
 func initCommand() *cobra.Command {
 	var home, addr, out, component string
@@ -38,7 +38,7 @@ the node has measured them since it started. Nothing in the swarm changes.`,
 			if err != nil {
 				return err
 			}
-			l, err := askSwarm(cmd.Context(), socket, component)
+			l, err := readLiveSwarm(cmd.Context(), socket, component)
 			if err != nil {
 				return fmt.Errorf("ask the node at %s: %w; starling status says whether it runs", socket, err)
 			}
@@ -77,7 +77,8 @@ func writeNew(path string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// socketOf finds the operator's node as the starling command does.
+// socketOf returns the API socket of the operator's node. It searches in the same way as the
+// starling command.
 func socketOf(home, addr string) (string, error) {
 	if addr != "" {
 		return strings.TrimPrefix(addr, "unix:"), nil
@@ -92,8 +93,8 @@ func socketOf(home, addr string) (string, error) {
 	return filepath.Join(config.StateDir(cmp.Or(strings.TrimSuffix(key, keyFile), ".")), "api.sock"), nil
 }
 
-func askSwarm(ctx context.Context, socket, component string) (*livingSwarm, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+func readLiveSwarm(ctx context.Context, socket, component string) (*liveSwarm, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	c := api.Dial(socket)
 	defer c.Close()
@@ -109,7 +110,7 @@ func askSwarm(ctx context.Context, socket, component string) (*livingSwarm, erro
 	if err != nil {
 		return nil, err
 	}
-	l := &livingSwarm{status: status, members: nodes.Nodes, component: component}
+	l := &liveSwarm{status: status, members: nodes.Nodes, component: component}
 	var newest string
 	for _, r := range releases.Releases {
 		if r.Component == component && len(r.Variants) > 0 {

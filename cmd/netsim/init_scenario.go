@@ -17,39 +17,39 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// A livingSwarm is what one node knows of its swarm.
-type livingSwarm struct {
+// A liveSwarm is one node's view of its real swarm.
+type liveSwarm struct {
 	status    *node.Status
 	members   []node.NodeView
 	component string
-	newest    *manifest.Release // nil if the node has none
+	newest    *manifest.Release // nil if the node has no release of the component
 
-	notes []string // for the head of the file
+	notes []string // comments for the top of the generated file
 }
 
-func (l *livingSwarm) note(format string, args ...any) {
+func (l *liveSwarm) note(format string, args ...any) {
 	l.notes = append(l.notes, fmt.Sprintf("# "+format+"\n", args...))
 }
 
-// scenario is the text of one in which the swarm gets its next release.
-func (l *livingSwarm) scenario() ([]byte, error) {
+// scenario returns the YAML of a scenario in which the swarm receives its next release.
+func (l *liveSwarm) scenario() ([]byte, error) {
 	profile := l.status.Transfer.Profile
 	radio := cmp.Or(map[string]string{"mesh": "wifi-mesh", "narrow": "xbee-900"}[profile], "lan")
 	l.note("netsim help scenario explains every key.")
 	l.note("Guessed: radio %s, from the profile; all stand on one spot. Watch times are brief: duration: 3d has those of the command line.", radio)
 	s := &scenario.Scenario{
-		Name: word(l.status.Swarm, "swarm"), About: "The swarm gets its next release.", Duration: 6 * time.Hour,
+		Name: sanitizeName(l.status.Swarm, "swarm"), About: "The swarm gets its next release.", Duration: 6 * time.Hour,
 		World:     scenario.World{Profile: profile, Control: scenario.Bytes(l.status.Transfer.MaxControl)},
 		Operators: []scenario.Operator{{Name: "laptop", Radio: radio}},
 		Story:     []scenario.Step{{After: &scenario.Condition{Event: scenario.Joined, Delay: 3 * time.Minute}, Ship: &scenario.Ship{Version: "next"}}},
 		Expect:    scenario.Expect{Active: []scenario.Ref{"next"}},
 	}
-	groups := l.fleet(s, radio)
+	groups := l.addFleet(s, radio)
 	if len(groups) == 0 {
 		return nil, errors.New("the swarm has no robots yet: starling invite lets them in; netsim help scenario says how to write one by hand")
 	}
-	l.links(s, groups)
-	s.Releases = []scenario.Release{{Version: "now", Installed: true}, l.next(s, groups)}
+	l.setRates(s, groups)
+	s.Releases = []scenario.Release{{Version: "now", Installed: true}, l.nextRelease(s, groups)}
 	s.Defaults()
 	if err := s.Validate(); err != nil {
 		return nil, fmt.Errorf("this swarm makes no scenario: %w", err)
@@ -59,8 +59,9 @@ func (l *livingSwarm) scenario() ([]byte, error) {
 
 var noLetter = regexp.MustCompile(`[^a-z0-9._]+`)
 
-// word makes a name that a scenario takes.
-func word(text, otherwise string) string {
+// sanitizeName converts text to a valid scenario name. It prepends otherwise if the result does not
+// start with a letter.
+func sanitizeName(text, otherwise string) string {
 	w := strings.TrimLeft(noLetter.ReplaceAllString(strings.ToLower(text), "_"), "._")
 	if w == "" || w[0] < 'a' {
 		w = otherwise + w
@@ -68,11 +69,12 @@ func word(text, otherwise string) string {
 	return w[:min(len(w), 20)]
 }
 
-// mostValues is how many values a label may have and still tell kinds of robots apart, and not single ones.
-const mostValues = 4
+// maxLabelValues is the number of distinct values up to which a label is used for grouping. A label
+// with more values probably identifies individual robots.
+const maxLabelValues = 4
 
-// kinds are the labels by which robots are put into groups.
-func (l *livingSwarm) kinds(m node.NodeView) map[string]string {
+// groupLabels returns the labels of m that are used to group robots.
+func (l *liveSwarm) groupLabels(m node.NodeView) map[string]string {
 	labels := maps.Clone(m.Labels)
 	maps.DeleteFunc(labels, func(key, _ string) bool {
 		values := map[string]bool{}
@@ -80,14 +82,14 @@ func (l *livingSwarm) kinds(m node.NodeView) map[string]string {
 			values[l.members[i].Labels[key]] = true
 		}
 		delete(values, "")
-		return len(values) > mostValues || !manifest.ValidName(key) || strings.HasPrefix(key, member.PinLabel("")) ||
+		return len(values) > maxLabelValues || !manifest.ValidName(key) || strings.HasPrefix(key, member.PinLabel("")) ||
 			slices.Contains([]string{"model", "platform", "group", "phase", "running"}, key)
 	})
 	return labels
 }
 
-// fleet adds the members to s, and returns the robots of each group.
-func (l *livingSwarm) fleet(s *scenario.Scenario, radio string) (groups [][]node.NodeView) {
+// addFleet adds the members to s and returns the robots of each group.
+func (l *liveSwarm) addFleet(s *scenario.Scenario, radio string) (groups [][]node.NodeView) {
 	var off, voters []string
 	for _, m := range l.members {
 		var name string
@@ -98,7 +100,7 @@ func (l *livingSwarm) fleet(s *scenario.Scenario, radio string) (groups [][]node
 			s.Base.Count, s.Base.Radio = s.Base.Count+1, radio
 			name = fmt.Sprint("base-", s.Base.Count)
 		default:
-			model, labels := word(m.Labels["model"], "robot"), l.kinds(m)
+			model, labels := sanitizeName(m.Labels["model"], "robot"), l.groupLabels(m)
 			i := slices.IndexFunc(s.Fleet, func(g scenario.Group) bool { return g.Model == model && maps.Equal(g.Labels, labels) })
 			if i < 0 {
 				i, groups = len(groups), append(groups, nil)
@@ -131,9 +133,9 @@ func (l *livingSwarm) fleet(s *scenario.Scenario, radio string) (groups [][]node
 	return groups
 }
 
-// links gives each group the best rate that was measured to one of its robots: those that fetched at the same
-// time have shared the link, so none was faster than it is.
-func (l *livingSwarm) links(s *scenario.Scenario, groups [][]node.NodeView) {
+// setRates gives each group the highest rate that was measured to any of its robots. Concurrent
+// downloads share the link, so each measurement is a lower bound.
+func (l *liveSwarm) setRates(s *scenario.Scenario, groups [][]node.NodeView) {
 	for i, robots := range groups {
 		var best int64
 		for _, r := range l.status.Transfer.Measured {
@@ -158,8 +160,8 @@ func (l *livingSwarm) links(s *scenario.Scenario, groups [][]node.NodeView) {
 	}
 }
 
-// next is a release as large as the newest one.
-func (l *livingSwarm) next(s *scenario.Scenario, groups [][]node.NodeView) scenario.Release {
+// nextRelease returns a release with the same size as the newest real release.
+func (l *liveSwarm) nextRelease(s *scenario.Scenario, groups [][]node.NodeView) scenario.Release {
 	r := scenario.Release{Version: "next"}
 	if l.newest == nil {
 		l.note("Guessed: an image of 1MiB, for this node has no release of %s. Give next its size.", l.component)

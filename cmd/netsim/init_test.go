@@ -12,7 +12,7 @@ import (
 
 func TestAScenarioOfALivingSwarm(t *testing.T) {
 	picker := map[string]string{"model": "Picker 2", "site": "hall 1"}
-	l := livingSwarm{
+	l := liveSwarm{
 		status: &node.Status{Swarm: "orchard", Transfer: node.Transfer{Profile: "mesh", Measured: []node.LinkRate{{Member: "a", Up: 250_000}, {Member: "c", Up: 125_000}}}},
 		members: []node.NodeView{
 			{ID: "op", Role: "operator", State: "alive"}, {ID: "shed", Role: "base", State: "alive", Voter: true},

@@ -15,17 +15,18 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/phrase"
 )
 
-// keyFile is where a swarm's directory has the operator's key, as starling init puts it.
+// keyFile is the path of the operator's key in a swarm directory, as created by "starling init".
 const keyFile = "keys/operator.key"
 
-// A keyring finds and opens the operator's key, as the starling command does.
+// A keyring finds and decrypts the operator's key in the same way as the starling command.
 type keyring struct {
 	file       string // --key
 	home       string // --dir
 	passphrase string // --passphrase-file
 }
 
-// open opens the key; it asks for the passphrase on a terminal if nothing else gives it.
+// open decrypts the key. It prompts for the passphrase on a terminal if no other source provides
+// it.
 func (k *keyring) open() (ed25519.PrivateKey, error) {
 	path, err := k.find()
 	if err != nil {
@@ -51,8 +52,8 @@ func (k *keyring) open() (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-// find is --key, else the key in --dir, in $STARLING_HOME, or in the only swarm of
-// this user.
+// find returns the path of the key. It tries --key, --dir, $STARLING_HOME, and finally the user's
+// only swarm.
 func (k *keyring) find() (string, error) {
 	home := k.home
 	if home == "" {
@@ -81,7 +82,7 @@ func (k *keyring) find() (string, error) {
 	return "", usagef("there are %d operator's keys: choose one with --key: %s", len(found), strings.Join(found, " "))
 }
 
-// secret is the passphrase of the key in path.
+// secret returns the passphrase for the key at path.
 func (k *keyring) secret(path string) ([]byte, error) {
 	if k.passphrase != "" {
 		data, err := phrase.ReadFile(k.passphrase)

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/netsim"
 )
 
-// faultyMachines is a swarm with disks and clocks that go wrong.
+// faultyMachines is a scenario with disk and clock faults.
 const faultyMachines = `
 name: sick
 about: Clocks jump and run fast, a disk lies, and the power fails.
@@ -34,7 +34,7 @@ faults:
 expect: {active: "1.1"}
 `
 
-// Clocks and disks go wrong in a program with a pinned runtime, and alike each time.
+// Clock and disk faults work with the deterministic runtime, and are reproducible.
 func TestClocksAndDisksGoWrong(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")
@@ -50,7 +50,7 @@ func TestClocksAndDisksGoWrong(t *testing.T) {
 		digests = append(digests, r.Digest)
 
 		require.Equal(t, []string{"10 shows 2027-03-28 06:00:10", "180 shows 2027-03-28 06:03:01"}, said["cart-1 clock"])
-		// Fifty seconds that were fifty-five.
+		// The fast clock counted 55 s in 50 s.
 		require.Equal(t, []string{"10 shows 2026-06-01 06:00:10", "180 shows 2026-06-01 06:03:06"}, said["cart-2 clock"])
 		require.Regexp(t, `^150 has spoilt [1-9]\d* of \d+ writes$`, said["cart-4 disk"][0])
 		require.Regexp(t, `^5 forgets writes to \d+ files and \d+ names`, said["cart-5 disk"][0])
@@ -59,7 +59,7 @@ func TestClocksAndDisksGoWrong(t *testing.T) {
 	require.Equal(t, digests[0], digests[1])
 }
 
-// A robot without space gets nothing until there is some.
+// A robot with a full disk downloads nothing until space is freed.
 func TestDisksFill(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")
@@ -78,11 +78,11 @@ func TestDisksFill(t *testing.T) {
 	}
 }
 
-// tell runs s with its own seed; all must go well. It returns what was said of each
-// machine, by name and kind, with the seconds.
+// tell runs s with its own seed and requires it to pass. It returns the notes, prefixed with their
+// time in seconds, by machine and kind.
 func tell(t *testing.T, e *engine, s source) (*netsim.Report, map[string][]string) {
 	said := map[string][]string{}
-	r, err := e.run(t.Context(), s, runOptions{seed: s.Seed, said: func(n netsim.Note) {
+	r, err := e.run(t.Context(), s, runOptions{seed: s.Seed, onNote: func(n netsim.Note) {
 		who := n.Machine + " " + n.Kind
 		said[who] = append(said[who], fmt.Sprintf("%.0f %s", n.At.Seconds(), n.Text))
 	}})

@@ -1,5 +1,5 @@
-// Command netsim runs swarms in virtual time: the same nodes as on robots, on a
-// network in memory, under faults, replayed exactly from a seed.
+// Command netsim simulates swarms in virtual time. It runs the real node code on an in-memory
+// network with injected faults. Runs can be replayed exactly from a seed.
 package main
 
 import (
@@ -23,17 +23,17 @@ import (
 
 // Exit codes.
 const (
-	exitError       = 1   // the simulation itself did not work
-	exitUsage       = 2   // a command, a flag or a scenario that makes no sense
-	exitBroken      = 10  // a promise was broken, or something expected did not come
+	exitError       = 1   // the simulation itself failed
+	exitUsage       = 2   // invalid command, flag or scenario
+	exitBroken      = 10  // an invariant was violated or an expectation was not met
 	exitInterrupted = 130 // Ctrl-C
 )
 
 //go:embed scenario.txt
 var scenarioHelp string
 
-// errBroken says that runs went wrong; what went wrong has been printed.
-var errBroken = errors.New("not everything went as it should")
+// errRunsFailed indicates that at least one run failed. The details have already been printed.
+var errRunsFailed = errors.New("not everything went as it should")
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -41,7 +41,7 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// rootCommand is the whole command tree.
+// rootCommand returns the command tree.
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "netsim",
@@ -54,7 +54,7 @@ Exit codes: 0 all went as it should; 10 a promise was broken or something expect
 not come; 2 a bad command line or scenario; 1 the simulation did not work; 130 Ctrl-C.`,
 		SilenceErrors: true, SilenceUsage: true,
 	}
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage{err} })
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(&cobra.Command{Use: "scenario", Short: "How to write a scenario: every key", Long: scenarioHelp})
 	root.AddCommand(&cobra.Command{Use: "promises", Short: "What every run is held against", Long: promisesHelp()})
 	root.AddCommand(initCommand(), runCommand(), sweepCommand(), shrinkCommand(), replayCommand(), rehearseCommand(), besideCommand(), lsCommand(), childCommand())
@@ -66,7 +66,7 @@ not come; 2 a bad command line or scenario; 1 the simulation did not work; 130 C
 	return root
 }
 
-// promisesHelp is every promise with its meaning.
+// promisesHelp returns the help text that lists every invariant.
 func promisesHelp() string {
 	text := map[bool]string{}
 	for _, i := range scenario.Invariants() {
@@ -77,7 +77,7 @@ func promisesHelp() string {
 		"\nAt last, among robots that reach each other, after the faults:\n" + text[true]
 }
 
-// run is one command line; it returns the exit code.
+// run executes one command line and returns the exit code.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root := rootCommand()
 	root.SetArgs(args)
@@ -90,22 +90,22 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case ctx.Err() != nil:
 		fmt.Fprintln(stderr, "netsim: stopped")
 		return exitInterrupted
-	case errors.Is(err, errBroken):
+	case errors.Is(err, errRunsFailed):
 		return exitBroken
 	}
-	fmt.Fprintf(stderr, "netsim: %s\n", plain.Lines(strings.TrimPrefix(err.Error(), "netsim: "))) // as package netsim says it
-	if errors.As(err, &usage{}) || errors.Is(err, scenario.ErrScenario) {
+	fmt.Fprintf(stderr, "netsim: %s\n", plain.Lines(strings.TrimPrefix(err.Error(), "netsim: "))) // errors from package netsim already have the prefix
+	if errors.As(err, &usageError{}) || errors.Is(err, scenario.ErrScenario) {
 		return exitUsage
 	}
 	return exitError
 }
 
-// usage is a mistake on the command line.
-type usage struct{ error }
+// usageError is an error in the command line.
+type usageError struct{ error }
 
-func usagef(format string, args ...any) error { return usage{fmt.Errorf(format, args...)} }
+func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// exactArgs is cobra's, as a mistake on the command line.
+// exactArgs is like cobra.ExactArgs, but returns a usageError.
 func exactArgs(n int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != n {
@@ -115,7 +115,7 @@ func exactArgs(n int) cobra.PositionalArgs {
 	}
 }
 
-// noArgs refuses words that mean nothing, such as a command that there is not.
+// noArgs rejects any argument as an unknown command.
 func noArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return usagef("no command %q; netsim --help lists them", args[0])
@@ -123,7 +123,7 @@ func noArgs(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// A scenarioInfo scenario is what ls prints of one, for tools.
+// scenarioInfo is one element of the output of "netsim ls --json".
 type scenarioInfo struct {
 	Name     string  `json:"name"`
 	About    string  `json:"about"`

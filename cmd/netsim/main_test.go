@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// smallSwarm is a swarm that gets a release within seconds.
+// smallSwarm is a scenario whose rollout takes seconds.
 const smallSwarm = `
 name: tiny
 about: Three carts get a release.
@@ -39,8 +39,8 @@ faults:
 expect: {active: "1.1"}
 `
 
-// The tests use this very binary for runs, which are not exact then: it saves a build
-// with a pinned runtime. One test has that.
+// Most tests run scenarios in the test binary itself. These runs are not exact, but they avoid a
+// build with the deterministic runtime.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == childName {
 		main()
@@ -52,19 +52,19 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// builtEngine is built once for all tests that need runs which replay exactly.
+// builtEngine is built once for all tests that need exact replay.
 var builtEngine = sync.OnceValues(func() (*engine, error) { return newEngine(context.Background(), 0) })
 
-// exactEngine is that engine; the test is skipped if this Go release cannot make it.
+// exactEngine returns builtEngine, or skips the test if this Go release cannot build it.
 func exactEngine(t *testing.T) *engine {
 	t.Helper()
 	e, err := builtEngine()
 	require.NoError(t, err)
-	exact.Need(t, e.loose)
+	exact.Need(t, e.inexact)
 	return e
 }
 
-// A printer is a buffer that tells of each write.
+// A printer is a buffer that calls a function on each write.
 type printer struct {
 	mu   sync.Mutex
 	b    bytes.Buffer // guarded by mu
@@ -86,11 +86,10 @@ func (p *printer) String() string {
 	return p.b.String()
 }
 
-// command runs one command line, in a state directory of its own that must be empty
-// afterwards.
+// command runs one command line in its own state directory, which must be empty afterwards.
 func command(t *testing.T, ctx context.Context, told func(string), args ...string) (code int, stdout, stderr string) {
 	was := ramDisk
-	state, remove, err := tempDir() // on the RAM disk, for nodes sync a lot
+	state, remove, err := tempDir() // on the RAM disk, because nodes sync frequently
 	require.NoError(t, err)
 	ramDisk = filepath.Join(state, "runs")
 	require.NoError(t, os.Mkdir(ramDisk, 0o700))
@@ -106,12 +105,12 @@ func command(t *testing.T, ctx context.Context, told func(string), args ...strin
 	return code, out.String(), errs.String()
 }
 
-// play is a command line that nobody interrupts.
+// play runs a command line without interrupting it.
 func play(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	return command(t, t.Context(), nil, args...)
 }
 
-// file writes a scenario, with something in it changed.
+// file writes smallSwarm to a file, with the given replacements.
 func file(t *testing.T, change ...string) string {
 	path := filepath.Join(t.TempDir(), "tiny.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(strings.NewReplacer(change...).Replace(smallSwarm)), 0o644))
@@ -161,7 +160,7 @@ func TestRunJSON(t *testing.T) {
 	require.Len(t, r.Rollouts[0].Canaries, 1)
 }
 
-// A run that does not end as expected says so, and how to see it again.
+// A failed run is reported with the command that replays it.
 func TestWrongRunsAndTheirReplay(t *testing.T) {
 	path := file(t, `active: "1.1"`, `active: "1.1", max_out_of_service: 0`)
 	code, out, _ := play(t, "run", path)
@@ -192,7 +191,7 @@ func TestSweep(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, uint64(3), again.Seed)
 
-	for limit := 2 * time.Second; ; limit *= 4 { // a busy machine does not end a run in two seconds
+	for limit := 2 * time.Second; ; limit *= 4 { // a run may take longer on a busy machine
 		code, out, errs = play(t, "sweep", good, "--for", limit.String())
 		if code == 0 || limit > time.Minute {
 			break
@@ -228,8 +227,8 @@ func TestShrink(t *testing.T) {
 	require.Contains(t, errs, "nothing to shrink")
 }
 
-// What was expected and does not come without a story or without time is not what went
-// wrong: shrinking keeps both, and the fault that is the reason.
+// An expectation fails trivially without the story or enough time. Shrinking must keep both, and
+// the fault that causes the failure.
 func TestShrinkOfWhatDidNotCome(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs a scenario a few dozen times")
@@ -247,7 +246,7 @@ func TestShrinkOfWhatDidNotCome(t *testing.T) {
 	require.Equal(t, []scenario.Ref{"1.1"}, small.Expect.Active)
 }
 
-// What was found in half an hour is not lost to Ctrl-C.
+// Ctrl-C keeps the smallest scenario found so far.
 func TestShrinkIsStopped(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -276,7 +275,7 @@ func TestAdviceThatIsStoppedLeavesTheReport(t *testing.T) {
 	require.Contains(t, out, "every promise held")
 }
 
-// Two scenarios of one name are two, and one that is named twice is one.
+// Two files with the same scenario name run separately, and a file that is given twice runs once.
 func TestSweepOfScenariosWithOneName(t *testing.T) {
 	a, b, save := file(t), file(t, `active: "1.1"`, `active: "1.1", max_out_of_service: 0`), t.TempDir()
 	code, out, errs := play(t, "sweep", a, b, a, "--seeds", "1", "--seed", "3", "--save", save)
@@ -288,21 +287,21 @@ func TestSweepOfScenariosWithOneName(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// A sweep in which no run came to its end does not say that all went well.
+// A sweep without a completed run does not report success.
 func TestSweepOfNothing(t *testing.T) {
 	code, _, errs := play(t, "sweep", file(t), "--for", "1ms")
 	require.Equal(t, exitError, code)
 	require.Contains(t, errs, "no run came to its end")
 }
 
-// Ctrl-C ends the runs' processes and leaves nothing on the RAM disk.
+// Ctrl-C stops the child processes and leaves nothing on the RAM disk.
 func TestInterrupt(t *testing.T) {
 	for name, args := range map[string][]string{
 		"run": {"run", "--seed", "3"}, "runs": {"run", "--runs", "50"}, "replay": {"replay", "--times", "50"},
 		"sweep": {"sweep", "--seeds", "0"}, "shrink": {"shrink"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ctx, stop := context.WithTimeout(t.Context(), 500*time.Millisecond) // in the middle of a run, as a rule
+			ctx, stop := context.WithTimeout(t.Context(), 500*time.Millisecond) // usually in the middle of a run
 			defer stop()
 			told := func(text string) {
 				if strings.Contains(text, "leads since") {
@@ -369,7 +368,7 @@ func TestList(t *testing.T) {
 	}
 }
 
-// With a pinned runtime the same scenario and seed are the same run.
+// With the deterministic runtime, the same scenario and seed produce the same run.
 func TestReplayIsExact(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")

@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/netsim"
 )
 
-// A progress shows what runs do while they do it: on a terminal one line that changes,
-// elsewhere a line for each change.
+// A progress displays the progress of runs. On a terminal it updates one status line, and elsewhere
+// it prints a line for each change.
 type progress struct {
 	out        io.Writer
 	all, quiet bool
@@ -23,14 +23,14 @@ type progress struct {
 	runs       int
 	began      time.Time
 
-	mu       sync.Mutex
-	over     int               // guarded by mu, like all below: runs that have ended
-	bad      int               // that went wrong
-	last     map[string]string // by machine and kind: what was shown of it
-	boots    int               // since the last fault came or went
-	far      string            // how far the only run is
-	lastLine time.Time         // when a line last said how far runs are
-	open     bool              // the live line is on the screen
+	mu        sync.Mutex
+	completed int               // completed runs; mu guards the fields from here on
+	failed    int               // failed runs
+	last      map[string]string // the last note printed, by machine and kind
+	boots     int               // boots since the last fault started or ended
+	status    string            // the latest status of a single run
+	lastLine  time.Time         // when a status line was last printed
+	open      bool              // the status line is on the screen
 }
 
 func newProgress(out io.Writer, runs int, all, quiet bool) *progress {
@@ -41,13 +41,13 @@ func newProgress(out io.Writer, runs int, all, quiet bool) *progress {
 	}
 }
 
-// shown are the kinds of notes that are worth a line without --verbose.
+// shown holds the kinds of notes that are printed without --verbose.
 var shown = map[string]bool{"order": true, "fault": true, "fault-hits": true, "fault-over": true, "groups": true, "step": true, "step-failed": true, "gave-up": true, "violation": true, "leader": true, "genesis": true, "start-failed": true, "boot": true}
 
-// shownBoots is how many machines are said to start again after one fault, without --verbose.
+// shownBoots limits the boots that are printed after one fault without --verbose.
 const shownBoots = 4
 
-// note shows what happened in the only run.
+// note prints an event of a single run.
 func (p *progress) note(n netsim.Note) {
 	if p.quiet || !p.all && (p.live || !shown[n.Kind]) {
 		return
@@ -55,7 +55,7 @@ func (p *progress) note(n netsim.Note) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	key := n.Machine + " " + n.Kind
-	if !p.all && n.Kind == "step-failed" && p.last[key] == n.Text { // tried again, with the same end
+	if !p.all && n.Kind == "step-failed" && p.last[key] == n.Text { // a retry with the same error
 		return
 	}
 	p.last[key] = n.Text
@@ -80,13 +80,13 @@ func (p *progress) note(n netsim.Note) {
 	fmt.Fprintf(p.out, "%s %-12s %-10s %s\n", when, n.Machine, n.Kind, n.Text)
 }
 
-// orderPointer is the generation and index with which a note about an order begins.
+// orderPointer matches the generation and index at the start of a note about an order.
 var orderPointer = regexp.MustCompile(`^g\d+/\d+: `)
 
-// nameList finds the machines in a note.
+// nameList matches a bracketed list of machines in a note.
 var nameList = regexp.MustCompile(`\[[^][]+]`)
 
-// shortList leaves the first few of such a list.
+// shortList abbreviates a bracketed list to its first few names.
 func shortList(list string) string {
 	const few = 4
 	names := strings.Fields(strings.Trim(list, "[]"))
@@ -96,7 +96,7 @@ func shortList(list string) string {
 	return fmt.Sprintf("[%s and %d more]", strings.Join(names[:few], " "), len(names)-few)
 }
 
-// beat shows how far the only run is.
+// beat updates the status of a single run.
 func (p *progress) beat(b netsim.Beat) {
 	if p.quiet {
 		return
@@ -107,36 +107,36 @@ func (p *progress) beat(b netsim.Beat) {
 	if b.Release != "" {
 		text = fmt.Sprintf("%s %s, on %d of %d", b.Release, b.Standing(), b.Committed, b.For)
 	}
-	p.far = fmt.Sprintf("%s  %s  %.1f x", time.Duration(b.At*1e9).Round(time.Second), text, b.At/max(time.Since(p.began).Seconds(), 0.001))
+	p.status = fmt.Sprintf("%s  %s  %.1f x", time.Duration(b.At*1e9).Round(time.Second), text, b.At/max(time.Since(p.began).Seconds(), 0.001))
 	if p.live {
-		p.replace(p.far)
+		p.replace(p.status)
 	} else if time.Since(p.began) >= statusInterval && time.Since(p.lastLine) >= statusInterval {
 		p.lastLine = time.Now()
-		fmt.Fprintln(p.out, p.far)
+		fmt.Fprintln(p.out, p.status)
 	}
 }
 
-// stopped says how far the only run had come.
+// stopped prints the last status of an interrupted run.
 func (p *progress) stopped() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.clear(); p.far != "" {
-		fmt.Fprintln(p.out, "it had come to", p.far)
+	if p.clear(); p.status != "" {
+		fmt.Fprintln(p.out, "it had come to", p.status)
 	}
 }
 
-// done counts a run that has ended.
+// done counts a completed run and updates the status.
 func (p *progress) done(r *netsim.Report) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.over++
+	p.completed++
 	if !r.OK() {
-		p.bad++
+		p.failed++
 	}
 	if p.quiet || p.runs == 1 {
 		return
 	}
-	text := fmt.Sprintf("%d of %d runs, %d went wrong, %.0f s", p.over, p.runs, p.bad, time.Since(p.began).Seconds())
+	text := fmt.Sprintf("%d of %d runs, %d went wrong, %.0f s", p.completed, p.runs, p.failed, time.Since(p.began).Seconds())
 	if p.live {
 		p.replace(text)
 	} else {
@@ -144,10 +144,10 @@ func (p *progress) done(r *netsim.Report) {
 	}
 }
 
-// statusInterval is how often a run or a sweep that nobody watches says how far it is.
+// statusInterval is how often the status is printed when the output is not a terminal.
 const statusInterval = time.Minute
 
-// sweepStatus shows how far a sweep is.
+// sweepStatus updates the status of a sweep.
 func (p *progress) sweepStatus(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -162,14 +162,14 @@ func (p *progress) sweepStatus(text string) {
 	}
 }
 
-// warn says why runs will not be exact.
+// warn prints why runs will not replay exactly, if loose is not nil.
 func (p *progress) warn(loose error) {
 	if loose != nil && !p.quiet {
 		fmt.Fprintf(p.out, "runs are not exact: %v\n", loose)
 	}
 }
 
-// end takes the live line away.
+// end clears the status line.
 func (p *progress) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

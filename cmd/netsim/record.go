@@ -18,22 +18,23 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// flushEvery is how much real time a recording loses at most when this process is killed.
+// flushEvery is the wall-clock interval between flushes. It bounds how much of a recording is lost
+// if the process is killed.
 const flushEvery = time.Second
 
-// A recording is a file that is made of the glimpses of one run.
+// A recording converts the snapshots of one run to frames and writes them to a file.
 type recording struct {
 	file     *os.File
 	recorder *sight.Recorder
 	flushed  time.Time
-	err      error // the first; nothing is written after it
+	err      error // the first error; nothing is written after it
 
-	teller  teller
-	frame   *sight.Frame // the last; nil before the first
-	own     map[string]*node.OwnView
-	unsaid  map[string]string
-	courses map[uint64]*node.Course
-	started map[uint64]time.Time
+	converter   noteConverter
+	frame       *sight.Frame // the latest frame; nil before the first
+	own         map[string]*node.OwnView
+	queryErrors map[string]string
+	courses     map[uint64]*node.Course
+	started     map[uint64]time.Time
 }
 
 func newRecording(path string, s *scenario.Scenario) (*recording, error) {
@@ -42,8 +43,8 @@ func newRecording(path string, s *scenario.Scenario) (*recording, error) {
 		return nil, usagef("%s cannot be written: %w", path, err)
 	}
 	r := &recording{
-		file: f, teller: teller{story: s.Story, firstOperator: s.Operators[0].Name},
-		own: map[string]*node.OwnView{}, unsaid: map[string]string{}, courses: map[uint64]*node.Course{}, started: map[uint64]time.Time{},
+		file: f, converter: noteConverter{story: s.Story, firstOperator: s.Operators[0].Name},
+		own: map[string]*node.OwnView{}, queryErrors: map[string]string{}, courses: map[uint64]*node.Course{}, started: map[uint64]time.Time{},
 	}
 	if r.recorder, err = sight.NewRecorder(f); err == nil {
 		err = r.recorder.Flush()
@@ -54,18 +55,18 @@ func newRecording(path string, s *scenario.Scenario) (*recording, error) {
 	return r, nil
 }
 
-// follow takes the glimpses of a child that is about to start. Call wait when it has ended.
-func (r *recording) follow(child *exec.Cmd) (wait func(), err error) {
+// attach reads snapshots from a child that is about to start. Call wait after the child has exited.
+func (r *recording) attach(child *exec.Cmd) (wait func(), err error) {
 	in, out, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	child.ExtraFiles = []*os.File{out} // glimpseFile
+	child.ExtraFiles = []*os.File{out} // becomes snapshotFD
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		r.err = r.read(in)
-		_, _ = io.Copy(io.Discard, in) // so that the run can go on to its verdict
+		_, _ = io.Copy(io.Discard, in) // drain the pipe so that the run can finish
 	}()
 	return func() {
 		err := out.Close()
@@ -74,10 +75,11 @@ func (r *recording) follow(child *exec.Cmd) (wait func(), err error) {
 	}, nil
 }
 
-// read records glimpses until they end, if need be in the middle of one: a run may be stopped.
+// read records snapshots until the input ends. A truncated snapshot is not an error, because the
+// run may have been interrupted.
 func (r *recording) read(in io.Reader) error {
 	for d := gob.NewDecoder(in); ; {
-		var g glimpse
+		var g snapshot
 		if err := d.Decode(&g); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return nil
 		} else if err != nil {
@@ -89,12 +91,12 @@ func (r *recording) read(in io.Reader) error {
 	}
 }
 
-func (r *recording) add(g *glimpse) error {
+func (r *recording) add(g *snapshot) error {
 	var f *sight.Frame
 	switch {
 	case g.Look != nil:
 		f = sight.Compose(r.complete(g), r.frame)
-	case r.frame == nil: // the swarm is yet to be founded
+	case r.frame == nil: // the swarm is not bootstrapped yet
 		return nil
 	case g.Over:
 		f = &sight.Frame{Time: g.Time.UTC().Truncate(time.Millisecond), Head: r.frame.Head, Members: r.frame.Members}
@@ -102,10 +104,10 @@ func (r *recording) add(g *glimpse) error {
 		f = sight.Lose(r.frame, g.Time, "no operator's laptop and no deciding robot is on")
 	}
 	c := sight.Diff(r.frame, f)
-	c.Events = r.teller.events(g.Notes)
+	c.Events = r.converter.events(g.Notes)
 	for i := range g.Events {
 		if e, ok := sight.EventOf(&g.Events[i], r.frame == nil); ok {
-			if r.frame != nil && e.Time.Before(r.frame.Time) || e.Time.After(f.Time) { // by a clock that is wrong
+			if r.frame != nil && e.Time.Before(r.frame.Time) || e.Time.After(f.Time) { // the node's clock is wrong
 				e.Time = f.Time
 			}
 			c.Events = append(c.Events, e)
@@ -123,15 +125,15 @@ func (r *recording) add(g *glimpse) error {
 	return r.recorder.Flush()
 }
 
-// complete adds to the look of g what earlier ones have brought.
-func (r *recording) complete(g *glimpse) *sight.Look {
+// complete merges the state from earlier snapshots into the view of g, and returns that view.
+func (r *recording) complete(g *snapshot) *sight.Look {
 	l := g.Look
-	unnil(reflect.ValueOf(l))
+	restoreEmpty(reflect.ValueOf(l))
 	for name := range l.Own {
-		delete(r.unsaid, name)
+		delete(r.queryErrors, name)
 	}
 	maps.Copy(r.own, l.Own)
-	maps.Copy(r.unsaid, l.Unsaid)
+	maps.Copy(r.queryErrors, l.Unsaid)
 	maps.Copy(r.courses, l.Courses)
 	for _, e := range g.Events {
 		if _, known := r.started[e.Rollout]; !known && e.Rollout > 0 && r.frame != nil && r.frame.Rollout(e.Rollout) == nil {
@@ -140,19 +142,20 @@ func (r *recording) complete(g *glimpse) *sight.Look {
 			}
 		}
 	}
-	l.Own, l.Unsaid, l.Courses, l.Started = r.own, r.unsaid, r.courses, r.started
+	l.Own, l.Unsaid, l.Courses, l.Started = r.own, r.queryErrors, r.courses, r.started
 	return l
 }
 
-// unnil gives back the empty lists and maps that gob has dropped: in JSON they are never null.
-func unnil(v reflect.Value) {
+// restoreEmpty replaces nil slices and maps, which gob produces for empty ones, so that they are
+// not encoded as null in JSON.
+func restoreEmpty(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
-		unnil(v.Elem())
+		restoreEmpty(v.Elem())
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if f := v.Field(i); f.CanSet() {
-				unnil(f)
+				restoreEmpty(f)
 			}
 		}
 	case reflect.Slice:
@@ -160,7 +163,7 @@ func unnil(v reflect.Value) {
 			v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 		}
 		for i := range v.Len() {
-			unnil(v.Index(i))
+			restoreEmpty(v.Index(i))
 		}
 	case reflect.Map:
 		if v.IsNil() {
@@ -168,26 +171,26 @@ func unnil(v reflect.Value) {
 		}
 		for _, x := range v.Seq2() {
 			if x.Kind() == reflect.Pointer {
-				unnil(x)
+				restoreEmpty(x)
 			}
 		}
 	}
 }
 
-// end closes the file and says how to look at it. It returns what the command ends with, which is
-// verdict unless the file is not whole.
-func (r *recording) end(news io.Writer, verdict error) error {
+// end closes the file and prints how to view it. It returns the command's error, which is verdict
+// unless the recording is incomplete.
+func (r *recording) end(messages io.Writer, verdict error) error {
 	path := r.file.Name()
 	if err := errors.Join(r.err, r.recorder.Close(), r.file.Close()); err != nil {
-		if errors.Is(verdict, errBroken) { // that has been printed, and would silence this
+		if errors.Is(verdict, errRunsFailed) { // already printed, and it would suppress this error
 			verdict = nil
 		}
 		return errors.Join(verdict, fmt.Errorf("the recording %s is not whole: %w", path, err))
 	}
 	if r.frame == nil {
-		plain.Fprintf(news, "%s is empty: the run ended before the swarm was founded\n", path)
+		plain.Fprintf(messages, "%s is empty: the run ended before the swarm was founded\n", path)
 		return verdict
 	}
-	plain.Fprintf(news, "to look at this run: starling ui %s\n", human.ShellQuote(path))
+	plain.Fprintf(messages, "to look at this run: starling ui %s\n", human.ShellQuote(path))
 	return verdict
 }

@@ -11,30 +11,30 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// Kinds of events that only a simulated run has.
+// The event kinds that occur only in simulated runs.
 const (
 	kindFault   = "fault"
 	kindStory   = "story"
-	kindPromise = "promise" // that is broken
+	kindPromise = "promise" // an invariant violation
 )
 
-// A teller makes lines of the time line of what the simulator notes.
-type teller struct {
+// A noteConverter converts the simulator's notes to timeline events.
+type noteConverter struct {
 	firstOperator string
-	story         []scenario.Step // that are yet to be done
-	failed        string          // why the last try of a step failed: it is told once
+	story         []scenario.Step // the remaining steps
+	failed        string          // the last step error, to suppress repeats
 }
 
-func (t *teller) events(notes []netsim.Note) (out []sight.Event) {
+func (t *noteConverter) events(notes []netsim.Note) (out []sight.Event) {
 	for _, n := range notes {
 		e := sight.Event{Time: netsim.Start.Add(n.At).Truncate(time.Millisecond), Kind: kindFault, Mark: sight.Failed}
 		switch n.Kind {
 		case "fault":
-			e.Text, e.Member = faultWords(n.Text)
+			e.Text, e.Member = describeFault(n.Text)
 		case "fault-hits":
 			e.Text, e.Member = n.Machine+" falls "+n.Text, n.Machine
 		case "fault-over":
-			e.Text, e.Member = faultWords(n.Text)
+			e.Text, e.Member = describeFault(n.Text)
 			e.Text, e.Mark = e.Text+" is over", sight.Done
 		case "groups":
 			e.Text = "the network is cut into " + strings.NewReplacer("] [", " | ", " ", ", ", "[", "", "]", "").Replace(n.Text)
@@ -51,7 +51,7 @@ func (t *teller) events(notes []netsim.Note) (out []sight.Event) {
 				continue
 			}
 			t.failed, e.Kind, e.Member, e.Text = n.Text, kindStory, n.Machine, n.Machine+" cannot "+n.Text
-		default: // nodes tell of it
+		default: // the nodes report these events themselves
 			continue
 		}
 		out = append(out, e)
@@ -59,8 +59,9 @@ func (t *teller) events(notes []netsim.Note) (out []sight.Event) {
 	return out
 }
 
-// faultWords turns "power_cut [a b]" into "power cut of a, b", and names the machine if it is one.
-func faultWords(note string) (text, only string) {
+// describeFault turns "power_cut [a b]" into "power cut of a, b". If the note names exactly one
+// machine, it also returns that name.
+func describeFault(note string) (text, only string) {
 	key, list, _ := strings.Cut(note, " ")
 	text, names := strings.ReplaceAll(key, "_", " "), strings.Fields(strings.Trim(list, "[]"))
 	if len(names) == 0 {
@@ -72,8 +73,9 @@ func faultWords(note string) (text, only string) {
 	return text + " of " + strings.Join(names, ", "), only
 }
 
-// step adds to the key of an operator's next step what it is about. Other steps, those of a race, say that themselves.
-func (t *teller) step(by, note string) string {
+// step appends the release or the reason of the operator's next story step to note, which is the
+// step's key. Other notes, such as the commands of a race, already contain these details.
+func (t *noteConverter) step(by, note string) string {
 	t.failed = ""
 	i := slices.IndexFunc(t.story, func(s scenario.Step) bool {
 		key, _ := s.Action()

@@ -18,91 +18,94 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// A run's own process only asks its nodes; the parent makes frames of the answers, and writes the file.
-// They travel as gob, which nodes do not use: what package json keeps for its next caller would
-// spare a node a draw, and the run would be another.
+// The child process only queries its nodes. The parent converts the responses to frames and writes
+// the file. Snapshots are sent as gob, which nodes do not use. With JSON, the encoder's cached
+// state would save a node a random draw, and recording would change the run.
 
-// glimpseFile is the descriptor on which a child writes glimpses.
-const glimpseFile = 3
+// snapshotFD is the file descriptor to which a child writes snapshots.
+const snapshotFD = 3
 
-// Virtual time between two looks, but for each half second while something moves.
+// While something is changing, a snapshot is taken every half second of virtual time. Otherwise,
+// these intervals apply.
 const (
-	// stirLasts is how long a machine counts as moving after it has noted something.
-	stirLasts = 2 * time.Second
-	// openEvery holds while a rollout is open, and restEvery while none is.
+	// activeFor is how long a machine counts as changing after it has produced a note.
+	activeFor = 2 * time.Second
+	// openEvery is the interval while a rollout is open, and restEvery the interval otherwise.
 	openEvery, restEvery = 10 * time.Second, time.Minute
-	// maxAsked bounds the members that are asked in one look; the others are in the next.
-	maxAsked = 32
+	// maxQueried limits the members that are queried for one snapshot. The rest follow in the next.
+	maxQueried = 32
 )
 
-// atOnce has ended: an onlooker takes what a node knows by itself, and waits for nothing.
-var atOnce = func() context.Context {
+// cancelledCtx makes node queries return local state immediately, without network requests.
+var cancelledCtx = func() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx
 }()
 
-// A glimpse is what nodes have answered at one moment.
-type glimpse struct {
+// A snapshot holds the responses of the nodes at one moment.
+type snapshot struct {
 	Time time.Time
-	// Look is nil while nobody can be looked through. Its Own and Unsaid have only those who were asked now.
+	// Look is nil if no operator or voter is running. Its per-member maps contain only the members
+	// that were queried for this snapshot.
 	Look   *sight.Look
-	Events []node.Event  // of the node that is looked through
-	Notes  []netsim.Note // of the simulator
-	// Over says that the run has ended: nobody was asked.
+	Events []node.Event  // from the observed node
+	Notes  []netsim.Note // from the simulator
+	// Over marks the final snapshot, for which no node is queried.
 	Over bool
 }
 
-// An onlooker looks at a run from inside its process.
-type onlooker struct {
+// An observer takes snapshots of a run from inside the child process.
+type observer struct {
 	out    *gob.Encoder
-	err    error // the first of out; nothing is written after it
+	err    error // the first write error; nothing is written after it
 	laptop map[string]bool
-	known  map[string]*acquaintance
+	known  map[string]*machineState
 
-	through *node.Node // at the last look
-	event   uint64     // the number of its last event that was taken
-	last    time.Time  // of that look
-	due     time.Time  // of the next, if nothing stirs
-	stirred time.Time
-	notes   []netsim.Note // since the last look
+	source       *node.Node // the node that provided the last snapshot
+	event        uint64     // the number of the last event read from that node
+	last         time.Time  // time of the last snapshot
+	due          time.Time  // time of the next snapshot, unless something changes
+	lastActivity time.Time
+	notes        []netsim.Note // collected since the last snapshot
 }
 
-// An acquaintance is what an onlooker remembers of a machine.
-type acquaintance struct {
-	placed         bool
-	busy           bool // with a release, when it was last asked
-	node           *node.Node
-	asked, stirred time.Time
+// machineState is the observer's state for one machine.
+type machineState struct {
+	placed                    bool
+	busy                      bool // it was downloading when it was last queried
+	node                      *node.Node
+	lastQueried, lastActivity time.Time
 }
 
-func newOnlooker(s *scenario.Scenario, out io.Writer) *onlooker {
-	o := &onlooker{out: gob.NewEncoder(out), laptop: map[string]bool{}, known: map[string]*acquaintance{}}
+func newObserver(s *scenario.Scenario, out io.Writer) *observer {
+	o := &observer{out: gob.NewEncoder(out), laptop: map[string]bool{}, known: map[string]*machineState{}}
 	for _, m := range s.Machines() {
 		o.laptop[m.Name] = m.Kind == scenario.Operators
-		o.known[m.Name] = &acquaintance{placed: m.Kind == scenario.Robots && s.Fleet[m.Group].Place != scenario.Place{}}
+		o.known[m.Name] = &machineState{placed: m.Kind == scenario.Robots && s.Fleet[m.Group].Place != scenario.Place{}}
 	}
 	return o
 }
 
-// attach lets o watch a run. It returns done, with the errors of o.
-func (o *onlooker) attach(run *netsim.Options, done func() error) func() error {
+// attach hooks o into a run. It returns a wrapper of done that sends the final snapshot and
+// includes o's error.
+func (o *observer) attach(run *netsim.Options, done func() error) func() error {
 	said := run.Said
 	run.Watch, run.Said = o.watch, func(n netsim.Note) {
 		said(n)
-		o.stirred = time.Now()
+		o.lastActivity = time.Now()
 		if a := o.known[n.Machine]; a != nil {
-			a.stirred = o.stirred
+			a.lastActivity = o.lastActivity
 		}
 		o.notes = append(o.notes, n)
 	}
 	return func() error {
-		o.send(&glimpse{Time: time.Now(), Notes: o.notes, Over: true})
+		o.send(&snapshot{Time: time.Now(), Notes: o.notes, Over: true})
 		return errors.Join(o.err, done())
 	}
 }
 
-func (o *onlooker) send(g *glimpse) {
+func (o *observer) send(g *snapshot) {
 	if o.notes = nil; o.err != nil {
 		return
 	}
@@ -111,29 +114,30 @@ func (o *onlooker) send(g *glimpse) {
 	}
 }
 
-func (o *onlooker) watch(all []netsim.Watched) {
-	now, through := time.Now(), o.choose(all)
-	if through == o.through && now.Before(o.due) && now.Sub(o.stirred) > stirLasts {
+func (o *observer) watch(all []netsim.Watched) {
+	now, source := time.Now(), o.choose(all)
+	if source == o.source && now.Before(o.due) && now.Sub(o.lastActivity) > activeFor {
 		return
 	}
-	g := &glimpse{Time: now, Notes: o.notes}
+	g := &snapshot{Time: now, Notes: o.notes}
 	o.due = now.Add(restEvery)
-	if through != nil {
-		g.Look, g.Events = look(through, all), o.events(through)
+	if source != nil {
+		g.Look, g.Events = querySwarm(source, all), o.events(source)
 		every := restEvery
 		if len(g.Look.Status.Open()) > 0 {
 			every = openEvery
 		}
-		if o.due = now.Truncate(every).Add(every); o.ask(g.Look, all, now.Truncate(every)) {
+		if o.due = now.Truncate(every).Add(every); o.queryMembers(g.Look, all, now.Truncate(every)) {
 			o.due = now
 		}
 	}
-	o.through, o.last = through, now
+	o.source, o.last = source, now
 	o.send(g)
 }
 
-// choose is the node to look through: an operator's, else a voter's, and the same for as long as can be.
-func (o *onlooker) choose(all []netsim.Watched) (voter *node.Node) {
+// choose returns the node that provides the swarm view: an operator's node, or else a voter. It
+// prefers the previous voter.
+func (o *observer) choose(all []netsim.Watched) (voter *node.Node) {
 	for _, m := range all {
 		if m.Node == nil {
 			continue
@@ -142,16 +146,16 @@ func (o *onlooker) choose(all []netsim.Watched) (voter *node.Node) {
 		case v == nil:
 		case o.laptop[m.Name]:
 			return m.Node
-		case v.Votes() && (voter == nil || m.Node == o.through):
+		case v.Votes() && (voter == nil || m.Node == o.source):
 			voter = m.Node
 		}
 	}
 	return voter
 }
 
-// events are those that n has had since the last look.
-func (o *onlooker) events(n *node.Node) []node.Event {
-	same := n == o.through
+// events returns the events of n since the last snapshot.
+func (o *observer) events(n *node.Node) []node.Event {
+	same := n == o.source
 	if !same {
 		o.event = 0
 	}
@@ -162,9 +166,9 @@ func (o *onlooker) events(n *node.Node) []node.Event {
 	return slices.DeleteFunc(all, func(e node.Event) bool { return !same && !e.Time.After(o.last) })
 }
 
-// look asks n, and for the course of rollouts the voter that knows most. What is not answered is left out:
-// frames are whole without.
-func look(n *node.Node, all []netsim.Watched) *sight.Look {
+// querySwarm queries n for the swarm view, and an up-to-date voter for the progress of each
+// rollout. Failed queries are omitted, because frames are valid without them.
+func querySwarm(n *node.Node, all []netsim.Watched) *sight.Look {
 	l := &sight.Look{
 		Status: n.Status(), Nodes: n.Nodes(), Releases: n.Releases(), Simulated: true,
 		Courses: map[uint64]*node.Course{}, Own: map[string]*node.OwnView{}, Unsaid: map[string]string{},
@@ -186,7 +190,7 @@ func look(n *node.Node, all []netsim.Watched) *sight.Look {
 			if l.Courses[r.ID] != nil {
 				continue
 			}
-			if c, err := m.Node.Course(atOnce, r.ID); err == nil {
+			if c, err := m.Node.Course(cancelledCtx, r.ID); err == nil {
 				l.Courses[r.ID] = c
 			}
 		}
@@ -194,23 +198,24 @@ func look(n *node.Node, all []netsim.Watched) *sight.Look {
 	return l
 }
 
-// ask adds the own views of members that move, or were not asked in this round, the longest unasked first.
-// It reports whether the next half second will have more.
-func (o *onlooker) ask(l *sight.Look, all []netsim.Watched, round time.Time) (more bool) {
+// queryMembers adds the local views of the members that are changing or have not been queried in
+// this round, least recently queried first. It reports whether another snapshot is needed in half a
+// second.
+func (o *observer) queryMembers(l *sight.Look, all []netsim.Watched, round time.Time) (more bool) {
 	now := time.Now()
 	due := slices.DeleteFunc(slices.Clone(all), func(m netsim.Watched) bool {
 		a := o.known[m.Name]
-		return m.Node == a.node && (m.Node == nil || !a.busy && !a.stirred.After(a.asked) && !a.asked.Before(round))
+		return m.Node == a.node && (m.Node == nil || !a.busy && !a.lastActivity.After(a.lastQueried) && !a.lastQueried.Before(round))
 	})
-	slices.SortStableFunc(due, func(a, b netsim.Watched) int { return o.known[a.Name].asked.Compare(o.known[b.Name].asked) })
-	for _, m := range due[:min(len(due), maxAsked)] {
+	slices.SortStableFunc(due, func(a, b netsim.Watched) int { return o.known[a.Name].lastQueried.Compare(o.known[b.Name].lastQueried) })
+	for _, m := range due[:min(len(due), maxQueried)] {
 		a := o.known[m.Name]
-		a.node, a.asked, a.busy = m.Node, now, false
+		a.node, a.lastQueried, a.busy = m.Node, now, false
 		if m.Node == nil {
 			l.Unsaid[m.Name] = m.Name + " is off"
 			continue
 		}
-		own, err := m.Node.Own(atOnce, "")
+		own, err := m.Node.Own(cancelledCtx, "")
 		if err != nil {
 			l.Unsaid[m.Name] = err.Error()
 			continue
@@ -218,13 +223,13 @@ func (o *onlooker) ask(l *sight.Look, all []netsim.Watched, round time.Time) (mo
 		if a.placed = a.placed || m.Place != (scenario.Point{}); a.placed {
 			own.Metrics = withPlace(own.Metrics, m.Place)
 		}
-		l.Own[m.Name], a.busy = own, fetches(own)
+		l.Own[m.Name], a.busy = own, isDownloading(own)
 		more = more || a.busy
 	}
-	return more || len(due) > maxAsked
+	return more || len(due) > maxQueried
 }
 
-// withPlace adds a place as a robot would report it, to a tenth of a metre.
+// withPlace adds the position metrics that a real robot would report, rounded to 0.1 m.
 func withPlace(all []node.MetricView, p scenario.Point) []node.MetricView {
 	all = slices.DeleteFunc(slices.Clone(all), func(m node.MetricView) bool { return m.Name == "position_x_m" || m.Name == "position_y_m" })
 	all = append(all, node.MetricView{Name: "position_x_m", Value: math.Round(10*p.X) / 10}, node.MetricView{Name: "position_y_m", Value: math.Round(10*p.Y) / 10})
@@ -232,8 +237,9 @@ func withPlace(all []node.MetricView, p scenario.Point) []node.MetricView {
 	return all
 }
 
-// fetches reports whether pieces come to a member: all else that it does, it notes.
-func fetches(own *node.OwnView) bool {
+// isDownloading reports whether a member is receiving pieces. Downloading is the only activity that
+// produces no notes.
+func isDownloading(own *node.OwnView) bool {
 	return slices.ContainsFunc(own.Programs, func(p node.OwnProgram) bool { return p.Phase == member.Fetching.String() }) &&
 		slices.ContainsFunc(own.Links, func(l node.OwnLink) bool { return l.Down > 0 })
 }

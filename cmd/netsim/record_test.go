@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// morning has all that a recording tells of.
+// morning is a scenario with every kind of event that a recording contains.
 const morning = `
 name: morning
 about: Four carts get a release; then the laptop leaves, and all lose their power.
@@ -42,7 +42,7 @@ func morningFiles(t *testing.T) (scenario, rec string) {
 	return scenario, filepath.Join(dir, "morning.rec")
 }
 
-// readBack fails unless the recording is whole.
+// readBack reads a recording and fails the test if it is incomplete.
 func readBack(t *testing.T, path string) *sight.History {
 	f, err := os.Open(path)
 	require.NoError(t, err)
@@ -112,8 +112,8 @@ func TestARecordingIsOpenedAndSearched(t *testing.T) {
 	require.Less(t, resting, 3, "frames in a minute in which nothing happens")
 }
 
-// A look that leaves a trace fails this with every seed. If only some fail, the run has come to
-// depend on where its objects lie in memory: see exact.Aside.
+// If taking a snapshot has a side effect, this test fails for every seed. If only some seeds fail,
+// the run depends on the memory addresses of its objects; see exact.Aside.
 func TestARecordedRunIsTheSameRun(t *testing.T) {
 	e := exactEngine(t)
 	path, file := morningFiles(t)
@@ -172,8 +172,8 @@ func TestARecordingThatIsNotWholeIsAnError(t *testing.T) {
 	require.NoError(t, err)
 	r, err := newRecording(rec, s.Scenario)
 	require.NoError(t, err)
-	require.NoError(t, r.file.Close()) // it takes no more
-	err = r.end(&printer{}, errBroken)
+	require.NoError(t, r.file.Close()) // makes further writes fail
+	err = r.end(&printer{}, errRunsFailed)
 	require.ErrorContains(t, err, "is not whole")
-	require.NotErrorIs(t, err, errBroken, "or nothing would be printed")
+	require.NotErrorIs(t, err, errRunsFailed, "or nothing would be printed")
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/netsim"
 )
 
-// rehearseOptions are the flags of rehearse.
+// rehearseOptions holds the flags of the rehearse command.
 type rehearseOptions struct {
 	plan, release, swarm, out, html, forecast string
 	seed                                      uint64
@@ -71,10 +71,10 @@ func (o *rehearseOptions) run(cmd *cobra.Command) error {
 	}
 	sub, err := netsim.OpenSubject(o.plan, o.release)
 	if err != nil {
-		return refused(err)
+		return asUsageError(err)
 	}
 	var key ed25519.PrivateKey
-	if o.out != "" { // before hours of simulation, not after
+	if o.out != "" { // fail before hours of simulation
 		if key, err = o.signer(sub); err != nil {
 			return err
 		}
@@ -85,9 +85,9 @@ func (o *rehearseOptions) run(cmd *cobra.Command) error {
 	}
 	c, err := netsim.Rehearsal(s.Scenario, sub.Plan, sub.Release)
 	if err != nil {
-		return refused(err)
+		return asUsageError(err)
 	}
-	if err := errors.Join(writable(o.out, o.html, o.forecast), spares(o.forecast, o.plan, o.release, o.swarm)); err != nil {
+	if err := errors.Join(checkWritable(o.out, o.html, o.forecast), checkNotInput(o.forecast, o.plan, o.release, o.swarm)); err != nil {
 		return err
 	}
 	if o.seed, err = startSeed(cmd, o.seed, c.Seed); err != nil {
@@ -98,7 +98,7 @@ func (o *rehearseOptions) run(cmd *cobra.Command) error {
 		return err
 	}
 	p := newProgress(cmd.ErrOrStderr(), o.runs, o.verbose, o.asJSON)
-	reports, err := e.series(cmd.Context(), s.with(c), runOptions{seed: o.seed, plan: sub.Sealed}, o.runs, p, o.again())
+	reports, err := e.series(cmd.Context(), s.with(c), runOptions{seed: o.seed, plan: sub.Sealed}, o.runs, p, o.replayCommand())
 	if err != nil {
 		return err
 	}
@@ -119,16 +119,16 @@ func (o *rehearseOptions) run(cmd *cobra.Command) error {
 	return o.sign(cmd, sub, key, netsim.NewSeries(reports))
 }
 
-// refused makes a mistake on the command line of what cannot be rehearsed.
-func refused(err error) error {
+// asUsageError converts an error about invalid rehearsal inputs to a usageError.
+func asUsageError(err error) error {
 	if errors.Is(err, netsim.ErrRehearsal) || errors.Is(err, fs.ErrNotExist) {
-		return usage{err}
+		return usageError{err}
 	}
 	return err
 }
 
-// again is the command that rehearses one seed again, without the seed.
-func (o *rehearseOptions) again() string {
+// replayCommand returns the command line that repeats one run, without the --seed flag.
+func (o *rehearseOptions) replayCommand() string {
 	return fmt.Sprintf("netsim rehearse --plan %s --release %s --swarm %s --runs 1", human.ShellQuote(o.plan), human.ShellQuote(o.release), human.ShellQuote(o.swarm))
 }
 
@@ -147,7 +147,7 @@ func orNone(s string) string {
 	return s
 }
 
-// signer opens the operator's key, and makes sure that it may sign reports.
+// signer decrypts the operator's key and checks that it is authorised to sign reports.
 func (o *rehearseOptions) signer(sub *netsim.Subject) (ed25519.PrivateKey, error) {
 	key, err := o.keys.open()
 	if err != nil {
@@ -159,7 +159,7 @@ func (o *rehearseOptions) signer(sub *netsim.Subject) (ed25519.PrivateKey, error
 	return key, nil
 }
 
-// sign writes a report that opens the plan's sim stage, and all runs beside it.
+// sign writes the signed report that satisfies the plan's sim stage, and a JSON file with all runs.
 func (o *rehearseOptions) sign(cmd *cobra.Command, sub *netsim.Subject, key ed25519.PrivateKey, s *netsim.Series) error {
 	report, details, err := sub.Sign(s, key)
 	if err != nil {

@@ -15,24 +15,24 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// writeForecast writes how the runs of a rehearsal went, those that went wrong too.
-func writeForecast(news io.Writer, path string, sub *netsim.Subject, reports []*netsim.Report) error {
+// writeForecast writes a forecast from all runs of a rehearsal, including the failed ones.
+func writeForecast(messages io.Writer, path string, sub *netsim.Subject, reports []*netsim.Report) error {
 	sealed, err := envelope.Decode(sub.Sealed, envelope.Plan)
 	if err != nil {
 		return err
 	}
 	release := scenario.Release{Component: sub.Plan.Component, Version: sub.Release.Version}
-	var runs []ascent
+	var runs []adoptionCurve
 	for _, r := range reports {
-		if a, ok := ascentOf(r, string(release.Ref()), sub.Plan.Sim || sub.Plan.HIL); ok {
+		if a, ok := adoptionCurveOf(r, string(release.Ref()), sub.Plan.Sim || sub.Plan.HIL); ok {
 			runs = append(runs, a)
 		}
 	}
 	if len(runs) == 0 {
-		_, err := plain.Fprintf(news, "%s is not written: the rollout got under way in no run\n", path)
+		_, err := plain.Fprintf(messages, "%s is not written: the rollout got under way in no run\n", path)
 		return err
 	}
-	// Rollouts name a plan by what is signed, whoever has signed it.
+	// Rollouts identify a plan by the digest of its signed content, without the signatures.
 	data, err := json.Marshal(sight.Forecast{Schema: sight.ForecastSchema, Plan: sealed.Digest().String(), Runs: len(runs), Points: bands(runs)})
 	if err != nil {
 		return err
@@ -40,18 +40,19 @@ func writeForecast(news io.Writer, path string, sub *netsim.Subject, reports []*
 	if err := writeFile(path, append(data, '\n')); err != nil {
 		return err
 	}
-	_, err = plain.Fprintf(news, "to hold the rollout against these runs: starling ui --forecast %s\n", human.ShellQuote(path))
+	_, err = plain.Fprintf(messages, "to hold the rollout against these runs: starling ui --forecast %s\n", human.ShellQuote(path))
 	return err
 }
 
-// An ascent is the share of robots that run a release in one run, from each of its times on.
-type ascent []foothold
+// An adoptionCurve is a step function of the fraction of robots that run a release during one run.
+type adoptionCurve []curvePoint
 
-type foothold struct{ seconds, share float64 }
+type curvePoint struct{ seconds, share float64 }
 
-// ascentOf counts from the start of the release's rollout or, if that waits for reports, from when it has them:
-// how long people take to bring these is not rehearsed. It is not ok if it never came that far.
-func ascentOf(r *netsim.Report, release string, waits bool) (a ascent, ok bool) {
+// adoptionCurveOf returns the curve of a release. Time is measured from the start of the rollout.
+// If the rollout waits for reports, it is measured from their arrival, because a rehearsal does not
+// model how long people take to submit them. ok is false if the rollout never got that far.
+func adoptionCurveOf(r *netsim.Report, release string, waits bool) (a adoptionCurve, ok bool) {
 	i := slices.IndexFunc(r.Rollouts, func(x netsim.RolloutResult) bool { return x.Release == release })
 	if i < 0 {
 		return nil, false
@@ -64,18 +65,18 @@ func ascentOf(r *netsim.Report, release string, waits bool) (a ascent, ok bool) 
 		return nil, false
 	}
 	robots := 1
-	for _, c := range r.Completion { // all of them, as a rollout counts: also those that it has no variant for
+	for _, c := range r.Completion { // like a rollout, count the robots without a variant too
 		robots = max(robots, c.For)
 	}
 	for _, p := range r.Curve {
 		if p.Release == release {
-			a = append(a, foothold{max(0, p.At-steps[first].At), float64(p.Robots) / float64(robots)})
+			a = append(a, curvePoint{max(0, p.At-steps[first].At), float64(p.Robots) / float64(robots)})
 		}
 	}
 	return a, true
 }
 
-func (a ascent) at(seconds float64) (share float64) {
+func (a adoptionCurve) at(seconds float64) (share float64) {
 	for _, f := range a {
 		if f.seconds <= seconds {
 			share = f.share
@@ -84,8 +85,9 @@ func (a ascent) at(seconds float64) (share float64) {
 	return share
 }
 
-// bands are at even steps of whole tenths of a second, up to the last change in any run.
-func bands(runs []ascent) (out []sight.Band) {
+// bands returns the 10th, 50th and 90th percentiles of the curves, up to the last change in any
+// run. The points are evenly spaced at a multiple of 0.1 s.
+func bands(runs []adoptionCurve) (out []sight.Band) {
 	last := 1.0
 	for _, a := range runs {
 		if len(a) > 0 {

@@ -15,29 +15,29 @@ func TestAForecastCountsFromTheResultThatWasWaitedFor(t *testing.T) {
 		Completion: []netsim.Completion{{Release: "1.0", For: 4}, {Release: "1.1", For: 2}},
 		Curve:      []netsim.CurvePoint{{At: 9, Release: "1.0", Robots: 4}, {At: 120, Release: "1.1", Robots: 1}, {At: 130, Release: "1.1", Robots: 2}},
 	}
-	a, ok := ascentOf(r, "1.1", true)
+	a, ok := adoptionCurveOf(r, "1.1", true)
 	require.True(t, ok)
-	require.Equal(t, ascent{{10, 0.25}, {20, 0.5}}, a)
-	a, _ = ascentOf(r, "1.1", false)
-	require.Equal(t, ascent{{20, 0.25}, {30, 0.5}}, a)
+	require.Equal(t, adoptionCurve{{10, 0.25}, {20, 0.5}}, a)
+	a, _ = adoptionCurveOf(r, "1.1", false)
+	require.Equal(t, adoptionCurve{{20, 0.25}, {30, 0.5}}, a)
 
 	r.Rollouts[0].Steps = r.Rollouts[0].Steps[:1]
-	_, ok = ascentOf(r, "1.1", true)
+	_, ok = adoptionCurveOf(r, "1.1", true)
 	require.False(t, ok, "it still waits")
-	_, ok = ascentOf(&netsim.Report{Died: "out of luck"}, "1.1", true)
+	_, ok = adoptionCurveOf(&netsim.Report{Died: "out of luck"}, "1.1", true)
 	require.False(t, ok)
 }
 
 func TestBands(t *testing.T) {
 	for _, unit := range []float64{0.01, 1, 1.99, 86400} {
-		var runs []ascent
+		var runs []adoptionCurve
 		for i := 1; i <= 10; i++ {
-			runs = append(runs, ascent{{float64(i) * unit, 1}})
+			runs = append(runs, adoptionCurve{{float64(i) * unit, 1}})
 		}
 		all := bands(runs)
 		require.LessOrEqual(t, len(all), sight.MaxForecastPoints, unit)
 		require.Equal(t, 1.0, all[len(all)-1].Low, unit)
-		for _, b := range all { // two runs of ten lift the top, six the middle, all the bottom
+		for _, b := range all { // High rises after two of ten runs, Median after six, Low after all
 			require.Equal(t, []bool{b.Seconds >= 2*unit, b.Seconds >= 6*unit, b.Seconds >= 10*unit}, []bool{b.High == 1, b.Median == 1, b.Low == 1}, "%v: %v", unit, b)
 		}
 	}

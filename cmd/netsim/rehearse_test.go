@@ -20,8 +20,7 @@ import (
 	"github.com/starling-swarm/starling/netsim"
 )
 
-// An operatorFiles is what an operator has: a swarm's directory with the key, a plan and
-// a release.
+// operatorFiles holds an operator's inputs: a swarm directory with the key, a plan and a release.
 type operatorFiles struct {
 	home, plan, star string
 	root             manifest.Digest
@@ -31,7 +30,7 @@ type operatorFiles struct {
 
 const secret = "correct horse"
 
-// newOperatorFiles signs a release and a quick plan for it.
+// newOperatorFiles signs a release and a short plan for it.
 func newOperatorFiles(t *testing.T) *operatorFiles {
 	dir := t.TempDir()
 	d := &operatorFiles{home: filepath.Join(dir, "home"), plan: filepath.Join(dir, "app.plan"), star: filepath.Join(dir, "app.star")}
@@ -81,7 +80,7 @@ func (d *operatorFiles) args(more ...string) []string {
 	return append([]string{"rehearse", "--plan", d.plan, "--release", d.star, "--dir", d.home, "--runs", "2"}, more...)
 }
 
-// An operator rehearses a plan, and gets a report that their trust root accepts.
+// A rehearsal produces a report that the operator's trust root accepts.
 func TestRehearse(t *testing.T) {
 	t.Setenv("STARLING_PASSPHRASE", secret)
 	d, out := newOperatorFiles(t), filepath.Join(t.TempDir(), "sim.report")
@@ -109,7 +108,7 @@ func TestRehearse(t *testing.T) {
 	require.Contains(t, s.Runs[1].Replay, "netsim rehearse --plan")
 }
 
-// What did not go well, or cannot be vouched for, is not signed.
+// A failed or unverifiable rehearsal is not signed.
 func TestRehearseSignsNothing(t *testing.T) {
 	t.Setenv("STARLING_PASSPHRASE", secret)
 	d, out, path := newOperatorFiles(t), filepath.Join(t.TempDir(), "sim.report"), file(t)

@@ -49,19 +49,19 @@ packet; if two are not, the first event in which they differ is shown.`,
 	return cmd
 }
 
-// A replayResult is what came of running a scenario again and again, for tools.
+// replayResult is the output of "netsim replay --json".
 type replayResult struct {
 	Scenario string   `json:"scenario"`
 	Seed     uint64   `json:"seed"`
 	Runs     int      `json:"runs"`
-	Equal    int      `json:"equal"`  // to the first, it included
-	Digest   string   `json:"digest"` // of the first
-	Exact    bool     `json:"exact"`  // the program is built for it, and all runs are equal
-	Differ   []string `json:"differ"` // where others part from the first
+	Equal    int      `json:"equal"`  // runs equal to the first, including the first
+	Digest   string   `json:"digest"` // digest of the first run
+	Exact    bool     `json:"exact"`  // the runtime is deterministic and all runs are equal
+	Differ   []string `json:"differ"` // where each other run diverges from the first
 }
 
-// replay compares runs; the traces of the first and of those that differ from it are
-// looked at.
+// replay runs s repeatedly with one seed. For each run whose digest differs from the first, it
+// compares the traces.
 func (e *engine) replay(cmd *cobra.Command, s source, seed uint64, times int, asJSON bool) error {
 	dir, remove, err := tempDir()
 	if err != nil {
@@ -69,7 +69,7 @@ func (e *engine) replay(cmd *cobra.Command, s source, seed uint64, times int, as
 	}
 	defer remove()
 	trace := func(i int) string { return filepath.Join(dir, fmt.Sprintf("trace.%04d", i)) }
-	reports, err := e.many(times, func(i int) (*netsim.Report, error) {
+	reports, err := e.runAll(times, func(i int) (*netsim.Report, error) {
 		return e.run(cmd.Context(), s, runOptions{seed: seed, trace: trace(i)})
 	})
 	if err != nil {
@@ -92,7 +92,7 @@ func (e *engine) replay(cmd *cobra.Command, s source, seed uint64, times int, as
 		return err
 	}
 	if out.Equal < times {
-		return errBroken
+		return errRunsFailed
 	}
 	return nil
 }

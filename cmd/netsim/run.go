@@ -52,7 +52,7 @@ operator's laptop sees it, or a deciding robot while that is off, with faults an
 			if runs > 1 && record != "" {
 				return usagef("--record is for one run: choose its --seed")
 			}
-			if err := errors.Join(writable(html, record), spares(record, args[0])); err != nil {
+			if err := errors.Join(checkWritable(html, record), checkNotInput(record, args[0])); err != nil {
 				return err
 			}
 			if o.seed, err = startSeed(cmd, o.seed, s.Seed); err != nil {
@@ -73,10 +73,10 @@ operator's laptop sees it, or a deciding robot while that is off, with faults an
 			if err != nil {
 				return err
 			}
-			var unadvised error
+			var adviseErr error
 			if advise {
-				if unadvised = e.advise(cmd.Context(), s, reports[0], cmd.ErrOrStderr()); unadvised != nil {
-					reports[0].Tried = nil // not confirmed; the run itself is still worth its report
+				if adviseErr = e.advise(cmd.Context(), s, reports[0], cmd.ErrOrStderr()); adviseErr != nil {
+					reports[0].Tried = nil // drop the unconfirmed advice, but still report the run
 				}
 			}
 			if html != "" {
@@ -84,7 +84,7 @@ operator's laptop sees it, or a deciding robot while that is off, with faults an
 					return err
 				}
 			}
-			return cmp.Or(unadvised, show(cmd.OutOrStdout(), reports, asJSON))
+			return cmp.Or(adviseErr, show(cmd.OutOrStdout(), reports, asJSON))
 		},
 	}
 	f := cmd.Flags()
@@ -102,20 +102,20 @@ operator's laptop sees it, or a deciding robot while that is off, with faults an
 	return cmd
 }
 
-// series runs s with o.seed and the seeds after it. A run of several that dies is one
-// that went wrong; a single one that dies is an error. command is what replays a run,
-// without its seed.
+// series runs s with consecutive seeds, starting at o.seed. A crash counts as a failed run if there
+// are several runs, and is an error if there is only one. command is the command line that replays
+// a run, without the --seed flag.
 func (e *engine) series(ctx context.Context, s source, o runOptions, runs int, p *progress, command string) ([]*netsim.Report, error) {
-	p.warn(e.loose)
+	p.warn(e.inexact)
 	defer p.end()
-	return e.many(runs, func(i int) (*netsim.Report, error) {
+	return e.runAll(runs, func(i int) (*netsim.Report, error) {
 		one := o
 		one.seed += uint64(i)
 		if runs == 1 {
-			one.said, one.beat = p.note, p.beat
+			one.onNote, one.onProgress = p.note, p.beat
 		}
 		r, err := e.run(ctx, s, one)
-		var f *failure
+		var f *crashError
 		if runs > 1 && errors.As(err, &f) {
 			r, err = &netsim.Report{Schema: netsim.ReportSchema, Scenario: s.Name, Seed: one.seed, Died: f.Error()}, nil
 		}
@@ -131,19 +131,19 @@ func (e *engine) series(ctx context.Context, s source, o runOptions, runs int, p
 	})
 }
 
-// many does n runs, as many at once as the engine has room for, and returns their
-// reports in order.
-func (e *engine) many(n int, one func(i int) (*netsim.Report, error)) ([]*netsim.Report, error) {
+// runAll performs n runs concurrently, limited by the engine's slots, and returns their reports in
+// order.
+func (e *engine) runAll(n int, one func(i int) (*netsim.Report, error)) ([]*netsim.Report, error) {
 	reports, errs := make([]*netsim.Report, n), make([]error, n)
 	var wg sync.WaitGroup
 	for i := range n {
 		wg.Go(func() { reports[i], errs[i] = one(i) })
 	}
 	wg.Wait()
-	for _, err := range errs { // one is enough: an interrupt ends all in the same way
-		var f *failure
+	for _, err := range errs { // the first error suffices: an interrupt fails all runs alike
+		var f *crashError
 		if errors.As(err, &f) {
-			return nil, fmt.Errorf("%w%s", f, f.lastWords())
+			return nil, fmt.Errorf("%w%s", f, f.stderrExcerpt())
 		}
 		if err != nil {
 			return nil, err
@@ -152,7 +152,7 @@ func (e *engine) many(n int, one func(i int) (*netsim.Report, error)) ([]*netsim
 	return reports, nil
 }
 
-// show prints the reports and says whether all went well.
+// show prints the reports. It returns errRunsFailed if any run failed.
 func show(out io.Writer, reports []*netsim.Report, asJSON bool) error {
 	var err error
 	switch {
@@ -168,7 +168,7 @@ func show(out io.Writer, reports []*netsim.Report, asJSON bool) error {
 	}
 	for _, r := range reports {
 		if !r.OK() {
-			return errBroken
+			return errRunsFailed
 		}
 	}
 	return nil

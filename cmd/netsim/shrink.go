@@ -35,7 +35,7 @@ without the time, nothing could come.`,
 			if budget <= 0 {
 				return usagef("--for %s: want a time above 0", budget)
 			}
-			if err := writable(out); err != nil {
+			if err := checkWritable(out); err != nil {
 				return err
 			}
 			if seed, err = startSeed(cmd, seed, s.Seed); err != nil {
@@ -45,7 +45,7 @@ without the time, nothing could come.`,
 			if err != nil {
 				return err
 			}
-			h := &shrinker{e: e, from: s, seed: seed, end: time.Now().Add(budget), say: func(format string, a ...any) {
+			h := &shrinker{e: e, from: s, seed: seed, end: time.Now().Add(budget), logf: func(format string, a ...any) {
 				fmt.Fprintf(cmd.ErrOrStderr(), format+"\n", a...)
 			}}
 			small, stopped := h.shrink(cmd.Context())
@@ -69,26 +69,27 @@ without the time, nothing could come.`,
 	return cmd
 }
 
-// A shrinker looks for a smaller scenario with the same failure.
+// A shrinker searches for a smaller scenario with the same failure.
 type shrinker struct {
 	e     *engine
 	from  source
 	seed  uint64
 	end   time.Time
-	say   func(format string, args ...any)
-	kind  string        // of the failure
-	unmet bool          // no promise was broken: something expected did not come
-	once  time.Duration // real time that one run of the first scenario took
+	logf  func(format string, args ...any)
+	kind  string        // identifies the failure to preserve
+	unmet bool          // the failure is an unmet expectation, not an invariant violation
+	once  time.Duration // wall-clock duration of the first run
 	tried int
 }
 
-// shrink takes the first smaller scenario that still fails, again and again. If ctx ends it
-// returns the smallest so far with the error; nil if it knows of none that fails.
+// shrink repeatedly replaces the scenario with the first smaller one that still fails. If ctx ends,
+// it returns the smallest failing scenario so far together with the error. The scenario is nil if
+// no failing one is known.
 func (h *shrinker) shrink(ctx context.Context) (*scenario.Scenario, error) {
 	s := h.from.Replay(h.seed)
 	began := time.Now()
 	var err error
-	h.kind, h.unmet, err = h.fails(ctx, s)
+	h.kind, h.unmet, err = h.classify(ctx, s)
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
@@ -98,29 +99,29 @@ func (h *shrinker) shrink(ctx context.Context) (*scenario.Scenario, error) {
 		return nil, usagef("%s with seed %d goes well: there is nothing to shrink", s.Name, h.seed)
 	}
 	h.once = time.Since(began)
-	h.say("fails: %s; %s", h.kind, sizeOf(s))
+	h.logf("fails: %s; %s", h.kind, sizeOf(s))
 	inTime, cancel := context.WithDeadline(ctx, h.end)
 	defer cancel()
 	for {
 		smaller := h.step(inTime, s)
 		if smaller == nil {
-			h.say("%d candidates tried", h.tried)
+			h.logf("%d candidates tried", h.tried)
 			return s, ctx.Err()
 		}
 		s = smaller
-		h.say("still fails: %s", sizeOf(s))
+		h.logf("still fails: %s", sizeOf(s))
 	}
 }
 
-// step tries the candidates, as many at once as there is room for, and returns the
-// first in their order that fails alike; nil if none does or the time is over.
+// step runs the candidates in parallel batches and returns the first, in candidate order, that
+// fails in the same way. It returns nil if there is none or ctx has ended.
 func (h *shrinker) step(ctx context.Context, s *scenario.Scenario) *scenario.Scenario {
 	var batch []*scenario.Scenario
 	try := func() *scenario.Scenario {
 		kinds := make(chan int, len(batch))
 		for i, c := range batch {
 			go func() {
-				if kind, _, err := h.fails(ctx, c); err == nil && kind == h.kind {
+				if kind, _, err := h.classify(ctx, c); err == nil && kind == h.kind {
 					kinds <- i
 				} else {
 					kinds <- len(batch)
@@ -155,17 +156,16 @@ func (h *shrinker) step(ctx context.Context, s *scenario.Scenario) *scenario.Sce
 	return try()
 }
 
-// fails is the kind of s's failure: the invariant that was broken first, what was
-// expected and how the story ended without it, or how the simulation died; empty if all
-// went well. unmet says that it is only something expected that did not come. An error is
-// why s could not be run at all.
-func (h *shrinker) fails(ctx context.Context, s *scenario.Scenario) (kind string, unmet bool, err error) {
-	var budget time.Duration // the first run has none
+// classify runs s and returns the kind of its failure, or "" if it passes. The kind is the first
+// violated invariant, an unmet expectation together with how the story ended, or the crash message.
+// unmet reports that only expectations failed. err is set if s could not be run at all.
+func (h *shrinker) classify(ctx context.Context, s *scenario.Scenario) (kind string, unmet bool, err error) {
+	var budget time.Duration // the first run has no limit
 	if h.once > 0 {
 		budget = max(10*h.once, time.Minute)
 	}
 	r, err := h.e.run(ctx, h.from.with(s), runOptions{seed: h.seed, budget: budget})
-	var died *failure
+	var died *crashError
 	switch {
 	case ctx.Err() != nil:
 		return "", false, nil

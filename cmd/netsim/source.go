@@ -15,15 +15,15 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// A source is a scenario and where it came from.
+// A source is a scenario and its origin.
 type source struct {
 	*scenario.Scenario
-	name     string // as it was asked for: a file, or one of the library
-	files    fs.FS  // what stands beside it; nil if it is of the library
-	sameName bool   // another that is run with it has the same name inside
+	name     string // the command-line argument: a path or a library name
+	files    fs.FS  // the scenario's directory; nil for a library scenario
+	sameName bool   // another scenario in the same sweep has the same Name
 }
 
-// open reads a scenario: a file, or one of the library by name.
+// open reads a scenario from a file, or from the library if the file does not exist.
 func open(name string) (source, error) {
 	data, err := bounded.ReadFile(name, "a scenario", yamlfile.MaxBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -34,7 +34,7 @@ func open(name string) (source, error) {
 		return source{Scenario: s, name: name}, nil
 	}
 	if err != nil {
-		return source{}, usage{err}
+		return source{}, usageError{err}
 	}
 	s, err := scenario.Parse(name, data)
 	if err != nil {
@@ -47,16 +47,16 @@ func open(name string) (source, error) {
 	return source{Scenario: s, name: name, files: files}, nil
 }
 
-// maxUnasked bounds the machines of scenarios that are run though nobody named them:
-// a hundred take minutes each.
-const maxUnasked = 60
+// maxDefaultMachines limits the size of the library scenarios that a sweep runs by default. A run
+// with a hundred machines takes minutes.
+const maxDefaultMachines = 60
 
-// chosen are scenarios by name or file, or those of the library that this build can
-// run, but for large swarms.
-func chosen(args []string) (list []source, err error) {
+// selectScenarios opens the scenarios that args names. Without arguments, it returns the library
+// scenarios that this build supports, except for large swarms.
+func selectScenarios(args []string) (list []source, err error) {
 	if len(args) == 0 {
 		for _, e := range scenario.Library() {
-			if len(netsim.Unsupported(e.Scenario)) == 0 && len(e.Scenario.Machines()) <= maxUnasked { // "run" says what is missing
+			if len(netsim.Unsupported(e.Scenario)) == 0 && len(e.Scenario.Machines()) <= maxDefaultMachines { // "netsim run" explains why a scenario is unsupported
 				list = append(list, source{Scenario: e.Scenario, name: e.Name})
 			}
 		}
@@ -65,7 +65,7 @@ func chosen(args []string) (list []source, err error) {
 	names := map[string]int{}
 	for _, a := range args {
 		if slices.ContainsFunc(list, func(s source) bool { return s.name == a }) {
-			continue // asked for twice
+			continue // duplicate argument
 		}
 		s, err := open(a)
 		if err != nil {
@@ -80,7 +80,7 @@ func chosen(args []string) (list []source, err error) {
 	return list, nil
 }
 
-// label tells s from others that are run with it.
+// label returns a name that distinguishes s from the other scenarios in a sweep.
 func (s source) label() string {
 	if s.sameName {
 		return s.name
@@ -88,9 +88,9 @@ func (s source) label() string {
 	return s.Name
 }
 
-// traces copies the files that s names into a directory, so that a run sees them under
-// the same short name wherever they are.
-func (s source) traces(dir string) error {
+// copyTraces copies the trace files of s into dir, so that a run sees the same relative paths
+// wherever the originals are.
+func (s source) copyTraces(dir string) error {
 	for i := range s.Fleet {
 		name := s.Fleet[i].Mobility.Trace
 		if name == "" {
@@ -105,7 +105,7 @@ func (s source) traces(dir string) error {
 		}
 		data, err := bounded.Read(f, name, "a mobility trace", scenario.MaxTraceBytes)
 		if err = errors.Join(err, f.Close()); err != nil {
-			return usage{err}
+			return usageError{err}
 		}
 		to := filepath.Join(dir, filepath.FromSlash(name))
 		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
@@ -118,13 +118,13 @@ func (s source) traces(dir string) error {
 	return nil
 }
 
-// with is s with another scenario in place of its own.
+// with returns a copy of s that holds the scenario c.
 func (s source) with(c *scenario.Scenario) source {
 	s.Scenario = c
 	return s
 }
 
-// startSeed is the first seed of runs: --seed, or the scenario's own.
+// startSeed returns the first seed: the value of --seed, or else the scenario's seed.
 func startSeed(cmd *cobra.Command, given, own uint64) (uint64, error) {
 	switch {
 	case given != 0:

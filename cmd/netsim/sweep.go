@@ -36,14 +36,14 @@ Ctrl-C, counts the runs that came to an end.`,
   netsim sweep split-brain demo --for 2h --save failures
   netsim sweep --for 8h --seed 1000 --json > night.json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := sweepable(seeds, lasts, first); err != nil {
+			if err := validateSweepFlags(seeds, lasts, first); err != nil {
 				return err
 			}
-			list, err := chosen(args)
+			list, err := selectScenarios(args)
 			if err != nil {
 				return err
 			}
-			if save != "" { // before hours of runs, not after
+			if save != "" { // fail before hours of runs
 				if err := makeDir(save); err != nil {
 					return usagef("--save: %w", err)
 				}
@@ -68,7 +68,7 @@ Ctrl-C, counts the runs that came to an end.`,
 			if asJSON {
 				w.out = io.Discard
 			}
-			w.p.warn(e.loose)
+			w.p.warn(e.inexact)
 			err = w.run(ctx, list, first, seeds)
 			if errors.Is(err, errTimeOver) {
 				err = nil
@@ -92,11 +92,11 @@ Ctrl-C, counts the runs that came to an end.`,
 	return cmd
 }
 
-// errTimeOver ends a sweep as it was asked to.
+// errTimeOver is the cancellation cause when the time given by --for has passed.
 var errTimeOver = errors.New("the time of --for is over")
 
-// sweepable says what of these makes no sweep.
-func sweepable(seeds int, lasts time.Duration, first uint64) error {
+// validateSweepFlags returns a usage error if a flag is out of range.
+func validateSweepFlags(seeds int, lasts time.Duration, first uint64) error {
 	switch {
 	case seeds < 0:
 		return usagef("--seeds %d: want 0, which is without end, or more", seeds)
@@ -108,7 +108,7 @@ func sweepable(seeds int, lasts time.Duration, first uint64) error {
 	return nil
 }
 
-// A sweep runs many seeds.
+// A sweep runs scenarios with many seeds.
 type sweep struct {
 	e    *engine
 	out  io.Writer
@@ -117,38 +117,38 @@ type sweep struct {
 	json bool
 
 	mu       sync.Mutex
-	rows     map[string]*row // guarded by mu, like all below: by the source's name
-	failures []failedRun     // as they came
+	rows     map[string]*row // by source name; mu guards the fields from here on
+	failures []failedRun     // in order of completion
 	runs     int
 }
 
-// run goes through the seeds, and through the scenarios with each. It returns why it
-// ended early: the cause of ctx, or that runs cannot be done here at all.
+// run runs every scenario with each seed in turn. If it ends early, it returns the cause of ctx or
+// the error that prevents runs on this host.
 func (w *sweep) run(ctx context.Context, list []source, first uint64, seeds int) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	defer w.p.end()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	room := make(chan struct{}, cap(w.e.slots))
+	slots := make(chan struct{}, cap(w.e.slots))
 	for n := 0; seeds == 0 || n < seeds; n++ {
 		for _, s := range list {
 			select {
-			case room <- struct{}{}:
+			case slots <- struct{}{}:
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			}
 			wg.Go(func() {
-				defer func() { <-room }()
+				defer func() { <-slots }()
 				seed := first + uint64(n)
 				r, err := w.e.run(ctx, s, runOptions{seed: seed})
-				var died *failure
+				var died *crashError
 				switch {
-				case ctx.Err() != nil: // cut off: it says nothing about the seed
-				case err != nil && !errors.As(err, &died): // no disk, no memory: not the seed's fault
+				case ctx.Err() != nil: // interrupted, so the run does not count
+				case err != nil && !errors.As(err, &died): // a host problem, such as disk space or memory
 					stop(fmt.Errorf("%s seed %d: %w", s.label(), seed, err))
 				default:
-					w.take(s, seed, r, err)
+					w.record(s, seed, r, err)
 				}
 			})
 		}
@@ -157,8 +157,8 @@ func (w *sweep) run(ctx context.Context, list []source, first uint64, seeds int)
 	return context.Cause(ctx)
 }
 
-// take counts a run that came to its end.
-func (w *sweep) take(s source, seed uint64, r *netsim.Report, err error) {
+// record counts a completed run.
+func (w *sweep) record(s source, seed uint64, r *netsim.Report, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	x := w.rows[s.name]
@@ -176,13 +176,13 @@ func (w *sweep) take(s source, seed uint64, r *netsim.Report, err error) {
 	x.add(r, seed, what != "")
 	w.runs++
 	if what != "" {
-		w.fails(s, seed, what, err)
+		w.reportFailure(s, seed, what, err)
 	}
 	w.p.sweepStatus(fmt.Sprintf("%d runs, %d went wrong; the last was %s seed %d", w.runs, len(w.failures), s.label(), seed))
 }
 
-// fails tells of a run that went wrong; the caller holds mu.
-func (w *sweep) fails(s source, seed uint64, what string, err error) {
+// reportFailure prints a failed run, and saves it if --save is set. The caller must hold w.mu.
+func (w *sweep) reportFailure(s source, seed uint64, what string, err error) {
 	f := failedRun{s.label(), seed, what, fmt.Sprintf("netsim run %s --seed %d -v", human.ShellQuote(s.name), seed)}
 	w.failures = append(w.failures, f)
 	w.p.end()
@@ -194,32 +194,32 @@ func (w *sweep) fails(s source, seed uint64, what string, err error) {
 	}
 }
 
-// verdict is what the sweep says as a whole. Without a single run it says nothing.
+// verdict returns the overall result of the sweep. A sweep without any completed run is an error.
 func (w *sweep) verdict() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
 	case len(w.failures) > 0:
-		return errBroken
+		return errRunsFailed
 	case w.runs == 0:
 		return errors.New("no run came to its end in the time of --for: give it more")
 	}
 	return nil
 }
 
-// saveFailure writes a scenario whose faults are counted out for the seed.
+// saveFailure writes the scenario of a failed run to dir, with its faults expanded for seed.
 func saveFailure(dir string, s source, seed uint64, what string, err error) error {
 	if err := makeDir(dir); err != nil {
 		return err
 	}
 	base := filepath.Join(dir, fmt.Sprintf("%s-%d", strings.ReplaceAll(s.label(), "/", "_"), seed))
-	var f *failure
+	var f *crashError
 	if errors.As(err, &f) {
 		if err := writeFile(base+".stderr", []byte(f.stderr)); err != nil {
 			return err
 		}
 	}
-	if err := s.traces(dir); err != nil { // beside it, as it names them
+	if err := s.copyTraces(dir); err != nil { // the saved scenario refers to them by relative path
 		return err
 	}
 	return writeFile(base+".yaml", append([]byte("# "+what+"\n"), s.Replay(seed).Print()...))

@@ -9,18 +9,18 @@ import (
 	"github.com/starling-swarm/starling/netsim"
 )
 
-// A row is what came of one scenario.
+// A row holds the results of one scenario.
 type row struct {
 	Scenario   string  `json:"scenario"`
 	Runs       int     `json:"runs"`
 	Failed     int     `json:"failed"`
-	FirstSeed  uint64  `json:"first_failing_seed,omitempty"` // the lowest that went wrong
+	FirstSeed  uint64  `json:"first_failing_seed,omitempty"` // the lowest failing seed
 	Virtual    float64 `json:"virtual_seconds"`
 	Wall       float64 `json:"wall_seconds"`
-	UpperBound float64 `json:"upper_bound_95"` // of the share of seeds that go wrong
+	UpperBound float64 `json:"upper_bound_95"` // upper confidence bound of the failure rate
 }
 
-// A failedRun is one scenario and seed that went wrong.
+// A failedRun identifies a failed run by scenario and seed.
 type failedRun struct {
 	Scenario string `json:"scenario"`
 	Seed     uint64 `json:"seed"`
@@ -28,7 +28,7 @@ type failedRun struct {
 	Replay   string `json:"replay"`
 }
 
-// A sweepSummary is what a sweep prints for tools.
+// sweepSummary is the output of "netsim sweep --json".
 type sweepSummary struct {
 	Runs      int         `json:"runs"`
 	Failed    int         `json:"failed"`
@@ -36,7 +36,7 @@ type sweepSummary struct {
 	Failures  []failedRun `json:"failures"`
 }
 
-// add counts a run; r is nil if it died.
+// add counts a run. r is nil if the run crashed.
 func (x *row) add(r *netsim.Report, seed uint64, failed bool) {
 	x.Runs++
 	if r != nil {
@@ -50,7 +50,7 @@ func (x *row) add(r *netsim.Report, seed uint64, failed bool) {
 	}
 }
 
-// end prints what came of each scenario.
+// end prints the results of each scenario.
 func (w *sweep) end(out io.Writer, list []source) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -67,7 +67,8 @@ func (w *sweep) end(out io.Writer, list []source) error {
 	return sum.table(out)
 }
 
-// table is for people. The bound is Clopper and Pearson's: 3 of n if none of n went wrong.
+// table prints the summary as a text table. The bound is the Clopper-Pearson upper bound, which is
+// about 3/n if none of n runs failed.
 func (s *sweepSummary) table(out io.Writer) error {
 	if _, err := fmt.Fprintf(out, "%-22s %6s %6s %15s %11s %8s\n", "scenario", "runs", "wrong", "at most (95 %)", "first seed", "speed"); err != nil {
 		return err

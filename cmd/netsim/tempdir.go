@@ -12,29 +12,30 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// ramDisk is where runs keep their state if there is room: nodes sync a lot.
+// ramDisk holds the state of runs if it has enough space, because nodes sync frequently.
 var ramDisk = "/dev/shm"
 
 var (
-	// roomyFree is what the RAM disk must have left to be used: containers often have one
-	// of 64 MiB, and ten robots with a small release take as much.
-	roomyFree int64 = 256 << 20
-	// leastFree is what must be left after a run for its failure to be the swarm's.
-	leastFree int64 = 32 << 20
+	// minRAMDiskFree is the free space that the RAM disk needs to be used. Containers often have
+	// only 64 MiB, which ten robots with a small release fill.
+	minRAMDiskFree int64 = 256 << 20
+	// minFreeAfterRun is the free space below which a failed run is attributed to the host's disk
+	// instead of the swarm.
+	minFreeAfterRun int64 = 32 << 20
 )
 
 const (
 	dirPrefix = "netsim."
-	// ownerFile is locked for as long as the process that made its directory lives.
+	// ownerFile is locked while the process that created the directory is alive.
 	ownerFile = "netsim.lock"
 )
 
-// tempDir is a new directory for the state of one run. It removes what killed runs have left:
-// on a RAM disk it would take memory until a reboot.
+// tempDir creates a directory for the state of one run. It first removes the directories of killed
+// runs, which would otherwise occupy the RAM disk until a reboot.
 func tempDir() (dir string, remove func(), err error) {
 	removeAbandoned(ramDisk)
 	removeAbandoned(os.TempDir())
-	if free, _, err := store.Disk(ramDisk); err == nil && free >= roomyFree {
+	if free, _, err := store.Disk(ramDisk); err == nil && free >= minRAMDiskFree {
 		if dir, remove, err := ownedDir(ramDisk); err == nil {
 			return dir, remove, nil
 		}
@@ -46,10 +47,10 @@ func ownedDir(parent string) (dir string, remove func(), err error) {
 	if dir, err = os.MkdirTemp(parent, dirPrefix); err != nil {
 		return "", nil, err
 	}
-	// The file gets its name when it is locked, so nobody finds it free in between.
+	// Lock the file before giving it its final name, so that no other process sees it unlocked.
 	lock := flock.New(filepath.Join(dir, ownerFile+".new"))
 	remove = func() { _, _ = os.RemoveAll(dir), lock.Close() }
-	if lock.Lock() != nil { // a file system without locks serves too, but is not tidied
+	if lock.Lock() != nil { // without file locks the directory works, but is not cleaned up after a kill
 		return dir, remove, nil
 	}
 	if err := os.Rename(lock.Path(), filepath.Join(dir, ownerFile)); err != nil {
@@ -59,7 +60,7 @@ func ownedDir(parent string) (dir string, remove func(), err error) {
 	return dir, remove, nil
 }
 
-// removeAbandoned removes this user's directories of runs whose process is gone. No run depends on its success.
+// removeAbandoned removes this user's run directories whose process has exited. Errors are ignored.
 func removeAbandoned(parent string) {
 	entries, _ := os.ReadDir(parent)
 	for _, e := range entries {
@@ -83,14 +84,14 @@ func isOurs(e os.DirEntry) bool {
 	return ok && int(stat.Uid) == os.Geteuid()
 }
 
-// fullDisk is an error if the disk of a run's directory is full: robots that find no
-// space fail, and nothing is wrong with the swarm.
-func fullDisk(dir string) error {
+// checkDiskSpace returns an error if the disk that holds dir is nearly full. Simulated robots then
+// fail for a reason that is unrelated to the swarm.
+func checkDiskSpace(dir string) error {
 	free, _, err := store.Disk(dir)
 	if err != nil {
 		return err
 	}
-	if free >= leastFree {
+	if free >= minFreeAfterRun {
 		return nil
 	}
 	return fmt.Errorf("%s has only %d MiB left: what went wrong in this run may come of that; make room there, or run fewer at once with --parallel", dir, free>>20)
