@@ -16,30 +16,32 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// afterwards is for how long after the time the robot's reports are shown: people know it to the minute at best.
+// afterwards is how long after the queried time the robot's reports are still shown. Users rarely
+// know the time of an incident to better than a minute.
 const afterwards = 10 * time.Minute
 
-// heard is what one recorder had of the robot at the time.
-type heard struct {
-	*witness
-	runs    map[string]*running // by component
-	inTouch bool                // the recorder listened, and the robot was not silent
-	last    time.Time           // when it was last known to be heard
-	thinned bool
-	missed  time.Time // when the recorder last dropped something
-	next    []Line
+// An account is one recorder's knowledge of the robot at the queried time.
+type account struct {
+	*recorderLog
+	runs      map[string]*running // by component
+	inContact bool                // the recorder was recording and the robot was reporting
+	last      time.Time           // the last known contact with the robot
+	thinned   bool
+	missed    time.Time // when the recorder last dropped a record
+	next      []Line
 }
 
 type running struct {
-	report *member.Health // the newest
-	at     time.Time      // of that
-	since  time.Time      // of the first that named this release
-	before time.Time      // the same of the release before; zero if none is known
-	seen   bool           // the robot was heard up to that one, so that since is when it switched
+	report *member.Health // the newest report
+	at     time.Time      // when it was recorded
+	since  time.Time      // time of the first report that named this release
+	before time.Time      // the same for the previous release; zero if unknown
+	seen   bool           // contact was unbroken, so since is the exact time of the switch
 }
 
-// report verifies one of the robot's; nil is another's, or none.
-func (w *witness) report(e entry, m *member.Member) *member.Health {
+// report verifies and returns the health report in e. It returns nil if e is not a valid report
+// from m.
+func (w *recorderLog) report(e entry, m *member.Member) *member.Health {
 	if e.Kind != audit.Switch && e.Kind != audit.Report || !strings.HasPrefix(e.Name, strconv.Itoa(int(m.Index))+"/") {
 		return nil
 	}
@@ -58,34 +60,34 @@ func contactOf(e entry, m *member.Member) (c audit.Contact, ok bool) {
 	return c, ok
 }
 
-func (w *witness) hear(m *member.Member, at time.Time) *heard {
-	h := &heard{witness: w, runs: map[string]*running{}}
+func (w *recorderLog) accountOf(m *member.Member, at time.Time) *account {
+	h := &account{recorderLog: w, runs: map[string]*running{}}
 	for _, e := range w.before {
 		if c, ok := contactOf(e, m); ok {
-			if h.inTouch, h.thinned, h.last = !c.Silent, c.Thinned, e.Time; c.Silent {
+			if h.inContact, h.thinned, h.last = !c.Silent, c.Thinned, e.Time; c.Silent {
 				h.last = time.UnixMilli(c.Last)
 			}
 		} else if r := w.report(e, m); r != nil {
-			h.take(e, r)
+			h.addReport(e, r)
 		} else if e.Kind == audit.Started {
-			h.inTouch = false
+			h.inContact = false
 		} else if e.Kind == audit.Missed {
 			h.missed = e.Time
 		}
 	}
-	h.inTouch = h.inTouch && w.listening(at)
-	settled := false // silence is noted a while after it began
+	h.inContact = h.inContact && w.wasRecording(at)
+	settled := false // silence is recorded some time after it began
 	for _, e := range w.after {
 		c, ok := contactOf(e, m)
 		if last := time.UnixMilli(c.Last); ok && !settled && c.Silent && last.Before(at) {
-			h.inTouch, h.last = false, last
+			h.inContact, h.last = false, last
 		}
 		settled = settled || ok || e.Kind == audit.Started
 		if e.carried || e.Time.Sub(at) > afterwards {
 			continue
 		}
 		if r := w.report(e, m); r != nil {
-			h.next = append(h.next, Line{Time: e.Time, Text: fmt.Sprintf("%s: %s %s", r.Component, m.ID, w.says(r))})
+			h.next = append(h.next, Line{Time: e.Time, Text: fmt.Sprintf("%s: %s %s", r.Component, m.ID, w.describeReport(r))})
 		} else if last := time.UnixMilli(c.Last); ok && c.Silent && !last.Before(at) {
 			h.next = append(h.next, Line{Time: last, Text: string(m.ID) + " was last heard"})
 		}
@@ -93,7 +95,7 @@ func (w *witness) hear(m *member.Member, at time.Time) *heard {
 	return h
 }
 
-func (h *heard) take(e entry, r *member.Health) {
+func (h *account) addReport(e entry, r *member.Health) {
 	was := h.runs[r.Component]
 	if was != nil && r.Sequence <= was.report.Sequence {
 		h.fault("it has an old report after a newer one")
@@ -102,7 +104,7 @@ func (h *heard) take(e entry, r *member.Health) {
 	if was == nil || was.report.Running != r.Running || e.Kind == audit.Switch {
 		next := &running{since: e.Time}
 		if was != nil {
-			next.before, next.seen = was.since, h.inTouch && !h.thinned && !e.carried
+			next.before, next.seen = was.since, h.inContact && !h.thinned && !e.carried
 		}
 		was, h.runs[r.Component] = next, next
 	}
@@ -111,8 +113,8 @@ func (h *heard) take(e entry, r *member.Health) {
 	}
 }
 
-// summary is equal for recorders that agree.
-func (h *heard) summary() string {
+// summary returns a string that is equal for recorders that agree on the running releases.
+func (h *account) summary() string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(h.runs)) {
 		all = append(all, name+" "+h.version(h.runs[name].report.Running))
@@ -120,18 +122,18 @@ func (h *heard) summary() string {
 	return strings.Join(all, ", ")
 }
 
-// switches reports whether the robot may have run another release a moment after this report.
-func switches(r *member.Health) bool {
+// isSwitching reports whether the robot may have changed its release immediately after r.
+func isSwitching(r *member.Health) bool {
 	return r.Phase == member.Trial && r.Running != r.Release || r.Phase == member.Reverting
 }
 
-// says is a report in words, without the robot's name.
-func (s *swarm) says(r *member.Health) string {
+// describeReport describes r as a sentence without its subject, the robot's name.
+func (s *swarm) describeReport(r *member.Health) string {
 	text := "runs " + s.version(r.Running)
 	switch {
 	case r.Leaving:
 		return "is being switched off; it " + text
-	case switches(r) && r.Phase == member.Trial:
+	case isSwitching(r) && r.Phase == member.Trial:
 		text = "is switching from " + s.version(r.Running) + " to " + s.version(r.Release)
 	case r.Phase == member.Trial:
 		text += " on trial"
@@ -156,7 +158,7 @@ func (s *swarm) says(r *member.Health) string {
 	return text
 }
 
-// unreleased names what no owner has listed.
+// unreleased describes a digest that is not a signed release.
 func unreleased(d manifest.Digest) string {
 	switch d {
 	case manifest.Digest{}:

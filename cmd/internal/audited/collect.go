@@ -13,31 +13,34 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// maxAsked bounds the members that are asked, and maxEarlier the segments that are fetched for how things came about.
-const maxAsked, maxEarlier = 32, 8
+// maxQueried limits the members that are queried. maxEarlier limits the older segments that are
+// fetched to explain how the robot got its releases.
+const maxQueried, maxEarlier = 32, 8
 
-// A Collector fetches segments through the node of this machine.
+// A Collector fetches audit segments through the local node.
 type Collector struct {
 	Ask func(context.Context, *audit.Request) (*audit.Page, error)
-	// First are asked first, and then whoever has had a seat by what they have recorded, if Further.
+	// First lists the members to query first. If Further is set, the collector also queries every
+	// member that their records name as a voter.
 	First   []member.Member
 	Further bool
 }
 
-// Collect adds to a file that has its question, trust metadata and roster. A member that does not answer is no error.
+// Collect adds segments to f, which must already contain the query, the trust metadata and the
+// roster. A member that does not respond is listed in f.Missing and is not an error.
 func (c Collector) Collect(ctx context.Context, f *File) error {
 	now, err := f.swarm()
 	if err != nil {
 		return err
 	}
-	asked := map[envelope.Key]bool{}
+	queried := map[envelope.Key]bool{}
 	for next := c.First; len(next) > 0; {
 		var round []member.Member
 		for _, m := range next {
-			if !asked[m.Key] && len(asked) == maxAsked {
-				f.Missing = append(f.Missing, fmt.Sprintf("%s was not asked, for %d others were", m.ID, maxAsked))
-			} else if !asked[m.Key] {
-				round, asked[m.Key] = append(round, m), true
+			if !queried[m.Key] && len(queried) == maxQueried {
+				f.Missing = append(f.Missing, fmt.Sprintf("%s was not asked, for %d others were", m.ID, maxQueried))
+			} else if !queried[m.Key] {
+				round, queried[m.Key] = append(round, m), true
 			}
 		}
 		parts, errs := make([]*Part, len(round)), make([]error, len(round))
@@ -54,41 +57,42 @@ func (c Collector) Collect(ctx context.Context, f *File) error {
 			}
 			f.Parts = append(f.Parts, *p)
 			if c.Further {
-				next = append(next, now.seatedIn(p)...)
+				next = append(next, now.votersIn(p)...)
 			}
 		}
 	}
-	c.earlier(ctx, f, now)
+	c.fetchEarlier(ctx, f, now)
 	return ctx.Err()
 }
 
-// seatedIn are today's members that have a seat anywhere in a segment.
-func (s *swarm) seatedIn(p *Part) (out []member.Member) {
+// votersIn returns the current members that were voters at any point in the segment p.
+func (s *swarm) votersIn(p *Part) (out []member.Member) {
 	w := s.read(envelope.Key{}, []*Part{p}, time.Time{})
 	for _, m := range s.roster.Members {
-		if w.seated[m.Key] && !m.Revoked {
+		if w.voters[m.Key] && !m.Revoked {
 			out = append(out, m)
 		}
 	}
 	return out
 }
 
-// earlier adds the segments in which the robot came to run what it ran, from the recorder that the sheet follows.
-func (c Collector) earlier(ctx context.Context, f *File, now *swarm) {
+// fetchEarlier adds the older segments that show how the robot got its releases. It fetches them
+// from the sheet's primary recorder.
+func (c Collector) fetchEarlier(ctx context.Context, f *File, now *swarm) {
 	sheet, err := f.Sheet()
-	if err != nil { // whoever asks for the sheet is told
+	if err != nil { // the caller gets this error from File.Sheet
 		return
 	}
-	m := now.roster.ByKey(sheet.followed.key)
+	m := now.roster.ByKey(sheet.primary.key)
 	if m == nil {
 		return
 	}
 	var have []uint64
-	for _, p := range sheet.followed.parts {
+	for _, p := range sheet.primary.parts {
 		have = append(have, p.Head.Segment)
 	}
 	for _, at := range sheet.earlier[:min(len(sheet.earlier), maxEarlier)] {
-		if !at.Before(sheet.followed.opened) {
+		if !at.Before(sheet.primary.opened) {
 			continue
 		}
 		if p, err := c.fetch(ctx, *m, at.UnixMilli(), have); err != nil {
@@ -100,7 +104,8 @@ func (c Collector) earlier(ctx context.Context, f *File, now *swarm) {
 	}
 }
 
-// fetch returns the segment of a member that covers a time; nil if it is one of have. Errors name the member.
+// fetch returns the segment of m that covers the time at, or nil if its number is in have. Errors
+// include the member's name.
 func (c Collector) fetch(ctx context.Context, m member.Member, at int64, have []uint64) (*Part, error) {
 	page, err := c.Ask(ctx, &audit.Request{Node: string(m.ID), At: at})
 	switch {
@@ -108,7 +113,7 @@ func (c Collector) fetch(ctx context.Context, m member.Member, at int64, have []
 		return nil, err
 	case page.Head.Segment == 0:
 		return nil, fmt.Errorf("%s has no audit", m.ID)
-	case page.Head.Bytes > min(audit.MaxBytes, MaxFileBytes/maxAsked):
+	case page.Head.Bytes > min(audit.MaxBytes, MaxFileBytes/maxQueried):
 		return nil, fmt.Errorf("%s offers more than a segment of an audit can be", m.ID)
 	case slices.Contains(have, page.Head.Segment):
 		return nil, nil
@@ -120,7 +125,7 @@ func (c Collector) fetch(ctx context.Context, m member.Member, at int64, have []
 		}
 		p.Data = append(p.Data, page.Data...)
 	}
-	p.Data = p.Data[:min(uint64(len(p.Data)), p.Head.Bytes)] // it has grown meanwhile
+	p.Data = p.Data[:min(uint64(len(p.Data)), p.Head.Bytes)] // the segment may have grown during the download
 	if key, err := p.signer(); err != nil || key != m.Key {
 		return nil, errors.New(string(m.ID) + " has sent an audit that it has not signed")
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// witnesses are the recorders of a file: those that listened at the time first, then who was there last.
-func (f *File) witnesses(now *swarm, at time.Time) (all []*witness, err error) {
+// recorderLogs verifies the segments of each recorder in f. Recorders that were recording at the
+// given time come first, followed by those with the most recent record.
+func (f *File) recorderLogs(now *swarm, at time.Time) (all []*recorderLog, err error) {
 	var keys []envelope.Key
 	parts := map[envelope.Key][]*Part{}
 	for i := range f.Parts {
@@ -33,14 +34,14 @@ func (f *File) witnesses(now *swarm, at time.Time) (all []*witness, err error) {
 		w.name = string(now.roster.ByKey(key).ID)
 		all = append(all, w)
 	}
-	slices.SortStableFunc(all, func(a, b *witness) int {
-		return cmp.Or(first(a.listening(at), b.listening(at)), b.lastWritten().Compare(a.lastWritten()))
+	slices.SortStableFunc(all, func(a, b *recorderLog) int {
+		return cmp.Or(trueFirst(a.wasRecording(at), b.wasRecording(at)), b.lastWritten().Compare(a.lastWritten()))
 	})
 	return all, nil
 }
 
-// first sorts what is true before what is not.
-func first(a, b bool) int {
+// trueFirst is a comparison function that sorts true before false.
+func trueFirst(a, b bool) int {
 	switch {
 	case a == b:
 		return 0
@@ -50,12 +51,13 @@ func first(a, b bool) int {
 	return 1
 }
 
-// findRobot goes by the list of members of that time: the name may be another's today, and the robot have another.
-func (s *Sheet) findRobot(f *File, now *swarm, all []*witness) error {
+// findRobot looks the robot up in the roster of the queried time. Since then, the robot may have
+// been renamed, and its name may have been reused.
+func (s *Sheet) findRobot(f *File, now *swarm, all []*recorderLog) error {
 	var then *member.Roster
 	var begins time.Time
 	for _, w := range all {
-		if k := w.then(); k != nil && (then == nil || k.roster.Epoch > then.Epoch && w.listening(s.At)) {
+		if k := w.stateAtTime(); k != nil && (then == nil || k.roster.Epoch > then.Epoch && w.wasRecording(s.At)) {
 			then = k.roster
 		}
 		if !w.begins.IsZero() && (begins.IsZero() || w.begins.Before(begins)) {
@@ -101,30 +103,31 @@ func (s *Sheet) findRobot(f *File, now *swarm, all []*witness) error {
 	return nil
 }
 
-// rank puts first the account to follow: of those who heard the robot then, one that most agree with, and a
-// deciding robot's before others, for it has the evidence. Without any, the newest word of the robot.
-func rank(all []*heard, at time.Time) {
-	agreed, summary, decided := map[string]int{}, map[*heard]string{}, map[*heard]bool{}
+// rank sorts the accounts so that the primary one comes first. Among the recorders that were in
+// contact with the robot, it prefers the majority view, and then voters, because they hold the
+// evidence. If no recorder was in contact, it prefers the account with the robot's newest report.
+func rank(all []*account, at time.Time) {
+	agreed, summary, decided := map[string]int{}, map[*account]string{}, map[*account]bool{}
 	for _, h := range all {
-		if summary[h] = h.summary(); h.inTouch {
+		if summary[h] = h.summary(); h.inContact {
 			agreed[summary[h]]++
 		}
-		k := h.then()
+		k := h.stateAtTime()
 		decided[h] = k != nil && k.order.Order != nil && k.order.Order.Electorate.Seat(h.key) >= 0
 	}
-	newest := func(h *heard) (sequence uint64) {
+	newest := func(h *account) (sequence uint64) {
 		for _, r := range h.runs {
 			sequence = max(sequence, r.report.Sequence)
 		}
 		return sequence
 	}
-	slices.SortStableFunc(all, func(a, b *heard) int {
-		by := cmp.Or(first(a.then() != nil, b.then() != nil), first(a.inTouch, b.inTouch))
-		if a.inTouch {
+	slices.SortStableFunc(all, func(a, b *account) int {
+		by := cmp.Or(trueFirst(a.stateAtTime() != nil, b.stateAtTime() != nil), trueFirst(a.inContact, b.inContact))
+		if a.inContact {
 			by = cmp.Or(by, agreed[summary[b]]-agreed[summary[a]])
 		} else if summary[a] != summary[b] {
 			by = cmp.Or(by, cmp.Compare(newest(b), newest(a)))
 		}
-		return cmp.Or(by, first(a.listening(at), b.listening(at)), first(decided[a], decided[b]), cmp.Compare(a.name, b.name))
+		return cmp.Or(by, trueFirst(a.wasRecording(at), b.wasRecording(at)), trueFirst(decided[a], decided[b]), cmp.Compare(a.name, b.name))
 	})
 }

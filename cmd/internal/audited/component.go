@@ -14,62 +14,64 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// A Component is one part of the robot's software at the time.
+// A Component describes one software component of the robot at the queried time.
 type Component struct {
 	Name    string          `json:"name"`
-	Version string          `json:"version"` // or words for what is no release
+	Version string          `json:"version"` // or a description, if it is not a signed release
 	Release manifest.Digest `json:"release"`
-	// Since is when the robot switched to it if SinceExact, else when it was first heard to run it.
+	// Since is when the robot switched to the release if SinceExact is true. Otherwise, it is when
+	// the robot was first known to run it.
 	Since      time.Time `json:"since"`
 	SinceExact bool      `json:"since_exact"`
-	// Phase and Said are of its last signed report.
+	// Phase and Said come from the robot's last signed report.
 	Phase string `json:"phase"`
 	Said  Line   `json:"said"`
 
 	Variant string          `json:"variant,omitempty"`
 	Image   manifest.Digest `json:"image,omitzero"`
 	Command []string        `json:"command,omitempty"`
-	// Settings are those of the release, as SettingsBy has read them from the image. HasSettings says that it has some.
+	// HasSettings reports whether the release has settings. Settings holds them as the recorder
+	// SettingsBy read them from the image.
 	HasSettings bool               `json:"has_settings"`
 	Settings    *manifest.Settings `json:"settings,omitempty"`
 	SettingsBy  string             `json:"settings_by,omitempty"`
 
 	Notes string `json:"notes,omitempty"`
-	// At least OwnersNeeded of Owners have signed it.
+	// At least OwnersNeeded of Owners have signed the release.
 	Owners       []Signer `json:"owners,omitempty"`
 	OwnersNeeded uint     `json:"owners_needed,omitempty"`
 	Built        *Built   `json:"built,omitempty"`
 	Plan         *Planned `json:"plan,omitempty"`
-	// Why has what else made the robot run it, or stood against that.
+	// Why lists the pins and swarm decisions that explain or contradict what the robot ran.
 	Why       []string `json:"why"`
 	Decisions []Line   `json:"decisions"`
 }
 
-// Built is the builder's signed word.
+// Built is the builder's signed provenance statement.
 type Built struct {
 	By     Signer `json:"by"`
 	Tool   string `json:"tool"`
 	Source string `json:"source,omitempty"`
 }
 
-// Planned is the signed plan by which a release went out.
+// Planned summarises the signed plan that rolled out a release.
 type Planned struct {
 	Digest  manifest.Digest `json:"digest"`
 	By      []Signer        `json:"by"`
-	Created time.Time       `json:"created"` // by the signer's clock
+	Created time.Time       `json:"created"` // according to the signer's clock
 	Reason  string          `json:"reason,omitempty"`
 	Waived  string          `json:"waived,omitempty"`
 }
 
-func (s *Sheet) component(name string, all []*heard) Component {
+func (s *Sheet) component(name string, all []*account) Component {
 	h := all[0]
 	r := h.runs[name]
 	d := r.report.Running
 	c := Component{
 		Name: name, Version: h.version(d), Release: d, Since: r.since, SinceExact: r.seen, Phase: r.report.Phase.String(),
-		Said: Line{Time: r.at, Text: h.says(r.report)}, Why: []string{},
+		Said: Line{Time: r.at, Text: h.describeReport(r.report)}, Why: []string{},
 	}
-	if switches(r.report) {
+	if isSwitching(r.report) {
 		s.note("NOT CERTAIN: %s was switching %s to another release, and may have done so before it said so", s.Robot.ID, name)
 	}
 	if rel, by := h.release(d); rel != nil {
@@ -85,12 +87,12 @@ func (s *Sheet) component(name string, all []*heard) Component {
 	from := r.since
 	if c.Plan, from = h.planned(d, from); c.Plan != nil {
 		s.earlier = append(s.earlier, c.Plan.Created)
-	} else if !r.before.IsZero() { // it has gone back, and why lies in the time of what it left
+	} else if !r.before.IsZero() { // rolled back: the reason lies in the previous release's period
 		from = r.before
 	}
 	s.earlier = append(s.earlier, r.since)
 	c.Why = h.why(&c, &s.Robot)
-	c.Decisions = h.story(name, &s.Robot, from)
+	c.Decisions = h.history(name, &s.Robot, from)
 	return c
 }
 
@@ -100,15 +102,15 @@ func (s *swarm) built(rel *manifest.Release) *Built {
 	if err != nil {
 		return nil
 	}
-	key, _ := e.Signer() // Verify refuses the zero key
+	key, _ := e.Signer() // Verify rejects the zero key
 	if e.Verify(bundle.BuildScope, envelope.Only(key)) != nil || e.Open(bundle.ProvenanceFormat, &p) != nil {
 		return nil
 	}
 	return &Built{Signer{key, nameOfKey(s.trust, key)}, p.Tool, p.Source}
 }
 
-// variant is the one for the labels that the robot had when it switched.
-func (s *Sheet) variant(c *Component, rel *manifest.Release, all []*heard) {
+// variant fills in the variant that matched the robot's labels when it switched.
+func (s *Sheet) variant(c *Component, rel *manifest.Release, all []*account) {
 	labels := s.Robot.Labels
 	for _, e := range all[0].before {
 		if e.Kind == audit.Roster && !e.Time.After(c.Since) {
@@ -138,9 +140,9 @@ func (s *Sheet) variant(c *Component, rel *manifest.Release, all []*heard) {
 	}
 }
 
-// planned is the last plan for a release that was recorded by the time of the switch, or else the first after it,
-// and the earlier of that time and the plan's record.
-func (w *witness) planned(release manifest.Digest, since time.Time) (out *Planned, from time.Time) {
+// planned returns the last plan for a release that was recorded before the switch at since, or else
+// the first one recorded after it. from is the earlier of since and the time of that record.
+func (w *recorderLog) planned(release manifest.Digest, since time.Time) (out *Planned, from time.Time) {
 	from = since
 	for _, e := range slices.Concat(w.before, w.after) {
 		if e.Kind != audit.Plan || e.Name != release.String() || out != nil && e.Time.After(since) {
@@ -151,7 +153,7 @@ func (w *witness) planned(release manifest.Digest, since time.Time) (out *Planne
 			w.fault("a plan is not believed: %v", err)
 			continue
 		}
-		// One that came late counts if an order has named it by then.
+		// A plan that was recorded late counts only if an order referred to it by the queried time.
 		named := slices.ContainsFunc(w.before, func(o entry) bool {
 			return o.order.Order != nil && o.order.Order.Rollout != nil && o.order.Order.Rollout.Plan == digest
 		})
@@ -165,10 +167,10 @@ func (w *witness) planned(release manifest.Digest, since time.Time) (out *Planne
 	return out, from
 }
 
-func (w *witness) plan(e entry, data []byte) (p *rollout.Plan, digest manifest.Digest, by []Signer, err error) {
+func (w *recorderLog) plan(e entry, data []byte) (p *rollout.Plan, digest manifest.Digest, by []Signer, err error) {
 	sealed, by, err := signedBy(e.sets, data, envelope.Plan, envelope.SwarmScope(w.swarm.name), planRole)
 	if err == nil {
-		_, err = signed(e.sets, func(r order.Roles) (err error) {
+		_, err = verifyWithHistory(e.sets, func(r order.Roles) (err error) {
 			p, _, err = rollout.OpenPlan(data, w.swarm.name, r.Plan)
 			return err
 		})
@@ -177,9 +179,9 @@ func (w *witness) plan(e entry, data []byte) (p *rollout.Plan, digest manifest.D
 	return p, digest, by, err
 }
 
-// why says how what the robot ran stood to what the swarm had decided.
-func (w *witness) why(c *Component, m *member.Member) []string {
-	out, k := []string{}, w.then()
+// why describes how the release that the robot ran relates to the swarm's decisions.
+func (w *recorderLog) why(c *Component, m *member.Member) []string {
+	out, k := []string{}, w.stateAtTime()
 	if pin, err := member.ParsePin(m.Labels[member.PinLabel(c.Name)]); err == nil {
 		out = append(out, "it was "+pin.String())
 	}
@@ -202,7 +204,7 @@ func (w *witness) why(c *Component, m *member.Member) []string {
 		out = append(out, text)
 	}
 	if r := o.Rollout; r != nil && r.Component == c.Name && r.Status != order.Finished {
-		out = append(out, rolloutWords(r, k.roster))
+		out = append(out, describeRollout(r, k.roster))
 	}
 	return out
 }

@@ -1,7 +1,9 @@
-// Package audited answers what a robot ran at a time, from the audits that several members have kept.
+// Package audited determines what a robot ran at a given time, from the audit logs of several
+// members.
 //
-// Collect fetches segments into a File, which may be written out and handed on. File.Sheet verifies it and needs
-// nothing else: the sheet on the operator's laptop and that of whoever gets the file are made the same way.
+// Collector.Collect fetches segments into a File, which can be exported. File.Sheet verifies the
+// file and builds the report without any other input. The operator and a recipient of the exported
+// file therefore get their reports in the same way.
 package audited
 
 import (
@@ -16,7 +18,7 @@ import (
 )
 
 const (
-	// MaxFileBytes bounds an exported file.
+	// MaxFileBytes limits the size of an exported file.
 	MaxFileBytes = 512 << 20
 
 	magic  = "starling audit\n"
@@ -24,25 +26,25 @@ const (
 )
 
 var (
-	// ErrNoAudit is returned for a file that starling audit export has not written.
+	// ErrNoAudit is returned for a file that was not written by "starling audit export".
 	ErrNoAudit = errors.New("not a file of starling audit export")
-	// ErrDamaged is wrapped when a file or a segment is not what was signed.
+	// ErrDamaged is wrapped when a file or a segment does not match its signature.
 	ErrDamaged = errors.New("not as it was signed")
 )
 
-// A File is a question, and all that its answer rests on.
+// A File holds an audit query (swarm, robot and time) and all evidence needed to answer it.
 type File struct {
 	Swarm string `cbor:"0,keyasint"`
 	Robot string `cbor:"1,keyasint"`
 	At    int64  `cbor:"2,keyasint"` // Unix milliseconds
-	// Trust and Roster are the newest when it was collected.
+	// Trust and Roster are the newest trust metadata and roster at the time of collection.
 	Trust  []byte `cbor:"3,keyasint"`
 	Roster []byte `cbor:"4,keyasint"`
 	Parts  []Part `cbor:"5,keyasint"`
-	// Missing says of members that may have an audit why nothing of it is here.
+	// Missing explains, for each member whose audit log could not be fetched, why not.
 	Missing []string `cbor:"6,keyasint"`
 
-	collector envelope.Key // who has signed the file; zero unless it was read
+	collector envelope.Key // the key that signed the file; set only by Decode
 }
 
 // A Part is one segment, signed by its recorder.
@@ -52,7 +54,7 @@ type Part struct {
 	Data      []byte     `cbor:"2,keyasint"`
 }
 
-// signer is the recorder's key.
+// signer verifies the segment and returns the recorder's key.
 func (p *Part) signer() (envelope.Key, error) {
 	key, err := audit.Recorded.Verify(p.Head.Digest(), p.Signature)
 	if err != nil || p.Head.Bytes != uint64(len(p.Data)) || p.Head.Sum != manifest.Sum(p.Data) {
@@ -67,8 +69,8 @@ type sealed struct {
 	Signature []byte `cbor:"2,keyasint"`
 }
 
-// Encode returns the file's bytes. sign gives the audit.Collected signature on a digest, so that nobody can take
-// out a recorder that disagrees, or change the question.
+// Encode serialises and signs f. sign must return the audit.Collected signature of a digest. The
+// signature prevents anyone from removing a dissenting recorder or changing the query.
 func (f *File) Encode(sign func(manifest.Digest) ([]byte, error)) ([]byte, error) {
 	body := canonical.Encode(f)
 	signature, err := sign(manifest.Sum(body))
@@ -78,7 +80,8 @@ func (f *File) Encode(sign func(manifest.Digest) ([]byte, error)) ([]byte, error
 	return append([]byte(magic), canonical.Encode(sealed{format, body, signature})...), nil
 }
 
-// Decode reads what Encode wrote. Errors wrap ErrNoAudit, ErrDamaged or canonical.ErrFuture.
+// Decode parses and verifies the output of Encode. Errors wrap ErrNoAudit, ErrDamaged or
+// canonical.ErrFuture.
 func Decode(data []byte) (*File, error) {
 	data, ok := bytes.CutPrefix(data, []byte(magic))
 	if !ok {

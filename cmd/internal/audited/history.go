@@ -15,34 +15,35 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// maxNamed bounds the robots that a line of evidence names for each result.
+// maxNamed limits the robots that an evidence line lists for each result.
 const maxNamed = 4
 
-// A story is how a component came to stand as it did, while it is read from a recorder's entries.
-type story struct {
-	*witness
+// A history builds the timeline of one component from a recorder's entries.
+type history struct {
+	*recorderLog
 	component string
 	robot     *member.Member
 	from      time.Time
 	lines     []Line
 
 	of       map[uint64]string // the component of each rollout
-	said     string            // of the rollout, last
+	said     string            // the last rollout description that was added
 	active   manifest.Ref
-	opened   uint64 // the last rollout whose turn came to the robot
+	opened   uint64 // the last rollout that opened a batch for the robot
 	observed []observed
 }
 
-// observed is a robot's signed word that has entered the log.
+// observed is a signed robot report that was committed to the replicated log.
 type observed struct {
 	index  order.Pointer
 	robot  member.ID
 	result string
 }
 
-// story has the decisions on a component from a time on, with their evidence, and the robot's reports.
-func (w *witness) story(component string, m *member.Member, from time.Time) []Line {
-	s := &story{witness: w, component: component, robot: m, from: from, lines: []Line{}, of: map[uint64]string{}}
+// history returns the decisions about a component since from, with their evidence, and the robot's
+// reports.
+func (w *recorderLog) history(component string, m *member.Member, from time.Time) []Line {
+	s := &history{recorderLog: w, component: component, robot: m, from: from, lines: []Line{}, of: map[uint64]string{}}
 	for _, e := range w.before {
 		switch e.Kind {
 		case audit.Genesis, audit.Seats, audit.Order:
@@ -53,24 +54,24 @@ func (w *witness) story(component string, m *member.Member, from time.Time) []Li
 			}
 		case audit.Switch, audit.Report:
 			if h := w.report(e, m); h != nil && h.Component == component {
-				s.add(e, "", "%s %s", m.ID, w.says(h))
+				s.add(e, "", "%s %s", m.ID, w.describeReport(h))
 			}
 		}
 	}
 	return s.lines
 }
 
-func (s *story) add(e entry, evidence, format string, args ...any) {
+func (s *history) add(e entry, evidence, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if n := len(s.lines); !e.Time.Before(s.from) && (n == 0 || s.lines[n-1].Text != text) {
 		s.lines = append(s.lines, Line{e.Time, text, evidence})
 	}
 }
 
-var stageWords = map[order.Stage]string{order.Sim: "simulation", order.HIL: "bench test", order.Soak: "its last watch time"}
+var stageNames = map[order.Stage]string{order.Sim: "simulation", order.HIL: "bench test", order.Soak: "its last watch time"}
 
-func rolloutWords(r *order.Rollout, roster *member.Roster) string {
-	stage, ok := stageWords[r.Stage]
+func describeRollout(r *order.Rollout, roster *member.Roster) string {
+	stage, ok := stageNames[r.Stage]
 	if r.Stage == order.Wave {
 		stage = fmt.Sprintf("wave %d", r.Wave)
 	} else if !ok {
@@ -86,12 +87,12 @@ func rolloutWords(r *order.Rollout, roster *member.Roster) string {
 	return text
 }
 
-func (s *story) order(e entry) {
+func (s *history) order(e entry) {
 	o := e.order.Order
 	var news []string
 	if r := o.Rollout; r != nil {
 		if s.of[r.ID] = r.Component; r.Component == s.component {
-			if text := rolloutWords(r, e.roster); text != s.said {
+			if text := describeRollout(r, e.roster); text != s.said {
 				news, s.said = append(news, text), text
 			}
 			if r.Opened.Has(int(s.robot.Index)) && s.opened != r.ID && !e.carried {
@@ -107,15 +108,16 @@ func (s *story) order(e entry) {
 	}
 }
 
-// evidence says who has certified an order, and what has entered the log up to it since the last that was told.
-func (s *story) evidence(e entry) string {
+// evidence names the voters that certified an order, and the reports that were committed between
+// the previous evidence line and this order.
+func (s *history) evidence(e entry) string {
 	c := e.order.Certificate
 	if c == nil || e.roster == nil {
 		return "the start of the swarm, signed by the operator"
 	}
 	var by []string
 	for _, sig := range c.Signatures {
-		if m := memberWith(e.roster, sig.Key); m != nil && s.seated[sig.Key] && c.Statement.Verify(sig) {
+		if m := memberWith(e.roster, sig.Key); m != nil && s.voters[sig.Key] && c.Statement.Verify(sig) {
 			by = append(by, string(m.ID))
 		}
 	}
@@ -146,7 +148,7 @@ func (s *story) evidence(e entry) string {
 	return text
 }
 
-func (s *story) decision(e entry) {
+func (s *history) decision(e entry) {
 	var index order.Pointer
 	d, err := rollout.DecodeDecision(e.Data)
 	if err == nil {
@@ -176,7 +178,7 @@ func because(reason string) string {
 	return ": " + reason
 }
 
-func (s *story) started(e entry, start *rollout.Start) error {
+func (s *history) started(e entry, start *rollout.Start) error {
 	if start == nil {
 		return fmt.Errorf("it is empty")
 	}
@@ -187,7 +189,7 @@ func (s *story) started(e entry, start *rollout.Start) error {
 	return err
 }
 
-func (s *story) intent(e entry, data []byte) error {
+func (s *history) intent(e entry, data []byte) error {
 	var in rollout.Intent
 	sealed, by, err := signedBy(e.sets, data, envelope.Intent, envelope.SwarmScope(s.swarm.name), planRole)
 	if err == nil {
@@ -207,7 +209,7 @@ func (s *story) intent(e entry, data []byte) error {
 	return nil
 }
 
-func (s *story) tested(e entry, data []byte) error {
+func (s *history) tested(e entry, data []byte) error {
 	var r rollout.Report
 	sealed, by, err := signedBy(e.sets, data, envelope.Report, envelope.TrustScope(s.trust.Root()), func(r order.Roles) envelope.Keys { return r.Report })
 	if err == nil {
@@ -215,13 +217,14 @@ func (s *story) tested(e entry, data []byte) error {
 	}
 	if rel, _ := s.release(r.Release); err == nil && rel != nil && rel.Component == s.component {
 		verdict := map[bool]string{true: "passed", false: "failed"}[r.Passed]
-		s.add(e, "result signed by "+names(by), "%s of %s by %s %s, %d of %d runs failed%s", stageWords[r.Stage], rel.Version, r.By, verdict, r.Failed, r.Runs, because(r.Summary))
+		s.add(e, "result signed by "+names(by), "%s of %s by %s %s, %d of %d runs failed%s", stageNames[r.Stage], rel.Version, r.By, verdict, r.Failed, r.Runs, because(r.Summary))
 	}
 	return err
 }
 
-// observe takes what is rightly signed, as the log does.
-func (s *story) observe(e entry, index order.Pointer, d *rollout.Decision) {
+// observe collects the correctly signed reports and samples of d. Like the replicated log, it
+// ignores the others.
+func (s *history) observe(e entry, index order.Pointer, d *rollout.Decision) {
 	keyOf := func(i member.Index) envelope.Key {
 		if int(i) < len(e.roster.Members) {
 			return e.roster.Members[i].Key

@@ -18,15 +18,17 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// clockSlack is how far a recorder's times may go back without a word: records of one batch are not sorted.
+// clockSlack is how far a recorder's timestamps may go backwards without a note, because the
+// records of one batch are not sorted.
 const clockSlack = time.Minute
 
-// known is what a recorder had verified at one record, verified again.
-type known struct {
+// verifiedState is the swarm state that a recorder knew at one record, verified again by this
+// package.
+type verifiedState struct {
 	sets      []*trust.Set // oldest first
 	roster    *member.Roster
 	rosterRef manifest.Digest
-	formerly  bool // the roster is signed by keys that no longer counted
+	formerly  bool // the roster was signed by keys that were no longer valid
 	genesis   *order.Genesis
 	order     order.Proven
 	halt      *halt.Token
@@ -34,31 +36,32 @@ type known struct {
 	haltAt    time.Time
 }
 
-// An entry is a record, with what was known after it.
+// An entry is a record together with the state after it.
 type entry struct {
 	audit.Record
-	*known
+	*verifiedState
 	carried bool
 }
 
-// A witness is the segments of one recorder.
-type witness struct {
+// A recorderLog holds the verified segments of one recorder.
+type recorderLog struct {
 	*swarm
 	key   envelope.Key
 	name  string
 	parts []*Part
 
-	begins, opened time.Time // of its first segment here, and of the one that covers the time
-	before, after  []entry   // the time that is asked for; nothing is before it if the audit begins later
-	seated         map[envelope.Key]bool
+	begins, opened time.Time // start of the first segment, and of the segment that covers the queried time
+	before, after  []entry   // split at the queried time; before is empty if the log starts later
+	voters         map[envelope.Key]bool
 	faults         []string
 
 	ledger *order.Ledger
 }
 
-// read goes through a recorder's segments. What does not hold is left out, and named among the faults.
-func (s *swarm) read(key envelope.Key, parts []*Part, at time.Time) *witness {
-	w := &witness{swarm: s, key: key, parts: parts, seated: map[envelope.Key]bool{}}
+// read replays a recorder's segments. Records that fail verification are skipped and listed in
+// faults.
+func (s *swarm) read(key envelope.Key, parts []*Part, at time.Time) *recorderLog {
+	w := &recorderLog{swarm: s, key: key, parts: parts, voters: map[envelope.Key]bool{}}
 	slices.SortFunc(parts, func(a, b *Part) int { return cmp.Compare(a.Head.Segment, b.Head.Segment) })
 	type identity struct {
 		kind audit.Kind
@@ -66,7 +69,7 @@ func (s *swarm) read(key envelope.Key, parts []*Part, at time.Time) *witness {
 		at   int64
 		sum  manifest.Digest
 	}
-	met, k := map[identity]bool{}, &known{}
+	met, k := map[identity]bool{}, &verifiedState{}
 	var last manifest.Digest
 	var number uint64
 	var latest time.Time
@@ -89,7 +92,7 @@ func (s *swarm) read(key envelope.Key, parts []*Part, at time.Time) *witness {
 		}
 		if last, number = end, o.Number; !all[0].Time.After(at) {
 			w.opened = all[0].Time
-			w.before, w.after = append(w.before, w.after...), nil // its clock was ahead, and has been set right
+			w.before, w.after = append(w.before, w.after...), nil // the recorder's clock was ahead and has been corrected
 		}
 		for i, r := range all {
 			e := entry{Record: r, carried: i > 0 && uint(i) <= o.Carried}
@@ -99,7 +102,7 @@ func (s *swarm) read(key envelope.Key, parts []*Part, at time.Time) *witness {
 			}
 			met[id] = true
 			var err error
-			if k, err = w.learn(k, r, id.sum); err != nil {
+			if k, err = w.applyRecord(k, r, id.sum); err != nil {
 				w.fault("a record of %s is not believed: %v", stamp(r.Time, at), err)
 				continue
 			}
@@ -109,7 +112,7 @@ func (s *swarm) read(key envelope.Key, parts []*Part, at time.Time) *witness {
 				}
 				latest = r.Time
 			}
-			if e.known = k; len(w.after) > 0 || !e.carried && r.Time.After(at) {
+			if e.verifiedState = k; len(w.after) > 0 || !e.carried && r.Time.After(at) {
 				w.after = append(w.after, e)
 			} else {
 				w.before = append(w.before, e)
@@ -119,10 +122,10 @@ func (s *swarm) read(key envelope.Key, parts []*Part, at time.Time) *witness {
 	return w
 }
 
-// maxFaults bounds what is said of one recorder.
+// maxFaults limits the problems that are listed for one recorder.
 const maxFaults = 5
 
-func (w *witness) fault(format string, args ...any) {
+func (w *recorderLog) fault(format string, args ...any) {
 	if len(w.faults) < maxFaults {
 		w.faults = append(w.faults, fmt.Sprintf(format, args...))
 	} else if len(w.faults) == maxFaults {
@@ -130,8 +133,8 @@ func (w *witness) fault(format string, args ...any) {
 	}
 }
 
-// learn returns what is known after a record.
-func (w *witness) learn(was *known, r audit.Record, sum manifest.Digest) (*known, error) {
+// applyRecord verifies r and returns the state after it.
+func (w *recorderLog) applyRecord(was *verifiedState, r audit.Record, sum manifest.Digest) (*verifiedState, error) {
 	k := *was
 	var err error
 	switch r.Kind {
@@ -143,7 +146,7 @@ func (w *witness) learn(was *known, r audit.Record, sum manifest.Digest) (*known
 		set, err = w.open(r.Data)
 		k.sets = append(slices.Clip(k.sets), set)
 	case audit.Roster:
-		k.formerly, err = signed(k.sets, func(roles order.Roles) error {
+		k.formerly, err = verifyWithHistory(k.sets, func(roles order.Roles) error {
 			roster, e, err := member.OpenRoster(r.Data, w.swarm.name, roles.Roster)
 			if err == nil {
 				k.roster, k.rosterRef = roster, e.Digest()
@@ -151,7 +154,7 @@ func (w *witness) learn(was *known, r audit.Record, sum manifest.Digest) (*known
 			return err
 		})
 	case audit.Genesis:
-		_, err = signed(k.sets, func(roles order.Roles) error {
+		_, err = verifyWithHistory(k.sets, func(roles order.Roles) error {
 			g, e, err := order.OpenGenesis(r.Data, w.swarm.name, roles.Genesis)
 			if err == nil {
 				w.ledger = order.NewLedger(g, e)
@@ -164,7 +167,7 @@ func (w *witness) learn(was *known, r audit.Record, sum manifest.Digest) (*known
 			k.order = w.ledger.Newest()
 		}
 	case audit.Halt:
-		_, err = signed(k.sets, func(roles order.Roles) (err error) {
+		_, err = verifyWithHistory(k.sets, func(roles order.Roles) (err error) {
 			k.halt, err = halt.Open(r.Data, w.swarm.name, roles)
 			return err
 		})
@@ -185,13 +188,13 @@ func (w *witness) learn(was *known, r audit.Record, sum manifest.Digest) (*known
 	}
 	if o := k.order.Order; o != nil {
 		for _, v := range o.Electorate.Voters {
-			w.seated[v.Key] = true
+			w.voters[v.Key] = true
 		}
 	}
 	return &k, nil
 }
 
-func (w *witness) accept(data []byte) error {
+func (w *recorderLog) accept(data []byte) error {
 	var p join.Proof
 	if err := canonical.Decode(data, 2*(order.MaxBytes+order.MaxCertificateBytes), &p); err != nil {
 		return err
@@ -210,18 +213,18 @@ func (w *witness) accept(data []byte) error {
 	return nil
 }
 
-// then is what it knew at the time; nil if its audit begins later.
-func (w *witness) then() *known {
+// stateAtTime returns the state at the queried time, or nil if the log starts later.
+func (w *recorderLog) stateAtTime() *verifiedState {
 	if len(w.before) == 0 || w.before[len(w.before)-1].roster == nil {
 		return nil
 	}
-	return w.before[len(w.before)-1].known
+	return w.before[len(w.before)-1].verifiedState
 }
 
-// listening reports whether it recorded at the time: it wrote something afterwards, without having started
-// anew or missed anything in between.
-func (w *witness) listening(at time.Time) bool {
-	if w.then() == nil {
+// wasRecording reports whether the recorder was recording at the given time. This requires a later
+// record, with no restart or dropped record in between.
+func (w *recorderLog) wasRecording(at time.Time) bool {
+	if w.stateAtTime() == nil {
 		return false
 	}
 	if len(w.after) == 0 {
@@ -231,8 +234,8 @@ func (w *witness) listening(at time.Time) bool {
 	return next != audit.Started && next != audit.Missed && next != audit.Opened
 }
 
-// lastWritten is when it last wrote before the time.
-func (w *witness) lastWritten() time.Time {
+// lastWritten returns the time of the last record before the queried time.
+func (w *recorderLog) lastWritten() time.Time {
 	for _, e := range slices.Backward(w.before) {
 		if !e.carried {
 			return e.Time

@@ -13,65 +13,66 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 )
 
-// clockApart is how far recorders' clocks may differ without a word.
-const clockApart = time.Minute
+// maxClockSkew is the difference between recorders' clocks above which the sheet gets a note.
+const maxClockSkew = time.Minute
 
 var (
-	// ErrNotCovered is wrapped when no audit at hand reaches back to the time.
+	// ErrNotCovered is wrapped when no available audit log covers the queried time.
 	ErrNotCovered = errors.New("no audit reaches back to then")
-	// ErrNoRobot is wrapped when no robot had the name at the time.
+	// ErrNoRobot is wrapped when no robot had the given name at the queried time.
 	ErrNoRobot = errors.New("no such robot then")
 )
 
-// A Sheet says what a robot ran at a time. Texts in it come from robots, and are not made harmless for a terminal.
+// A Sheet is the audit report of what a robot ran at a given time. Its strings come from robots and
+// are not sanitised for a terminal.
 type Sheet struct {
 	Schema string `json:"schema"`
 	Swarm  string `json:"swarm"`
-	// Root is the trust root under which all is signed. Anybody can make a swarm with these names: the sheet
-	// proves something to whoever knows this root.
+	// Root is the trust root against which everything was verified. Anyone can create a swarm with
+	// the same names, so the sheet is proof only to a reader who knows this root.
 	Root manifest.Digest `json:"trust_root"`
 	At   time.Time       `json:"at"`
-	// Robot is its entry in the list of members of that time.
+	// Robot is the robot's roster entry at the queried time.
 	Robot member.Member `json:"robot"`
-	// InTouch says that a recorder heard the robot before and after the time. Else Components are what it had said
-	// by LastHeard.
+	// InTouch reports whether a recorder was in contact with the robot before and after the queried
+	// time. Otherwise, Components shows the state that the robot had reported by LastHeard.
 	InTouch    bool        `json:"in_touch"`
 	LastHeard  time.Time   `json:"last_heard,omitzero"`
 	Components []Component `json:"components"`
 	Frozen     *Frozen     `json:"frozen,omitempty"`
 	Afterwards []Line      `json:"afterwards"`
-	// Recorders have the one first whose records and clock the sheet follows.
+	// Recorders starts with the primary recorder, whose records and clock the sheet uses.
 	Recorders []Recorder `json:"recorders"`
-	// Notes are what is not known, and what a reader must know to judge the rest.
+	// Notes lists the uncertainties and caveats that a reader needs to interpret the sheet.
 	Notes      []string `json:"notes"`
 	ExportedBy string   `json:"exported_by,omitempty"`
 
-	followed *witness
-	earlier  []time.Time // at which what ran came about
+	primary *recorderLog
+	earlier []time.Time // times of the plans and switches behind the running releases
 }
 
-// A Signer is a key, and what people call its holder.
+// A Signer is a key and the display name of its holder.
 type Signer struct {
 	Key  envelope.Key `json:"key"`
 	Name string       `json:"name"`
 }
 
-// Frozen says since when updates were, and at whose word.
+// Frozen records when updates were frozen, by whom, and why.
 type Frozen struct {
 	Since  time.Time `json:"since"`
 	By     []Signer  `json:"by"`
 	Reason string    `json:"reason"`
 }
 
-// A Recorder is a member whose audit was read.
+// A Recorder is a member whose audit log was read.
 type Recorder struct {
 	Name      string       `json:"name"`
 	Key       envelope.Key `json:"key"`
-	Listening bool         `json:"listening"` // at the time
-	Agrees    bool         `json:"agrees"`    // it heard the robot then, and the same of it
+	Listening bool         `json:"listening"` // it was recording at the queried time
+	Agrees    bool         `json:"agrees"`    // it was in contact with the robot and agrees with the sheet
 }
 
-// A Line is something that happened, by the followed recorder's clock.
+// A Line is an event, timed by the primary recorder's clock.
 type Line struct {
 	Time     time.Time `json:"time"`
 	Text     string    `json:"text"`
@@ -82,7 +83,7 @@ func (s *Sheet) note(format string, args ...any) {
 	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
-// Root is the trust root that the file claims; Sheet verifies all against it.
+// Root returns the trust root that f claims. Sheet verifies everything against it.
 func (f *File) Root() (manifest.Digest, error) {
 	now, err := f.swarm()
 	if err != nil {
@@ -91,7 +92,7 @@ func (f *File) Root() (manifest.Digest, error) {
 	return now.trust.Root(), nil
 }
 
-// Sheet verifies the file and answers its question, with times in the local zone. Errors wrap ErrDamaged,
+// Sheet verifies f and answers its query, with times in the local zone. Errors wrap ErrDamaged,
 // ErrNotCovered or ErrNoRobot.
 func (f *File) Sheet() (*Sheet, error) {
 	now, err := f.swarm()
@@ -106,38 +107,38 @@ func (f *File) Sheet() (*Sheet, error) {
 		}
 		s.ExportedBy = string(m.ID)
 	}
-	all, err := f.witnesses(now, s.At)
+	all, err := f.recorderLogs(now, s.At)
 	if err != nil {
 		return nil, err
 	}
 	if err := s.findRobot(f, now, all); err != nil {
 		return nil, err
 	}
-	var accounts []*heard
+	var accounts []*account
 	for _, w := range all {
-		accounts = append(accounts, w.hear(&s.Robot, s.At))
+		accounts = append(accounts, w.accountOf(&s.Robot, s.At))
 	}
 	rank(accounts, s.At)
-	s.follow(accounts)
+	s.fill(accounts)
 	for _, h := range accounts {
-		s.weigh(h, accounts[0])
+		s.addRecorder(h, accounts[0])
 	}
 	s.Notes = append(s.Notes, f.Missing...)
 	return s, nil
 }
 
-// follow fills the sheet from the first account.
-func (s *Sheet) follow(all []*heard) {
+// fill fills the sheet from the primary account, which is all[0].
+func (s *Sheet) fill(all []*account) {
 	h := all[0]
-	k := h.then()
-	s.followed, s.InTouch, s.Afterwards = h.witness, h.inTouch, append(s.Afterwards, h.next...)
+	k := h.stateAtTime()
+	s.primary, s.InTouch, s.Afterwards = h.recorderLog, h.inContact, append(s.Afterwards, h.next...)
 	for _, name := range slices.Sorted(maps.Keys(h.runs)) {
 		s.Components = append(s.Components, s.component(name, all))
 	}
 	switch {
 	case len(h.runs) == 0:
 		s.note("NOT KNOWN: no recorder had a report of %s by then", s.Robot.ID)
-	case !h.inTouch:
+	case !h.inContact:
 		s.LastHeard = h.last
 		s.note("NOT CERTAIN: no recorder heard %s then; this is what it had said by %s", s.Robot.ID, stamp(h.last, s.At))
 	}
@@ -155,16 +156,16 @@ func (s *Sheet) follow(all []*heard) {
 	}
 }
 
-// weigh says how a recorder stands to the one that is followed.
-func (s *Sheet) weigh(h, followed *heard) {
-	r := Recorder{Name: h.name, Key: h.key, Listening: h.listening(s.At), Agrees: h.inTouch && h.summary() == followed.summary()}
+// addRecorder lists the recorder of h, and notes how it differs from the primary recorder.
+func (s *Sheet) addRecorder(h, followed *account) {
+	r := Recorder{Name: h.name, Key: h.key, Listening: h.wasRecording(s.At), Agrees: h.inContact && h.summary() == followed.summary()}
 	s.Recorders = append(s.Recorders, r)
 	switch {
-	case h.inTouch && !r.Agrees:
+	case h.inContact && !r.Agrees:
 		s.note("RECORDERS DISAGREE: by %s it ran %s; near a switch, their clocks or links may be why", h.name, h.summary())
-	case h.then() == nil && !h.begins.IsZero():
+	case h.stateAtTime() == nil && !h.begins.IsZero():
 		s.note("the audit of %s begins later, at %s", h.name, stamp(h.begins, s.At))
-	case h.then() != nil && !r.Listening:
+	case h.stateAtTime() != nil && !r.Listening:
 		text := fmt.Sprintf("%s was not recording then: its audit breaks off at %s", h.name, stamp(h.lastWritten(), s.At))
 		if len(h.after) > 0 && h.after[0].Kind == audit.Started {
 			text += " and goes on at " + stamp(h.after[0].Time, s.At)
@@ -174,11 +175,14 @@ func (s *Sheet) weigh(h, followed *heard) {
 	for _, fault := range h.faults {
 		s.note("the audit of %s: %s", h.name, fault)
 	}
-	// All first answers were asked for at once.
-	if apart := h.answered().Sub(followed.answered()); apart.Abs() > clockApart {
+	// The first requests to all recorders were sent concurrently, so their timestamps are
+	// comparable.
+	if apart := h.responseTime().Sub(followed.responseTime()); apart.Abs() > maxClockSkew {
 		s.note("when they were asked, the clock of %s differed by %s from that of %s", h.name, apart.Round(time.Second), followed.name)
 	}
 }
 
-// answered is when it gave its newest segment here, by its clock.
-func (w *witness) answered() time.Time { return time.UnixMilli(w.parts[len(w.parts)-1].Head.Time) }
+// responseTime returns when the recorder signed its newest segment, according to its own clock.
+func (w *recorderLog) responseTime() time.Time {
+	return time.UnixMilli(w.parts[len(w.parts)-1].Head.Time)
+}

@@ -29,7 +29,7 @@ func keyOf(name string) ed25519.PrivateKey {
 
 func public(name string) []envelope.Key { return []envelope.Key{envelope.KeyOf(keyOf(name))} }
 
-// An orchard has the robot r07, and the base nodes a, b and c.
+// An orchard is a test swarm with the robot r07 and the base nodes a, b and c.
 type orchard struct {
 	t      *testing.T
 	trust  *trust.Bundle
@@ -61,7 +61,7 @@ func (o *orchard) sealedRoster() []byte {
 	return envelope.New(envelope.Roster, 1, envelope.SwarmScope("orchard"), &o.roster).Sign(keyOf(o.signer)).Encode()
 }
 
-// start is what a recorder writes when it starts at noon, and hears r07.
+// start returns the records of a recorder that starts at noon and is in contact with r07.
 func (o *orchard) start() []audit.Record {
 	return []audit.Record{
 		{Kind: audit.Started, Time: noon}, {Kind: audit.Trust, Time: noon, Data: o.trust.Encode()}, {Kind: audit.Roster, Time: noon, Data: o.sealedRoster()},

@@ -15,15 +15,15 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A swarm is who belonged and who might sign when a file was collected, and the documents of all its segments
-// that hold whenever they were recorded.
+// A swarm holds the roster and the trust metadata at the time of collection. It also holds the
+// documents from all segments whose validity does not depend on when they were recorded.
 type swarm struct {
 	name   string
 	trust  *trust.Set
 	roster *member.Roster
 
-	sets     map[manifest.Digest]*trust.Set // by the digest of the bundle
-	byDigest map[manifest.Digest][]byte     // releases and builders' statements
+	sets     map[manifest.Digest]*trust.Set // by digest of the trust bundle
+	byDigest map[manifest.Digest][]byte     // releases and provenance statements
 }
 
 func (f *File) swarm() (*swarm, error) {
@@ -34,7 +34,7 @@ func (f *File) swarm() (*swarm, error) {
 	}
 	if err == nil {
 		s.sets[manifest.Sum(f.Trust)] = s.trust
-		_, err = signed([]*trust.Set{s.trust}, func(r order.Roles) (err error) {
+		_, err = verifyWithHistory([]*trust.Set{s.trust}, func(r order.Roles) (err error) {
 			s.roster, _, err = member.OpenRoster(f.Roster, f.Swarm, r.Roster)
 			return err
 		})
@@ -45,7 +45,7 @@ func (f *File) swarm() (*swarm, error) {
 	return s, nil
 }
 
-// open verifies trust metadata of any time against the swarm's root.
+// open verifies trust metadata of any age against the swarm's root.
 func (s *swarm) open(data []byte) (*trust.Set, error) {
 	d := manifest.Sum(data)
 	if set := s.sets[d]; set != nil {
@@ -62,7 +62,8 @@ func (s *swarm) open(data []byte) (*trust.Set, error) {
 	return set, err
 }
 
-// release returns one that the owner has signed, with the earliest trust metadata here that lists it.
+// release returns the owner-signed release with digest d, and the earliest known trust metadata
+// that lists it.
 func (s *swarm) release(d manifest.Digest) (rel *manifest.Release, by *trust.Set) {
 	for _, set := range s.sets {
 		if r, err := set.VerifyRelease(s.byDigest[d]); err == nil && (by == nil || set.Ref().Targets < by.Ref().Targets) {
@@ -72,7 +73,7 @@ func (s *swarm) release(d manifest.Digest) (rel *manifest.Release, by *trust.Set
 	return rel, by
 }
 
-// version names a release for people.
+// version returns the display name of a release.
 func (s *swarm) version(d manifest.Digest) string {
 	for _, set := range s.sets {
 		for _, l := range set.Releases() {
@@ -84,10 +85,11 @@ func (s *swarm) version(d manifest.Digest) string {
 	return unreleased(d)
 }
 
-// signed verifies a document by the keys that counted when it was recorded: those of the last of sets. It may
-// have been signed before these came, so then earlier sets are tried, and the operators of earlier roots; former
-// says that it took one of them.
-func signed(sets []*trust.Set, verify func(order.Roles) error) (former bool, err error) {
+// verifyWithHistory verifies a document against the keys that were valid when it was recorded,
+// which are those of the last element of sets. The document may predate those keys, so earlier sets
+// and the operators of earlier roots are tried next. former reports that only such an earlier key
+// matched.
+func verifyWithHistory(sets []*trust.Set, verify func(order.Roles) error) (former bool, err error) {
 	if len(sets) == 0 {
 		return false, fmt.Errorf("no trust metadata comes before it")
 	}
@@ -109,13 +111,13 @@ func signed(sets []*trust.Set, verify func(order.Roles) error) (former bool, err
 	return false, errors.Join(err, unread)
 }
 
-// signedBy verifies an envelope for a role, and names who of that role has signed.
+// signedBy verifies an envelope for a role and returns its signers from that role.
 func signedBy(sets []*trust.Set, data []byte, kind envelope.Kind, scope string, role func(order.Roles) envelope.Keys) (e *envelope.Envelope, by []Signer, err error) {
 	if e, err = envelope.Decode(data, kind); err != nil {
 		return nil, nil, err
 	}
 	var keys envelope.Keys
-	if _, err = signed(sets, func(r order.Roles) error { keys = role(r); return e.Verify(scope, keys) }); err != nil {
+	if _, err = verifyWithHistory(sets, func(r order.Roles) error { keys = role(r); return e.Verify(scope, keys) }); err != nil {
 		return nil, nil, err
 	}
 	for _, s := range e.Signatures {
@@ -128,7 +130,7 @@ func signedBy(sets []*trust.Set, data []byte, kind envelope.Kind, scope string, 
 
 func planRole(r order.Roles) envelope.Keys { return r.Plan }
 
-// nameOfKey is what people call the holder of a key.
+// nameOfKey returns the display name of a key's holder.
 func nameOfKey(set *trust.Set, k envelope.Key) string {
 	if name := set.Holder(k); name != "" {
 		return name + " (key " + k.Short() + ")"
@@ -144,7 +146,7 @@ func names(all []Signer) string {
 	return strings.Join(out, ", ")
 }
 
-// memberWith is the entry of a key, revoked or not.
+// memberWith returns the roster entry with key k, even if it is revoked, or nil.
 func memberWith(r *member.Roster, k envelope.Key) *member.Member {
 	if i := slices.IndexFunc(r.Members, func(m member.Member) bool { return m.Key == k }); i >= 0 {
 		return &r.Members[i]

@@ -13,11 +13,11 @@ import (
 
 const (
 	fullStamp = "2006-01-02 15:04:05 MST"
-	// maxLines bounds a list on the sheet: its first and last lines are shown.
+	// maxLines limits the length of a list on the sheet. The middle of a longer list is omitted.
 	maxLines = 30
 )
 
-// stamp leaves the date out on the day of at.
+// stamp formats t, omitting the date if it is the same as that of at.
 func stamp(t, at time.Time) string {
 	if t.Format(time.DateOnly+" MST") == at.Format(time.DateOnly+" MST") {
 		return t.Format(time.TimeOnly)
@@ -30,18 +30,18 @@ type page struct {
 	*Sheet
 }
 
-func (p *page) say(format string, args ...any) {
+func (p *page) printf(format string, args ...any) {
 	p.WriteString(human.Printable(strings.TrimRight(fmt.Sprintf(format, args...), " ")) + "\n")
 }
 
 func (p *page) row(name, format string, args ...any) {
-	p.say("  %-9s %s", name, fmt.Sprintf(format, args...))
+	p.printf("  %-9s %s", name, fmt.Sprintf(format, args...))
 }
 
-// Text is the sheet for people, harmless in a terminal.
+// Text formats the sheet as text that is safe to print on a terminal.
 func (s *Sheet) Text() string {
 	p := &page{Sheet: s}
-	p.say("%s of swarm %s at %s", s.Robot.ID, s.Swarm, s.At.Format("Mon 2 January 2006 15:04:05 MST (UTC-07:00)"))
+	p.printf("%s of swarm %s at %s", s.Robot.ID, s.Swarm, s.At.Format("Mon 2 January 2006 15:04:05 MST (UTC-07:00)"))
 	labels := []string{"key " + s.Robot.Key.Short()}
 	for _, k := range slices.Sorted(maps.Keys(s.Robot.Labels)) {
 		labels = append(labels, human.FormatLabels(map[string]string{k: s.Robot.Labels[k]}))
@@ -67,15 +67,15 @@ func (s *Sheet) Text() string {
 		p.component(&s.Components[i])
 	}
 	if len(s.Afterwards) > 0 {
-		p.say("")
-		p.say("in the ten minutes after")
+		p.printf("")
+		p.printf("in the ten minutes after")
 		p.lines(s.Afterwards)
 	}
-	p.say("")
+	p.printf("")
 	for _, n := range s.Notes {
-		p.say("! %s", n)
+		p.printf("! %s", n)
 	}
-	p.say("What %s ran is its own signed word. Times, and that nothing is left out, are the word of %s, by its clock.", s.Robot.ID, s.Recorders[0].Name)
+	p.printf("What %s ran is its own signed word. Times, and that nothing is left out, are the word of %s, by its clock.", s.Robot.ID, s.Recorders[0].Name)
 	return p.String()
 }
 
@@ -84,8 +84,8 @@ func (p *page) component(c *Component) {
 	if !c.SinceExact {
 		since += " at the latest"
 	}
-	p.say("")
-	p.say("%s: %s, %s", c.Name, c.Version, since)
+	p.printf("")
+	p.printf("%s: %s, %s", c.Name, c.Version, since)
 	p.row("said", "%s %s", stamp(c.Said.Time, p.At), c.Said.Text)
 	if c.Owners != nil {
 		p.row("release", "%s", c.Release)
