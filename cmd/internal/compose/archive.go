@@ -73,7 +73,7 @@ func (a *archive) unpack(r io.Reader) error {
 	for name, to := range links {
 		a.digests[name] = a.digests[to]
 	}
-	_, err := io.Copy(io.Discard, r) // padding, which the engine must be able to write
+	_, err := io.Copy(io.Discard, r) // drain the padding, so that the engine's write succeeds
 	return err
 }
 

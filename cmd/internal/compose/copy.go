@@ -26,8 +26,8 @@ type copier struct {
 	bytes   int64
 
 	project, realProject string        // the project's folder, as given and without links
-	expected             []string      // the folders that the current mount may use without a warning
-	links                []outsideLink // of the current mount
+	expected             []string      // directories that the current mount may use without a warning
+	links                []outsideLink // found in the current mount
 }
 
 type entry struct {
@@ -62,7 +62,7 @@ func (c *copier) add(ctx context.Context, source, name string) (int64, []outside
 	return size, c.links, err
 }
 
-// plan is list, and records source if it leads to an unexpected place.
+// plan calls list, and records source if it is a link to an unexpected directory.
 func (c *copier) plan(ctx context.Context, source, name string, parents []fs.FileInfo) (int64, error) {
 	real, unresolved := filepath.EvalSymlinks(source)
 	if unresolved != nil || slices.ContainsFunc(c.expected, func(dir string) bool { return isWithin(real, dir) }) {
@@ -115,7 +115,7 @@ func (c *copier) list(ctx context.Context, source, name string, parents []fs.Fil
 	return size, err
 }
 
-// copy copies what add has listed.
+// copy copies the entries that add has listed.
 func (c *copier) copy(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(c.entries)) {
 		if err := errors.Join(ctx.Err(), c.entries[name].copyTo(filepath.Join(c.dir, name))); err != nil {

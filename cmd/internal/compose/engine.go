@@ -52,8 +52,8 @@ func (e engine) failure(stderr string, err error) error {
 	return fmt.Errorf("%s: %s", e, strings.TrimPrefix(stderr[strings.LastIndex(stderr, "\n")+1:], "Error: "))
 }
 
-// save unpacks one image into a. Engines rewrite names when they save, so saving each image on its
-// own is the only reliable way to know which is which.
+// save unpacks one image into a. Engines rewrite image names when they save, so each image is saved
+// separately to identify it reliably.
 func (e engine) save(ctx context.Context, a *archive, args ...string) (*savedImage, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -19,7 +19,8 @@ var (
 )
 
 // keptDollar replaces the $ of a reference that robots resolve. Where the parser expands variables,
-// it becomes mark. Elsewhere, as in single quotes, it survives and is turned back.
+// it expands to mark. Elsewhere, such as in single quotes, it is kept and later converted back to
+// $.
 const (
 	keptName   = "STARLING_KEPT_DOLLAR"
 	keptDollar = "${" + keptName + "}"
@@ -88,7 +89,7 @@ func expandedSizes(text string, known map[string]string) (map[string]int, error)
 		}
 		if m := envAssignment.FindStringSubmatch(line); m != nil {
 			name, sizes[m[1]] = m[1], size
-		} else if name != "" { // a value of several lines
+		} else if name != "" { // continuation of a multi-line value
 			sizes[name] += size
 		}
 		if total += size; total > maxDocumentBytes {
@@ -98,7 +99,7 @@ func expandedSizes(text string, known map[string]string) (map[string]int, error)
 	return sizes, nil
 }
 
-// openNames returns the variables that the values of an env file leave to robots.
+// openNames returns the variables in an env file's values that robots must resolve.
 func openNames(values map[string]string) (names []string) {
 	for _, value := range values {
 		for _, r := range references(value) {

@@ -23,9 +23,9 @@ var slotDir = reference{"STARLING_SLOT", ":-", "."}.String()
 // A localFile is a file or folder of this machine that goes into the release.
 type localFile struct {
 	path     string // as the loader returns it; relative to the project once it is in a fileSet
-	optional bool   // it is skipped if it is missing
-	create   bool   // it becomes an empty folder if it is missing
-	writable bool   // by a service
+	optional bool   // skip it if it is missing
+	create   bool   // create an empty directory if it is missing
+	writable bool   // a service mounts it writable
 }
 
 // A fileSet collects the local files that a project refers to.
@@ -106,7 +106,8 @@ func (set *fileSet) selectsNothing(source, path string) bool {
 		path == filepath.Join(set.root, preview) // otherwise it is relative to an included file
 }
 
-// envFile returns nil for an optional local file that does not exist.
+// envFile adds an env_file entry and returns its rewritten form, or nil for an optional local file
+// that does not exist.
 func (set *fileSet) envFile(f object) any {
 	path := as[string](f["path"])
 	optional, local := f["required"] == false, !strings.HasPrefix(path, onRobot)
@@ -125,7 +126,7 @@ func (set *fileSet) envFile(f object) any {
 	return f
 }
 
-// securityOption adds the profile of seccomp=FILE.
+// securityOption adds the profile file of a seccomp=FILE option, and returns the rewritten option.
 func (set *fileSet) securityOption(option string) string {
 	for _, prefix := range []string{"seccomp=", "seccomp:"} {
 		file, ok := strings.CutPrefix(option, prefix)

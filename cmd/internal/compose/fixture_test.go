@@ -59,7 +59,7 @@ type testImage struct{ arch, compression, savedAs, damage string }
 
 const baseLayer = "the base layer"
 
-// has prepares the output of "docker save ARGS". The config's author is ARGS.
+// has prepares the output of "docker save ARGS". The config's author is set to ARGS.
 func (l *laptop) has(args string, image testImage) {
 	layer := bytes.NewBufferString(baseLayer + image.damage)
 	switch image.compression {

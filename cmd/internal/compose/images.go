@@ -21,13 +21,13 @@ type imageUse struct {
 	name     string // as written, with :latest if it has neither tag nor digest
 	ref      imageref.Named
 	platform string // the service's platform key, or empty
-	mounted  bool   // as a volume, so that its processor does not matter
+	mounted  bool   // mounted as a volume, so its architecture does not matter
 	setTag   func(string)
 }
 
 // images resolves the names of all images that the project runs or mounts.
 func (p *project) images() (uses []imageUse, err error) {
-	var unset []string // one variable often affects all services, so they share an error
+	var unset []string // one variable often affects all services, so report them together
 	for _, s := range p.services() {
 		for _, r := range references(p.vars.preview(as[string](s["image"]))) {
 			unset = append(unset, r.name)
@@ -78,8 +78,8 @@ func (p *project) imageUse(name, platform string) (use imageUse, err error) {
 	return use, nil
 }
 
-// ownTag returns the image's name on robots. It includes the digest of the config, so it never
-// names two images, and no public registry is responsible for it.
+// ownTag returns the image's name on robots. The name includes the config digest, so it identifies
+// exactly one image, and it belongs to no public registry.
 func (use *imageUse) ownTag(configDigest string) string {
 	tag := configDigest[:24]
 	if tagged, ok := use.ref.(imageref.Tagged); ok {
@@ -128,7 +128,7 @@ type imageSet struct {
 	scratch  archive
 	images   []*savedImage
 	tags     map[string]string // by name and requested platform
-	platform string            // a platform that runs all images so far
+	platform string            // a platform that can run all images added so far
 }
 
 func (s *imageSet) add(ctx context.Context, use imageUse, robots string) error {
@@ -154,7 +154,7 @@ func (s *imageSet) add(ctx context.Context, use imageUse, robots string) error {
 	return nil
 }
 
-// save returns the image of use, after checking its name and processor.
+// save saves the image of use, and checks its name and architecture.
 func (s *imageSet) save(ctx context.Context, use imageUse, robots string) (*savedImage, error) {
 	want := cmp.Or(use.platform, robots)
 	image, err := s.engine.save(ctx, &s.scratch, use.name)
@@ -168,7 +168,7 @@ func (s *imageSet) save(ctx context.Context, use imageUse, robots string) (*save
 	if err != nil {
 		return nil, err
 	}
-	for _, tag := range image.RepoTags { // podman takes acme/nav:1 for nav:1 if that is missing
+	for _, tag := range image.RepoTags { // podman falls back to acme/nav:1 if nav:1 is missing
 		if ref, err := imageref.ParseNormalizedNamed(tag); err == nil && repository(ref) != repository(use.ref) {
 			return nil, fmt.Errorf("%w: %s has only %s", ErrNoImages, s.engine, tag)
 		}
@@ -195,6 +195,6 @@ func (s *imageSet) save(ctx context.Context, use imageUse, robots string) (*save
 // 32-bit images of their family.
 func Runs(machine, image string) bool {
 	machine = (&bundle.VariantSpec{Match: map[string]string{"platform": machine}}).Robots()["platform"]
-	return machine == image || strings.HasPrefix(image, machine+"/") || // "linux" names no processor
+	return machine == image || strings.HasPrefix(image, machine+"/") || // "linux" has no architecture
 		machine == "linux/arm64" && image == "linux/arm" || machine == "linux/amd64" && image == "linux/386"
 }

@@ -27,7 +27,7 @@ const (
 // inputs selects the files of a project and enforces the limits before compose-go reads them.
 type inputs struct {
 	report *report
-	dirs   []string // of the files so far, starting with the project's
+	dirs   []string // directories of the files seen so far, starting with the project's
 	count  int
 	known  map[string]string // the values of variables
 }
@@ -90,7 +90,7 @@ func (in *inputs) check(path string) error {
 		file := absolute(dir, path)
 		info, err := os.Stat(file)
 		if err != nil {
-			continue // the loader reports it, if this is the file
+			continue // the loader reports a missing file
 		}
 		if dir = file; !info.IsDir() {
 			dir, err = filepath.Dir(file), in.checkFile(file)

@@ -31,7 +31,7 @@ const (
 type interpolator struct {
 	vars   *variables
 	inputs *inputs
-	dir    string           // of the top-level compose file
+	dir    string           // directory of the top-level compose file
 	scope  template.Mapping // the variables of the file that is being loaded
 }
 
@@ -59,7 +59,7 @@ func (in *interpolator) casts() map[tree.Path]interpolation.Cast {
 	const service = "services.*."
 	add(in.input, "", "include.[] include.[].path include.[].path.[] services.*.extends.file")
 	add(in.input, "include.[].", "env_file env_file.[] project_directory")
-	// These become keys of maps, or the schema allows only certain words.
+	// These values become map keys or are restricted to keywords, so they must be resolved now.
 	add(in.constant, service, "extends extends.service depends_on.[] depends_on.*.condition "+
 		"networks.[] pull_policy cgroup gpus volumes.[].type volumes.[].bind.selinux")
 	add(in.boolean, "", "volumes.*.external networks.*.external secrets.*.external configs.*.external")
@@ -89,7 +89,7 @@ func (in *interpolator) boolean(text string) (any, error) {
 	return nil, cmp.Or(err, fmt.Errorf("want true or false, not %q", text))
 }
 
-// ulimit uses the long syntax, in which the loader accepts text.
+// ulimit converts a limit to the long syntax, in which the loader accepts strings.
 func ulimit(text string) (any, error) { return object{"soft": text, "hard": text}, nil }
 
 // mergeKey returns the value by which the loader removes duplicates. Variables that are equal here
@@ -125,7 +125,7 @@ func isLocal(preview string) bool {
 	return preview != "" && !strings.ContainsAny(fromProject(preview, ".")[:1], "/~"+mark)
 }
 
-// path resolves the path of a local file, and protects that of a robot's file.
+// path resolves the path of a local file, and marks the path of a file on the robot with onRobot.
 func (in *interpolator) path(text string) (any, error) {
 	if !isLocal(in.vars.preview(text)) {
 		return onRobot + text, nil
@@ -133,8 +133,8 @@ func (in *interpolator) path(text string) (any, error) {
 	return fromProject(in.vars.fix(text), in.dir), nil
 }
 
-// source is path for the source of a mount in long syntax. A bare word may be the name of a volume
-// or an image, so it is resolved later, when the mount's type is known.
+// source is like path, for the source of a mount in long syntax. A bare word may name a volume or
+// an image, so it is resolved later, when the mount's type is known.
 func (in *interpolator) source(text string) (any, error) {
 	if preview := in.vars.preview(text); isLocal(preview) && !strings.ContainsAny(text+preview, "/.") &&
 		!strings.HasPrefix(preview, mark) {

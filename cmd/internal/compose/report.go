@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 )
 
-// A report collects the findings for a Result, each once.
+// A report collects the findings for a Result, without duplicates.
 type report struct{ Result }
 
 func (r *report) warn(name, what, advice string) { addFinding(&r.Warnings, name, what, advice) }
@@ -35,7 +35,7 @@ func addFinding(list *[]bundle.Warning, name, what, advice string) {
 	}
 }
 
-// needPath records the preview of a path on the robot.
+// needPath records that robots must provide path, which has been through preview.
 func (r *report) needPath(path string) {
 	switch {
 	case path == "" || strings.HasPrefix(path, mark+"{STARLING_"):

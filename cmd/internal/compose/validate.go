@@ -38,7 +38,7 @@ func (p *project) validate(ctx context.Context) (checked *types.Project, err err
 		return nil, err
 	}
 	for _, name := range checked.ServiceNames() {
-		if restart := checked.Services[name].Restart; !restartPolicy.MatchString(restart) { // no engine sees it
+		if restart := checked.Services[name].Restart; !restartPolicy.MatchString(restart) { // never passed to an engine, so check it here
 			return nil, fmt.Errorf("service %s: restart %q: want no, always, on-failure or unless-stopped", name, restart)
 		}
 	}
@@ -48,7 +48,7 @@ func (p *project) validate(ctx context.Context) (checked *types.Project, err err
 	return checked, nil
 }
 
-// removeUnknown removes the keys and list items whose values refer to variables.
+// removeUnknown removes the keys and list items whose values refer to unresolved variables.
 func removeUnknown(o object) {
 	for key, value := range o {
 		switch value := value.(type) {

@@ -85,7 +85,8 @@ var robotVariables = []string{
 	"STARLING_SLOT", "STARLING_DATA", "STARLING_CACHE", "STARLING_COMPONENT", "STARLING_VERSION",
 }
 
-// starlingVariable starts the only references that robots expand in a release's env.
+// starlingVariable matches the start of a STARLING_ reference, the only kind that robots expand in
+// a release's env.
 var starlingVariable = regexp.MustCompile(`\$(\{?STARLING_[A-Z]+\b)`)
 
 // variables holds the values known at build time. The shell's environment is never among them.
@@ -107,7 +108,7 @@ func readVariables(dir string, releaseEnv map[string]string) (*variables, error)
 		values[name] = rewrite(starlingVariable.ReplaceAllString(value, mark+"$1"), reference.String)
 	}
 	written, err := readEnvFile(filepath.Join(dir, ".env"), maxFileBytes, values)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EISDIR) { // a venv
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EISDIR) { // .env may be a Python virtual environment
 		return nil, err
 	}
 	v := &variables{values: values, fixed: map[string]string{}, envFiles: []map[string]string{written}}
@@ -123,7 +124,7 @@ func readVariables(dir string, releaseEnv map[string]string) (*variables, error)
 // preview substitutes known values and defaults. References to other variables remain.
 func (v *variables) preview(text string) string { return v.evaluate(text, map[string]string{}) }
 
-// fix is preview for a value that goes into the release.
+// fix is like preview, and records the variables used, because the result goes into the release.
 func (v *variables) fix(text string) string { return v.evaluate(text, v.fixed) }
 
 func (v *variables) evaluate(text string, used map[string]string) string {
@@ -147,7 +148,7 @@ func (v *variables) evaluate(text string, used map[string]string) string {
 	})
 }
 
-// resolve is fix for a value that must be complete at build time.
+// resolve is like fix, but returns an error if a variable remains unresolved.
 func (v *variables) resolve(text string) (string, error) {
 	text = v.fix(text)
 	var unset []string
