@@ -11,14 +11,14 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A clause is one sentence of the contract. But for the first ones, it begins with a running and
-// committed, and b installed.
+// A clause is one requirement of the driver protocol, with its test. Except for the first few
+// clauses, each test starts with slot a running and committed, and slot b installed.
 type clause struct {
 	text    string
-	play    func(context.Context) error
-	advice  string // if the script itself says what is wrong
-	base    bool   // nothing after it can be played if it fails
-	watched bool   // it needs programs
+	test    func(context.Context) error
+	advice  string // shown if the script's own error has no specific advice
+	base    bool   // if it fails, all later clauses are skipped
+	watched bool   // requires the package's own test programs
 }
 
 const (
@@ -27,20 +27,20 @@ const (
 	finishWork = "a robot calls it again after a crash: expect what an earlier call has left, and do what is missing"
 )
 
-func (p *player) clauses() []clause {
+func (p *tester) clauses() []clause {
 	spoiled := func(spoil func(string) error) func(context.Context) error {
-		return func(ctx context.Context) error { return p.refuses(ctx, spoil) }
+		return func(ctx context.Context) error { return p.checkRejectsDamage(ctx, spoil) }
 	}
 	all := []clause{
-		{text: "status answers at once, and nothing runs yet", play: p.begins, base: true,
+		{text: "status answers at once, and nothing runs yet", test: p.checkInitialStatus, base: true,
 			advice: `print one JSON object on standard output, {"slot":"a","committed":"a","running":"a"}, with an empty text for none; all else goes to standard error`},
-		{text: "a first release is installed, and runs", play: p.first, base: true, advice: readInput},
-		{text: "revert without a slot goes back to running nothing", play: p.undone, advice: readInput},
-		{text: "commit marks the slot, and status says so", play: p.marks, advice: readInput},
-		{text: "a second release is installed while the first runs", play: p.beside, advice: "install gets the slot ready and stops nothing"},
-		{text: "activate runs it in place of the first", play: p.second, advice: readInput},
-		{text: "verify fails for the slot that does not run", play: p.tells, advice: readInput},
-		{text: "revert runs the first again", play: p.back, advice: readInput},
+		{text: "a first release is installed, and runs", test: p.checkFirstRelease, base: true, advice: readInput},
+		{text: "revert without a slot goes back to running nothing", test: p.checkRevertToNothing, advice: readInput},
+		{text: "commit marks the slot, and status says so", test: p.checkCommit, advice: readInput},
+		{text: "a second release is installed while the first runs", test: p.checkInstallWhileRunning, advice: "install gets the slot ready and stops nothing"},
+		{text: "activate runs it in place of the first", test: p.checkActivate, advice: readInput},
+		{text: "verify fails for the slot that does not run", test: p.checkVerify, advice: readInput},
+		{text: "revert runs the first again", test: p.checkRevert, advice: readInput},
 	}
 	for _, r := range []repeated{
 		{install.VerbInstall, update.B, update.A, update.A},
@@ -51,25 +51,25 @@ func (p *player) clauses() []clause {
 		{install.VerbStatus, update.A, update.A, update.A},
 	} {
 		all = append(all, clause{text: string(r.verb) + " may be called again, and after it was killed halfway", advice: finishWork,
-			play: func(ctx context.Context) error { return p.repeats(ctx, r) }})
+			test: func(ctx context.Context) error { return p.checkIdempotent(ctx, r) }})
 	}
 	return append(all,
-		clause{text: "an empty slot is refused, and what runs goes on", play: spoiled(empty), advice: lookFirst},
-		clause{text: "a slot whose files the disk has emptied is refused, and what runs goes on", play: spoiled(blank), advice: lookFirst},
-		clause{text: "status notices that the program has ended, and activate starts it again", play: p.ends, advice: readInput, watched: true},
-		clause{text: "revert without a slot stops what was committed, or refuses with exit code 22", play: p.stops, advice: readInput},
+		clause{text: "an empty slot is refused, and what runs goes on", test: spoiled(clearDir), advice: lookFirst},
+		clause{text: "a slot whose files the disk has emptied is refused, and what runs goes on", test: spoiled(truncateFiles), advice: lookFirst},
+		clause{text: "status notices that the program has ended, and activate starts it again", test: p.checkExitDetected, advice: readInput, watched: true},
+		clause{text: "revert without a slot stops what was committed, or refuses with exit code 22", test: p.checkStop, advice: readInput},
 	)
 }
 
-// begins asks for the first status. What runs of an earlier try is stopped, as a robot does that
-// knows nothing of it.
-func (p *player) begins(ctx context.Context) error {
-	took, err := p.quickest(ctx)
+// checkInitialStatus checks the first status call. Like a newly installed robot, it stops any
+// program that is left from an earlier attempt.
+func (p *tester) checkInitialStatus(ctx context.Context) error {
+	took, err := p.fastestStatus(ctx)
 	if err != nil {
 		return err
 	}
 	if took > SlowStatus {
-		return &breach{fmt.Sprintf("status takes %s", took.Round(time.Millisecond)),
+		return &violation{fmt.Sprintf("status takes %s", took.Round(time.Millisecond)),
 			fmt.Sprintf("answer within %s: robots ask every 10s, and before each start", SlowStatus)}
 	}
 	if f, err := p.d.Find(ctx); err != nil || !f.Running {
@@ -78,11 +78,12 @@ func (p *player) begins(ctx context.Context) error {
 	if err := p.stop(ctx); err != nil {
 		return err
 	}
-	return p.rests(ctx)
+	return p.expectStopped(ctx)
 }
 
-// quickest is the least time that a status takes: others use this machine too.
-func (p *player) quickest(ctx context.Context) (least time.Duration, err error) {
+// fastestStatus returns the shortest duration of up to three status calls, to tolerate other load
+// on this machine.
+func (p *tester) fastestStatus(ctx context.Context) (least time.Duration, err error) {
 	for range 3 {
 		limited, cancel := context.WithTimeout(ctx, 5*SlowStatus)
 		began := time.Now()
@@ -102,95 +103,95 @@ func (p *player) quickest(ctx context.Context) (least time.Duration, err error) 
 	return least, nil
 }
 
-func (p *player) first(ctx context.Context) error {
+func (p *tester) checkFirstRelease(ctx context.Context) error {
 	if err := p.install(ctx, update.A); err != nil {
 		return err
 	}
 	if err := p.activate(ctx, update.A, false); err != nil {
 		return err
 	}
-	return p.runs(ctx, update.A)
+	return p.expectRunning(ctx, update.A)
 }
 
-// undone is what follows a first release that fails.
-func (p *player) undone(ctx context.Context) error {
-	for range 2 { // the second time nothing runs
+// checkRevertToNothing checks the rollback after a failed first release.
+func (p *tester) checkRevertToNothing(ctx context.Context) error {
+	for range 2 { // the second call finds nothing running
 		if err := p.stop(ctx); err != nil {
 			return err
 		}
-		if err := p.rests(ctx); err != nil {
+		if err := p.expectStopped(ctx); err != nil {
 			return err
 		}
 	}
-	return p.first(ctx)
+	return p.checkFirstRelease(ctx)
 }
 
-func (p *player) marks(ctx context.Context) error {
+func (p *tester) checkCommit(ctx context.Context) error {
 	if err := p.commit(ctx, update.A); err != nil {
 		return err
 	}
-	return p.marked(ctx)
+	return p.expectCommitted(ctx)
 }
 
-// marked returns nil if a is the slot to trust.
-func (p *player) marked(ctx context.Context) error {
+// expectCommitted returns nil if the status reports slot a as committed.
+func (p *tester) expectCommitted(ctx context.Context) error {
 	f, err := p.d.Find(ctx)
 	if err == nil && (!f.Marked || f.Mark != update.A) {
-		return &breach{said("committed", f.Mark, f.Marked, update.A), `print as "committed" the slot of the last commit; activate and revert leave it alone`}
+		return &violation{describeMismatch("committed", f.Mark, f.Marked, update.A), `print as "committed" the slot of the last commit; activate and revert leave it alone`}
 	}
 	return err
 }
 
-func (p *player) beside(ctx context.Context) error {
-	before, err := p.programs.living(update.A)
+func (p *tester) checkInstallWhileRunning(ctx context.Context) error {
+	before, err := p.programs.running(update.A)
 	if err != nil {
 		return err
 	}
 	if err := p.install(ctx, update.B); err != nil {
 		return err
 	}
-	if err := p.runs(ctx, update.A); err != nil {
+	if err := p.expectRunning(ctx, update.A); err != nil {
 		return err
 	}
-	after, err := p.programs.living(update.A)
+	after, err := p.programs.running(update.A)
 	if err == nil && !slices.Equal(before, after) {
-		return &breach{"install has started the program of a anew", "install gets the slot ready and stops nothing"}
+		return &violation{"install has started the program of a anew", "install gets the slot ready and stops nothing"}
 	}
 	return err
 }
 
-func (p *player) second(ctx context.Context) error {
+func (p *tester) checkActivate(ctx context.Context) error {
 	if err := p.activate(ctx, update.B, false); err != nil {
 		return err
 	}
-	if err := p.runs(ctx, update.B); err != nil {
+	if err := p.expectRunning(ctx, update.B); err != nil {
 		return err
 	}
-	return p.marked(ctx)
+	return p.expectCommitted(ctx)
 }
 
-// tells has verify asked about either slot while b runs.
-func (p *player) tells(ctx context.Context) error {
-	if err := p.reach(ctx, update.B); err != nil {
+// checkVerify calls verify for both slots while b is running.
+func (p *tester) checkVerify(ctx context.Context) error {
+	if err := p.ensureRunning(ctx, update.B); err != nil {
 		return err
 	}
 	if _, err := p.d.Call(ctx, install.VerbVerify, p.releases[update.B]); err != nil {
 		return err
 	}
 	if _, err := p.d.Call(ctx, install.VerbVerify, p.releases[update.A]); err == nil {
-		return &breach{"b runs, and verify ends with exit code 0 for a too", "compare the slot with what runs: a robot takes exit code 0 for a start that went well"}
+		return &violation{"b runs, and verify ends with exit code 0 for a too", "compare the slot with what runs: a robot takes exit code 0 for a start that went well"}
 	}
 	return nil
 }
 
-// repeated is a verb about a slot, and which one runs before and after it.
+// repeated describes an idempotence test: a verb, its slot, and the running slot before and after.
 type repeated struct {
 	verb            install.Verb
 	of, before, now update.Slot
 }
 
-func (p *player) repeats(ctx context.Context, r repeated) error {
-	if err := p.reach(ctx, r.before); err != nil {
+func (p *tester) checkIdempotent(ctx context.Context, r repeated) error {
+	if err := p.ensureRunning(ctx, r.before); err != nil {
 		return err
 	}
 	took, err := p.call(ctx, r)
@@ -201,15 +202,15 @@ func (p *player) repeats(ctx context.Context, r repeated) error {
 		return fmt.Errorf("called again: %w", err)
 	}
 	for quarter := range 3 {
-		if err := p.cut(ctx, r, took*time.Duration(quarter+1)/4); err != nil {
+		if err := p.interrupt(ctx, r, took*time.Duration(quarter+1)/4); err != nil {
 			return fmt.Errorf("called again after it was killed halfway: %w", err)
 		}
 	}
 	return nil
 }
 
-func (p *player) once(ctx context.Context, r repeated) (err error) {
-	if r.verb == install.VerbStatus { // it is about no slot
+func (p *tester) once(ctx context.Context, r repeated) (err error) {
+	if r.verb == install.VerbStatus { // status takes no slot
 		_, err = p.d.Find(ctx)
 	} else {
 		_, err = p.d.Call(ctx, r.verb, p.releases[r.of])
@@ -217,26 +218,27 @@ func (p *player) once(ctx context.Context, r repeated) (err error) {
 	return err
 }
 
-// call calls a verb, and looks what runs. It returns how long the script took.
-func (p *player) call(ctx context.Context, r repeated) (took time.Duration, err error) {
-	err = again(ctx, func(ctx context.Context) error {
+// call calls a verb and checks which slot is running afterwards. It returns the script's run time.
+func (p *tester) call(ctx context.Context, r repeated) (took time.Duration, err error) {
+	err = retryLater(ctx, func(ctx context.Context) error {
 		began := time.Now()
 		err := p.once(ctx, r)
 		took = time.Since(began)
 		return err
 	})
 	if err == nil {
-		err = p.runs(ctx, r.now)
+		err = p.expectRunning(ctx, r.now)
 	}
 	if err == nil && r.verb == install.VerbCommit {
-		err = p.marked(ctx)
+		err = p.expectCommitted(ctx)
 	}
 	return took, err
 }
 
-// cut kills a verb after some time, and calls it again. Before that a robot asks for the status.
-func (p *player) cut(ctx context.Context, r repeated, after time.Duration) error {
-	if err := p.reach(ctx, r.before); err != nil {
+// interrupt kills a verb after the given time. Like a restarted robot, it then calls status and
+// repeats the verb.
+func (p *tester) interrupt(ctx context.Context, r repeated, after time.Duration) error {
+	if err := p.ensureRunning(ctx, r.before); err != nil {
 		return err
 	}
 	limited, cancel := context.WithTimeout(ctx, after)
@@ -251,16 +253,16 @@ func (p *player) cut(ctx context.Context, r repeated, after time.Duration) error
 	return err
 }
 
-// reach has the slot run, if it does not.
-func (p *player) reach(ctx context.Context, s update.Slot) error {
+// ensureRunning activates slot s unless it is already running.
+func (p *tester) ensureRunning(ctx context.Context, s update.Slot) error {
 	if f, err := p.d.Find(ctx); err != nil || f.Running && f.Slot == s {
 		return err
 	}
 	return p.activate(ctx, s, s == update.A)
 }
 
-// refuses spoils the image of b, and tries to have it run.
-func (p *player) refuses(ctx context.Context, spoil func(dir string) error) error {
+// checkRejectsDamage damages the image of slot b, and checks that the script refuses to run it.
+func (p *tester) checkRejectsDamage(ctx context.Context, spoil func(dir string) error) error {
 	if err := spoil(p.d.SlotDir(update.B)); err != nil {
 		return err
 	}
@@ -270,22 +272,22 @@ func (p *player) refuses(ctx context.Context, spoil func(dir string) error) erro
 	}
 	switch {
 	case refusal == nil:
-		return &breach{"install and activate take it, and verify says that it runs", lookFirst}
+		return &violation{"install and activate take it, and verify says that it runs", lookFirst}
 	case errors.Is(refusal, install.ErrLater) || errors.Is(refusal, install.ErrUnsafe) || ctx.Err() != nil:
 		return refusal
 	}
-	if err := p.runs(ctx, update.A); err != nil {
-		return &breach{fmt.Sprintf("it is refused (%v) when a has been stopped for it: %v", refusal, err), lookFirst}
+	if err := p.expectRunning(ctx, update.A); err != nil {
+		return &violation{fmt.Sprintf("it is refused (%v) when a has been stopped for it: %v", refusal, err), lookFirst}
 	}
-	return p.renew(ctx)
+	return p.reinstallB(ctx)
 }
 
-// ends lets the program end, which a robot must notice.
-func (p *player) ends(ctx context.Context) error {
-	if err := p.runs(ctx, update.A); err != nil { // from now on Run looks
+// checkExitDetected makes the program exit, and checks that the status reflects this.
+func (p *tester) checkExitDetected(ctx context.Context) error {
+	if err := p.expectRunning(ctx, update.A); err != nil { // starts the monitoring that Run continues
 		return err
 	}
-	before, err := p.programs.living(update.A)
+	before, err := p.programs.running(update.A)
 	if err != nil {
 		return err
 	}
@@ -293,7 +295,7 @@ func (p *player) ends(ctx context.Context) error {
 	done := make(chan error, 1)
 	go func() { done <- p.d.Run(watching) }()
 	for _, pipe := range before {
-		release(pipe)
+		signalExit(pipe)
 	}
 	err = p.programs.until(ctx, func() (bool, error) {
 		select {
@@ -301,28 +303,28 @@ func (p *player) ends(ctx context.Context) error {
 			return true, nil
 		default:
 		}
-		now, err := p.programs.living(update.A)
-		return len(now) > 0 && !slices.Equal(before, now), err // something has started it again
+		now, err := p.programs.running(update.A)
+		return len(now) > 0 && !slices.Equal(before, now), err // a supervisor has restarted the program
 	})
 	cancel()
 	if err := errors.Join(err, <-done); errors.Is(err, errNotYet) {
-		return &breach{"the program has ended, and status still says that a runs", `look for "running" whether the program lives, each time: robots learn from it that it has ended`}
+		return &violation{"the program has ended, and status still says that a runs", `look for "running" whether the program lives, each time: robots learn from it that it has ended`}
 	} else if err != nil {
 		return err
 	}
 	if err := p.activate(ctx, update.A, false); err != nil {
 		return err
 	}
-	return p.runs(ctx, update.A)
+	return p.expectRunning(ctx, update.A)
 }
 
-// stops is what a person's stop does. A whole system cannot be stopped, and may say so.
-func (p *player) stops(ctx context.Context) error {
+// checkStop checks a manual stop. A driver for a whole system cannot stop it and may refuse.
+func (p *tester) checkStop(ctx context.Context) error {
 	switch err := p.stop(ctx); {
 	case errors.Is(err, install.ErrUnsafe):
-		return p.runs(ctx, update.A)
+		return p.expectRunning(ctx, update.A)
 	case err != nil:
 		return err
 	}
-	return p.rests(ctx)
+	return p.expectStopped(ctx)
 }

@@ -1,11 +1,11 @@
-// Package contract plays the protocol of driver scripts (install.Script) on somebody's script, as
-// a robot would over months: releases come, stay and go back, calls are killed halfway, and slots
-// are damaged.
+// Package contract is a conformance test for driver scripts (see install.Script). It exercises a
+// script as a robot would over months: releases are installed, committed and rolled back, calls are
+// killed halfway, and slots are damaged.
 //
 //	findings, err := contract.Play(ctx, contract.Config{Script: path, Dir: scratch})
 //
-// The code that calls the script is the one that robots run. What the script does is its own
-// affair; the package itself writes only into Dir.
+// The script is called by the same code as on a robot. This package writes only to Config.Dir, but
+// the script is not confined.
 package contract
 
 import (
@@ -21,76 +21,77 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Component is what the script is told that it installs.
+// Component is the component name that is passed to the script.
 const Component = manifest.DefaultComponent
 
 const (
-	// laterPause is between two calls of a script that asks to be called later, and laterLimit how
-	// long it may ask so. Robots are more patient.
+	// laterPause is the delay before retrying a script that requests a later call, and laterLimit
+	// the total time for retries. Robots wait longer.
 	laterPause = 500 * time.Millisecond
 	laterLimit = time.Minute
-	// SlowStatus is more than a status may take: robots ask every 10 s, and before each start.
+	// SlowStatus is the time limit of a status call. Robots call status every 10 s and before each
+	// start.
 	SlowStatus = 2 * time.Second
-	// settle is how long a program may take to come or to go after the script has ended.
+	// settle is how long a program may take to start or exit after the script has returned.
 	settle = 5 * time.Second
-	// endLimit is for the last call, which stops what the script has started.
+	// endLimit is the timeout of the final call, which stops what the script has started.
 	endLimit = 10 * time.Second
 )
 
-// A Result says what became of one clause.
+// A Result is the outcome of one clause.
 type Result string
 
-// The results. Skipped is a clause that could not be played, for it needs another or a program
-// that can be watched.
+// The results. A clause is Skipped if it depends on a failed clause or needs the package's own test
+// programs.
 const (
 	Holds   Result = "holds"
 	Fails   Result = "fails"
 	Skipped Result = "skipped"
 )
 
-// A Finding is one clause of the contract, and whether the script keeps it.
+// A Finding is the outcome of testing one clause of the contract.
 type Finding struct {
-	Clause string // "a second release takes the place of the first"
+	Clause string // the requirement, as a sentence
 	Result Result
-	What   string // what happened instead; empty if it holds
-	Advice string // what to do about it
+	What   string // what went wrong; empty if the clause holds
+	Advice string // how to fix it
 }
 
-// Config says what to play with.
+// Config configures a conformance test.
 type Config struct {
 	// Script is the absolute path of the script.
 	Script string
-	// Dir is an empty folder: slots, images and programs lie there.
+	// Dir is an empty directory for slots, images and programs.
 	Dir string
-	// Release is the directory, archive or .star file that is the image of all releases. If it is
-	// empty, they are small programs that the package watches.
+	// Release is a directory, archive or .star file to use as the image of all releases. If it is
+	// empty, the releases are small test programs that this package monitors.
 	Release string
-	// Told, if it is set, hears each finding at once.
+	// Told, if set, is called with each finding as soon as it is known.
 	Told func(Finding)
 }
 
-// A breach is a clause that does not hold.
-type breach struct{ what, advice string }
+// A violation is the error for a clause that does not hold.
+type violation struct{ what, advice string }
 
-func (b *breach) Error() string { return b.what }
+func (b *violation) Error() string { return b.what }
 
-// A player calls the script as a robot does.
-type player struct {
+// A tester calls the script in the same way as a robot.
+type tester struct {
 	d        *install.Script
 	images   images
-	programs *programs // nil if the releases are somebody's own
+	programs *programs // nil if Config.Release is set
 	releases [2]install.Payload
 }
 
-// Play plays all clauses in order, and returns a finding for each. One that ctx's deadline ends fails; if
-// ctx is cancelled, there are only those before. An error says that nothing could be played, or that
-// something of it still runs.
+// Play tests all clauses in order and returns a finding for each. A clause that exceeds the
+// deadline of ctx fails. If ctx is cancelled, only the findings so far are returned. An error means
+// that the test could not start, or that one of its programs is still running.
 func Play(ctx context.Context, cfg Config) ([]Finding, error) {
 	d, err := install.NewScript(install.ScriptConfig{Path: cfg.Script, Root: filepath.Join(cfg.Dir, "slots"), Component: Component, Every: 100 * time.Millisecond})
 	if err != nil {
 		return nil, err
 	}
-	p := &player{d: d, images: images{dir: cfg.Dir}}
+	p := &tester{d: d, images: images{dir: cfg.Dir}}
 	if cfg.Release == "" {
 		if p.programs, err = newPrograms(filepath.Join(cfg.Dir, "programs")); err != nil {
 			return nil, err
@@ -102,12 +103,12 @@ func Play(ctx context.Context, cfg Config) ([]Finding, error) {
 			return nil, err
 		}
 	}
-	findings := p.play(ctx, cfg.Told)
+	findings := p.testClauses(ctx, cfg.Told)
 	return findings, p.end(ctx)
 }
 
-// prepare makes the image of the slot's release and writes it there.
-func (p *player) prepare(ctx context.Context, s update.Slot, from string) (install.Payload, error) {
+// prepare builds the release for slot s and writes its image to the slot.
+func (p *tester) prepare(ctx context.Context, s update.Slot, from string) (install.Payload, error) {
 	r := install.Payload{Slot: s, Component: Component, Release: manifest.Ref{Version: []string{"1.0", "1.1"}[s]}}
 	if p.programs != nil {
 		var err error
@@ -124,9 +125,9 @@ func (p *player) prepare(ctx context.Context, s update.Slot, from string) (insta
 	return r, p.images.write(ctx, s, p.d.SlotDir(s))
 }
 
-func (p *player) play(ctx context.Context, told func(Finding)) []Finding {
+func (p *tester) testClauses(ctx context.Context, onFinding func(Finding)) []Finding {
 	var out []Finding
-	lost := false // the clauses that follow have nothing to stand on
+	lost := false // the preconditions of the remaining clauses cannot be met
 	for _, c := range p.clauses() {
 		f := Finding{Clause: c.text, Result: Skipped}
 		switch {
@@ -135,8 +136,8 @@ func (p *player) play(ctx context.Context, told func(Finding)) []Finding {
 		case c.watched && p.programs == nil:
 			f.What, f.Advice = "needs a program that can be watched", "leave out --release"
 		default:
-			f = judge(ctx, c, c.play(ctx))
-			if errors.Is(ctx.Err(), context.Canceled) { // somebody has seen enough
+			f = findingOf(ctx, c, c.test(ctx))
+			if errors.Is(ctx.Err(), context.Canceled) { // interrupted by the user
 				return out
 			}
 			if f.Result == Fails {
@@ -144,21 +145,21 @@ func (p *player) play(ctx context.Context, told func(Finding)) []Finding {
 			}
 		}
 		out = append(out, f)
-		if told != nil {
-			told(f)
+		if onFinding != nil {
+			onFinding(f)
 		}
 	}
 	return out
 }
 
-// judge makes a finding of how a clause went.
-func judge(ctx context.Context, c clause, err error) Finding {
+// findingOf converts the result of a clause's test to a Finding.
+func findingOf(ctx context.Context, c clause, err error) Finding {
 	f := Finding{Clause: c.text, Result: Holds}
 	if err == nil {
 		return f
 	}
 	f.Result, f.What, f.Advice = Fails, err.Error(), c.advice
-	var b *breach
+	var b *violation
 	switch {
 	case ctx.Err() != nil:
 		f.What, f.Advice = fmt.Sprintf("it was not over in time (%v)", err), "every verb must come to an end by itself; a slow one needs a longer --timeout"
@@ -174,8 +175,8 @@ func judge(ctx context.Context, c clause, err error) Finding {
 	return f
 }
 
-// again calls f until it does not ask to be called later, as robots do.
-func again(ctx context.Context, f func(context.Context) error) error {
+// retryLater calls f until it stops returning install.ErrLater, as robots do.
+func retryLater(ctx context.Context, f func(context.Context) error) error {
 	limit := time.NewTimer(laterLimit)
 	defer limit.Stop()
 	for {
@@ -193,53 +194,54 @@ func again(ctx context.Context, f func(context.Context) error) error {
 	}
 }
 
-func (p *player) install(ctx context.Context, s update.Slot) error {
-	return again(ctx, func(ctx context.Context) error { return p.d.Install(ctx, p.releases[s]) })
+func (p *tester) install(ctx context.Context, s update.Slot) error {
+	return retryLater(ctx, func(ctx context.Context) error { return p.d.Install(ctx, p.releases[s]) })
 }
 
-func (p *player) activate(ctx context.Context, s update.Slot, back bool) error {
-	err := again(ctx, func(ctx context.Context) error { return p.d.Activate(ctx, p.releases[s], back) })
+func (p *tester) activate(ctx context.Context, s update.Slot, back bool) error {
+	err := retryLater(ctx, func(ctx context.Context) error { return p.d.Activate(ctx, p.releases[s], back) })
 	var script *install.ScriptError
 	if p.programs != nil && errors.As(err, &script) && script.Unwrap() == nil && strings.HasSuffix(script.Name, " "+string(install.VerbVerify)) {
-		return &breach{err.Error(), "what was to run does not: " + ownSession}
+		return &violation{err.Error(), "what was to run does not: " + ownSession}
 	}
 	return err
 }
 
-func (p *player) commit(ctx context.Context, s update.Slot) error {
-	return again(ctx, func(ctx context.Context) error { return p.d.Commit(ctx, p.releases[s]) })
+func (p *tester) commit(ctx context.Context, s update.Slot) error {
+	return retryLater(ctx, func(ctx context.Context) error { return p.d.Commit(ctx, p.releases[s]) })
 }
 
-func (p *player) stop(ctx context.Context) error { return again(ctx, p.d.Stop) }
+func (p *tester) stop(ctx context.Context) error { return retryLater(ctx, p.d.Stop) }
 
-// runs returns nil if the slot's release runs, would run after a boot, and is alone.
-func (p *player) runs(ctx context.Context, s update.Slot) error {
+// expectRunning returns nil if slot s is running, is selected for the next boot, and is the only
+// running program.
+func (p *tester) expectRunning(ctx context.Context, s update.Slot) error {
 	f, err := p.d.Find(ctx)
 	switch {
 	case err != nil:
 		return err
 	case !f.Running || f.Slot != s:
-		return &breach{said("running", f.Slot, f.Running, s), `print as "running" the slot that the program was started from, and look whether it lives`}
+		return &violation{describeMismatch("running", f.Slot, f.Running, s), `print as "running" the slot that the program was started from, and look whether it lives`}
 	case !f.Linked || f.Link != s:
-		return &breach{said("slot", f.Link, f.Linked, s), `print as "slot" what activate and revert chose last`}
+		return &violation{describeMismatch("slot", f.Link, f.Linked, s), `print as "slot" what activate and revert chose last`}
 	}
-	return p.programs.alone(ctx, s)
+	return p.programs.awaitOnly(ctx, s)
 }
 
-// rests returns nil if nothing runs.
-func (p *player) rests(ctx context.Context) error {
+// expectStopped returns nil if no program is running.
+func (p *tester) expectStopped(ctx context.Context) error {
 	f, err := p.d.Find(ctx)
 	if err != nil {
 		return err
 	}
 	if f.Running {
-		return &breach{fmt.Sprintf("status says that %s runs, and nothing should", f.Slot), `revert without a slot stops what runs; status then prints an empty "running"`}
+		return &violation{fmt.Sprintf("status says that %s runs, and nothing should", f.Slot), `revert without a slot stops what runs; status then prints an empty "running"`}
 	}
-	return p.programs.gone(ctx)
+	return p.programs.awaitNone(ctx)
 }
 
-// said is a key of the status that should be another.
-func said(key string, s update.Slot, there bool, want update.Slot) string {
+// describeMismatch describes a status key that has the wrong value.
+func describeMismatch(key string, s update.Slot, there bool, want update.Slot) string {
 	is := ""
 	if there {
 		is = s.String()
@@ -247,32 +249,33 @@ func said(key string, s update.Slot, there bool, want update.Slot) string {
 	return fmt.Sprintf("status says %q: %q, and it should be %q", key, is, want)
 }
 
-// recover brings back what clauses begin with: a runs, and b is whole and installed.
-func (p *player) recover(ctx context.Context) error {
-	if err := p.back(ctx); err != nil {
+// recover restores the preconditions of the clauses: slot a is running, and slot b is intact and
+// installed.
+func (p *tester) recover(ctx context.Context) error {
+	if err := p.checkRevert(ctx); err != nil {
 		return err
 	}
-	return p.renew(ctx)
+	return p.reinstallB(ctx)
 }
 
-func (p *player) back(ctx context.Context) error {
+func (p *tester) checkRevert(ctx context.Context) error {
 	if err := p.activate(ctx, update.A, true); err != nil {
 		return err
 	}
-	return p.runs(ctx, update.A)
+	return p.expectRunning(ctx, update.A)
 }
 
-func (p *player) renew(ctx context.Context) error {
+func (p *tester) reinstallB(ctx context.Context) error {
 	if err := p.images.write(ctx, update.B, p.d.SlotDir(update.B)); err != nil {
 		return err
 	}
 	return p.install(ctx, update.B)
 }
 
-// end stops what the script has started, also when ctx has ended.
-func (p *player) end(ctx context.Context) error {
+// end stops everything that the script has started, even if ctx has ended.
+func (p *tester) end(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endLimit)
 	defer cancel()
-	_ = p.d.Stop(ctx) // a clause has judged it, or the script cannot do it
+	_ = p.d.Stop(ctx) // a clause has already tested stopping
 	return p.programs.end(ctx)
 }

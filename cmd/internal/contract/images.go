@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// images writes slots as robots do: the script finds the same names and modes as there.
+// images writes slots in the same way as a robot, so that the script sees the same names and modes.
 type images struct {
 	dir string
 	of  [2]image // by slot
@@ -27,7 +27,7 @@ type image struct {
 	run      []string
 }
 
-// open makes a release of what lies at from, or opens the one that is there.
+// open opens the .star file at from, or builds a release from any other file or directory.
 func (i *images) open(ctx context.Context, s update.Slot, from string) error {
 	b, err := bundle.Open(from)
 	if err != nil {
@@ -44,7 +44,7 @@ func (i *images) open(ctx context.Context, s update.Slot, from string) error {
 func (i *images) build(ctx context.Context, s update.Slot, from string) (*bundle.Bundle, error) {
 	spec := bundle.Spec{Component: Component, Version: "1.0", Counter: 1, Variants: []bundle.VariantSpec{{Name: "all", Path: from}}, Plain: true}
 	if found, err := bundle.Look(from, ""); err == nil && found.File("run") != nil {
-		spec.Variants[0].Run = []string{"run"} // as a build has it
+		spec.Variants[0].Run = []string{"run"} // the default of a real build
 	}
 	_, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
@@ -60,16 +60,16 @@ func (i *images) build(ctx context.Context, s update.Slot, from string) (*bundle
 func (i *images) close() {
 	for _, m := range i.of {
 		if m.bundle != nil {
-			_ = m.bundle.Close() // open for reading only
+			_ = m.bundle.Close() // read-only
 		}
 	}
 }
 
-// write writes the slot's image to dir, whatever is there.
+// write writes the image of slot s to dir, replacing its contents.
 func (i *images) write(ctx context.Context, s update.Slot, dir string) (err error) {
 	m, journal := i.of[s], filepath.Join(i.dir, s.String()+".journal")
 	if err := os.Remove(journal); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err // it would vouch for what a clause has damaged
+		return err // a stale journal would mark damaged chunks as valid
 	}
 	img, err := store.Open(store.Config{Dir: dir, Manifest: m.manifest, Journal: journal})
 	if err != nil {
@@ -91,13 +91,13 @@ func (i *images) write(ctx context.Context, s update.Slot, dir string) (err erro
 	return img.Seal(ctx)
 }
 
-// empty leaves nothing of the image in dir.
-func empty(dir string) error {
+// clearDir removes the contents of dir.
+func clearDir(dir string) error {
 	return errors.Join(store.Remove(dir), os.Mkdir(dir, 0o755))
 }
 
-// blank leaves the names in dir and empties the files, as a disk does that lost power too early.
-func blank(dir string) error {
+// truncateFiles empties every file in dir, as a power cut before a sync can.
+func truncateFiles(dir string) error {
 	return filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return err
@@ -106,7 +106,7 @@ func blank(dir string) error {
 	})
 }
 
-// Remove removes a folder that was played in.
+// Remove removes a directory that was used as Config.Dir.
 func Remove(dir string) error {
 	return errors.Join(store.Remove(filepath.Join(dir, "slots", "a")), store.Remove(filepath.Join(dir, "slots", "b")), os.RemoveAll(dir))
 }

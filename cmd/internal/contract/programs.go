@@ -14,29 +14,28 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// program is the file run of a release. Each process that runs it holds a pipe of its own open for
-// as long as it lives, so that nobody has to believe the script, or to know process ids. It ends
-// when somebody writes there.
+// program is the "run" script of a test release. Each process holds its own FIFO open while it
+// lives, so liveness can be checked without trusting the driver or knowing process IDs. The process
+// exits when a line is written to the FIFO.
 const program = `#!/bin/sh
 pipe=%s/%s.$$
 mkfifo "$pipe" && exec 3<>"$pipe" && read -r _ <&3
 `
 
-// ownSession is what scripts miss that start programs in the background.
+// ownSession is the advice for scripts that start the program in their own process group.
 const ownSession = "start the file run of slot_dir in a session of its own (setsid), or through systemd: what stays in the script's process group is killed when the script ends"
 
-// programs are the processes of the releases that the package has made. A nil one knows nothing,
-// and objects to nothing.
+// programs monitors the processes of the test releases. On a nil *programs, all checks pass.
 type programs struct {
-	dir    string        // of the pipes
-	settle time.Duration // that a program may take to come or to go
+	dir    string        // holds the FIFOs
+	settle time.Duration // how long a program may take to start or exit
 }
 
 func newPrograms(dir string) (*programs, error) {
 	return &programs{dir, settle}, os.Mkdir(dir, 0o755)
 }
 
-// write makes the folder of a slot's release.
+// write creates the release directory for slot s.
 func (p *programs) write(s update.Slot) (dir string, err error) {
 	dir = filepath.Join(filepath.Dir(p.dir), "release-"+s.String())
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -46,8 +45,8 @@ func (p *programs) write(s update.Slot) (dir string, err error) {
 	return dir, os.WriteFile(filepath.Join(dir, "run"), fmt.Appendf(nil, program, quoted, s), 0o755)
 }
 
-// living are the pipes of those that run from the slot.
-func (p *programs) living(s update.Slot) ([]string, error) {
+// running returns the FIFOs of the processes that run from slot s.
+func (p *programs) running(s update.Slot) ([]string, error) {
 	if p == nil {
 		return nil, nil
 	}
@@ -58,15 +57,16 @@ func (p *programs) living(s update.Slot) ([]string, error) {
 	var out []string
 	for _, e := range entries {
 		pipe := filepath.Join(p.dir, e.Name())
-		if strings.HasPrefix(e.Name(), s.String()+".") && held(pipe) {
+		if strings.HasPrefix(e.Name(), s.String()+".") && hasReader(pipe) {
 			out = append(out, pipe)
 		}
 	}
 	return out, nil
 }
 
-// held reports whether a program has the pipe open: else nobody could read what is written there.
-func held(pipe string) bool {
+// hasReader reports whether a process has the FIFO open. A non-blocking open for writing fails
+// otherwise.
+func hasReader(pipe string) bool {
 	fd, err := syscall.Open(pipe, syscall.O_WRONLY|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
 	if err != nil {
 		return false
@@ -75,16 +75,16 @@ func held(pipe string) bool {
 	return true
 }
 
-// alone returns nil once one program runs, and that from the slot.
-func (p *programs) alone(ctx context.Context, s update.Slot) error {
+// awaitOnly waits until exactly one program is running, from slot s.
+func (p *programs) awaitOnly(ctx context.Context, s update.Slot) error {
 	if p == nil {
 		return nil
 	}
 	var here, other []string
 	err := p.until(ctx, func() (ok bool, err error) {
-		here, err = p.living(s)
+		here, err = p.running(s)
 		if err == nil {
-			other, err = p.living(s.Other())
+			other, err = p.running(s.Other())
 		}
 		return len(here) == 1 && len(other) == 0, err
 	})
@@ -92,41 +92,41 @@ func (p *programs) alone(ctx context.Context, s update.Slot) error {
 	case err == nil || !errors.Is(err, errNotYet):
 		return err
 	case len(here) == 0:
-		return &breach{fmt.Sprintf("status says that %s runs, and its program does not", s), ownSession}
+		return &violation{fmt.Sprintf("status says that %s runs, and its program does not", s), ownSession}
 	case len(here) > 1:
-		return &breach{fmt.Sprintf("the program of %s runs %d times", s, len(here)), "stop what runs before you start anything, also if it is the same slot"}
+		return &violation{fmt.Sprintf("the program of %s runs %d times", s, len(here)), "stop what runs before you start anything, also if it is the same slot"}
 	}
-	return &breach{fmt.Sprintf("%s runs, and the program of %s still does", s, s.Other()), "wait until what ran has ended before you start the other slot"}
+	return &violation{fmt.Sprintf("%s runs, and the program of %s still does", s, s.Other()), "wait until what ran has ended before you start the other slot"}
 }
 
-// gone returns nil once no program runs.
-func (p *programs) gone(ctx context.Context) error {
+// awaitNone waits until no program is running.
+func (p *programs) awaitNone(ctx context.Context) error {
 	if p == nil {
 		return nil
 	}
 	var left int
 	err := p.until(ctx, func() (bool, error) {
-		a, errA := p.living(update.A)
-		b, errB := p.living(update.B)
+		a, errA := p.running(update.A)
+		b, errB := p.running(update.B)
 		left = len(a) + len(b)
 		return left == 0, errors.Join(errA, errB)
 	})
 	if errors.Is(err, errNotYet) {
-		return &breach{fmt.Sprintf("status says that nothing runs, and %d of the programs started do", left), "stop all that was started, and wait until it has ended"}
+		return &violation{fmt.Sprintf("status says that nothing runs, and %d of the programs started do", left), "stop all that was started, and wait until it has ended"}
 	}
 	return err
 }
 
-// end ends the programs that the script has left behind.
+// end stops the programs that the script has left running.
 func (p *programs) end(ctx context.Context) error {
 	if p == nil {
 		return nil
 	}
 	err := p.until(ctx, func() (bool, error) {
-		a, errA := p.living(update.A)
-		b, errB := p.living(update.B)
+		a, errA := p.running(update.A)
+		b, errB := p.running(update.B)
 		for _, pipe := range append(a, b...) {
-			release(pipe)
+			signalExit(pipe)
 		}
 		return len(a)+len(b) == 0, errors.Join(errA, errB)
 	})
@@ -136,20 +136,20 @@ func (p *programs) end(ctx context.Context) error {
 	return err
 }
 
-// release lets the program end that holds the pipe.
-func release(pipe string) {
+// signalExit makes the program that holds the FIFO exit.
+func signalExit(pipe string) {
 	fd, err := syscall.Open(pipe, syscall.O_WRONLY|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
-	if err != nil { // it has ended
+	if err != nil { // it has already exited
 		return
 	}
 	defer syscall.Close(fd)                //nolint:errcheck // what was written is in the pipe
-	_, _ = syscall.Write(fd, []byte("\n")) // as above
+	_, _ = syscall.Write(fd, []byte("\n")) // fails only if it has already exited
 }
 
-// errNotYet is what until returns when its time is over.
+// errNotYet is returned by until when it times out.
 var errNotYet = errors.New("contract: not yet")
 
-// until asks again and again whether something has come true.
+// until polls ok until it returns true or an error, for at most p.settle.
 func (p *programs) until(ctx context.Context, ok func() (bool, error)) error {
 	limit := time.NewTimer(p.settle)
 	defer limit.Stop()
