@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// A Change is a dependency that two builds differ in. From is empty for one that was added, To for
-// one that was removed.
+// A Change is a dependency that differs between two builds. From is empty if it was added, and To
+// is empty if it was removed.
 type Change struct {
 	Kind string   `json:"kind"`
 	Name string   `json:"name"`
@@ -15,7 +15,7 @@ type Change struct {
 	To   []string `json:"to"`
 }
 
-// What is "added", "removed" or "changed".
+// What returns "added", "removed" or "changed".
 func (c Change) What() string {
 	switch {
 	case len(c.From) == 0:
@@ -26,9 +26,9 @@ func (c Change) What() string {
 	return "changed"
 }
 
-// Compare lists what differs, by kind and name. A dependency that moves from one file to another,
-// as from requirements.txt to uv.lock, is no change. Of a kind that has a file with a fault on
-// either side nothing can be said.
+// Compare returns the differences between two sets of lock files, sorted by kind and name. A
+// dependency that moves between files, such as from requirements.txt to uv.lock, is not a change. A
+// kind is omitted if one of its files is unreadable on either side.
 func Compare(before, now []File) []Change {
 	type key struct{ kind, name string }
 	all, unread := map[key]*[2][]string{}, map[string]bool{}
@@ -41,7 +41,7 @@ func Compare(before, now []File) []Change {
 					all[k] = &[2][]string{{}, {}}
 				}
 				for _, v := range versions {
-					all[k][side] = with(all[k][side], v)
+					all[k][side] = insertSorted(all[k][side], v)
 				}
 			}
 		}

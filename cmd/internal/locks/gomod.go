@@ -7,8 +7,8 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// readGo reads go.mod, which names the version of every module of a build; go.sum lists also those
-// that were only considered.
+// readGo reads go.mod, which lists the version of every module in a build. go.sum is unsuitable
+// because it also lists modules that were only considered.
 func readGo(f *File, _ string, text []byte) error {
 	mod, err := modfile.Parse("go.mod", text, nil)
 	if list := (modfile.ErrorList{}); errors.As(err, &list) && len(list) > 0 {
@@ -21,7 +21,7 @@ func readGo(f *File, _ string, text []byte) error {
 	}
 	for _, r := range mod.Require {
 		var by *modfile.Replace
-		for _, x := range mod.Replace { // one for this version counts more than one for all
+		for _, x := range mod.Replace { // a version-specific replacement overrides a general one
 			if x.Old.Path == r.Mod.Path && (x.Old.Version == r.Mod.Version || x.Old.Version == "" && by == nil) {
 				by = x
 			}

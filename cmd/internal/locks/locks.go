@@ -1,8 +1,9 @@
-// Package locks reads the lock files of Go, Cargo, pip and npm, and keeps what they pin in a
-// Record that travels in a release's images. Compare says what two records differ in.
+// Package locks reads the lock files of Go, Cargo, pip and npm. It stores the pinned dependencies
+// in a Record, which is included in a release's images. Compare lists the differences between two
+// records.
 //
-// A record holds names and versions, and of a dependency from a repository its commit. It holds no
-// address, for addresses in lock files may have passwords in them.
+// A record holds names and versions, and the commit of each dependency from a repository. It holds
+// no URLs, because URLs in lock files may contain passwords.
 package locks
 
 import (
@@ -24,32 +25,34 @@ import (
 const (
 	// Format is the newest format of a Record that this build reads and writes.
 	Format = 1
-	// maxFileBytes bounds a lock file; those of the largest projects have a tenth of it.
+	// maxFileBytes limits the size of a lock file. The largest projects need about a tenth of it.
 	maxFileBytes = 64 << 20
-	// maxText bounds each name, version and fault.
+	// maxText limits the length of each name, version and error message, in bytes.
 	maxText = 300
 )
 
-// A Record is what the lock files of one build pin.
+// A Record holds the pinned dependencies of one build.
 type Record struct {
 	Format uint   `json:"format"`
-	Files  []File `json:"files"` // by Path
+	Files  []File `json:"files"` // sorted by Path
 }
 
 // A File is one lock file.
 type File struct {
-	Path   string          `json:"path"` // with slashes, from the top of the project
+	Path   string          `json:"path"` // slash-separated, relative to the project root
 	Kind   string          `json:"kind"` // "go", "cargo", "pip" or "npm"
 	SHA256 manifest.Digest `json:"sha256"`
-	// Packages are the versions of each dependency, sorted: a build may have several of one.
+	// Packages maps each dependency to its sorted versions. A build may use several versions of
+	// one.
 	Packages map[string][]string `json:"packages"`
-	// Unpinned are those of them that it names without saying which version it is.
+	// Unpinned lists the packages that have no exact version.
 	Unpinned []string `json:"unpinned,omitempty"`
-	// Fault is why it could not be read; it has no Packages then.
+	// Fault is the error that occurred when reading the file. If it is set, Packages is empty.
 	Fault string `json:"fault,omitempty"`
 }
 
-// A reader knows one kind of lock file. path is for those that name further files.
+// A reader parses one kind of lock file. The path argument of read is used to resolve included
+// files.
 type reader struct {
 	name, kind string
 	read       func(f *File, path string, text []byte) error
@@ -61,7 +64,7 @@ var readers = []reader{
 	{"package-lock.json", "npm", readNPM}, {"npm-shrinkwrap.json", "npm", readNPM},
 }
 
-// Names are what lock files are called.
+// Names returns the standard names of lock files.
 func Names() (out []string) {
 	for _, r := range readers {
 		out = append(out, r.name)
@@ -69,7 +72,7 @@ func Names() (out []string) {
 	return out
 }
 
-// In are the paths of the lock files in a directory, and not below it.
+// In returns the paths of the lock files in dir. It does not search subdirectories.
 func In(dir string) (out []string) {
 	for _, name := range Names() {
 		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.Mode().IsRegular() {
@@ -79,7 +82,7 @@ func In(dir string) (out []string) {
 	return out
 }
 
-// readerOf goes by the name. Requirements of pip have many.
+// readerOf selects a reader by file name. pip requirements files can have many names.
 func readerOf(path string) (reader, bool) {
 	name := strings.ToLower(filepath.Base(path))
 	if i := slices.IndexFunc(readers, func(r reader) bool { return strings.ToLower(r.name) == name }); i >= 0 {
@@ -88,8 +91,7 @@ func readerOf(path string) (reader, bool) {
 	return reader{name, "pip", readRequirements}, strings.HasSuffix(name, ".txt") || strings.HasPrefix(name, "requirements")
 }
 
-// Read reads the lock file at path, which the record calls name. What is wrong with it stands in
-// Fault.
+// Read reads the lock file at path and records it under name. Errors are reported in File.Fault.
 func Read(path, name string) File {
 	f := File{Path: Plain(filepath.ToSlash(name)), Packages: map[string][]string{}}
 	r, ok := readerOf(path)
@@ -108,7 +110,8 @@ func Read(path, name string) File {
 	return f
 }
 
-// readFile has no path in its errors: they are the same on every machine.
+// readFile reads a lock file. Its errors omit the path, so that records are the same on every
+// machine.
 func readFile(path string) (data []byte, err error) {
 	defer func() {
 		if p := (*fs.PathError)(nil); errors.As(err, &p) {
@@ -128,14 +131,14 @@ func readFile(path string) (data []byte, err error) {
 	return bounded.Read(file, "it", "a lock file", maxFileBytes)
 }
 
-// add notes a version of a dependency.
+// add records a version of a dependency.
 func (f *File) add(name, version string) {
 	name = Plain(name)
-	f.Packages[name] = with(f.Packages[name], Plain(version))
+	f.Packages[name] = insertSorted(f.Packages[name], Plain(version))
 }
 
-// with is a sorted list that has s.
-func with(list []string, s string) []string {
+// insertSorted inserts s into the sorted list, unless it is already present.
+func insertSorted(list []string, s string) []string {
 	if i, there := slices.BinarySearch(list, s); !there {
 		return slices.Insert(list, i, s)
 	}
@@ -144,8 +147,8 @@ func with(list []string, s string) []string {
 
 var commitAtEnd = regexp.MustCompile(`(?:^|[#@])([0-9a-f]{12})[0-9a-f]{28}(?:[0-9a-f]{24})?$`)
 
-// atCommit is a version with the commit that source ends in, if it does: a branch moves on, and its
-// version may stay.
+// atCommit appends the commit hash at the end of source, if there is one, to version. A branch can
+// advance without a change of version.
 func atCommit(version, source string) string {
 	if m := commitAtEnd.FindStringSubmatch(source); m != nil {
 		return strings.TrimSpace(version + " git " + m[1])
@@ -159,14 +162,14 @@ func Plain(s string) string {
 	return strings.ToValidUTF8(s[:min(len(s), maxText)], "")
 }
 
-// Encode returns the record's bytes: equal files give equal bytes, in whatever order they were read.
+// Encode serialises files as a Record. The output does not depend on the order of files.
 func Encode(files []File) ([]byte, error) {
 	r := Record{Format, slices.SortedFunc(slices.Values(files), func(a, b File) int { return strings.Compare(a.Path, b.Path) })}
 	data, err := json.Marshal(r)
 	return append(data, '\n'), err
 }
 
-// Decode reads a record that anybody may have written. Its texts are Plain.
+// Decode parses an untrusted record and sanitises all of its strings.
 func Decode(data []byte) (*Record, error) {
 	var r Record
 	err := json.Unmarshal(data, &r)

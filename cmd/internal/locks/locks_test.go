@@ -17,7 +17,7 @@ const (
 	atGit  = "0.3.0 git 0123456789ab"
 )
 
-// written reads the first of some files, given as name and text.
+// written writes files, given as pairs of name and content, and reads the first.
 func written(t testing.TB, files ...string) File {
 	dir := t.TempDir()
 	for i := 0; i < len(files); i += 2 {
@@ -125,10 +125,10 @@ func TestRecordOfAStranger(t *testing.T) {
 	require.Error(t, err)
 }
 
-// Whatever a lock file holds, it has pins or a fault, and its record reads back.
+// For any input, Read returns packages or an error, and the record survives a round trip.
 func FuzzRead(f *testing.F) {
 	for i, name := range Names() {
-		data, _ := os.ReadFile(filepath.Join("testdata", name)) // without a sample it begins empty
+		data, _ := os.ReadFile(filepath.Join("testdata", name)) // the seed is empty if there is no sample
 		f.Add(uint8(i), string(data))
 	}
 	f.Fuzz(func(t *testing.T, kind uint8, text string) {

@@ -12,13 +12,13 @@ import (
 	"strings"
 )
 
-// An npmPackage is one of "packages", from lockfileVersion 2 on.
+// An npmPackage is an entry of "packages" in lockfileVersion 2 and later.
 type npmPackage struct {
-	Name, Version, Resolved string // Name only where it is installed under another
+	Name, Version, Resolved string // Name is set only for an aliased package
 	Link                    bool
 }
 
-// An npmDependency is one of the tree "dependencies" of lockfileVersion 1.
+// An npmDependency is a node of the "dependencies" tree in lockfileVersion 1.
 type npmDependency struct {
 	Version      string
 	Dependencies map[string]npmDependency
@@ -47,7 +47,7 @@ func readNPM(f *File, _ string, text []byte) error {
 	const modules = "node_modules/"
 	for _, at := range slices.Sorted(maps.Keys(doc.Packages)) {
 		p, i := doc.Packages[at], strings.LastIndex(at, modules)
-		if i >= 0 && !p.Link { // the others are the project's own
+		if i >= 0 && !p.Link { // skip the project's own packages
 			err = cmp.Or(err, f.pin(cmp.Or(p.Name, at[i+len(modules):]), atCommit(p.Version, p.Resolved)))
 		}
 	}
@@ -62,7 +62,7 @@ func (f *File) addTree(tree map[string]npmDependency) (err error) {
 		case strings.HasPrefix(d.Version, "file:"):
 		case aliased && at > 0:
 			f.add(alias[:at], alias[at+1:])
-		case strings.Contains(d.Version, ":"): // an address
+		case strings.Contains(d.Version, ":"): // a URL
 			address, _, _ := strings.Cut(d.Version, "?")
 			f.add(name, cmp.Or(atCommit("", d.Version), path.Base(address)))
 		default:

@@ -12,16 +12,16 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// maxIncluded bounds the files that one requirements.txt brings in by -r and -c.
+// maxIncluded limits the files that one requirements.txt includes with -r and -c.
 const maxIncluded = 64
 
 var (
 	separators  = regexp.MustCompile(`[-_.]+`)
 	comment     = regexp.MustCompile(`(^|\s)#.*`)
-	lineOptions = regexp.MustCompile(`\s--?[a-zA-Z].*`) // --hash, and its like
+	lineOptions = regexp.MustCompile(`\s--?[a-zA-Z].*`) // options such as --hash
 	include     = regexp.MustCompile(`^(?:-([rc])\s*|--(r)equirement[\s=]+|--(c)onstraint[\s=]+)(.+)$`)
 	editable    = regexp.MustCompile(`^(?:-e\s*|--editable[\s=]+)`)
-	// A requirement is a name, its extras, and what follows them (PEP 508).
+	// requirement matches a name, its extras, and the rest of the specifier (PEP 508).
 	requirement = regexp.MustCompile(`^([A-Za-z0-9][A-Za-z0-9._-]*)\s*(?:\[[^\]]*\])?\s*(.*)$`)
 	clause      = regexp.MustCompile(`^\s*(===|==|~=|!=|<=|>=|<|>)\s*([A-Za-z0-9][A-Za-z0-9.*+!_-]*)\s*$`)
 	address     = regexp.MustCompile(`^[a-z][a-z0-9+]+://`)
@@ -33,18 +33,18 @@ var (
 	absoluteFile = regexp.MustCompile(`^(file:)?/+[^/$.]`)
 )
 
-// localBuild is the version of a package that is named only by the directory it was built in, as
-// pip freeze prints packages that conda has installed.
+// localBuild is the version of a package that is identified only by its build directory. pip freeze
+// prints packages installed by conda in this form.
 const localBuild = "local build"
 
-// pipName is the one spelling of a package's name (PEP 503).
+// pipName returns the normalised name of a package (PEP 503).
 func pipName(name string) string { return strings.ToLower(separators.ReplaceAllString(name, "-")) }
 
-// requirements are what a file and those that it includes have said so far, by name.
+// requirements collects the entries of a requirements file and its includes, by package name.
 type requirements struct {
 	pinned, loose map[string][]string
-	constrained   map[string][]string // pins of -c, which count for what is asked for elsewhere
-	seen          map[string]bool     // files
+	constrained   map[string][]string // pins from -c, which apply only to packages required elsewhere
+	seen          map[string]bool     // included files
 }
 
 // readRequirements reads pip's requirements file format.
@@ -59,7 +59,7 @@ func readRequirements(f *File, file string, text []byte) error {
 		case r.constrained[name] != nil:
 			r.pinned[name] = r.constrained[name]
 		default:
-			r.pinned[name], f.Unpinned = ranges, with(f.Unpinned, Plain(name))
+			r.pinned[name], f.Unpinned = ranges, insertSorted(f.Unpinned, Plain(name))
 		}
 	}
 	for name, versions := range r.pinned {
@@ -96,7 +96,7 @@ func (r *requirements) line(file, line string, constraints bool) error {
 		return r.include(file, strings.Trim(m[4], `"'`), constraints || m[1]+m[3] == "c")
 	}
 	isEditable := editable.MatchString(line)
-	if line = editable.ReplaceAllString(line, ""); line == "" || line[0] == '-' { // where pip looks, and how
+	if line = editable.ReplaceAllString(line, ""); line == "" || line[0] == '-' { // a global option, such as --index-url
 		return nil
 	}
 	name, version, pinned, err := parseRequirement(line)
@@ -104,11 +104,11 @@ func (r *requirements) line(file, line string, constraints bool) error {
 	case err != nil || name == "":
 	case isEditable && version == localBuild: // the project's own source
 	case pinned && constraints:
-		r.constrained[name] = with(r.constrained[name], version)
+		r.constrained[name] = insertSorted(r.constrained[name], version)
 	case pinned:
-		r.pinned[name] = with(r.pinned[name], version)
+		r.pinned[name] = insertSorted(r.pinned[name], version)
 	case !constraints:
-		r.loose[name] = with(r.loose[name], version)
+		r.loose[name] = insertSorted(r.loose[name], version)
 	}
 	return err
 }
@@ -138,16 +138,16 @@ func (r *requirements) include(from, name string, constraints bool) error {
 	return nil
 }
 
-// parseRequirement returns no name for a directory of the project's own.
+// parseRequirement parses one requirement. The name is empty for a directory within the project.
 func parseRequirement(line string) (name, version string, pinned bool, err error) {
-	what, _, _ := strings.Cut(lineOptions.ReplaceAllString(line, ""), ";") // on which machines: robots may be any
+	what, _, _ := strings.Cut(lineOptions.ReplaceAllString(line, ""), ";") // ignore environment markers; robots may match any
 	what = strings.TrimSpace(what)
 	m := requirement.FindStringSubmatch(what)
 	switch {
 	case m != nil && strings.HasPrefix(m[2], "@"):
-		return located(m[1], strings.TrimSpace(m[2][1:]), line)
+		return parseDirectReference(m[1], strings.TrimSpace(m[2][1:]), line)
 	case strings.ContainsAny(what, `/\`) || strings.HasPrefix(what, ".") || strings.HasSuffix(what, ".whl"):
-		return located("", what, line)
+		return parseDirectReference("", what, line)
 	case m == nil:
 		return "", "", false, errRequirement
 	case m[2] == "":
@@ -166,16 +166,16 @@ func parseRequirement(line string) (name, version string, pinned bool, err error
 	return pipName(m[1]), cmp.Or(version, strings.Join(clauses, ",")), version != "", nil
 }
 
-// located is parseRequirement for what an address or a path names. A commit pins it, a digest, or
-// the name of a wheel.
-func located(name, where, line string) (_, version string, pinned bool, err error) {
+// parseDirectReference parses a requirement given as a URL or a path. It counts as pinned if it has
+// a commit, a digest or a wheel file name.
+func parseDirectReference(name, where, line string) (_, version string, pinned bool, err error) {
 	place, _, _ := strings.Cut(where, "#")
 	place, _, _ = strings.Cut(place, "?")
 	remote := address.MatchString(place) && !strings.HasPrefix(place, "file:")
 	if !remote && strings.ContainsAny(place, " \t=<>") {
 		return "", "", false, errRequirement
 	}
-	if remote { // without user and host
+	if remote { // strip the credentials and the host
 		_, place, _ = strings.Cut(address.ReplaceAllString(place, ""), "/")
 	}
 	if m := egg.FindStringSubmatch(where); m != nil {

@@ -9,13 +9,13 @@ import (
 	"github.com/pelletier/go-toml/v2"
 )
 
-// A table is one [[package]], which Cargo, uv and Poetry write alike but for its source.
+// A table is one [[package]] entry. Cargo, uv and Poetry differ only in the type of its source.
 type table[S any] struct {
 	Name, Version string
 	Source        S
 }
 
-// tables are the packages of a lock file.
+// tables returns the packages of a TOML lock file.
 func tables[S any](text []byte) ([]table[S], error) {
 	var doc struct {
 		Version, Metadata any
@@ -39,7 +39,7 @@ func tables[S any](text []byte) ([]table[S], error) {
 	return doc.Package, nil
 }
 
-// pin is add for a tool that always writes a version.
+// pin is like add, but returns an error if the version is missing.
 func (f *File) pin(name, version string) error {
 	if version == "" {
 		return fmt.Errorf("%s has no version", name)
@@ -51,7 +51,7 @@ func (f *File) pin(name, version string) error {
 func readCargo(f *File, _ string, text []byte) error {
 	all, err := tables[string](text)
 	for _, p := range all {
-		if p.Source != "" { // the others are the workspace's own
+		if p.Source != "" { // skip the workspace's own crates
 			err = cmp.Or(err, f.pin(p.Name, atCommit(p.Version, p.Source)))
 		}
 	}
@@ -61,7 +61,7 @@ func readCargo(f *File, _ string, text []byte) error {
 func readUV(f *File, _ string, text []byte) error {
 	all, err := tables[struct{ Git, Editable, Virtual, Directory string }](text)
 	for _, p := range all {
-		if s := p.Source; s.Editable+s.Virtual+s.Directory == "" { // the others are the project's own
+		if s := p.Source; s.Editable+s.Virtual+s.Directory == "" { // skip the project's own packages
 			err = cmp.Or(err, f.pin(pipName(p.Name), atCommit(p.Version, s.Git)))
 		}
 	}
