@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestAdopt has one program on one set of wheels, whatever happens to the robot while its own
-// program is adopted, replaced, brought back and given back.
+// TestAdopt checks that exactly one program runs, despite faults, while a robot's existing program
+// is adopted, replaced, restored and released again.
 func TestAdopt(t *testing.T) {
 	l := New(t)
 	if testing.Short() {

@@ -14,30 +14,30 @@ import (
 	"time"
 )
 
-// A base is the folder with what one run's machines are made of. Its name is the run's
-// process id, as that of the cgroup they are in.
+// A base is the directory that holds the shared files of one run's machines. Like the run's cgroup,
+// it is named after the run's process ID.
 type base string
 
 const module = "github.com/starling-swarm/starling"
 
-// cacheDir is kept between runs.
+// cacheDir creates and returns the directory that persists between runs.
 func cacheDir() (string, error) {
 	dir, err := os.UserCacheDir()
-	if err != nil { // a service has no home
+	if err != nil { // a service has no home directory
 		dir = "/var/cache"
 	}
 	dir = filepath.Join(dir, "starling-machines")
 	return dir, os.MkdirAll(dir, 0o755)
 }
 
-// makeBase removes what killed runs have left, sees to the Debian tree, and builds the
-// programs of this checkout.
+// makeBase removes the leftovers of killed runs, prepares the Debian root file system, and builds
+// the programs of this checkout.
 func makeBase() (b base, err error) {
 	cache, err := cacheDir()
 	if err != nil {
 		return "", err
 	}
-	if err := sweep(cache); err != nil {
+	if err := removeAbandoned(cache); err != nil {
 		return "", err
 	}
 	tree, err := debian(cache)
@@ -69,8 +69,8 @@ func (b base) tree() string     { return filepath.Join(string(b), "tree") }
 func (b base) programs() string { return filepath.Join(string(b), "programs") }
 func (b base) group() string    { return cgroupPrefix + filepath.Base(string(b)) }
 
-// sweep removes what was left by runs that were killed. Their processes are gone.
-func sweep(cache string) error {
+// removeAbandoned removes the directories and cgroups of runs whose process no longer exists.
+func removeAbandoned(cache string) error {
 	left, err := filepath.Glob(filepath.Join(cache, "[0-9]*"))
 	if err != nil {
 		return err
@@ -97,16 +97,16 @@ func sweep(cache string) error {
 	return nil
 }
 
-// endWithin is how long the kernel may take to end the processes of a killed run.
-const endWithin = 10 * time.Second
+// killTimeout is how long the kernel may take to terminate the processes of a killed run.
+const killTimeout = 10 * time.Second
 
-// remove unmakes the base and its cgroups, whose processes have ended or are about to.
+// remove deletes the base and its cgroups, whose processes have exited or are exiting.
 func (b base) remove() error {
 	roots, err := cgroupRoots()
 	if err != nil {
 		return err
 	}
-	for until := time.Now().Add(endWithin); ; time.Sleep(20 * time.Millisecond) {
+	for until := time.Now().Add(killTimeout); ; time.Sleep(20 * time.Millisecond) {
 		err = nil
 		for _, root := range roots {
 			err = errors.Join(err, removeGroups(filepath.Join(root, b.group())))

@@ -10,20 +10,21 @@ import (
 	"strings"
 )
 
-// A Card is a machine's way to a switch. Whoever gives leases there gives it its addresses
-// again whenever the machine boots.
+// A Card is a network interface that connects a machine to a switch. It gets the same addresses at
+// every boot, as from a DHCP server.
 type Card struct {
 	m         *Machine
 	name      string
 	to        *Switch
-	port      string // the switch's side
-	number    int    // of the port, from 1
+	port      string // the interface on the switch's side
+	number    int    // 1-based port number
 	addresses []string
-	mtu       int  // bytes; 0 is 1500
-	out       bool // the cable is
+	mtu       int  // in bytes; 0 means 1500
+	unplugged bool // the cable is unplugged
 }
 
-// Plug gives the machine another card, eth0 first, with these addresses and prefix lengths.
+// Plug adds a card with the given CIDR addresses to the machine. Cards are named eth0, eth1 and so
+// on.
 func (m *Machine) Plug(to *Switch, addresses ...string) *Machine {
 	m.lab.t.Helper()
 	to.ports++
@@ -35,52 +36,52 @@ func (m *Machine) Plug(to *Switch, addresses ...string) *Machine {
 	return m
 }
 
-// Card is one of the machine's cards, from 0.
+// Card returns the card with the zero-based index i.
 func (m *Machine) Card(i int) *Card { return m.cards[i] }
 
-// Address gives the first card other addresses instead of those that it has.
+// Address replaces the addresses of the first card.
 func (m *Machine) Address(addresses ...string) {
 	m.lab.t.Helper()
 	m.cards[0].Address(addresses...)
 }
 
-// Cable puts the cable of the first card in or pulls it out.
+// Cable plugs in or unplugs the cable of the first card.
 func (m *Machine) Cable(in bool) {
 	m.lab.t.Helper()
 	m.cards[0].Cable(in)
 }
 
-// Address gives the card other addresses instead of those that it has.
+// Address replaces the card's addresses.
 func (c *Card) Address(addresses ...string) {
 	c.m.lab.t.Helper()
 	c.addresses = addresses
 	if c.m.on() {
 		c.ip("addr", "flush", "dev", c.name, "scope", "global")
-		c.lease()
+		c.addAddresses()
 		c.m.route()
 	}
 }
 
-// MTU has the card carry packets of at most so many bytes, as the end of a tunnel does.
+// MTU limits the card's packet size, as a tunnel would.
 func (c *Card) MTU(bytes int) {
 	c.m.lab.t.Helper()
 	c.mtu = bytes
 	if c.m.on() {
-		c.size()
+		c.applyMTU()
 	}
 }
 
-func (c *Card) size() {
+func (c *Card) applyMTU() {
 	c.m.lab.t.Helper()
 	if c.mtu > 0 {
 		c.ip("link", "set", c.name, "mtu", strconv.Itoa(c.mtu))
 	}
 }
 
-// Cable puts the card's cable in or pulls it out.
+// Cable plugs in or unplugs the card's cable.
 func (c *Card) Cable(in bool) {
 	c.m.lab.t.Helper()
-	c.out = !in
+	c.unplugged = !in
 	if c.m.on() {
 		c.link()
 	}
@@ -91,12 +92,12 @@ func (c *Card) ip(args ...string) {
 	c.m.lab.ip(append([]string{"-n", c.m.id}, args...)...)
 }
 
-func (c *Card) lease() {
+func (c *Card) addAddresses() {
 	c.m.lab.t.Helper()
 	for _, a := range c.addresses {
 		args := []string{"addr", "add", a, "dev", c.name}
 		if strings.Contains(a, ":") {
-			args = append(args, "nodad") // nobody else has it
+			args = append(args, "nodad") // skip duplicate address detection
 		}
 		c.ip(args...)
 		if c.to.emulator != nil {
@@ -112,13 +113,13 @@ func (c *Card) link() {
 		return
 	}
 	state := "up"
-	if c.out {
+	if c.unplugged {
 		state = "down"
 	}
 	c.m.lab.ip("link", "set", c.port, state)
 }
 
-// plug makes the card, with the same hardware address each time.
+// plug creates the interface. Its MAC address is the same at every boot.
 func (c *Card) plug() {
 	c.m.lab.t.Helper()
 	var number int
@@ -133,12 +134,12 @@ func (c *Card) plug() {
 		c.m.lab.ip("link", "set", c.port, "master", c.to.name)
 	}
 	c.link()
-	c.size()
+	c.applyMTU()
 	c.ip("link", "set", c.name, "up")
-	c.lease()
+	c.addAddresses()
 }
 
-// Gateway has the machine send what is for other networks there.
+// Gateway sets the machine's default gateway.
 func (m *Machine) Gateway(address string) *Machine {
 	m.lab.t.Helper()
 	m.gateway = address
@@ -155,8 +156,8 @@ func (m *Machine) route() {
 	}
 }
 
-// Forward makes a router of a machine that is on. A firewall lets only these ports through,
-// for TCP and UDP, and what belongs to a connection; without any it is open.
+// Forward turns a running machine into a router. If ports are given, a firewall forwards only TCP
+// and UDP traffic to those ports, and established connections.
 func (m *Machine) Forward(ports ...string) {
 	m.lab.t.Helper()
 	m.lab.command("", "ip", "netns", "exec", m.id, "sysctl", "-qw", "net.ipv4.ip_forward=1")
@@ -173,15 +174,15 @@ meta l4proto { tcp, udp } th dport { `+strings.Join(ports, ", ")+` } accept
 `, "ip", "netns", "exec", m.id, "nft", "-f", "-")
 }
 
-// netns is the machine's network namespace, which there is while it is on.
-func (m *Machine) netns() string { return filepath.Join(roomDir, "netns", m.id) }
+// netns returns the path of the machine's network namespace, which exists while the machine is on.
+func (m *Machine) netns() string { return filepath.Join(runDir, "netns", m.id) }
 
 func (m *Machine) connect() {
 	m.lab.t.Helper()
 	m.disconnect()
 	m.lab.ip("netns", "add", m.id)
 	m.lab.ip("-n", m.id, "link", "set", "lo", "up")
-	// Others hear at once who has an address now, as from a client of DHCP.
+	// Announce address changes with gratuitous ARP, as a DHCP client does.
 	m.lab.command("", "ip", "netns", "exec", m.id, "sysctl", "-qw", "net.ipv4.conf.default.arp_notify=1", "net.ipv4.conf.all.arp_notify=1")
 	for _, c := range m.cards {
 		c.plug()
@@ -195,7 +196,7 @@ func (m *Machine) disconnect() {
 		return
 	}
 	for _, c := range m.cards {
-		c.ip("link", "del", c.name) // a veth's peer goes with it
+		c.ip("link", "del", c.name) // also deletes the veth peer
 	}
 	m.lab.ip("netns", "del", m.id)
 }

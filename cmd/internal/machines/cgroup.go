@@ -13,9 +13,8 @@ import (
 
 const cgroupPrefix = "starling-machines-"
 
-// cgroupRoots are where systemd keeps its cgroups: those of version 2 first. Where the system
-// has both versions, systemd-nspawn makes the same groups in the hierarchy of version 1 that
-// is called systemd.
+// cgroupRoots returns the mount points of systemd's cgroup hierarchies, with cgroup v2 first. On a
+// hybrid system, systemd-nspawn creates the same groups in the v1 hierarchy named systemd.
 func cgroupRoots() ([]string, error) {
 	f, err := os.Open("/proc/self/mountinfo")
 	if err != nil {
@@ -42,7 +41,7 @@ func cgroupRoots() ([]string, error) {
 	return append(two, one...), nil
 }
 
-// removeGroups removes a cgroup and those below it, which must have no process.
+// removeGroups removes a cgroup and its descendants, which must contain no processes.
 func removeGroups(group string) error {
 	var all []string
 	err := filepath.WalkDir(group, func(path string, e fs.DirEntry, err error) error {

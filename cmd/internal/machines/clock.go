@@ -14,20 +14,22 @@ import (
 	"time"
 )
 
-// Machines have the kernel's wall clock, which no namespace shifts, and Go reads it past the C library, where
-// libfaketime would. To compile the programs with another package time takes minutes. But time.Now adds one
-// constant to the kernel's seconds, and a copy of a program with a larger one lives later.
+// Machines share the kernel's wall clock, which no namespace can shift. libfaketime does not work
+// either, because Go bypasses the C library, and rebuilding with a modified package time takes
+// minutes. However, time.Now adds one constant to the kernel's seconds. Patching that constant in a
+// copy of the binary moves its clock forward.
 
-// wallEpoch is that constant: the seconds from 1885, which a time.Time counts from, to 1970.
+// wallEpoch is that constant: the seconds from 1885, the epoch of time.Time's wall clock, to 1970.
 const wallEpoch = (85*365 + 20) * 24 * 60 * 60
 
-// Later has Starling's programs on machines that are off go by a clock that is so far ahead of this
-// computer's. It works on amd64, where a constant stands in the code in one piece.
-func (l *Lab) Later(by time.Duration, all ...*Machine) {
+// AdvanceClock makes the Starling programs on the given machines see a clock that is ahead of the
+// host's by the given duration. The machines must be off. It works only on amd64, where the
+// constant is stored contiguously in the machine code.
+func (l *Lab) AdvanceClock(by time.Duration, all ...*Machine) {
 	l.t.Helper()
 	for _, name := range []string{"starling", "starlingd"} {
 		path := "/usr/local/bin/" + name
-		later := filepath.Join(roomDir, fmt.Sprintf("%s-%d-%s", name, l.id, by))
+		later := filepath.Join(runDir, fmt.Sprintf("%s-%d-%s", name, l.id, by))
 		program, err := os.ReadFile(filepath.Join(base(os.Getenv(insideEnv)).programs(), path))
 		if err == nil {
 			err = moveClock(program, by)
@@ -47,7 +49,7 @@ func (l *Lab) Later(by time.Duration, all ...*Machine) {
 	}
 }
 
-// moveClock changes a program in place.
+// moveClock patches wallEpoch in an ELF binary, in place.
 func moveClock(program []byte, by time.Duration) error {
 	f, err := elf.NewFile(bytes.NewReader(program))
 	if err != nil {

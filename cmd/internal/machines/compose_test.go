@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The planner is Python, in one layer with its interpreter. The two image names end alike.
+// The planner is a Python program, in one layer with its interpreter. The two image names have the
+// same suffix.
 const (
 	composeFile = `services:
   planner:
@@ -83,7 +84,7 @@ func TestCompose(t *testing.T) {
 	}
 }
 
-// ship builds and ships a version. more is further keys of the service cam.
+// ship builds and ships a version. more holds additional keys for the service cam.
 func (s composeSwarm) ship(version string, healthy bool, more string) {
 	python := strings.NewReplacer("python3.11", strings.TrimSpace(s.laptop.Run("readlink /usr/bin/python3")))
 	write(s.laptop, "/opt/robot/compose.yaml", python.Replace(fmt.Sprintf(composeFile, healthy, more)))
@@ -170,7 +171,7 @@ func (s composeSwarm) restarts() {
 	s.allRun("1.1")
 }
 
-// bootAgain boots a robot without the file that shows the running version.
+// bootAgain removes the file that shows the running version, and boots the robot.
 func (s composeSwarm) bootAgain(r *Machine) {
 	r.must(os.Remove(r.Path(appData + "running")))
 	s.Boot(r)

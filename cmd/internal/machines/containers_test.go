@@ -14,11 +14,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// quickly are flags of a plan that takes seconds.
+// quickly holds the flags for a rollout that takes seconds.
 const quickly = " --bench --watch 1s --wave-watch 0s --final-watch 0s --min-healthy 3s --waves 100% --detach"
 
-// withPodman has podman work in machines that may raise no limit and have no controller of cgroups. The laptop's
-// user has root's images.
+// withPodman configures podman for machines that cannot raise resource limits and have no cgroup
+// controllers. The laptop's user shares root's images.
 func (s *swarm) withPodman() {
 	for _, m := range s.all() {
 		write(m, "/etc/containers/containers.conf", "[containers]\ndefault_ulimits = [\"nofile=1024:1024\", \"nproc=4096:4096\"]\npids_limit = 0\n")
@@ -26,7 +26,7 @@ func (s *swarm) withPodman() {
 	write(s.laptop, "/usr/local/bin/podman", "#!/bin/sh\nexec sudo /usr/bin/podman --cgroup-manager cgroupfs --events-backend none \"$@\"\n")
 }
 
-// over waits until the rollout of a version has this status, and returns its reason.
+// over waits until the rollout of a version has the given status, and returns its reason.
 func (s *swarm) over(version, how string) (reason string) {
 	s.t.Helper()
 	s.Until(5*time.Minute, version+" is "+how, func() error {
@@ -43,7 +43,7 @@ func (s *swarm) over(version, how string) (reason string) {
 	return reason
 }
 
-// shows waits until a line prints just this.
+// shows waits until a shell command prints exactly want.
 func shows(m *Machine, line, want string) {
 	m.lab.t.Helper()
 	m.lab.Until(3*time.Minute, m.Name+" shows "+want, func() error {
@@ -55,8 +55,8 @@ func shows(m *Machine, line, want string) {
 	})
 }
 
-// stepping is podman, which stands still before or after a command when the file /cut names that, and notes it if
-// two containers ever run.
+// stepping wraps podman. It blocks before or after the command that the file /cut names, and
+// records whether two containers ever run at once.
 const stepping = `#!/bin/sh
 step() { if [ "$(cat /cut 2>/dev/null)" = "$1" ]; then rm /cut; : >/now; sleep infinity; fi; }
 case $1 in load | stop | rm | run | rmi) ;; *) exec /usr/bin/podman "$@" ;; esac
@@ -66,8 +66,8 @@ step "before $1"
 step "after $1"
 `
 
-// TestContainerCuts takes a robot's power away at each step that podman takes for a good release, and on the way
-// back from a bad one.
+// TestContainerCuts cuts a robot's power at each podman step of a good release, and of the rollback
+// from a bad one.
 func TestContainerCuts(t *testing.T) {
 	t.Parallel()
 	for name, cuts := range map[string][]string{

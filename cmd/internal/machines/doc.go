@@ -1,8 +1,8 @@
 //go:build linux
 
-// Package machines boots Debian machines with a real systemd as PID 1 for tests of what
-// loopback cannot show: units and their cgroups, power cuts, addresses that change, networks
-// without a gateway.
+// Package machines boots Debian machines with a real systemd as PID 1. It serves tests of behaviour
+// that loopback cannot reproduce: units and their cgroups, power cuts, address changes, and
+// networks without a gateway.
 //
 //	func TestMain(m *testing.M) { machines.Main(m) }
 //
@@ -13,30 +13,30 @@
 //	r1.Run("sudo systemctl restart starlingd")
 //	r1.Cut()
 //
-// A machine is a container of systemd-nspawn (1) in a network namespace of its own, whose disk
-// is a layer in memory over a Debian tree that all share. It boots in about two seconds.
+// A machine is a systemd-nspawn(1) container in its own network namespace. Its disk is an in-memory
+// overlay on a shared Debian root file system. It boots in about two seconds.
 //
 // [Lab.EmulatedSwitch] adds delay, jitter, burst loss, fades and a shared channel.
 //
 // # Running the tests
 //
-// They need root and Debian's debootstrap, systemd-container, iproute2 and nftables, and are
-// skipped unless they are asked for:
+// The tests need root and the Debian packages debootstrap, systemd-container, iproute2 and
+// nftables. They are skipped unless STARLING_MACHINES is set:
 //
 //	sudo STARLING_MACHINES=1 go test -v -short ./cmd/internal/machines    # minutes; .ci/run does most of it
 //	sudo STARLING_MACHINES=1 go test -v -timeout 0 ./cmd/internal/machines # all, as .ci/long
 //
-// The first run makes the Debian tree in the user's cache folder (starling-machines), which may
-// be removed at any time that no test runs.
+// The first run creates the root file system in starling-machines in the user's cache directory.
+// That directory can be deleted whenever no test is running.
 //
-// # A shell on a machine
+// # Opening a shell on a machine
 //
-// With STARLING_MACHINES=hold the machines of each test stay on when it has ended, and it says
-// how to get a shell on them. Ctrl-C ends them.
+// With STARLING_MACHINES=hold, each test leaves its machines running when it ends, and prints the
+// commands to open a shell on them. Ctrl-C stops the machines.
 //
-// # What is left afterwards
+// # Isolation and cleanup
 //
-// The tests run as PID 1 of namespaces of their own. However they end, the kernel ends every
-// process that they have started and takes back their mounts and networks; nothing that they
-// send reaches another network. Several runs do not see each other.
+// The test binary runs as PID 1 in its own namespaces. However it exits, the kernel kills all of
+// its processes and removes its mounts and networks. No traffic reaches another network, and
+// concurrent runs are isolated from each other.
 package machines

@@ -10,9 +10,9 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/linkemu"
 )
 
-// EmulatedSwitch makes a switch in user space, whose link Impair can change. It is slower than a
-// bridge, and a pulled cable drops frames without a loss of carrier. TCP between its machines
-// defaults to cubic, as on common distributions, whatever this host uses.
+// EmulatedSwitch creates a user-space switch whose link can be degraded with Impair. It is slower
+// than a bridge, and an unplugged cable drops frames without a loss of carrier. TCP between its
+// machines defaults to cubic, as on common distributions, regardless of the host's setting.
 func (l *Lab) EmulatedSwitch(seed uint64) *Switch {
 	s := l.newSwitch()
 	s.emulator = linkemu.NewSwitch(seed)
@@ -28,15 +28,15 @@ func (l *Lab) EmulatedSwitch(seed uint64) *Switch {
 	return s
 }
 
-// Impair sets the link of an emulated switch. The machine that was plugged in first never fades.
-// A loss set by Loss replaces the link's.
+// Impair sets the link of an emulated switch. The machine that was plugged in first never fades. A
+// rate set with Loss overrides link.Loss.
 func (s *Switch) Impair(link linkemu.Link) {
 	s.lab.t.Helper()
 	if s.emulator == nil {
 		s.lab.t.Fatalf("%s is a bridge, which cannot delay frames: make it with Lab.EmulatedSwitch", s.name)
 	}
 	s.link = link
-	s.rule()
+	s.applyRules()
 }
 
 // configureEmulator passes the switch's link, partitions and cables to the emulator.
@@ -47,7 +47,7 @@ func (s *Switch) configureEmulator() {
 	for _, m := range s.lab.machines {
 		for _, c := range m.cards {
 			if c.to == s {
-				ports[c.number-1] = portState{c.out, slices.Contains(s.apart, c.port), slices.Contains(s.isolated, c.port)}
+				ports[c.number-1] = portState{c.unplugged, slices.Contains(s.apart, c.port), slices.Contains(s.isolated, c.port)}
 			}
 		}
 	}
@@ -69,13 +69,14 @@ func (s *Switch) configureEmulator() {
 	}
 }
 
-// defaultToCubic sets the congestion control on the route to the network of an address. The sysctl
-// would not do: a namespace can only choose an algorithm that the host allows to everybody.
+// defaultToCubic sets the congestion control on the route to the subnet of address. The sysctl is
+// not sufficient, because a namespace can select only the algorithms that the host allows for all
+// users.
 func (c *Card) defaultToCubic(address string) {
 	c.m.lab.t.Helper()
 	prefix, err := netip.ParsePrefix(address)
 	c.m.must(err)
-	metric := "0" // that of the kernel's route, which this one replaces
+	metric := "0" // the metric of the kernel's route, which this one replaces
 	if prefix.Addr().Is6() {
 		metric = "256"
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/linkemu"
 )
 
-// TestEmulatedSwitch checks delay, cubic, and that the faults of a bridge work there too.
+// TestEmulatedSwitch checks the delay, the cubic default, and that the faults of a bridge also work
+// on an emulated switch.
 func TestEmulatedSwitch(t *testing.T) {
 	l := New(t)
 	t.Parallel()

@@ -27,7 +27,8 @@ var engineSetups = []engineSetup{
 	{name: "docker-containerd", command: "docker", dockersTool: true, containerd: true},
 }
 
-// dockerConfig turns off what a machine may not do. Layers cannot lie on the machine's own overlay.
+// dockerConfig disables the features that a machine lacks the privileges for. Layers cannot be
+// stored on the machine's own overlay.
 const dockerConfig = `{
   "bridge": "none", "iptables": false, "ip6tables": false, "data-root": "/var/lib/containers/docker",
   "default-ulimits": {"nofile": {"Name": "nofile", "Soft": 1024, "Hard": 1024}},

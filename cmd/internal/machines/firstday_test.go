@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestFirstDay types what the README's quick start says, and nothing else, and prints how
-// long it takes from bare machines to the first release on each robot.
+// TestFirstDay runs exactly the commands of the README's quick start. It prints the time from bare
+// machines to the first release on every robot.
 func TestFirstDay(t *testing.T) {
 	s := newSwarm(New(t), 6)
 	t.Parallel()

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestFreeze freezes updates whatever state the nodes are in, and prints how long it took from the command to the
-// hook of the last robot. With -short there are four robots, not twelve.
+// TestFreeze freezes updates with the nodes in various states, and prints the time from the command
+// to the last robot's hook. With -short it uses four robots instead of twelve.
 func TestFreeze(t *testing.T) {
 	robots := 12
 	if testing.Short() {
@@ -32,7 +32,7 @@ func TestFreeze(t *testing.T) {
 	s.wholeAgain("at first")
 	s.knowAddresses()
 	s.laptop.Run(unlocked + "starling freeze --prepare stick --reason split")
-	s.laptop.Carry("stick", s.robots...)
+	s.laptop.CopyTo("stick", s.robots...)
 
 	s.freezes("running")
 	s.thaws()
@@ -59,7 +59,8 @@ func TestFreeze(t *testing.T) {
 	s.each("sudo systemctl start starlingd")
 	s.thaws()
 
-	// A release waits for locks that a boot takes away. No node hears this freeze, and no service is there to tell it.
+	// A release waits for update locks that a reboot clears. No node or service is running to
+	// receive this freeze.
 	s.each("sudo sed -i 's/app: {/&gate: {mode: permit}, /' /etc/starling/robot.yaml && sudo systemctl restart starlingd")
 	s.wholeAgain("with update locks")
 	s.ship("1.0", quickly)
@@ -82,7 +83,7 @@ func TestFreeze(t *testing.T) {
 		require.Nil(t, st.Here[0].Running, r.Name)
 		require.Equal(t, 1, strings.Count(r.Run("cat /var/log/frozen"), `"running"`), "either the service runs a hook, or the node")
 	}
-	if !testing.Short() { // it was only the freeze that kept the release away
+	if !testing.Short() { // show that only the freeze blocked the release
 		s.thaws()
 		s.Until(15*time.Minute, "r1 runs it", func() error { return runs(s.robots[0], "1.0") })
 	}
@@ -93,7 +94,7 @@ const (
 	killNode = "sudo systemctl kill --signal=KILL starlingd && sudo systemctl stop starlingd"
 )
 
-// each runs a line on all robots.
+// each runs a shell command on all robots.
 func (s *swarm) each(line string) {
 	s.t.Helper()
 	for _, r := range s.robots {
@@ -101,7 +102,7 @@ func (s *swarm) each(line string) {
 	}
 }
 
-// knowAddresses waits until each node has written down where all others are.
+// knowAddresses waits until each node has persisted the addresses of all others.
 func (s *swarm) knowAddresses() {
 	s.t.Helper()
 	for _, m := range s.all() {
@@ -117,7 +118,7 @@ func (s *swarm) freezes(nodes string) {
 	s.heard(nodes, s.laptop, unlocked+"starling freeze --reason '"+nodes+"'", s.robots)
 }
 
-// heard runs a line that freezes updates, and waits for the hooks of robots.
+// heard runs a command that freezes updates, and waits for the robots' hooks.
 func (s *swarm) heard(reason string, on *Machine, line string, by []*Machine) {
 	s.t.Helper()
 	began, last := time.Now(), time.Duration(0)
@@ -139,7 +140,7 @@ func (s *swarm) heard(reason string, on *Machine, line string, by []*Machine) {
 	s.t.Logf("nodes %s: the last of %d after %s; %s", reason, len(by), last.Round(10*time.Millisecond), first)
 }
 
-// thaws waits until all nodes know of the freeze, and ends it.
+// thaws waits until all nodes know of the freeze, and then lifts it.
 func (s *swarm) thaws() {
 	s.t.Helper()
 	all := func(frozen bool) {

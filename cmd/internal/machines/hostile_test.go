@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestHostile ships programs that harm what is around them, and prints what became of each. The one that
-// ran before runs in the end, and nothing is left of the others.
+// TestHostile ships programs that damage their environment, and prints the outcome for each. In the
+// end, the previous program must be running and nothing of the others may remain.
 func TestHostile(t *testing.T) {
 	s := newSwarm(New(t), 1)
 	t.Parallel()

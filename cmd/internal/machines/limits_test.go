@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLimits ships programs that take too much to a machine with a kernel and a gigabyte of its own, in qemu: other
-// machines share this computer's memory, and may have no controller of cgroups. The node lives through each, and the
-// release before comes back.
+// TestLimits ships programs that exhaust resources. The node must survive each and roll back. The
+// test uses a qemu VM with 1 GB of memory, because containers share the host's memory and may lack
+// cgroup controllers.
 func TestLimits(t *testing.T) {
 	out := inQemu(t, "limits.sh", 9*time.Minute, "-no-reboot")
 	for what, want := range map[string]string{
@@ -29,8 +29,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestWatchdog ships a program that leaves no processor time to anything else. The kernel's softdog resets the machine, until
-// the release before runs.
+// TestWatchdog ships a program that starves all other processes of CPU time. The kernel's softdog
+// resets the machine until the previous release runs again.
 func TestWatchdog(t *testing.T) {
 	out := inQemu(t, "watchdog.sh", 15*time.Minute)
 	result := regexp.MustCompile("RESULT .*").Find(out)
@@ -38,8 +38,8 @@ func TestWatchdog(t *testing.T) {
 	t.Logf("%s", result)
 }
 
-// inQemu has a machine with a kernel of its own run a script at each boot, and returns what was on its console when the
-// script has ended.
+// inQemu boots a VM that runs a script at each boot, and returns the console output when the script
+// has finished.
 func inQemu(t *testing.T, name string, within time.Duration, more ...string) []byte {
 	l := New(t)
 	kernel := os.Getenv("STARLING_KERNEL")

@@ -19,25 +19,25 @@ import (
 
 var seed = flag.Uint64("day.seed", 0, "seed of TestLongDay, as a failed run printed it; 0 takes a new one")
 
-// quick takes a release through every step in about a minute, so that much happens in a day.
+// quick holds the flags for a rollout that passes every stage in about a minute.
 const quick = "--bench --min-healthy 30s --soak 35s --waves 100% --batch 40% --wave-soak 5s --final-soak 5s"
 
-// A longDay is a swarm to which things happen while releases go out.
+// A longDay is a swarm that suffers faults during a series of rollouts.
 type longDay struct {
 	*swarm
 	rand    *rand.Rand
-	release int            // the last that was shipped: 1.0, 1.1, …
-	moved   int            // addresses that were given so far
-	onTrial int            // disturbances in the middle of a trial
-	cuts    map[string]int // by robot and the release that it tried
+	release int            // minor version of the last shipped release
+	moved   int            // number of address changes so far
+	onTrial int            // number of faults during a trial
+	cuts    map[string]int // by robot and release on trial
 
-	died  []string // applications that ended with the daemon
-	fails []string // rollouts that did not end well
+	died  []string // applications that exited with the daemon
+	fails []string // rollouts that failed
 }
 
-// TestLongDay cuts the power, restarts daemons and changes addresses, in an order that the seed
-// says, while releases go out. It counts what must not happen: applications that end with their
-// daemon, robots that are lost, releases that are blamed for it.
+// TestLongDay cuts the power, restarts daemons and changes addresses during rollouts, in an order
+// determined by the seed. No application may exit with its daemon, no robot may be lost, and no
+// release may be blamed for these faults.
 func TestLongDay(t *testing.T) {
 	const cuts, restarts, moves = 20, 20, 10
 	l := New(t)
@@ -54,7 +54,7 @@ func TestLongDay(t *testing.T) {
 	equip(d.robots[:3]...)
 	d.Boot(d.all()...)
 	d.found()
-	adopt(d.robots[:3]...) // the others' programs are the daemon's own children
+	adopt(d.robots[:3]...) // the other robots run their programs as children of the daemon
 	d.goOn()
 	d.arrives(d.version())
 
@@ -85,7 +85,7 @@ func TestLongDay(t *testing.T) {
 	require.Empty(t, d.fails, "rollouts that did not end well")
 }
 
-// TestRestart sees that a program which the daemon itself has started goes on without it.
+// TestRestart checks that a program started by the daemon survives a restart of the daemon.
 func TestRestart(t *testing.T) {
 	d := &longDay{swarm: newSwarm(New(t), 1)}
 	t.Parallel()
@@ -99,7 +99,7 @@ func TestRestart(t *testing.T) {
 
 func (d *longDay) version() string { return fmt.Sprintf("1.%d", d.release) }
 
-// goOn ships another release when the last one is through.
+// goOn ships another release if the last rollout has ended.
 func (d *longDay) goOn() {
 	d.t.Helper()
 	s, err := status(d.laptop)
@@ -114,7 +114,7 @@ func (d *longDay) goOn() {
 	d.ship(d.version(), quick+" --detach")
 }
 
-// trying waits until a robot tries a release.
+// trying waits until a robot has a release on trial, and returns that robot.
 func (d *longDay) trying() (trying *Machine) {
 	d.t.Helper()
 	d.Until(10*time.Minute, "a robot has a release on trial", func() error {
@@ -132,7 +132,7 @@ func (d *longDay) trying() (trying *Machine) {
 	return trying
 }
 
-// programs are the versions of the robot's program that run, by process id.
+// programs returns the versions of the robot's running programs, by process ID.
 func programs(r *Machine) (map[string]string, error) {
 	out, err := r.Try("pgrep --list-full --full '^sleep infinity' || true")
 	all := map[string]string{}
@@ -158,7 +158,7 @@ func (d *longDay) running(r *Machine) (pid, version string) {
 	return pid, version
 }
 
-// restart restarts the daemon. Its program must go on, unless a release takes its place.
+// restart restarts the daemon. The program must keep running unless a release replaces it.
 func (d *longDay) restart(r *Machine) {
 	d.t.Helper()
 	pid, version := d.running(r)
@@ -170,15 +170,15 @@ func (d *longDay) restart(r *Machine) {
 	d.t.Logf("%s: restart", r.Name)
 }
 
-// flight is how long a robot is on at least before its power is cut. Of a release on trial that
-// never lasts for five seconds a robot cannot tell whether it takes the machine down.
+// flight is the minimum uptime in seconds before a robot's power is cut. If a trial never lasts
+// five seconds, the robot cannot tell whether the release crashes the machine.
 const flight = 10
 
-// flights is how often a robot's power may be cut while it tries one release. Each flight costs
-// the trial some of its time, and a release that is never through counts as failed.
+// flights limits the power cuts of a robot during one trial. Each cut uses up trial time, and a
+// trial that never completes counts as failed.
 const flights = 2
 
-// spare waits for the end of a trial that was cut short often enough.
+// spare waits for the end of a trial that has reached the limit of power cuts.
 func (d *longDay) spare(r *Machine) {
 	d.t.Helper()
 	d.Until(5*time.Minute, r.Name+" has ended its trial", func() error {
@@ -195,7 +195,7 @@ func (d *longDay) spare(r *Machine) {
 	})
 }
 
-// cut takes the power away, and gives it back.
+// cut power-cycles a robot.
 func (d *longDay) cut(r *Machine) {
 	d.t.Helper()
 	d.spare(r)
@@ -214,7 +214,7 @@ func (d *longDay) cut(r *Machine) {
 	d.t.Logf("%s: power cut", r.Name)
 }
 
-// move gives the robot another address, and waits until the laptop hears it there.
+// move changes the robot's address and waits until the laptop reaches it there.
 func (d *longDay) move(r *Machine) {
 	d.t.Helper()
 	d.moved++
@@ -224,7 +224,7 @@ func (d *longDay) move(r *Machine) {
 	d.t.Logf("%s: is at %s, which others know after %s", r.Name, address, took.Round(time.Second))
 }
 
-// evening waits until the last release is everywhere, and all hear each other.
+// evening waits until all robots run the last release and all members reach each other.
 func (d *longDay) evening() {
 	d.t.Helper()
 	d.Until(10*time.Minute, "the last release is through", func() error {
@@ -244,7 +244,7 @@ func (d *longDay) evening() {
 	}
 }
 
-// hears says whether m hears the other at an address.
+// hears returns nil if m reaches other at the given address.
 func hears(m, other *Machine, address string) error {
 	s, err := ask[node.Nodes](m, "node ls")
 	if err != nil {

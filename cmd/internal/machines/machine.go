@@ -17,28 +17,28 @@ import (
 	"time"
 )
 
-// bootsWithin and endsWithin bound what systemd does, on a loaded computer.
+// Timeouts for systemd to boot and to shut down on a loaded host.
 const (
-	bootsWithin = time.Minute
-	endsWithin  = 2 * time.Minute
+	bootTimeout     = time.Minute
+	shutdownTimeout = 2 * time.Minute
 )
 
-// A Machine has a disk and cards. It is off until it boots, and may boot again and again.
+// A Machine has a disk and network cards. It starts powered off and can be booted repeatedly.
 type Machine struct {
 	Name string
 
 	lab     *Lab
-	plain   bool // no systemd
+	plain   bool // runs no systemd
 	id      string
 	cards   []*Card
-	gateway string // none if empty
-	screens int    // how many terminals it has had
+	gateway string // empty means none
+	screens int    // number of terminals opened so far
 
-	ended chan struct{} // closed when the machine is off; nil if it never was on
-	pid   int           // its PID 1
+	ended chan struct{} // closed when the machine stops; nil before the first boot
+	pid   int           // the machine's PID 1, as seen by the test
 }
 
-// Machine makes a Debian machine, which is off.
+// Machine creates a Debian machine, which is powered off.
 func (l *Lab) Machine(name string) *Machine {
 	l.t.Helper()
 	m := &Machine{Name: name, lab: l, id: fmt.Sprintf("starling-%s-%d-%s", filepath.Base(os.Getenv(insideEnv)), l.id, name)}
@@ -47,8 +47,8 @@ func (l *Lab) Machine(name string) *Machine {
 	return m
 }
 
-// Plain makes a machine on which nothing runs but what a test starts: a laptop, or a robot
-// where only the network matters.
+// Plain creates a machine without systemd, which runs only what the test starts. It suits a laptop,
+// or a robot in a test of the network.
 func (l *Lab) Plain(name string) *Machine {
 	l.t.Helper()
 	m := l.Machine(name)
@@ -57,14 +57,15 @@ func (l *Lab) Plain(name string) *Machine {
 }
 
 func (m *Machine) dir(parts ...string) string {
-	return filepath.Join(append([]string{roomDir, m.id}, parts...)...)
+	return filepath.Join(append([]string{runDir, m.id}, parts...)...)
 }
 
-// Path is where this machine has a file of the other.
+// Path converts a path on the machine to the corresponding path in the test process.
 func (m *Machine) Path(path string) string { return m.dir("root", path) }
 
-// Carry brings a file from this user's home to that of others, as on a stick.
-func (m *Machine) Carry(name string, to ...*Machine) {
+// CopyTo copies a file from the user's home directory to that on other machines, as with a USB
+// stick.
+func (m *Machine) CopyTo(name string, to ...*Machine) {
 	m.lab.t.Helper()
 	data, err := os.ReadFile(m.Path("/home/user/" + name))
 	m.must(err)
@@ -75,10 +76,10 @@ func (m *Machine) Carry(name string, to ...*Machine) {
 	}
 }
 
-// userID is the first that useradd gives.
+// userID is the first UID that useradd assigns.
 const userID = 1000
 
-// makeDisk lays the machine's own files over the programs of this checkout and Debian.
+// makeDisk mounts an overlay of the machine's own files on this checkout's programs and Debian.
 func (m *Machine) makeDisk() {
 	m.lab.t.Helper()
 	b := base(os.Getenv(insideEnv))
@@ -98,7 +99,7 @@ func (m *Machine) makeDisk() {
 	}
 }
 
-// Disk gives a machine that is off a further disk, which can be filled.
+// Disk mounts an additional disk of the given size, which a test can fill. The machine must be off.
 func (m *Machine) Disk(at string, bytes int) {
 	m.lab.t.Helper()
 	m.must(os.MkdirAll(m.Path(at), 0o711))
@@ -112,15 +113,15 @@ func (m *Machine) must(err error) {
 	}
 }
 
-// Boot switches machines on, together, and returns when commands can run on each. Services
-// may still be starting.
+// Boot starts the machines concurrently and returns when each accepts commands. Services may still
+// be starting.
 func (l *Lab) Boot(all ...*Machine) {
 	l.t.Helper()
 	for _, m := range all {
 		m.powerOn()
 	}
 	for _, m := range all {
-		l.Until(bootsWithin, m.Name+" has booted", m.booted)
+		l.Until(bootTimeout, m.Name+" has booted", m.booted)
 	}
 }
 
@@ -143,7 +144,7 @@ func (m *Machine) powerOn() {
 	args := []string{
 		"--quiet", "--directory=" + m.dir("root"), "--machine=" + m.id, "--hostname=" + m.Name, "--register=no", "--keep-unit",
 		"--resolv-conf=off", "--timezone=off", "--network-namespace-path=" + m.netns(),
-		// For containers in it, whose layers cannot lie on another layer.
+		// Allow nested containers. Their overlays cannot be stored on another overlay.
 		"--capability=CAP_NET_ADMIN", "--system-call-filter=@keyring bpf", "--bind=" + m.dir("containers") + ":/var/lib/containers",
 	}
 	if m.plain {
@@ -152,16 +153,16 @@ func (m *Machine) powerOn() {
 		args = append(args, "--boot")
 	}
 	cmd := exec.Command("systemd-nspawn", args...)
-	// Else systemd does not see the processes of a unit where the system has cgroups of both versions.
+	// On a hybrid cgroup system, systemd otherwise does not see the processes of a unit.
 	cmd.Env = append(os.Environ(), "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1")
-	cmd.Env = append(cmd.Env, "SYSTEMD_NSPAWN_API_VFS_WRITABLE=network") // the switches of its own network
+	cmd.Env = append(cmd.Env, "SYSTEMD_NSPAWN_API_VFS_WRITABLE=network") // makes network sysctls writable
 	cmd.Stdout, cmd.Stderr = console, console
 	cmd.SysProcAttr = &syscall.SysProcAttr{UseCgroupFD: true, CgroupFD: int(in.Fd())}
 	m.must(cmd.Start())
 	ended := make(chan struct{})
 	m.ended, m.pid = ended, 0
 	go func() {
-		_ = cmd.Wait() // how it ended is on the console
+		_ = cmd.Wait() // the console log shows why it exited
 		close(ended)
 	}()
 }
@@ -178,34 +179,34 @@ func (m *Machine) on() bool {
 	}
 }
 
-// booted finds PID 1, and asks systemd whether it listens.
+// booted finds PID 1 and checks that systemd accepts requests.
 func (m *Machine) booted() error {
 	if !m.on() {
 		return errors.New("it has ended")
 	}
 	if m.pid == 0 {
-		if m.pid = m.init(); m.pid == 0 {
+		if m.pid = m.findInit(); m.pid == 0 {
 			return errors.New("no PID 1 yet")
 		}
 	}
 	if m.plain {
 		return nil
 	}
-	out, _ := m.inside(context.Background(), "systemctl", "is-system-running").Output() // it fails for each state but running
+	out, _ := m.rootCommand(context.Background(), "systemctl", "is-system-running").Output() // fails in every state except running
 	switch s := strings.TrimSpace(string(out)); s {
 	case "", "offline", "unknown":
 		return errors.New("systemd does not answer")
 	case "initializing":
-		return errors.New("systemd still makes the machine's folders") // and empties /tmp
+		return errors.New("systemd still makes the machine's folders") // this also empties /tmp
 	}
 	return nil
 }
 
 var firstOf = regexp.MustCompile(`(?m)^NSpid:\t\d+\t1$`)
 
-// init is the machine's PID 1 as seen from here: the one in its network that is the first of
-// its namespace. It is 0 before there is one.
-func (m *Machine) init() int {
+// findInit returns the machine's PID 1 as seen by the test, or 0 if it does not exist yet. It is
+// the process in the machine's network namespace that has PID 1 in its own PID namespace.
+func (m *Machine) findInit() int {
 	for _, pid := range strings.Fields(m.lab.command("", "ip", "netns", "pids", m.id)) {
 		status, err := os.ReadFile("/proc/" + pid + "/status")
 		if err == nil && firstOf.Match(status) {
@@ -217,15 +218,15 @@ func (m *Machine) init() int {
 	return 0
 }
 
-// Cut takes the power away: every process ends at once, and what is on the disk stays. A
-// machine that is off stays off.
+// Cut simulates a power cut: all processes are killed, and the disk keeps its contents. It has no
+// effect on a machine that is off.
 func (m *Machine) Cut() {
 	m.lab.t.Helper()
 	if !m.on() {
 		return
 	}
 	if m.pid == 0 {
-		m.pid = m.init()
+		m.pid = m.findInit()
 	}
 	if m.pid != 0 {
 		m.must(syscall.Kill(m.pid, syscall.SIGKILL))
@@ -233,7 +234,7 @@ func (m *Machine) Cut() {
 	m.off()
 }
 
-// PowerOff has systemd end everything in order.
+// PowerOff shuts the machine down cleanly through systemd.
 func (m *Machine) PowerOff() {
 	m.lab.t.Helper()
 	m.Run("sudo systemctl poweroff")
@@ -244,13 +245,13 @@ func (m *Machine) off() {
 	m.lab.t.Helper()
 	select {
 	case <-m.ended:
-	case <-time.After(endsWithin):
+	case <-time.After(shutdownTimeout):
 		m.lab.t.Fatalf("%s does not end", m.Name)
 	}
 	m.disconnect()
 }
 
-// logs are the last words of its services, or of the programs that the test started.
+// logs returns the log tails of the machine's services and of the programs that the test started.
 func (m *Machine) logs() string {
 	var b strings.Builder
 	journal := exec.Command("journalctl", "--directory="+m.Path("/var/log/journal"), "--lines=40", "--facility=daemon,user", "--no-pager", "--output=short-precise", "--no-hostname")
@@ -274,7 +275,7 @@ func (m *Machine) logs() string {
 	return b.String()
 }
 
-// screen is the file with what a terminal has shown.
+// screen returns the path of the file that holds a terminal's output.
 func (m *Machine) screen(terminal int) string { return m.dir(fmt.Sprintf("screen-%d", terminal)) }
 
 func lastLines(text string, n int) string {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// A Lab is the machines and switches of one test. Its goroutine alone uses it.
+// A Lab holds the machines and switches of one test. Only the test's goroutine may use it.
 type Lab struct {
 	t        *testing.T
 	id       int
@@ -23,11 +23,11 @@ type Lab struct {
 
 var labs atomic.Int32
 
-// New makes an empty lab, whose machines are cut when the test ends. It skips the test
-// where there can be none, and says why.
+// New returns an empty lab whose machines are killed when the test ends. If this host cannot run
+// machines, New skips the test with the reason.
 func New(t *testing.T) *Lab {
 	t.Helper()
-	if why := noMachines(); why != "" {
+	if why := skipReason(); why != "" {
 		t.Skip(why)
 	}
 	l := &Lab{t: t, id: int(labs.Add(1))}
@@ -35,7 +35,7 @@ func New(t *testing.T) *Lab {
 		if t.Failed() {
 			t.Log(l.logs())
 		}
-		if os.Getenv(askEnv) == "hold" {
+		if os.Getenv(enableEnv) == "hold" {
 			l.hold()
 		}
 		for _, m := range l.machines {
@@ -48,14 +48,14 @@ func New(t *testing.T) *Lab {
 	return l
 }
 
-// lookEvery is how often Until looks again.
-const lookEvery = 250 * time.Millisecond
+// pollInterval is how often Until checks its condition.
+const pollInterval = 250 * time.Millisecond
 
-// Until looks again and again until there is no error, and returns how long that took. After
-// limit the test fails with the last error and the machines' logs.
+// Until polls look until it returns nil, and returns the elapsed time. After limit, it fails the
+// test with the last error and the machines' logs.
 func (l *Lab) Until(limit time.Duration, what string, look func() error) time.Duration {
 	l.t.Helper()
-	again := time.NewTicker(lookEvery)
+	again := time.NewTicker(pollInterval)
 	defer again.Stop()
 	for start := time.Now(); ; <-again.C {
 		err := look()
@@ -69,7 +69,7 @@ func (l *Lab) Until(limit time.Duration, what string, look func() error) time.Du
 	}
 }
 
-// hold says how to get a shell on each machine, and waits until all are off.
+// hold prints how to open a shell on each machine, and waits until all of them are off.
 func (l *Lab) hold() {
 	fmt.Println("The machines stay on until Ctrl-C. For a shell:")
 	for _, m := range l.machines {
@@ -82,7 +82,7 @@ func (l *Lab) hold() {
 	}
 }
 
-// logs are the last words of each machine's programs.
+// logs returns the log tails of all machines.
 func (l *Lab) logs() string {
 	var b strings.Builder
 	for _, m := range l.machines {
@@ -97,7 +97,7 @@ func (l *Lab) ip(args ...string) {
 	l.command("", "ip", args...)
 }
 
-// command runs a program of this system, which must succeed, and returns what it printed.
+// command runs a program on the host and returns its output. It fails the test on an error.
 func (l *Lab) command(input, name string, args ...string) string {
 	l.t.Helper()
 	cmd := exec.Command(name, args...)

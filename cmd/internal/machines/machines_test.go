@@ -13,8 +13,8 @@ import (
 
 func TestMain(m *testing.M) { Main(m) }
 
-// TestLab sees what other tests rely on: units and processes as on a real machine, disks that
-// outlive a power cut, and cables, loss and partitions that work.
+// TestLab checks what the other tests rely on: realistic units and processes, disks that survive a
+// power cut, and working cables, loss and partitions.
 func TestLab(t *testing.T) {
 	l := New(t)
 	yard := l.Switch()
@@ -43,9 +43,9 @@ func TestLab(t *testing.T) {
 	l.Until(5*time.Second, "r2 has gone elsewhere", dead)
 	require.Contains(t, r2.Run("ip -brief address show eth0"), "10.77.0.13/24")
 	there := func() error { _, err := r1.Try("ping -c 1 -W 1 10.77.0.13"); return err }
-	l.Until(5*time.Second, "r2 answers at its new address", there) // while questions for it arrive
+	l.Until(5*time.Second, "r2 answers at its new address", there) // while ARP requests for it arrive
 	yard.Loss(50)
-	out, _ := r1.Try("ping -i 0.002 -c 200 -W 1 10.77.0.13") // it fails if none came back
+	out, _ := r1.Try("ping -i 0.002 -c 200 -W 1 10.77.0.13") // ping fails if there was no reply
 	require.NotContains(t, out, " 0% packet loss")
 	require.NotContains(t, out, " 100% packet loss")
 	yard.Loss(0)

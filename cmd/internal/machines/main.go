@@ -15,19 +15,20 @@ import (
 )
 
 const (
-	// askEnv asks for machines. They take minutes and root, so that go test ./... has none.
-	askEnv = "STARLING_MACHINES"
-	// insideEnv is the base of a process that has namespaces of its own.
+	// enableEnv enables the machine tests. They take minutes and need root, so "go test ./..."
+	// skips them by default.
+	enableEnv = "STARLING_MACHINES"
+	// insideEnv holds the base directory in the process that runs inside the namespaces.
 	insideEnv = "STARLING_MACHINES_INSIDE"
 )
 
-// noMachines says why there are no machines here; empty if there are.
-func noMachines() string {
+// skipReason returns why machines cannot run on this host, or "" if they can.
+func skipReason() string {
 	if os.Getenv(insideEnv) != "" {
 		return ""
 	}
-	if os.Getenv(askEnv) == "" {
-		return "boots machines: set " + askEnv + "=1, as root on Debian (.ci/run and .ci/long do)"
+	if os.Getenv(enableEnv) == "" {
+		return "boots machines: set " + enableEnv + "=1, as root on Debian (.ci/run and .ci/long do)"
 	}
 	if os.Geteuid() != 0 {
 		return "only root can boot machines"
@@ -50,13 +51,13 @@ func noMachines() string {
 	return ""
 }
 
-// namespaces are those that a run has for itself.
+// namespaces returns the attributes that give a run its own namespaces.
 func namespaces() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWIPC, Unshareflags: syscall.CLONE_NEWNS}
 }
 
-// Main runs the tests of a package, for TestMain. Where there can be machines it makes what
-// they are made of, and then runs the tests in namespaces of their own.
+// Main runs a package's tests, and is called from TestMain. If this host can run machines, Main
+// prepares their files and re-executes the tests in new namespaces.
 func Main(m *testing.M) {
 	code, err := run(m)
 	if err != nil {
@@ -73,7 +74,7 @@ func run(m *testing.M) (code int, err error) {
 		}
 		return m.Run(), nil
 	}
-	if noMachines() != "" {
+	if skipReason() != "" {
 		return m.Run(), nil
 	}
 	b, err := makeBase()
@@ -82,16 +83,16 @@ func run(m *testing.M) (code int, err error) {
 	}
 	err = b.runInside()
 	var exit *exec.ExitError
-	if errors.As(err, &exit) { // it has said why
+	if errors.As(err, &exit) { // the child has printed the failure
 		code, err = 1, nil
 	}
 	return code, errors.Join(err, b.remove())
 }
 
-// runInside runs this program again as PID 1 of new namespaces. With it everything ends that
-// runs in them, and it ends with this process.
+// runInside re-executes this program as PID 1 of new namespaces. All processes in them die with the
+// child, and the child dies with this process.
 func (b base) runInside() error {
-	runtime.LockOSThread() // Pdeathsig is about the thread
+	runtime.LockOSThread() // Pdeathsig is tied to the creating thread
 	defer runtime.UnlockOSThread()
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 	cmd.Env = append(os.Environ(), insideEnv+"="+string(b))
@@ -108,23 +109,23 @@ func (b base) runInside() error {
 	go func() {
 		select {
 		case <-stop:
-			_ = cmd.Process.Kill() // ended already is as good
+			_ = cmd.Process.Kill() // it may have exited already
 		case <-ended:
 		}
 	}()
 	return cmd.Wait()
 }
 
-// roomDir is where the namespaces have their own file system, in memory: machines' disks,
-// and what ip and systemd-nspawn remember.
-const roomDir = "/run"
+// runDir is the mount point of the namespaces' private tmpfs. It holds the machines' disks and the
+// state of ip and systemd-nspawn.
+const runDir = "/run"
 
-// enter furnishes the new namespaces.
+// enter mounts the file systems that the new namespaces need.
 func enter() error {
-	for _, m := range []struct{ kind, at string }{{"proc", "/proc"}, {"tmpfs", roomDir}} {
+	for _, m := range []struct{ kind, at string }{{"proc", "/proc"}, {"tmpfs", runDir}} {
 		if err := syscall.Mount(m.kind, m.at, m.kind, 0, ""); err != nil {
 			return fmt.Errorf("mount %s: %w", m.at, err)
 		}
 	}
-	return os.MkdirAll(filepath.Join(roomDir, "netns"), 0o755)
+	return os.MkdirAll(filepath.Join(runDir, "netns"), 0o755)
 }

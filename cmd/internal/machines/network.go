@@ -10,18 +10,18 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/linkemu"
 )
 
-// A Switch is a bridge to which cards are plugged, or an access point.
+// A Switch is a bridge that connects cards. It can also act as an access point.
 type Switch struct {
 	lab   *Lab
 	name  string
 	ports int
 
-	loss      int // of each 100 frames
+	loss      int // in per cent
 	apart     []string
 	isolated  []string
 	multicast bool
 
-	emulator *linkemu.Switch // replaces the bridge; nil unless Lab.EmulatedSwitch made the switch
+	emulator *linkemu.Switch // replaces the bridge; set only by Lab.EmulatedSwitch
 	link     linkemu.Link
 }
 
@@ -31,7 +31,7 @@ func (l *Lab) newSwitch() *Switch {
 	return &Switch{lab: l, name: fmt.Sprintf("switch%d", switches.Add(1)), multicast: true}
 }
 
-// Switch makes a switch.
+// Switch creates a switch.
 func (l *Lab) Switch() *Switch {
 	l.t.Helper()
 	s := l.newSwitch()
@@ -41,28 +41,29 @@ func (l *Lab) Switch() *Switch {
 	return s
 }
 
-// Loss has the switch lose so many of each 100 frames.
+// Loss makes the switch drop the given percentage of frames.
 func (s *Switch) Loss(percent int) {
 	s.loss = percent
-	s.rule()
+	s.applyRules()
 }
 
-// Partition cuts machines off from the others on the switch; without any it is whole again.
+// Partition separates the given machines from the others on the switch. A call without arguments
+// heals the partition.
 func (s *Switch) Partition(apart ...*Machine) {
 	s.apart = s.portsOf(apart)
-	s.rule()
+	s.applyRules()
 }
 
-// Isolate keeps machines from each other, as access points do with their clients.
+// Isolate blocks traffic between the given machines, like client isolation on an access point.
 func (s *Switch) Isolate(clients ...*Machine) {
 	s.isolated = s.portsOf(clients)
-	s.rule()
+	s.applyRules()
 }
 
-// Multicast says whether the switch passes it on.
+// Multicast sets whether the switch forwards multicast frames.
 func (s *Switch) Multicast(passes bool) {
 	s.multicast = passes
-	s.rule()
+	s.applyRules()
 }
 
 func (s *Switch) portsOf(all []*Machine) (out []string) {
@@ -76,8 +77,8 @@ func (s *Switch) portsOf(all []*Machine) (out []string) {
 	return out
 }
 
-// rule tells the kernel what this switch drops now.
-func (s *Switch) rule() {
+// applyRules installs the switch's current drop rules.
+func (s *Switch) applyRules() {
 	s.lab.t.Helper()
 	if s.emulator != nil {
 		s.configureEmulator()

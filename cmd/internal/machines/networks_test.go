@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// networks are what robots and laptops meet. Each swarm has four robots, and must be whole
-// when the trouble is over; then a release goes out.
+// networks lists difficult network conditions. Each swarm has four robots and must be fully
+// connected after the disturbance. It must then complete a rollout.
 var networks = []struct {
 	name    string
-	always  bool // also with -short
+	always  bool // also runs with -short
 	build   func(*Lab) *swarm
 	trouble func(*swarm)
 }{
@@ -59,10 +59,10 @@ func TestNetworks(t *testing.T) {
 	}
 }
 
-// atOnce has all robots take a release together.
+// atOnce holds the flags that update all robots in one batch.
 const atOnce = "--bench --canary 0% --canary-min 0 --waves 100% --batch 100% --min-healthy 5s --wave-soak 0s --final-soak 0s --detach"
 
-// lateCard boots a robot that has no network until its daemon has said so.
+// lateCard boots a robot without a network, and connects it after its daemon has reported that.
 func lateCard(s *swarm) {
 	r := s.robots[0]
 	r.PowerOff()
@@ -78,7 +78,7 @@ func lateCard(s *swarm) {
 	r.Address("10.77.0.11/24")
 }
 
-// allMove has everybody come back with another address.
+// allMove reboots all machines with new addresses.
 func allMove(s *swarm) {
 	for _, m := range s.all() {
 		m.Cut()
@@ -90,7 +90,7 @@ func allMove(s *swarm) {
 	s.agent()
 }
 
-// twoCards gives everybody a second way to the others.
+// twoCards connects every machine to a second network.
 func twoCards(l *Lab) *swarm {
 	s := newSwarm(l, 4)
 	wifi := l.Switch()
@@ -100,8 +100,8 @@ func twoCards(l *Lab) *swarm {
 	return s
 }
 
-// isolated keeps the robots from each other until their leader is lost. Then nothing can be
-// decided, and what they run goes on.
+// isolated blocks traffic between the robots until they lose their leader. No decisions are
+// possible then, but their programs keep running.
 func isolated(s *swarm) {
 	s.yard.Isolate(s.robots...)
 	s.Until(5*time.Minute, "the voters have lost their leader", func() error {
@@ -114,8 +114,8 @@ func isolated(s *swarm) {
 	s.yard.Isolate()
 }
 
-// subnets has the laptop and two robots in one, and two robots in another. Between them are a
-// firewall that lets through what the page for network people says, and a tunnel.
+// subnets puts the laptop and two robots in one subnet, and two robots in another. They are
+// connected by a tunnel and by a firewall that opens only the ports listed in the manual.
 func subnets(l *Lab) *swarm {
 	s := newSwarm(l, 2)
 	tunnel, field := l.Switch(), l.Switch()
@@ -135,8 +135,7 @@ func subnets(l *Lab) *swarm {
 	return s
 }
 
-// TestRadio ships a release while every fifth frame is lost, and two robots are away for a part
-// of the time.
+// TestRadio ships a release with 20 % frame loss while two robots are temporarily unreachable.
 func TestRadio(t *testing.T) {
 	s := newSwarm(New(t), 5)
 	t.Parallel()
@@ -144,7 +143,7 @@ func TestRadio(t *testing.T) {
 	s.found()
 	s.wholeAgain("at first")
 	s.yard.Loss(20)
-	s.ship("1.1", atOnce+" --min-healthy 20s") // the last word on a flag counts
+	s.ship("1.1", atOnce+" --min-healthy 20s") // the last value of a flag wins
 	away := s.robots[3:]
 	s.yard.Partition(away...)
 	s.Until(5*time.Minute, "the laptop misses two robots", func() error {

@@ -15,17 +15,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// packaged builds the package of a version, once, and returns its path.
+// packaged builds the Debian package of a version once, and returns its path.
 func packaged(t *testing.T, version string) string {
 	t.Helper()
 	packaging.Lock()
 	defer packaging.Unlock()
-	file := filepath.Join(roomDir, "starling_"+version+"_"+runtime.GOARCH+".deb")
+	file := filepath.Join(runDir, "starling_"+version+"_"+runtime.GOARCH+".deb")
 	if _, err := os.Stat(file); err != nil {
 		script, err := filepath.Abs("../../package/build")
 		require.NoError(t, err)
 		build := exec.Command("bash", script, version, runtime.GOARCH)
-		build.Dir = roomDir
+		build.Dir = runDir
 		out, err := build.CombinedOutput()
 		require.NoError(t, err, string(out))
 	}
@@ -34,7 +34,8 @@ func packaged(t *testing.T, version string) string {
 
 var packaging sync.Mutex
 
-// withPackages takes the programs of this checkout from all machines, and gives them /opt/VERSION.deb.
+// withPackages removes this checkout's programs from all machines and provides /opt/VERSION.deb
+// instead.
 func (s *swarm) withPackages(versions ...string) {
 	for _, m := range s.all() {
 		m.must(errors.Join(os.Remove(m.Path("/usr/local/bin/starling")), os.Remove(m.Path("/usr/local/bin/starlingd"))))
@@ -51,12 +52,13 @@ func install(version string, on ...*Machine) {
 }
 
 const (
-	// nodeVersion prints that of the starlingd which is the node just now.
+	// nodeVersion prints the version of the running starlingd.
 	nodeVersion = "sudo /proc/$(systemctl show --value --property=MainPID starlingd)/exe --version | cut -d' ' -f2"
 	programPid  = "pgrep --list-full --full '^sleep infinity'"
 )
 
-// TestPackage installs, upgrades, removes and purges the package, on a robot with a unit of its own and on one without.
+// TestPackage installs, upgrades, removes and purges the package, on one robot with its own
+// application unit and one without.
 func TestPackage(t *testing.T) {
 	s := newSwarm(New(t), 2)
 	t.Parallel()
@@ -65,13 +67,13 @@ func TestPackage(t *testing.T) {
 	s.Boot(s.all()...)
 	install("1.0.0", s.all()...)
 	s.each("! pgrep starlingd")
-	// Machines are containers, in which the BBR unit only reports: it must not change this computer's kernel.
+	// In a container, the BBR unit only logs a message. It must not change the host's kernel.
 	require.Regexp(t, "BBR is already allowed|this is a container", s.robots[1].Run("sudo journalctl --sync && sudo journalctl -t starling-bbr"))
 	require.Contains(t, s.robots[1].Run("systemctl show --property=WantedBy starling-bbr"), "multi-user.target")
 	s.found()
 	adopt(s.robots[0])
-	s.robots[1].Type(s.readme(joinSwarm))                // again
-	s.each("! ls /etc/systemd/system/starling*.service") // those of the package serve
+	s.robots[1].Type(s.readme(joinSwarm))                // join again
+	s.each("! ls /etc/systemd/system/starling*.service") // the package's units are used
 	s.Until(time.Minute, "the swarm starts", func() error { _, err := s.laptop.Try("starling begin --voters 1 --yes"); return err })
 	s.wholeAgain("at first")
 	s.ship("1.0", quickly)
@@ -79,7 +81,7 @@ func TestPackage(t *testing.T) {
 	require.Contains(t, s.laptop.Run("starling __complete node show r"), "r1\nr2\n:")
 	require.Contains(t, s.laptop.Run("starling __complete rollback --to ''"), "1.0\n")
 
-	if !testing.Short() { // neither sources nor Go are there
+	if !testing.Short() { // neither the sources nor Go are installed
 		t.Log(lastLines(s.laptop.Run("starling demo"), 8), s.laptop.Run(unlocked+"starling drill lose-leader --sim 2>&1"))
 	}
 	for _, r := range s.robots {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestProvisioning sets up one robot by the example for cloud-init, and one by that for Ansible.
+// TestProvisioning sets up one robot with the cloud-init example and one with the Ansible example.
 func TestProvisioning(t *testing.T) {
 	s := newSwarm(New(t), 2)
 	if !strings.Contains(os.Getenv(moreEnv), "ansible-core") {

@@ -7,18 +7,18 @@ import (
 	"strings"
 )
 
-// What a user types on the first day, by its place in the README's quick start.
+// The commands of the README's quick start, in order.
 const (
-	makeSwarm = iota // on the laptop, whose node runs from then on
+	makeSwarm = iota // on the laptop; starts its node
 	makeInvite
 	joinSwarm // on each robot
-	adoptUnit // likewise
-	beginFew  // on the laptop, of a swarm of fewer than four robots
+	adoptUnit // on each robot
+	beginFew  // on the laptop, for a swarm of fewer than four robots
 	shipFirst
 	steps
 )
 
-// readme is the line of the README's quick start that is typed at a step.
+// readme returns the command for a step of the README's quick start.
 func (l *Lab) readme(step int) string {
 	l.t.Helper()
 	text, err := os.ReadFile("../../../README.md")

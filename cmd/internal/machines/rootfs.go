@@ -15,8 +15,8 @@ import (
 	"syscall"
 )
 
-// The tree that all machines share: a small Debian with podman, and a user who may use sudo. dpkg need not
-// sync what a power cut may take.
+// The shared root file system is a minimal Debian with podman and a user who may use sudo. dpkg
+// skips fsync, because the tree is only a cache.
 const (
 	defaultRelease = "bookworm"
 	packages       = "systemd,systemd-sysv,dbus,procps,iproute2,iputils-ping,sudo"
@@ -33,19 +33,19 @@ rm -f "$3"/etc/machine-id "$3"/var/cache/apt/archives/*.deb
 `
 )
 
-// moreEnv names further packages, for a tree of its own.
+// moreEnv lists additional packages, which are installed in a separate root file system.
 const moreEnv = "STARLING_MACHINES_WITH"
 
-// releaseEnv names another Debian release, for a tree of its own.
+// releaseEnv selects another Debian release, which gets a separate root file system.
 const releaseEnv = "STARLING_MACHINES_DEBIAN"
 
-// debian returns the tree in the cache, made if it is not there.
+// debian returns the path of the cached root file system, creating it if needed.
 func debian(cache string) (string, error) {
 	lock, err := os.OpenFile(filepath.Join(cache, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return "", err
 	}
-	defer lock.Close() // and with it ends the lock
+	defer lock.Close() // also releases the lock
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("wait for another run: %w", err)
 	}
@@ -61,15 +61,15 @@ func debian(cache string) (string, error) {
 		return "", err
 	}
 	cmd := exec.Command("sh", "-ec", makeTree, "sh", packages, release, half, mirror(), os.Getenv(moreEnv))
-	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS} // its mounts go with it
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS} // its mounts disappear when it exits
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("make a Debian tree: %w\n%s", err, out)
 	}
 	return tree, os.Rename(half, tree)
 }
 
-// mirror is where this system's apt has the release from. It is empty if that is not known;
-// then debootstrap takes its own.
+// mirror returns the Debian mirror that the host's apt uses. If it is unknown, the result is empty
+// and debootstrap uses its default.
 func mirror() string {
 	out, err := exec.Command("apt-get", "indextargets", "--format", "$(RELEASE) $(REPO_URI)", "Created-By: Packages").Output()
 	if err != nil {

@@ -14,9 +14,9 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// TestRotation: a robot is off for two months, in which all that it knows expires and keys are replaced three
-// times. All others lose their power right after the first rotation and after the last. Nobody touches any of
-// them, and the next release reaches all.
+// TestRotation keeps one robot off for two months, during which all of its trust metadata expires
+// and the keys are rotated three times. The other robots lose power right after the first and the
+// last rotation. The next release must reach all robots without manual intervention.
 func TestRotation(t *testing.T) {
 	if runtime.GOARCH != "amd64" {
 		t.Skip("only on amd64 can the clocks of machines be moved")
@@ -38,7 +38,7 @@ func TestRotation(t *testing.T) {
 	for _, m := range others {
 		m.Cut()
 	}
-	s.Later(twoMonths, s.all()...)
+	s.AdvanceClock(twoMonths, s.all()...)
 	s.Boot(others...)
 	s.agent()
 	s.Until(5*time.Minute, "the others decide again", func() error {

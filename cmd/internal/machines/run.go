@@ -15,29 +15,29 @@ import (
 	"time"
 )
 
-// lineWithin bounds what a line of the user's may take: a release on the bench takes minutes.
-const lineWithin = 15 * time.Minute
+// commandTimeout limits the duration of a user command. A release with a bench test takes minutes.
+const commandTimeout = 15 * time.Minute
 
-// inside is a command that root runs on the machine.
-func (m *Machine) inside(ctx context.Context, argv ...string) *exec.Cmd {
+// rootCommand returns a command that runs as root on the machine.
+func (m *Machine) rootCommand(ctx context.Context, argv ...string) *exec.Cmd {
 	args := []string{"--target=" + strconv.Itoa(m.pid), "--mount", "--uts", "--ipc", "--net", "--pid", "--"}
 	cmd := exec.CommandContext(ctx, "nsenter", append(args, argv...)...)
-	cmd.WaitDelay = time.Second // what it has started may still have its output open
+	cmd.WaitDelay = time.Second // its children may keep the output open
 	return cmd
 }
 
-// shell is a line that the machine's user types, who may use sudo.
+// shell returns a command that runs line as the machine's user, who may use sudo.
 func (m *Machine) shell(ctx context.Context, line string) *exec.Cmd {
-	return m.inside(ctx, "su", "--login", "user", "--command", line)
+	return m.rootCommand(ctx, "su", "--login", "user", "--command", line)
 }
 
-// Try runs a line of the user's and returns what it printed. An error has what it said on
-// standard error, too.
+// Try runs a shell command as the user and returns its standard output. An error includes the
+// standard error.
 func (m *Machine) Try(line string) (string, error) {
 	if !m.on() {
 		return "", fmt.Errorf("%s is off", m.Name)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), lineWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 	defer cancel()
 	cmd := m.shell(ctx, line)
 	var stdout, stderr bytes.Buffer
@@ -48,7 +48,7 @@ func (m *Machine) Try(line string) (string, error) {
 	return stdout.String(), nil
 }
 
-// Run runs a line of the user's, which must succeed, and returns what it printed.
+// Run is like Try, but fails the test on an error.
 func (m *Machine) Run(line string) string {
 	m.lab.t.Helper()
 	out, err := m.Try(line)
@@ -58,12 +58,12 @@ func (m *Machine) Run(line string) string {
 	return out
 }
 
-// Type runs a line of the user's at a terminal, which must succeed, and returns what was on
-// the screen. The dialogue is questions and answers in turn: each answer is typed when its
-// question, or a part of it, has appeared.
+// Type runs a shell command on a terminal and returns the screen contents. It fails the test on an
+// error. dialogue alternates between prompts and answers. Each answer is typed when its prompt,
+// which may be a substring, has appeared.
 func (m *Machine) Type(line string, dialogue ...string) string {
 	m.lab.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), lineWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 	defer cancel()
 	wait, screen := m.terminal(ctx, line, dialogue)
 	err := wait()
@@ -74,15 +74,16 @@ func (m *Machine) Type(line string, dialogue ...string) string {
 	return string(text)
 }
 
-// Start starts a line of the user's at a terminal of its own, where it stays until it ends or
-// the power does.
+// Start starts a shell command on its own terminal, where it runs until it exits or the machine
+// stops.
 func (m *Machine) Start(line string, dialogue ...string) {
 	m.lab.t.Helper()
 	wait, _ := m.terminal(context.Background(), line, dialogue)
-	go func() { _ = wait() }() // what it said is on its screen, which the test shows if it fails
+	go func() { _ = wait() }() // its output is shown if the test fails
 }
 
-// terminal starts a line and returns what waits for its end, and the file with its screen.
+// terminal starts a command on a new terminal. It returns a function that waits for the command,
+// and the path of the file with its output.
 func (m *Machine) terminal(ctx context.Context, line string, dialogue []string) (wait func() error, screen string) {
 	m.lab.t.Helper()
 	file, err := os.Create(m.screen(m.screens))
@@ -97,12 +98,12 @@ func (m *Machine) terminal(ctx context.Context, line string, dialogue []string) 
 	return func() error { return errors.Join(cmd.Wait(), file.Close()) }, file.Name()
 }
 
-// A typist reads a screen and answers its questions.
+// A typist reads terminal output and answers the expected prompts.
 type typist struct {
 	screen   io.Writer
 	keyboard io.Writer
-	dialogue []string // what is still to come
-	unread   []byte   // since the last question
+	dialogue []string // the remaining prompts and answers
+	unread   []byte   // output since the last prompt
 }
 
 func (t *typist) Write(text []byte) (int, error) {

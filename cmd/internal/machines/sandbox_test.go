@@ -12,20 +12,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// write puts a file on a machine's disk, which anybody may run.
+// write creates a world-executable file on a machine.
 func write(m *Machine, path, text string) {
 	m.lab.t.Helper()
 	m.must(os.MkdirAll(filepath.Dir(m.Path(path)), 0o755))
 	m.must(os.WriteFile(m.Path(path), []byte(text), 0o755))
 }
 
-// configure gives a robot that has not joined yet its components.
+// configure sets the components of a robot that has not joined yet.
 func configure(r *Machine, components string) {
 	r.lab.t.Helper()
 	write(r, "/etc/starling/robot.yaml", "dir: /var/lib/starling\ncomponents:\n  "+components+"\n")
 }
 
-// TestSandbox has the node in its sandbox, and nothing that it starts.
+// TestSandbox checks that the node is sandboxed, and that the programs it starts are not.
 func TestSandbox(t *testing.T) {
 	s := newSwarm(New(t), 1)
 	t.Parallel()

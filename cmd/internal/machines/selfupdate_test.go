@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// breakage goes into a starlingd, which then does what the file /breakage says.
+// breakage is compiled into a starlingd, and makes it fail in the way that the file /breakage
+// names.
 const breakage = `package main
 
 import ("os"; "slices"; "time")
@@ -28,7 +29,8 @@ func init() {
 }
 `
 
-// agentSwarm runs a program, on robots that have the package 1.0.0. The program notes each of its starts.
+// agentSwarm returns a swarm whose robots have package 1.0.0 and run a program that logs each of
+// its starts.
 func agentSwarm(t *testing.T, robots int) *swarm {
 	s := newSwarm(New(t), robots)
 	t.Parallel()
@@ -47,7 +49,7 @@ func agentSwarm(t *testing.T, robots int) *swarm {
 	write(s.laptop, "/opt/build/run", "#!/bin/sh\necho >>/starts\nexec sleep infinity\n")
 	s.shipBy("starling ship /opt/build --version 1.0" + quickly)
 	s.over("1.0", "done")
-	s.arrives("1.0") // and nobody hears of a component agent
+	s.arrives("1.0") // the agent component is not mentioned yet
 	return s
 }
 
@@ -57,7 +59,8 @@ func (s *swarm) shipAgent(file, version string) {
 	s.shipBy("starling ship --component agent " + file + " --version " + version + quickly)
 }
 
-// agentsAre waits until the node of each robot is the starlingd of a package, and none is on its way.
+// agentsAre waits until every robot runs the starlingd of the given version, with no update
+// pending.
 func (s *swarm) agentsAre(version string) {
 	s.t.Helper()
 	for _, r := range s.robots {
@@ -66,7 +69,8 @@ func (s *swarm) agentsAre(version string) {
 	}
 }
 
-// TestSelfUpdate has Starling update itself to broken agents, to a good one, and back. No program notices.
+// TestSelfUpdate updates Starling itself to broken agents, to a good one, and back. The robots'
+// programs must not be affected.
 func TestSelfUpdate(t *testing.T) {
 	robots, ways := 5, []string{"ends", "refuses", "hangs"}
 	if testing.Short() {
@@ -118,7 +122,7 @@ func TestSelfUpdate(t *testing.T) {
 	}
 }
 
-// TestSelfUpdateCuts takes a robot's power away at each step to a newer agent, and at each step back.
+// TestSelfUpdateCuts cuts a robot's power at each step of an agent update and of its rollback.
 func TestSelfUpdateCuts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("only without -short")
@@ -138,18 +142,18 @@ func TestSelfUpdateCuts(t *testing.T) {
 		t.Logf("cut %d, at %s on the way to %s", cuts, step, ends)
 	}
 	there := func(version, forth, back string, by *Machine, line string) {
-		cut(forth, "1.1.0", func() { // the robot may stand still before it has answered
+		cut(forth, "1.1.0", func() { // the robot may block before it responds
 			s.laptop.Start("starling ship --component agent /opt/1.1.0.deb --yes --version "+version+quickly, "assphrase", passphrase)
 		})
 		s.over(version, "done")
 		cut(back, "1.0.0", func() { by.Start(line, "assphrase", passphrase) })
 	}
 	const here = "sudo starling rollback --local --component agent"
-	there("1", "fetching", "reverting", r, here) // back to the one that was installed
+	there("1", "fetching", "reverting", r, here) // roll back to the packaged agent
 	there("2", "staged", "activated", r, here)
 	s.shipAgent("/opt/1.0.0.deb", "3")
 	s.over("3", "done")
-	for i, step := range []string{"armed", "trial", "activated", "committed"} { // back to a release
+	for i, step := range []string{"armed", "trial", "activated", "committed"} { // roll back to a release
 		there(strconv.Itoa(4+i), step, step, s.laptop, "starling rollback --yes")
 	}
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestSupervise updates an application that embeds a node: to a good release, a broken one, and one that is another program.
+// TestSupervise updates an application that embeds a node, to a good release, a broken one, and a
+// different program.
 func TestSupervise(t *testing.T) {
 	s := newSwarm(New(t), 1)
 	if testing.Short() {
@@ -26,7 +27,7 @@ func TestSupervise(t *testing.T) {
 	s.laptop.Run(unlocked + "starling init orchard && sudo install -D /usr/local/bin/starlingd /opt/other/run")
 	s.agent()
 	s.laptop.Type(s.readme(makeInvite))
-	s.laptop.Carry("invite.json", r)
+	s.laptop.CopyTo("invite.json", r)
 	r.Run("sudo systemctl start nav")
 	s.Until(time.Minute, "the swarm starts", func() error { _, err := s.laptop.Try("starling begin --voters 1 --yes"); return err })
 	for _, x := range [][3]string{{"good", "done", ""}, {"broken", "reverted", "ends or hangs"}, {"other", "reverted", "calls node.Supervise"}} {

@@ -16,7 +16,7 @@ import (
 
 const passphrase = "correct horse"
 
-// A swarm is robots and an operator's laptop on one switch.
+// A swarm is a set of robots and an operator's laptop on one switch.
 type swarm struct {
 	*Lab
 	yard   *Switch
@@ -24,16 +24,17 @@ type swarm struct {
 	robots []*Machine
 }
 
-// newSwarm makes the machines of a swarm, which are off. Nothing but the swarm is in its
-// network: no gateway, no name server.
+// newSwarm creates the machines of a swarm, powered off. Their network has no gateway and no name
+// server.
 func newSwarm(l *Lab, robots int) *swarm { return newSwarmAt(l, robots, "10.77.0.%d/24") }
 
-// newSwarmAt is newSwarm with other addresses: the laptop's is number 1, r1's number 11.
+// newSwarmAt is like newSwarm with an address pattern. The laptop gets number 1, and r1 gets number
+// 11.
 func newSwarmAt(l *Lab, robots int, address string) *swarm {
 	return newSwarmOn(l.Switch(), robots, address)
 }
 
-// newSwarmOn is newSwarmAt on a given switch. The laptop has its first port.
+// newSwarmOn is like newSwarmAt on a given switch. The laptop uses its first port.
 func newSwarmOn(yard *Switch, robots int, address string) *swarm {
 	l := yard.lab
 	s := &swarm{Lab: l, yard: yard}
@@ -44,7 +45,7 @@ func newSwarmOn(yard *Switch, robots int, address string) *swarm {
 	return s
 }
 
-// equip puts on robots' disks what they run before Starling comes: a program in a unit.
+// equip installs the robots' pre-existing software: a program in a systemd unit.
 func equip(robots ...*Machine) {
 	for _, r := range robots {
 		r.lab.t.Helper()
@@ -61,7 +62,7 @@ func equip(robots ...*Machine) {
 	}
 }
 
-// adopt has Starling look after the program that each of them runs.
+// adopt makes Starling manage the existing program of each robot.
 func adopt(robots ...*Machine) {
 	for _, r := range robots {
 		r.lab.t.Helper()
@@ -69,23 +70,23 @@ func adopt(robots ...*Machine) {
 	}
 }
 
-// program is one that runs until it is told to end, and has its version on its command line.
+// program returns a script that runs until it is stopped, with its version on its command line.
 func program(version string) string { return "#!/bin/sh\nexec sleep infinity " + version + "\n" }
 
-// all are the robots and the laptop.
+// all returns the laptop and the robots.
 func (s *swarm) all() []*Machine { return append([]*Machine{s.laptop}, s.robots...) }
 
-// found makes the swarm, as the README says it.
+// found creates the swarm as described in the README.
 func (s *swarm) found() {
 	s.t.Helper()
 	s.laptop.Start(s.readme(makeSwarm), "New passphrase", passphrase, "Once more", passphrase, "assphrase", passphrase)
 	s.answers()
-	const uses = 6 // of the README's invite
+	const uses = 6 // the use limit of the README's invitation
 	for i, r := range s.robots {
 		if i%uses == 0 {
 			s.laptop.Run("rm -f invite.json")
 			s.laptop.Type(s.readme(makeInvite))
-			s.laptop.Carry("invite.json", s.robots[i:]...)
+			s.laptop.CopyTo("invite.json", s.robots[i:]...)
 		}
 		r.Type(s.readme(joinSwarm), "Which group", "")
 	}
@@ -98,35 +99,36 @@ func (s *swarm) agent() {
 	s.answers()
 }
 
-// answers waits until the laptop's node does.
+// answers waits until the laptop's node responds.
 func (s *swarm) answers() {
 	s.t.Helper()
 	s.Until(time.Minute, "the laptop's node answers", func() error { _, err := status(s.laptop); return err })
 }
 
-// build writes a release's folder on the laptop.
+// build writes a release directory on the laptop.
 func (s *swarm) build(version string) {
 	s.t.Helper()
 	s.laptop.Run("mkdir -p build && cat >build/run <<'END' && chmod +x build/run\n" + program(version) + "END")
 }
 
-// ship has a release go out, with the laptop's terminal watching until it is over.
+// ship builds a release and runs the ship command on the laptop's terminal until it exits.
 func (s *swarm) ship(version, how string) string {
 	s.t.Helper()
 	s.build(version)
 	return s.shipBy("starling ship ./build --version " + version + " " + how)
 }
 
-// shipBy types a line that ships.
+// shipBy runs a ship command and answers its prompts.
 func (s *swarm) shipBy(line string) string {
 	s.t.Helper()
 	return s.laptop.Type(line, "[y/N]", "y", "assphrase", passphrase)
 }
 
-// status is what starling status says on a machine.
+// status returns the output of "starling status" on a machine.
 func status(m *Machine) (*node.Status, error) { return ask[node.Status](m, "status") }
 
-// ask is what a command of starling's says on a machine. On a robot only root may ask.
+// ask runs a starling command with --json on a machine and decodes the output. On a robot, it needs
+// root.
 func ask[T any](m *Machine, command string) (*T, error) {
 	line := "starling " + command + " --json"
 	if !m.plain {
@@ -140,7 +142,7 @@ func ask[T any](m *Machine, command string) (*T, error) {
 	return answer, json.Unmarshal([]byte(out), answer)
 }
 
-// runs says whether a robot runs a release and has committed it.
+// runs returns nil if a robot runs a release and has committed it.
 func runs(r *Machine, version string) error {
 	s, err := status(r)
 	if err != nil {
@@ -155,7 +157,7 @@ func runs(r *Machine, version string) error {
 	return nil
 }
 
-// whole says whether each machine hears all others, and a leader is there.
+// whole returns nil if all machines reach each other and there is a leader.
 func (s *swarm) whole() error {
 	var all []error
 	for _, m := range s.all() {
@@ -172,14 +174,14 @@ func (s *swarm) whole() error {
 	return errors.Join(all...)
 }
 
-// wholeAgain waits until whole has no complaint.
+// wholeAgain waits until whole returns nil.
 func (s *swarm) wholeAgain(when string) {
 	s.t.Helper()
 	took := s.Until(5*time.Minute, "all hear each other, "+when, s.whole)
 	s.t.Logf("%s: all hear each other after %s", when, took.Round(time.Second))
 }
 
-// arrives waits until each robot has a release.
+// arrives waits until every robot runs a release.
 func (s *swarm) arrives(version string) {
 	s.t.Helper()
 	for _, r := range s.robots {

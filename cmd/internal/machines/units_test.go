@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// TestUnits plays node/install's test of a robot's units, which others play on a small
-// systemd of their own, on a real one.
+// TestUnits runs the systemd unit test of node/install on a real systemd instead of the fake one.
 func TestUnits(t *testing.T) {
 	l := New(t)
 	t.Parallel()
