@@ -1,8 +1,10 @@
-// Package preserved writes and checks the file of starling preserve: a zip archive with what a robot
-// has given after an accident, what the operator's node knows of it, and a summary for people.
+// Package preserved writes and verifies the archive of "starling preserve". The zip file holds the
+// evidence that a robot provides after an incident, the operator node's records about the robot,
+// and a human-readable summary.
 //
-// Each machine's files lie in a folder, with its signed list of their digests (package evidence). A further list, signed
-// by the node that has collected them, covers everything: nothing can be changed, added or taken out.
+// Each machine's files are in their own directory, with a list of digests signed by that machine
+// (see package evidence). The collecting node signs another list that covers the whole archive, so
+// no file can be changed, added or removed undetected.
 package preserved
 
 import (
@@ -20,7 +22,7 @@ import (
 	"github.com/starling-swarm/starling/node/evidence"
 )
 
-// The folders, and the files beside them.
+// The top-level directories and files of an archive.
 const (
 	robot         = "robot/"
 	operator      = "operator/"
@@ -29,45 +31,46 @@ const (
 )
 
 const (
-	// heldBytes is how much of the end of a file is held for the summary, and heldTotal how much of a folder.
-	heldBytes, heldTotal = 2 << 20, 32 << 20
-	// maxGaps bounds what is repeated of one machine's list of what it lacks.
+	// tailBytes is how much of the end of each file is kept in memory for the summary. tailBudget
+	// is the total for each directory.
+	tailBytes, tailBudget = 2 << 20, 32 << 20
+	// maxGaps limits the entries that are copied from one machine's list of missing files.
 	maxGaps = 100
 	format  = 1
 )
 
-// collected is collectedFile.
+// collected is the content of collectedFile.
 type collected struct {
 	Format  int       `json:"format"`
 	Swarm   string    `json:"swarm"`
 	Of      string    `json:"of"`
 	Time    time.Time `json:"time"`
-	Request string    `json:"request,omitempty"` // that the robot was asked with
+	Request string    `json:"request,omitempty"` // the ID of the request sent to the robot
 	Missing []string  `json:"missing"`
 }
 
-// A Collection is what has been fetched.
+// A Collection holds the downloaded input for an archive.
 type Collection struct {
 	Swarm, Of string
-	// Robot is the stream of the member Of, whole or not; nil is none. Key is that member's, and Request the
-	// word that it was asked with.
+	// Robot is the evidence stream of the member Of. It may be truncated, or nil. Key is that
+	// member's key, and Request is the ID of the request sent to it.
 	Robot   io.Reader
 	Key     envelope.Key
 	Request string
-	// Operator is the stream of the node that collects; nil if that is the robot.
+	// Operator is the evidence stream of the collecting node, or nil if that node is the robot.
 	Operator io.Reader
-	// Missing is what could not be fetched, and why.
+	// Missing lists what could not be downloaded, and why.
 	Missing []string
-	// Seal has the node that collects sign a list as evidence.Collected.
+	// Seal returns the collecting node's evidence.Collected signature of a digest list.
 	Seal func(list manifest.Digest) ([]byte, error)
 }
 
-// An archive is one that is being written.
+// An archive is an archive that is being written.
 type archive struct {
 	contents
-	zip     *zip.Writer
-	now     time.Time
-	refused error // by the file
+	zip      *zip.Writer
+	now      time.Time
+	writeErr error // errors from writing the file
 }
 
 func (a *archive) create(name string) (io.Writer, error) {
@@ -82,15 +85,15 @@ func (a *archive) put(name string, data []byte) {
 	if err == nil {
 		_, err = w.Write(data)
 	}
-	a.refused = errors.Join(a.refused, err)
+	a.writeErr = errors.Join(a.writeErr, err)
 }
 
 func (a *archive) unpack(folder string, stream io.Reader) error {
 	return evidence.Read(stream, func(name string) (io.Writer, error) { return a.create(folder + name) })
 }
 
-// Write makes the archive. Whatever the robot has sent is kept as far as it can be read; if it is not whole
-// and signed, the archive says so.
+// Write writes the archive. It keeps all readable data from the robot. If that data is incomplete
+// or unsigned, the archive records this.
 func Write(to io.Writer, c Collection) error {
 	a := &archive{contents: newContents(), zip: zip.NewWriter(to), now: time.Now().UTC()}
 	about := collected{Format: format, Swarm: c.Swarm, Of: c.Of, Time: a.now, Request: c.Request, Missing: append([]string{}, c.Missing...)}
@@ -101,7 +104,7 @@ func Write(to io.Writer, c Collection) error {
 			return err
 		}
 		if err == nil {
-			err = a.givenBy(robot, c.Key, c.Request)
+			err = a.verifyFolder(robot, c.Key, c.Request)
 		}
 		if signed = err == nil; !signed && len(c.Missing) == 0 {
 			about.Missing = append(about.Missing, plain.Short(fmt.Sprintf("the signature of %s: what it has sent is kept, and is %v", c.Of, err)))
@@ -130,5 +133,5 @@ func Write(to io.Writer, c Collection) error {
 	}
 	a.put(evidence.ListFile, list)
 	a.put(evidence.SignatureFile, signature)
-	return errors.Join(a.refused, a.zip.Close())
+	return errors.Join(a.writeErr, a.zip.Close())
 }

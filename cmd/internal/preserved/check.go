@@ -18,10 +18,10 @@ import (
 	"github.com/starling-swarm/starling/node/evidence"
 )
 
-// ErrNotPreserved is returned for a file that starling preserve has not written.
+// ErrNotPreserved is returned for a file that was not written by "starling preserve".
 var ErrNotPreserved = errors.New("not a file of starling preserve")
 
-// Checked is an archive in which everything is as it was signed.
+// Checked describes an archive that has passed verification.
 type Checked struct {
 	Bytes  int64           `json:"bytes"`
 	Digest manifest.Digest `json:"sha256"`
@@ -29,18 +29,19 @@ type Checked struct {
 	Swarm  string          `json:"swarm"`
 	Node   string          `json:"node"`
 	Time   time.Time       `json:"time"`
-	// Root is the trust root under which the roster names the keys. Anybody can make a swarm with these names:
-	// the archive proves something to whoever knows this root.
+	// Root is the trust root against which the roster was verified. Anyone can create a swarm with
+	// the same names, so the archive is proof only to a reader who knows this root.
 	Root manifest.Digest `json:"trust_root"`
-	// SignedByNode says that Node has given its files and signed them; CollectedBy has signed the whole.
+	// SignedByNode reports whether Node provided and signed its own files. CollectedBy is the
+	// member that signed the whole archive.
 	SignedByNode bool     `json:"signed_by_node"`
 	CollectedBy  string   `json:"collected_by"`
 	Missing      []string `json:"missing"`
 }
 
-// A swarm is who belongs and who may sign, as the node that has collected knew it.
+// A swarm holds the roster and the trust metadata of the collecting node.
 type swarm struct {
-	folder string // of that node
+	folder string // that node's directory in the archive
 	trust  *trust.Set
 	roster *member.Roster
 }
@@ -66,8 +67,9 @@ func (c contents) swarm(name string) (*swarm, error) {
 	return s, nil
 }
 
-// givenBy says why a folder is not what key has signed when it was asked with request; empty is any.
-func (c contents) givenBy(folder string, key envelope.Key, request string) error {
+// verifyFolder checks that key signed the folder in response to the given request ID. An empty ID
+// matches any request.
+func (c contents) verifyFolder(folder string, key envelope.Key, request string) error {
 	signer, err := c.signer(folder, evidence.Given)
 	var about evidence.About
 	switch {
@@ -81,8 +83,9 @@ func (c contents) givenBy(folder string, key envelope.Key, request string) error
 	return nil
 }
 
-// Check reads every byte of an archive, and verifies digests, signatures, and whose the keys are. It needs nothing
-// else. Errors wrap ErrNotPreserved or evidence.ErrDamaged, or are those of the file system.
+// Check reads a whole archive and verifies its digests, its signatures and the identity of the
+// signers. It needs no other input. Errors wrap ErrNotPreserved or evidence.ErrDamaged, or come
+// from the file system.
 func Check(path string) (*Checked, error) {
 	out := &Checked{}
 	c, err := out.read(path)
@@ -105,12 +108,12 @@ func Check(path string) (*Checked, error) {
 	if by == nil || by != of && by.Role != member.Operator {
 		return nil, fmt.Errorf("%w: the key %s is neither an operator's nor that of %s", evidence.ErrDamaged, key.Short(), plain.Short(about.Of))
 	}
-	if err := c.givenBy(s.folder, key, ""); err != nil {
+	if err := c.verifyFolder(s.folder, key, ""); err != nil {
 		return nil, err
 	}
 	out.Swarm, out.Node, out.Time, out.Root, out.CollectedBy = plain.Short(about.Swarm), plain.Short(about.Of), about.Time, s.trust.Root(), string(by.ID)
 	out.Files, out.Missing = len(c.files), []string{}
-	out.SignedByNode = of != nil && c.givenBy(robot, of.Key, about.Request) == nil
+	out.SignedByNode = of != nil && c.verifyFolder(robot, of.Key, about.Request) == nil
 	for _, m := range about.Missing {
 		out.Missing = append(out.Missing, plain.Short(m))
 	}
@@ -139,7 +142,7 @@ func (out *Checked) read(path string) (contents, error) {
 	out.Digest = manifest.Digest(sum.Sum(nil))
 	left := int64(3 * evidence.MaxBytes)
 	for _, file := range z.File {
-		if file.Mode().IsDir() && file.UncompressedSize64 == 0 { // somebody has packed it anew
+		if file.Mode().IsDir() && file.UncompressedSize64 == 0 { // added when an archive is repacked
 			continue
 		}
 		if c.files[file.Name] != nil || !file.Mode().IsRegular() {

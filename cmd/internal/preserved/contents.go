@@ -14,30 +14,30 @@ import (
 	"github.com/starling-swarm/starling/node/evidence"
 )
 
-// An entry is a file that has passed by.
+// An entry is an io.Writer that keeps the digest, the size and the tail of one file.
 type entry struct {
-	hash  hash.Hash
-	bytes int64
-	end   []byte // all of a short one
-	room  *int   // what its folder may still hold
+	hash   hash.Hash
+	bytes  int64
+	tail   []byte // the whole content of a short file
+	budget *int   // the remaining memory budget of its folder
 }
 
 func (e *entry) Write(p []byte) (int, error) {
 	e.bytes += int64(len(p))
-	if *e.room >= len(p) {
-		*e.room += len(e.end)
-		if e.end = append(e.end, p...); len(e.end) > 2*heldBytes {
-			e.end = slices.Clone(e.end[len(e.end)-heldBytes:])
+	if *e.budget >= len(p) {
+		*e.budget += len(e.tail)
+		if e.tail = append(e.tail, p...); len(e.tail) > 2*tailBytes {
+			e.tail = slices.Clone(e.tail[len(e.tail)-tailBytes:])
 		}
-		*e.room -= len(e.end)
+		*e.budget -= len(e.tail)
 	}
 	return e.hash.Write(p)
 }
 
-// contents are the files of an archive, by name.
+// contents holds the files of an archive, by name.
 type contents struct {
-	files map[string]*entry
-	room  map[string]*int // by folder
+	files  map[string]*entry
+	budget map[string]*int // remaining memory budget, by folder
 }
 
 func newContents() contents { return contents{map[string]*entry{}, map[string]*int{}} }
@@ -49,26 +49,27 @@ func (c contents) add(name string) *entry {
 			folder = f
 		}
 	}
-	if c.room[folder] == nil {
-		c.room[folder] = new(heldTotal)
+	if c.budget[folder] == nil {
+		c.budget[folder] = new(tailBudget)
 	}
-	e := &entry{hash: sha256.New(), room: c.room[folder]}
+	e := &entry{hash: sha256.New(), budget: c.budget[folder]}
 	if rest := name[len(folder):]; strings.HasPrefix(rest, "logs/") || strings.HasPrefix(rest, "daemon/") || strings.HasPrefix(rest, "documents/manifest/") {
-		e.room = new(0) // long, and not read here
+		e.budget = new(0) // large, and not needed for the summary
 	}
 	c.files[name] = e
 	return e
 }
 
-// data is a short file, or the end of a long one; nil if there is none.
+// data returns the content of a short file or the tail of a long one. It returns nil if the file
+// does not exist.
 func (c contents) data(name string) []byte {
 	if e := c.files[name]; e != nil {
-		return e.end
+		return e.tail
 	}
 	return nil
 }
 
-// list is what a folder's list of digests must have, in the order of the names.
+// list returns the expected lines of a folder's digest list, sorted by file name.
 func (c contents) list(folder string) (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(c.files)) {
 		if rest, in := strings.CutPrefix(name, folder); in && rest != evidence.ListFile && rest != evidence.SignatureFile {
@@ -78,7 +79,8 @@ func (c contents) list(folder string) (lines []string) {
 	return lines
 }
 
-// signer is the key that has signed all files of a folder as they are. Errors wrap evidence.ErrDamaged.
+// signer verifies all files of a folder against its signed list, and returns the signing key.
+// Errors wrap evidence.ErrDamaged.
 func (c contents) signer(folder string, d evidence.Domain) (envelope.Key, error) {
 	list := c.data(folder + evidence.ListFile)
 	key, err := d.Verify(manifest.Sum(list), c.data(folder+evidence.SignatureFile))
@@ -103,7 +105,8 @@ func (c contents) signer(folder string, d evidence.Domain) (envelope.Key, error)
 	return key, nil
 }
 
-// gaps are what the machines say that they lack, but for documents that the other one has given.
+// gaps returns the files that the machines report as missing, except for documents that the other
+// machine provided.
 func (c contents) gaps() (out []string) {
 	for i, folder := range []string{robot, operator} {
 		other, n := []string{operator, robot}[i], 0
@@ -123,7 +126,8 @@ func (c contents) gaps() (out []string) {
 	return out
 }
 
-// document is a file in documents/ of either machine. It proves itself, or must not be believed.
+// document returns a file from the documents directory of either machine. The caller must verify
+// it.
 func (c contents) document(name string) []byte {
 	if data := c.data(operator + "documents/" + name); data != nil {
 		return data

@@ -13,32 +13,38 @@ import (
 )
 
 const (
-	// A piece has firstPiece bytes, twice as many after one that came within quick, and a quarter after one
-	// that did not come: each must cross the link in the time of one call.
-	firstPiece, leastPiece, mostPiece = 16 << 10, 1 << 10, 256 << 10
-	quick                             = time.Second
-	// pause is the time before a piece is asked for again.
-	pause = time.Second
-	// gatherTime is how long a machine may take to gather its files; it gives up after ten minutes.
+	// The piece size starts at firstPiece bytes. It doubles after a response within quick, and is
+	// divided by four after a failure, because each piece must arrive within the timeout of one
+	// call.
+	firstPiece, minPiece, maxPiece = 16 << 10, 1 << 10, 256 << 10
+	quick                          = time.Second
+	// retryDelay is the minimum interval between requests for the same piece.
+	retryDelay = time.Second
+	// gatherTime is how long a machine may take to gather its files. The machine itself gives up
+	// after ten minutes.
 	gatherTime = 11 * time.Minute
-	// beginnings is how often a fetch begins, when the machine is started anew meanwhile.
-	beginnings = 4
+	// maxAttempts limits how often a download starts, because it starts over when the machine
+	// restarts.
+	maxAttempts = 4
 )
 
-// A Fetch brings one machine's stream over a link that may break.
+// A Fetch downloads one machine's evidence stream over an unreliable link.
 type Fetch struct {
 	Ask func(context.Context, *node.EvidenceRequest) (*node.EvidencePiece, error)
-	// Again says whether to go on after an error of Ask: the machine has been silent for so long, and has or has not answered before.
+	// Again reports whether to retry after a failed request. silent is the time since the last
+	// response, and heard is whether the machine has responded at all.
 	Again func(err error, silent time.Duration, heard bool) bool
-	// Progress is told how many bytes of how many have come.
+	// Progress is called with the received and the total number of bytes.
 	Progress func(done, total int64)
 
-	// Request is the word with which the bytes were asked for that To has written, and Bytes their number.
+	// Request is the ID of the request whose data was written to the file, and Bytes is the length
+	// of that data.
 	Request string
 	Bytes   int64
 }
 
-// To writes the stream that q asks for into a file. After an error that has what came until then.
+// To downloads the stream that q requests into file. After an error, the file holds the data
+// received so far.
 func (f *Fetch) To(ctx context.Context, file *os.File, q node.EvidenceRequest) error {
 	q.ID, q.Bytes = rand.Text(), firstPiece
 	heard, begun := false, 1
@@ -53,9 +59,9 @@ func (f *Fetch) To(ctx context.Context, file *os.File, q node.EvidenceRequest) e
 			if ctx.Err() != nil || !f.Again(err, time.Since(last), heard) {
 				return err
 			}
-			q.Bytes = max(q.Bytes/4, leastPiece)
+			q.Bytes = max(q.Bytes/4, minPiece)
 		case p.Gone:
-			if begun++; begun > beginnings {
+			if begun++; begun > maxAttempts {
 				return errors.New("it was started anew again and again")
 			}
 			q.ID, q.Offset, began = rand.Text(), 0, time.Now()
@@ -65,27 +71,27 @@ func (f *Fetch) To(ctx context.Context, file *os.File, q node.EvidenceRequest) e
 				return errors.New("it does not finish gathering its files")
 			}
 		default:
-			if err := f.take(file, &q, p); err != nil {
+			if err := f.writePiece(file, &q, p); err != nil {
 				return err
 			}
 			if f.Progress(q.Offset, p.Total); q.Offset == p.Total {
-				f.free(ctx, &q)
+				f.acknowledge(ctx, &q)
 				return nil
 			}
 			if time.Since(asked) < quick {
-				q.Bytes = min(2*q.Bytes, mostPiece)
+				q.Bytes = min(2*q.Bytes, maxPiece)
 			}
 			continue
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(pause - time.Since(asked)):
+		case <-time.After(retryDelay - time.Since(asked)):
 		}
 	}
 }
 
-func (f *Fetch) take(file *os.File, q *node.EvidenceRequest, p *node.EvidencePiece) error {
+func (f *Fetch) writePiece(file *os.File, q *node.EvidenceRequest, p *node.EvidencePiece) error {
 	end := q.Offset + int64(len(p.Data))
 	if len(p.Data) == 0 || end > p.Total || p.Total > evidence.MaxStreamBytes {
 		return errors.New("it has sent something else than its files")
@@ -97,14 +103,15 @@ func (f *Fetch) take(file *os.File, q *node.EvidenceRequest, p *node.EvidencePie
 	return nil
 }
 
-// free tells the machine that all has come. If it does not hear that, it forgets by itself.
-func (f *Fetch) free(ctx context.Context, q *node.EvidenceRequest) {
+// acknowledge notifies the machine that the download is complete. If the message is lost, the
+// machine discards the data after a timeout.
+func (f *Fetch) acknowledge(ctx context.Context, q *node.EvidenceRequest) {
 	ctx, cancel := context.WithTimeout(ctx, 2*quick)
 	defer cancel()
 	_, _ = f.Ask(ctx, q)
 }
 
-// Stream reads what To has written; nil if that is nothing.
+// Stream returns a reader for the downloaded data, or nil if there is none.
 func (f *Fetch) Stream(file *os.File) io.Reader {
 	if f.Bytes == 0 {
 		return nil

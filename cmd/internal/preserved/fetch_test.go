@@ -16,12 +16,12 @@ import (
 
 var errLink = errors.New("no link")
 
-// A link carries pieces of 5000 bytes at most, of a robot that is started anew once.
+// A link carries pieces of at most 5000 bytes from a robot that restarts once.
 type link struct {
 	streams [2][]byte
 	ids     []string
 	asked   int
-	dies    int // at this request
+	dies    int // the number of the request at which it restarts
 }
 
 func (l *link) ask(_ context.Context, q *node.EvidenceRequest) (*node.EvidencePiece, error) {

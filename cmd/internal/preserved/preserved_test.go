@@ -26,7 +26,7 @@ func key(seed byte) ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{seed}, ed25519.SeedSize))
 }
 
-// laptop runs the node "op" of a new swarm, on real sockets.
+// laptop runs the node "op" of a new swarm on real sockets.
 func laptop(t *testing.T) *node.Node {
 	dir, signers := filepath.Join(t.TempDir(), "op"), trust.Signers{Owner: []ed25519.PrivateKey{key(1)}, Operator: []ed25519.PrivateKey{key(2)}}
 	b, err := trust.Init([]envelope.Key{envelope.KeyOf(key(1))}, 1, []envelope.Key{envelope.KeyOf(key(2))}, signers, time.Now())
@@ -49,7 +49,7 @@ func scratch(t *testing.T) *os.File {
 	return f
 }
 
-// collect is a Collection with what n gives: of itself, or of another.
+// collect returns a Collection with the evidence that n provides about itself or another member.
 func collect(t *testing.T, n *node.Node, of string) Collection {
 	f, file := &Fetch{Ask: n.Evidence, Progress: func(_, _ int64) {}}, scratch(t)
 	require.NoError(t, f.To(t.Context(), file, node.EvidenceRequest{Of: of}))
@@ -125,7 +125,7 @@ func TestEveryChangeIsFound(t *testing.T) {
 	refused("is neither an operator's nor that of op")
 }
 
-// stream is what a robot with key 4 gives when it is asked with the word "now".
+// stream returns the evidence stream of a robot with key 4 for the request ID "now".
 func stream(t *testing.T, files ...string) (out []byte) {
 	w := evidence.NewWriter(func(frame []byte, _ bool) error { out = append(out, frame...); return nil })
 	w.Bytes(evidence.AboutFile, []byte(`{"request": "now"}`))

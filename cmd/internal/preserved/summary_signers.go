@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// What is said here of signatures has been verified.
+// The functions in this file report only signatures that they have verified.
 
 func keys(all []envelope.Key) string {
 	var out []string
@@ -27,32 +27,32 @@ func keys(all []envelope.Key) string {
 	return strings.Join(out, ", ")
 }
 
-// release says who has signed and built a release, and who has sent it out.
+// release describes who signed, built and rolled out a release.
 func (s *summary) release(d manifest.Digest) {
 	data := s.document("release/" + hex.EncodeToString(d[:]))
 	if manifest.Sum(data) != d {
-		s.say("%s: no release document is here; a program from before Starling has none", d)
+		s.printf("%s: no release document is here; a program from before Starling has none", d)
 		return
 	}
 	rel, err := s.trust.VerifyRelease(data)
 	if err != nil {
-		s.say("%s: THE OWNER'S SIGNATURE IS NOT HERE: %v", d, err)
+		s.printf("%s: THE OWNER'S SIGNATURE IS NOT HERE: %v", d, err)
 		return
 	}
-	s.say("%s %s, release %s", rel.Component, rel.Version, d)
+	s.printf("%s %s, release %s", rel.Component, rel.Version, d)
 	if rel.Notes != "" {
-		s.say("    notes: %s", rel.Notes)
+		s.printf("    notes: %s", rel.Notes)
 	}
 	for _, v := range rel.Variants {
-		s.say("    variant %s: image %s, %d bytes", v.Name, v.Manifest, v.Bytes)
+		s.printf("    variant %s: image %s, %d bytes", v.Name, v.Manifest, v.Bytes)
 	}
-	s.say("    signed by the owner, with at least %d of the keys %s", s.trust.Owner().Threshold, keys(s.trust.Owner().Keys))
+	s.printf("    signed by the owner, with at least %d of the keys %s", s.trust.Owner().Threshold, keys(s.trust.Owner().Keys))
 	if p, key, err := s.provenance(rel); err != nil {
-		s.say("    who built it is not known: %v", err)
+		s.printf("    who built it is not known: %v", err)
 	} else {
-		s.say("    built by key %s with %s", key, p.Tool)
+		s.printf("    built by key %s with %s", key, p.Tool)
 		if p.Source != "" {
-			s.say("    from source %s", p.Source)
+			s.printf("    from source %s", p.Source)
 		}
 	}
 	s.plans(d)
@@ -67,61 +67,62 @@ func (s *summary) provenance(rel *manifest.Release) (p bundle.Provenance, key en
 	if err != nil {
 		return p, key, err
 	}
-	key, _ = e.Signer() // Verify refuses the zero key
+	key, _ = e.Signer() // Verify rejects the zero key
 	if err := e.Verify(bundle.BuildScope, envelope.Only(key)); err != nil {
 		return p, key, err
 	}
 	return p, key, e.Open(bundle.ProvenanceFormat, &p)
 }
 
-// plans names those that are here for a release.
+// plans describes the archive's plans for a release.
 func (s *summary) plans(release manifest.Digest) {
-	var told []manifest.Digest
+	var listed []manifest.Digest
 	role := s.trust.Roles().Plan
 	for _, name := range slices.Sorted(maps.Keys(s.files)) {
 		if !strings.Contains(name, "/documents/plan/") {
 			continue
 		}
 		p, e, err := rollout.OpenPlan(s.data(name), s.roster.Swarm, role)
-		if err != nil || p.Release.Digest != release || slices.Contains(told, e.Digest()) {
+		if err != nil || p.Release.Digest != release || slices.Contains(listed, e.Digest()) {
 			continue
 		}
-		told = append(told, e.Digest())
+		listed = append(listed, e.Digest())
 		var by []envelope.Key
 		for _, sig := range e.Signatures {
 			if slices.Contains(role.Keys, sig.Key) {
 				by = append(by, sig.Key)
 			}
 		}
-		s.say("    plan %s of %s, signed by the operator's key %s", e.Digest().Short(), time.Unix(p.Created, 0).UTC().Format(stamp), keys(by))
+		s.printf("    plan %s of %s, signed by the operator's key %s", e.Digest().Short(), time.Unix(p.Created, 0).UTC().Format(stamp), keys(by))
 		if p.Reason+p.Waived != "" {
-			s.say("        %s", strings.TrimSpace(p.Reason+" "+p.Waived))
+			s.printf("        %s", strings.TrimSpace(p.Reason+" "+p.Waived))
 		}
 	}
-	if told == nil {
-		s.say("    no plan for it is here that today's operator keys have signed; a swarm's first release has none")
+	if listed == nil {
+		s.printf("    no plan for it is here that today's operator keys have signed; a swarm's first release has none")
 	}
 }
 
-// order says what the robot knew to be decided, or else the operator's node, and who had agreed.
+// order describes the newest order that the robot knew, or else the operator's node, and the voters
+// that certified it.
 func (s *summary) order() {
 	folder := robot
 	if s.files[robot+"documents/genesis"] == nil {
 		folder = s.folder
 	}
 	if s.files[folder+"documents/genesis"] == nil {
-		s.say("nothing: the swarm had not started")
+		s.printf("nothing: the swarm had not started")
 		return
 	}
 	p, err := s.newest(folder + "documents/")
 	if err != nil {
-		s.say("THE DECISION IN %sdocuments IS NOT PROVEN: %v", folder, err)
+		s.printf("THE DECISION IN %sdocuments IS NOT PROVEN: %v", folder, err)
 		return
 	}
 	o := p.Order
-	s.say("decision %s of %s, from %sdocuments", o.Pointer(), time.Unix(o.Time, 0).UTC().Format(stamp), folder)
+	s.printf("decision %s of %s, from %sdocuments", o.Pointer(), time.Unix(o.Time, 0).UTC().Format(stamp), folder)
 	if p.Certificate == nil {
-		s.say("    it is the start of the swarm, which the operator has signed")
+		s.printf("    it is the start of the swarm, which the operator has signed")
 	} else {
 		var by []string
 		for _, sig := range p.Certificate.Signatures {
@@ -130,17 +131,18 @@ func (s *summary) order() {
 				by = append(by, string(s.roster.Members[i].ID))
 			}
 		}
-		s.say("    certified by %s", strings.Join(by, ", "))
+		s.printf("    certified by %s", strings.Join(by, ", "))
 	}
 	for _, c := range o.Components {
-		s.say("    %s: active is %s, before it %s", c.Name, c.Active, c.Previous)
+		s.printf("    %s: active is %s, before it %s", c.Name, c.Active, c.Previous)
 	}
 	if r := o.Rollout; r != nil {
-		s.say("    rollout %d of %s %s, by plan %s: %s", r.ID, r.Component, r.Release, r.Plan.Short(), r.Status)
+		s.printf("    rollout %d of %s %s, by plan %s: %s", r.ID, r.Component, r.Release, r.Plan.Short(), r.Status)
 	}
 }
 
-// newest follows the orders in a folder from the genesis on, as a robot does.
+// newest verifies the chain of orders in a folder from the genesis, as a robot does, and returns
+// the last.
 func (s *summary) newest(folder string) (order.Proven, error) {
 	g, e, err := order.OpenGenesis(s.data(folder+"genesis"), s.roster.Swarm, s.trust.Roles().Genesis)
 	if err != nil {
