@@ -9,24 +9,27 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// A Look is what nodes have answered, at about one time. Only Status and Nodes must be there.
+// A Look holds the API responses from which one frame is built. Only Status and Nodes are required.
 type Look struct {
 	Status   *node.Status
 	Nodes    *node.Nodes
 	Releases *node.Releases
-	Explain  *node.Explanation       // of the last rollout
-	Courses  map[uint64]*node.Course // by rollout
+	Explain  *node.Explanation       // explains the latest rollout
+	Courses  map[uint64]*node.Course // by rollout ID
 	Started  map[uint64]time.Time
-	// Own is what members have said of themselves, and Unsaid why one did not when it was last asked.
+	// Own holds each member's view of itself. Unsaid holds the error of the last such query, if it
+	// failed.
 	Own       map[string]*node.OwnView
 	Unsaid    map[string]string
 	Simulated bool
 }
 
-// jitter is by how much a time may move and count as the same: it is reckoned from whole seconds.
+// jitter is the difference below which two times count as equal, because they are derived from ages
+// in whole seconds.
 const jitter = 2 * time.Second
 
-// Compose makes the frame of a look. It shares with before, which may be nil, what has not changed.
+// Compose builds a frame from l. The frame shares its unchanged parts with before, which may be
+// nil.
 func Compose(l *Look, before *Frame) *Frame {
 	if before == nil {
 		before = &Frame{Head: &Head{}}
@@ -49,7 +52,7 @@ func Compose(l *Look, before *Frame) *Frame {
 	}
 	head := &Head{
 		Swarm: s.Swarm, SeenBy: string(s.Self.ID), Simulated: l.Simulated, Anew: s.Order != nil && s.Order.Generation > 1, Frozen: s.Halted, FreezeReason: s.Halt,
-		Warnings: orNone(s.Warnings), QuorumOK: s.Quorum.OK, Quorum: cmp.Or(s.Quorum.Text, s.Text), Releases: releases(l.Releases), Rollouts: []Rollout{},
+		Warnings: nonNil(s.Warnings), QuorumOK: s.Quorum.OK, Quorum: cmp.Or(s.Quorum.Text, s.Text), Releases: releases(l.Releases), Rollouts: []Rollout{},
 	}
 	members := byName(f.Members)
 	for _, r := range rollouts {
@@ -59,7 +62,8 @@ func Compose(l *Look, before *Frame) *Frame {
 	return f
 }
 
-// Lose is the frame that follows f at a time at which no node answers, and says why. f may be nil.
+// Lose returns the frame that follows f when no node responds, with why as the reason. f may be
+// nil.
 func Lose(f *Frame, now time.Time, why string) *Frame {
 	now = now.UTC().Truncate(time.Millisecond)
 	if f == nil {
@@ -117,7 +121,7 @@ func (l *Look) member(w *node.NodeView, rollouts []*node.RolloutView, was *Membe
 		rep := &w.Reports[i]
 		m.Programs = append(m.Programs, l.program(name, rep, rolloutOf(rollouts, rep.Component), was.Program(rep.Component)))
 	}
-	if len(m.Programs) == 0 && m.Own != nil { // a robot that does not decide hears no reports of others
+	if len(m.Programs) == 0 && m.Own != nil { // a non-voter receives no reports from other robots
 		m.Programs = l.ownPrograms(m.Own, rollouts)
 	}
 	m.Mark, m.Text = Idle, "runs no program"
@@ -140,7 +144,7 @@ func (l *Look) member(w *node.NodeView, rollouts []*node.RolloutView, was *Membe
 	return m
 }
 
-// program is a robot's report in the light of r, the component's rollout, which may be nil.
+// program converts a robot's report to a Program. r is the component's rollout, or nil.
 func (l *Look) program(robot string, rep *node.ReportView, r *node.RolloutView, was *Program) Program {
 	p := Program{
 		Component: rep.Component, Runs: version(rep.Running), Release: version(rep.Release), Phase: rep.Phase, Text: ReportWords(rep),
@@ -161,7 +165,7 @@ func (l *Look) program(robot string, rep *node.ReportView, r *node.RolloutView, 
 		p.Batch = r.Batch
 	}
 	switch p.Mark = l.markOf(&p, r); {
-	case rep.Result == "failed" && r != nil && p.Release != r.Release.String() && p.Release != p.Runs: // that was an earlier rollout
+	case rep.Result == "failed" && r != nil && p.Release != r.Release.String() && p.Release != p.Runs: // the failure was in an earlier rollout
 	case rep.Result == "failed":
 		p.Mark = Failed
 	case rep.Result == "deferred":
@@ -190,7 +194,7 @@ func (l *Look) ownPrograms(own *node.OwnView, rollouts []*node.RolloutView) []Pr
 	return out
 }
 
-// rolloutOf is that of a component, or nil.
+// rolloutOf returns the rollout of a component, or nil.
 func rolloutOf(all []*node.RolloutView, component string) *node.RolloutView {
 	if i := slices.IndexFunc(all, func(r *node.RolloutView) bool { return r.Component == component }); i >= 0 {
 		return all[i]
@@ -198,7 +202,8 @@ func rolloutOf(all []*node.RolloutView, component string) *node.RolloutView {
 	return nil
 }
 
-// markOf is the mark of a program that is well. It is done with the release of r, or without one with what is active.
+// markOf returns the mark of a healthy program. The program is Done if it runs the release of r, or
+// the active release if r is nil.
 func (l *Look) markOf(p *Program, r *node.RolloutView) Mark {
 	goal := ""
 	if r != nil {
@@ -220,7 +225,8 @@ func (l *Look) markOf(p *Program, r *node.RolloutView) Mark {
 	return Done
 }
 
-// shared is was if that equals is, so that equal parts are kept once, and are told apart by address.
+// shared returns was if it is deeply equal to is, and otherwise is. Equal parts are then stored
+// once and can be compared by pointer.
 func shared[T any](is, was *T) *T {
 	if reflect.DeepEqual(is, was) {
 		return was
@@ -247,8 +253,8 @@ func byName(members []*Member) map[string]*Member {
 	return out
 }
 
-// orNone is a list that is never null in JSON.
-func orNone[T any](all []T) []T {
+// nonNil replaces a nil slice with an empty one, so that it is not encoded as null in JSON.
+func nonNil[T any](all []T) []T {
 	if all == nil {
 		return []T{}
 	}

@@ -19,12 +19,14 @@ func named(version string) *node.ReleaseName {
 	return &node.ReleaseName{Component: "app", Version: version, Digest: manifest.Sum([]byte(version))}
 }
 
-// says is a report of a robot that runs one version and is at a phase with another.
+// says returns the report of a robot that runs one version and is in a phase of updating to
+// another.
 func says(runs, phase, about string) node.ReportView {
 	return node.ReportView{Component: "app", Running: named(runs), Release: named(about), Phase: phase}
 }
 
-// lookAt is rollout 2 of 1.1 in its first wave, seconds after noon, with robots a, b, … that have said this.
+// lookAt returns the responses for rollout 2 of 1.1 in its first wave, the given seconds after
+// noon. The robots a, b, … have sent the given reports.
 func lookAt(seconds int, reports ...node.ReportView) *Look {
 	now := noon.Add(time.Duration(seconds) * time.Second)
 	l := &Look{
@@ -136,11 +138,11 @@ func TestWhatIsLostSaysHowOldItIs(t *testing.T) {
 func TestWhoIsAskedNext(t *testing.T) {
 	l := lookAt(0, says("1.0", "committed", "1.0"), says("1.0", "fetching", "1.1"), says("1.0", "committed", "1.0"))
 	l.Nodes.Nodes[2].State = "dead"
-	f, p := Compose(l, nil), paceOf("mesh")
-	asked, times := map[string]question{}, map[string]int{}
+	f, p := Compose(l, nil), intervalsFor("mesh")
+	asked, times := map[string]lastQuery{}, map[string]int{}
 	for now := noon; now.Before(noon.Add(10 * time.Minute)); now = now.Add(p.any) {
 		if m := overdue(f, asked, p, now); m != nil {
-			asked[m.Name] = question{now, m.Text}
+			asked[m.Name] = lastQuery{now, m.Text}
 			times[m.Name]++
 		}
 	}

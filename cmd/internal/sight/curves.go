@@ -6,20 +6,22 @@ import (
 )
 
 const (
-	// maxPoints bounds the points of a rollout; beyond it every other one goes, and they come half as often.
+	// maxPoints limits the points of a rollout. At the limit, every second point is dropped and the
+	// sampling interval doubles.
 	maxPoints = 600
-	// firstStep is how often they come at first.
+	// firstStep is the initial sampling interval.
 	firstStep = 500 * time.Millisecond
-	// maxCurveMetrics bounds the metrics of one point.
+	// maxCurveMetrics limits the metrics in one point.
 	maxCurveMetrics = 32
 )
 
-// Curves are how a rollout went over time.
+// Curves holds the time series of one rollout.
 type Curves struct {
 	Rollout uint64 `json:"rollout"`
-	// Began is its start, or else when it was first seen.
+	// Began is the start of the rollout, or when it was first observed if the start is unknown.
 	Began time.Time `json:"began"`
-	// Rehearsed is the last moment at which it was seen to wait for the result of a simulation or a bench test: a forecast counts from there.
+	// Rehearsed is the last time at which the rollout was waiting for a simulation or bench test
+	// result. It is the origin of a forecast's time axis.
 	Rehearsed time.Time `json:"rehearsed,omitzero"`
 	Points    []Point   `json:"points"`
 	Forecast  *Forecast `json:"forecast,omitempty"`
@@ -29,24 +31,25 @@ type Curves struct {
 	ended bool
 }
 
-// A Point is one moment of Curves.
+// A Point is one sample of Curves.
 type Point struct {
 	Time time.Time `json:"time"`
-	// Robots, Fetched and Run are those of the Rollout.
+	// Robots, Fetched and Run are the counters of the Rollout.
 	Robots  int `json:"robots"`
 	Fetched int `json:"fetched"`
 	Run     int `json:"run"`
-	// Metrics are by name, as robots that are there had last said them.
+	// Metrics summarises the latest values from the reachable robots, by metric name.
 	Metrics map[string]Groups `json:"metrics,omitempty"`
 }
 
-// Groups are the values of a metric on robots that run the release, on trial or for good, and on the others.
+// Groups summarises a metric separately for the robots that run the new release, on trial or
+// committed, and for the other robots.
 type Groups struct {
 	New    *Spread `json:"new,omitempty"`
 	Others *Spread `json:"others,omitempty"`
 }
 
-// A Spread sums up the values of some robots.
+// A Spread is the minimum, median and maximum of a metric over a set of robots.
 type Spread struct {
 	Robots int     `json:"robots"`
 	Low    float64 `json:"low"`
@@ -54,7 +57,8 @@ type Spread struct {
 	High   float64 `json:"high"`
 }
 
-// add takes a point from a frame, if one is due. They end with the rollout, once all its robots have followed.
+// add samples a frame if a point is due. Sampling stops when the rollout has ended. For a completed
+// rollout, it continues until all robots run the release.
 func (c *Curves) add(f *Frame, r *Rollout) {
 	if !r.Started.IsZero() {
 		c.Began = r.Started
@@ -67,7 +71,7 @@ func (c *Curves) add(f *Frame, r *Rollout) {
 		return
 	}
 	if c.ended = ends; len(c.Points) == maxPoints {
-		var half []Point // a new list: readers keep the old one
+		var half []Point // a new slice, because readers may hold the old one
 		for i := 0; i < maxPoints; i += 2 {
 			half = append(half, c.Points[i])
 		}
@@ -83,7 +87,7 @@ func groups(f *Frame, r *Rollout) map[string]Groups {
 		if m.Own == nil || m.Mark == Away {
 			continue
 		}
-		for _, p := range m.Own.Programs { // what it ran when it said the values
+		for _, p := range m.Own.Programs { // the release that ran when the values were reported
 			if p.Component != r.Component {
 				continue
 			}

@@ -15,19 +15,19 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 )
 
-// syncEvery is how much of a recording a power cut may cost.
+// syncEvery is the interval between syncs. It bounds how much of a recording a power cut can lose.
 const syncEvery = 2 * time.Second
 
 var (
-	// ErrRecorded is returned for a file that somebody else records to.
+	// ErrRecorded is returned if another process is recording to the file.
 	ErrRecorded = errors.New("is being recorded to")
-	// ErrOtherSwarm is returned when a recording would go on with another swarm than it began with.
+	// ErrOtherSwarm is returned on an attempt to append to the recording of a different swarm.
 	ErrOtherSwarm = errors.New("is the recording of another swarm")
 )
 
-// A File is a recording that is being written.
+// A File is a recording that is open for writing.
 type File struct {
-	// Earlier is the last frame that it had when it was opened; nil if it is new.
+	// Earlier is the last frame in the file when it was opened, or nil for a new file.
 	Earlier *Frame
 
 	path     string
@@ -37,8 +37,9 @@ type File struct {
 	synced   time.Time
 }
 
-// Create begins a recording, or goes on with one. It replaces nothing else, and loses nothing: of one that
-// is damaged before its end it returns ErrCutOff.
+// Create creates a recording, or opens an existing one for appending. It never overwrites another
+// kind of file or discards data. If the recording is damaged before its end, Create returns
+// ErrCutOff.
 func Create(path string) (*File, error) {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		path = real
@@ -56,8 +57,8 @@ func Create(path string) (*File, error) {
 	return f, nil
 }
 
-// rewrite puts a new file in the place of old, which may be nil, with all that this has: gzip cannot go
-// on where it was cut off.
+// rewrite replaces old, which may be nil, with a new file that has the same changes. A truncated
+// gzip stream cannot be appended to.
 func (f *File) rewrite(old *os.File) error {
 	empty := old == nil
 	if old != nil {
@@ -78,7 +79,7 @@ func (f *File) rewrite(old *os.File) error {
 		if f.lock, err = lock(next.Name()); err != nil {
 			return err
 		}
-		if f.file, err = os.OpenFile(next.Name(), os.O_WRONLY, 0); err != nil { // next is closed when it has its name
+		if f.file, err = os.OpenFile(next.Name(), os.O_WRONLY, 0); err != nil { // durable.Replace closes next
 			return err
 		}
 		if f.recorder, err = NewRecorder(f.file); err != nil {
@@ -90,15 +91,15 @@ func (f *File) rewrite(old *os.File) error {
 				return f.recorder.Add(c)
 			})
 		}
-		if errors.Is(err, ErrCutOff) && nothingFollows(old) {
+		if errors.Is(err, ErrCutOff) && onlyZerosFollow(old) {
 			err = nil
 		}
 		return errors.Join(err, f.recorder.Flush())
 	})
 }
 
-// nothingFollows reports whether the rest of a file is zeros at most, as a power cut leaves them.
-func nothingFollows(r io.Reader) bool {
+// onlyZerosFollow reports whether the rest of r is empty or all zeros, as after a power cut.
+func onlyZerosFollow(r io.Reader) bool {
 	for buffer := make([]byte, 32<<10); ; {
 		n, err := r.Read(buffer)
 		for _, b := range buffer[:n] {
@@ -132,7 +133,8 @@ func (f *File) release() (err error) {
 	return err
 }
 
-// Keep records what a watcher sees until ctx ends, and closes the file. Each change then goes to also.
+// Keep records the changes from w until ctx ends, and then closes the file. It passes each change
+// to also after writing it.
 func (f *File) Keep(ctx context.Context, w *Watcher, also func(*Change) error) error {
 	if f.Earlier != nil {
 		w.After = f.Earlier.Time
@@ -143,7 +145,7 @@ func (f *File) Keep(ctx context.Context, w *Watcher, also func(*Change) error) e
 		}
 		return also(c)
 	})
-	if err != nil && !errors.Is(err, ErrOtherSwarm) { // a full disk would be named three times
+	if err != nil && !errors.Is(err, ErrOtherSwarm) { // skip Close and Sync, which would repeat the error
 		return errors.Join(err, f.release())
 	}
 	return errors.Join(err, f.recorder.Close(), f.file.Sync(), f.release())

@@ -10,23 +10,24 @@ import (
 )
 
 const (
-	// ForecastSchema is that of a Forecast.
+	// ForecastSchema is the value of Forecast.Schema.
 	ForecastSchema = "starling.forecast/v1"
-	// MaxForecastPoints bounds Forecast.Points.
+	// MaxForecastPoints limits the length of Forecast.Points.
 	MaxForecastPoints = 200
 	maxForecastBytes  = 1 << 20
 )
 
-// A Forecast is how the runs of a rehearsal went: what a real rollout of the same plan is held against.
+// A Forecast summarises the runs of a rehearsal, for comparison with a real rollout of the same
+// plan.
 type Forecast struct {
 	Schema string `json:"schema"`
-	Plan   string `json:"plan"` // digest, as in Rollout
+	Plan   string `json:"plan"` // the plan's digest, as in Rollout.Plan
 	Runs   int    `json:"runs"`
-	Points []Band `json:"points"` // by time
+	Points []Band `json:"points"` // ordered by time
 }
 
-// A Band is the share of robots, 0 to 1, that run the release so many seconds after the start: at most Low
-// in a tenth of the runs, Median in half, and High in nine tenths.
+// A Band holds the 10th, 50th and 90th percentile of the fraction of robots that run the release,
+// at a time after the start of the rollout.
 type Band struct {
 	Seconds float64 `json:"seconds"`
 	Low     float64 `json:"low"`
@@ -34,10 +35,10 @@ type Band struct {
 	High    float64 `json:"high"`
 }
 
-// ErrForecast is returned for a file that is no forecast: netsim rehearse --forecast writes one.
+// ErrForecast is returned for a file that was not written by "netsim rehearse --forecast".
 var ErrForecast = errors.New("is no forecast")
 
-// ReadForecast reads a file.
+// ReadForecast reads and validates a forecast file.
 func ReadForecast(path string) (*Forecast, error) {
 	data, err := bounded.ReadFile(path, "a forecast", maxForecastBytes)
 	if err != nil {

@@ -1,15 +1,15 @@
-// Package sight is the swarm as people look at it: one model, and one set of words, for the
-// page, the tree in the terminal, and recordings.
+// Package sight is the view model of a swarm. The web page, the terminal tree and recordings share
+// its data types and its wording.
 //
-// A Frame is the swarm at one moment as one node sees it. Compose makes it of a Look, which is
-// what nodes have answered; a Watcher asks them. A History keeps frames as Changes, finds the
-// frame of any moment, and draws Curves; a recording is the same changes in a file.
+// A [Frame] is a snapshot of the swarm from the viewpoint of one node. [Compose] builds it from API
+// responses, which a [Watcher] polls. A [History] stores frames as changes, finds the frame for any
+// time, and computes [Curves]. A recording stores the same changes in a file.
 //
-//	Watcher or simulator → Look → Compose → Frame → History → page, tree
-//	                                          └→ Recorder → file → Read → History
+//	Watcher or simulator → responses → Compose → Frame → History → page, tree
+//	                                               └→ Recorder → file → Read → History
 //
-// Frames hold times and no ages, so that what has not changed stays equal. Nobody changes a
-// frame or a part of it once it is made.
+// Frames hold absolute times instead of ages, so that unchanged parts compare equal. A frame and
+// its parts are immutable.
 package sight
 
 import (
@@ -18,21 +18,22 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// A Frame is the swarm at one moment.
+// A Frame is a snapshot of the swarm.
 type Frame struct {
 	Time    time.Time
 	Head    *Head
-	Members []*Member // by index, without those that are revoked
+	Members []*Member // ordered by index; revoked members are omitted
 }
 
-// A Head is all of a frame that is not about one member.
+// A Head is the part of a frame that describes the swarm as a whole.
 type Head struct {
 	Swarm     string `json:"swarm"`
 	SeenBy    string `json:"seen_by"`
 	Simulated bool   `json:"simulated,omitempty"`
-	// Anew says that the swarm was started anew at some time: that ends rollouts, and they are not shown.
+	// Anew reports whether the swarm has ever been re-bootstrapped. Rollouts from before that are
+	// ended and not shown.
 	Anew bool `json:"anew,omitempty"`
-	// Lost is why nothing new is known; then all else is as it was at LostAt.
+	// Lost, if set, is why no node responds. The rest of the frame is then the state at LostAt.
 	Lost   string    `json:"lost,omitempty"`
 	LostAt time.Time `json:"lost_at,omitzero"`
 
@@ -40,13 +41,13 @@ type Head struct {
 	FreezeReason string         `json:"freeze_reason,omitempty"`
 	Warnings     []node.Warning `json:"warnings"`
 	QuorumOK     bool           `json:"quorum_ok"`
-	Quorum       string         `json:"quorum"` // a sentence
+	Quorum       string         `json:"quorum"` // a sentence that describes the quorum
 	Releases     []Release      `json:"releases"`
-	// Rollouts are the last one, and those that go on beside it.
+	// Rollouts holds the latest rollout, followed by any concurrent ones.
 	Rollouts []Rollout `json:"rollouts"`
 }
 
-// A Release is one that the owner has signed.
+// A Release is a release signed by the owner.
 type Release struct {
 	Component string `json:"component"`
 	Version   string `json:"version"`
@@ -55,7 +56,7 @@ type Release struct {
 	Notes    string `json:"notes,omitempty"`
 }
 
-// A Rollout is one release on its way.
+// A Rollout is the view model of one rollout.
 type Rollout struct {
 	ID        uint64    `json:"id"`
 	Component string    `json:"component"`
@@ -65,35 +66,38 @@ type Rollout struct {
 	Status    string    `json:"status"`
 	Final     bool      `json:"final"`
 	Mark      Mark      `json:"mark"`
-	Started   time.Time `json:"started,omitzero"` // zero if that was not seen
-	// Text is where it stands and why, Details are more sentences, and Next is what a person does.
+	Started   time.Time `json:"started,omitzero"` // zero if unknown
+	// Text summarises the state and its reason, Details adds further sentences, and Next is the
+	// suggested operator action.
 	Text    string   `json:"text"`
 	Details []string `json:"details"`
 	Next    string   `json:"next,omitempty"`
-	// Of Robots that it is for, Fetched have the image or run it, and Run run it.
+	// Robots is the number of target robots. Fetched counts those that have the image, including
+	// the Run robots that have committed it.
 	Robots  int `json:"robots"`
 	Fetched int `json:"fetched"`
 	Run     int `json:"run"`
-	// Stages are as the deciding robot StagesBy has told. Without one that tells, there is
-	// only the stage that is open, with all robots that have had their turn.
+	// Stages lists all stages as reported by the voter StagesBy. If no voter responds, it holds
+	// only the current stage, with all robots whose batch has opened.
 	Stages   []Stage             `json:"stages"`
 	StagesBy string              `json:"stages_by,omitempty"`
 	Metrics  []node.CourseMetric `json:"metrics"`
 }
 
-// A Stage is a step of a rollout.
+// A Stage is one stage of a rollout.
 type Stage struct {
 	Name string `json:"name"` // "canary", "wave 2", "final watch"
 	Mark Mark   `json:"mark"`
-	Open bool   `json:"open"` // the rollout stands here, or has ended here
-	// Robots switch in it, Run of which run the release. Batch are those that may switch now.
+	Open bool   `json:"open"` // the rollout is in this stage, or ended in it
+	// Robots lists the robots that switch in this stage, and Run counts those that run the release.
+	// Batch lists those that may switch now.
 	Robots []string `json:"robots"`
 	Run    int      `json:"run"`
 	Batch  []string `json:"batch"`
-	// All says that nobody switches in it: Robots are watched once more.
+	// All marks the final soak stage, in which no robot switches and all are monitored.
 	All  bool   `json:"all,omitempty"`
-	Rule string `json:"rule,omitempty"` // what its gate asks for, in words
-	// WatchEnds is when the watch is over at the earliest; zero while none is under way.
+	Rule string `json:"rule,omitempty"` // a description of the stage's gate
+	// WatchEnds is the earliest end of the soak time, or zero if the stage is not soaking.
 	WatchEnds    time.Time `json:"watch_ends,omitzero"`
 	WatchSeconds uint32    `json:"watch_seconds"`
 }
@@ -105,16 +109,18 @@ type Member struct {
 	Robot  bool              `json:"robot"`
 	Voter  bool              `json:"voter"`
 	Leader bool              `json:"leader"`
-	Role   string            `json:"role"` // in words: "robot, leads"
+	Role   string            `json:"role"` // display text, such as "robot, leads"
 	Labels map[string]string `json:"labels"`
-	// Presence is how the node that looks finds it, since Since: "alive", "switched off", ….
+	// Presence is the member's state as seen by the observing node, such as "alive" or "switched
+	// off". Since is when it last changed.
 	Presence string    `json:"presence"`
 	Since    time.Time `json:"since,omitzero"`
-	// Mark and Text are those of its absence, or of the program that needs a look most.
+	// Mark and Text describe the member's absence, or else the program that needs the most
+	// attention.
 	Mark     Mark      `json:"mark"`
 	Text     string    `json:"text"`
 	Programs []Program `json:"programs"`
-	// Own is what it has last said of itself; Unsaid is why it has said nothing since.
+	// Own is the member's latest view of itself. Unsaid is the error if a later query failed.
 	Own    *node.OwnView `json:"own,omitempty"`
 	Unsaid string        `json:"unsaid,omitempty"`
 }
@@ -122,58 +128,60 @@ type Member struct {
 // A Program is one component on one robot.
 type Program struct {
 	Component string `json:"component"`
-	Runs      string `json:"runs"`              // version; empty is none
-	Release   string `json:"release,omitempty"` // that Phase is about
+	Runs      string `json:"runs"`              // the running version, or empty
+	Release   string `json:"release,omitempty"` // the version that Phase refers to
 	Phase     string `json:"phase"`
 	Mark      Mark   `json:"mark"`
 	Text      string `json:"text"`
-	Progress  uint16 `json:"progress_permille"` // of the image, while it fetches
-	// Batch is the one of the component's rollout in which it was seen to switch; 0 is none.
+	Progress  uint16 `json:"progress_permille"` // download progress of the image
+	// Batch is the batch of the component's rollout in which the robot was observed to switch, or
+	// 0.
 	Batch uint16 `json:"batch,omitempty"`
-	// Heard is when the robot last said anything; it had been well for WellSeconds then.
+	// Heard is the time of the robot's last report. At that time, it had been healthy for
+	// WellSeconds.
 	Heard       time.Time `json:"heard"`
 	WellSeconds uint32    `json:"well_seconds"`
 	Crashes     uint16    `json:"crashes"`
 	Failures    uint16    `json:"probe_failures"`
 }
 
-// A Mark says at a glance how a member, a stage or a rollout stands. Each has a shape of its own
-// wherever it is drawn.
+// A Mark is the status indicator of a member, a stage or a rollout. Each mark is drawn with a
+// distinct shape.
 type Mark string
 
-// The marks, from the one that needs a look least.
+// The marks, in increasing order of the attention that they need.
 const (
-	Done    Mark = "done"    // runs the rollout's release; has passed
-	Idle    Mark = "idle"    // keeps what it runs; has not had its turn
-	Waiting Mark = "waiting" // for its turn, its lock, or a person
-	Busy    Mark = "busy"    // fetches, switches, is on trial or watched
+	Done    Mark = "done"    // runs the rollout's release, or the stage has passed
+	Idle    Mark = "idle"    // keeps its release, or its turn has not come
+	Waiting Mark = "waiting" // waiting for its turn, its update lock, or an operator
+	Busy    Mark = "busy"    // downloading, switching, on trial or soaking
 	Failed  Mark = "failed"
-	Away    Mark = "away" // off, or out of reach
+	Away    Mark = "away" // offline or unreachable
 )
 
 var marks = []Mark{Done, Idle, Waiting, Busy, Failed, Away}
 
-// An Event is a line of the time line.
+// An Event is one entry of the timeline.
 type Event struct {
 	Time   time.Time `json:"time"`
-	Kind   string    `json:"kind"` // that of a node.Event, or one of those below
+	Kind   string    `json:"kind"` // a node.Event kind, or one of the Kind constants
 	Member string    `json:"member,omitempty"`
 	Mark   Mark      `json:"mark,omitempty"`
 	Text   string    `json:"text"`
-	// Shown is the time of the first frame after it, if there was one soon: a History sets it.
+	// Shown is the time of the first frame after the event, if one followed soon. History sets it.
 	Shown time.Time `json:"shown,omitzero"`
 }
 
-// Kinds of events that are seen between two frames.
+// The kinds of events that are derived from frames.
 const (
-	KindRobot    = "robot"    // its program has moved
-	KindPresence = "presence" // a member has come or gone
+	KindRobot    = "robot"    // a robot's program changed state
+	KindPresence = "presence" // a member joined, went offline or returned
 	KindRollout  = "rollout"
 	KindFreeze   = "freeze"
-	KindGap      = "gap" // something may have happened unseen
+	KindGap      = "gap" // events may have been missed
 )
 
-// Member is the one with this name, or nil.
+// Member returns the member with the given name, or nil.
 func (f *Frame) Member(name string) *Member {
 	for _, m := range f.Members {
 		if m.Name == name {
@@ -183,7 +191,7 @@ func (f *Frame) Member(name string) *Member {
 	return nil
 }
 
-// Rollout is the one with this number, or nil.
+// Rollout returns the rollout with the given ID, or nil.
 func (f *Frame) Rollout(id uint64) *Rollout {
 	for i := range f.Head.Rollouts {
 		if r := &f.Head.Rollouts[i]; r.ID == id {
@@ -193,7 +201,7 @@ func (f *Frame) Rollout(id uint64) *Rollout {
 	return nil
 }
 
-// Program is the member's of a component, or nil. m may be nil.
+// Program returns the member's program for a component, or nil. m may be nil.
 func (m *Member) Program(component string) *Program {
 	for i := 0; m != nil && i < len(m.Programs); i++ {
 		if p := &m.Programs[i]; p.Component == component {

@@ -17,41 +17,44 @@ import (
 )
 
 const (
-	// A block ends after blockChanges, or when they have blockMembers: to find a frame, one block is unpacked.
+	// A block is sealed after blockChanges changes or blockMembers member entries. Finding a frame
+	// requires decompressing one block.
 	blockChanges, blockMembers = 512, 4000
-	// maxEvents and maxRollouts bound a history; the oldest go first.
+	// maxEvents and maxRollouts limit a history. The oldest entries are dropped first.
 	maxEvents, maxRollouts = 200_000, 64
 )
 
-// A History is the frames of some time, their events, and the curves of their rollouts. One
-// goroutine adds to it, and any may read.
+// A History stores a sequence of frames, their events, and the curves of their rollouts. It
+// supports one writer and any number of concurrent readers.
 type History struct {
 	limit int
 
 	mu        sync.Mutex
-	blocks    []block   // packed, oldest first
-	bytes     int       // of these
-	open      []*Change // the block after them; the first is whole
-	members   int       // in it
+	blocks    []block   // compressed, oldest first
+	bytes     int       // total size of blocks
+	open      []*Change // the current, uncompressed block; starts with a key frame
+	members   int       // number of member entries in open
 	now       *Frame
-	changed   chan struct{} // closed, and replaced, when a frame is added
-	events    []Event       // by time
+	changed   chan struct{} // closed and replaced when a frame is added
+	events    []Event       // ordered by time
 	curves    map[uint64]*Curves
-	forecasts map[string]*Forecast // by plan
+	forecasts map[string]*Forecast // by plan digest
 }
 
-// A block is changes as lines of JSON, in gzip. The first is whole.
+// A block is a sequence of changes as gzipped JSON lines. It starts with a key frame.
 type block struct {
 	from time.Time
 	data []byte
 }
 
-// NewHistory makes one that forgets its oldest frames when they take more than limit bytes, packed.
+// NewHistory returns a history that drops its oldest frames when their compressed size exceeds
+// limit bytes.
 func NewHistory(limit int) *History {
 	return &History{limit: limit, changed: make(chan struct{}), curves: map[uint64]*Curves{}, forecasts: map[string]*Forecast{}}
 }
 
-// Add goes on by a change; the first must be whole. Time stands still where it would go back.
+// Add appends a change. The first change must be a key frame. A time earlier than the previous
+// frame's is raised to it.
 func (h *History) Add(c *Change) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -79,7 +82,7 @@ func (h *History) Add(c *Change) error {
 	if c.Forecast != nil {
 		h.forecasts[c.Forecast.Plan] = c.Forecast
 	}
-	h.draw(f)
+	h.updateCurves(f)
 	close(h.changed)
 	h.changed = make(chan struct{})
 	return nil
@@ -108,7 +111,7 @@ func (h *History) seal() error {
 
 func (h *History) addEvents(events []Event, shown time.Time) {
 	for _, e := range events {
-		if shown.After(e.Time) && shown.Sub(e.Time) <= stillHere {
+		if shown.After(e.Time) && shown.Sub(e.Time) <= heartbeatInterval {
 			e.Shown = shown
 		}
 		at := sort.Search(len(h.events), func(i int) bool { return h.events[i].Time.After(e.Time) })
@@ -119,7 +122,7 @@ func (h *History) addEvents(events []Event, shown time.Time) {
 	}
 }
 
-func (h *History) draw(f *Frame) {
+func (h *History) updateCurves(f *Frame) {
 	for i := range f.Head.Rollouts {
 		r := &f.Head.Rollouts[i]
 		if h.curves[r.ID] == nil {
@@ -132,14 +135,16 @@ func (h *History) draw(f *Frame) {
 	}
 }
 
-// Now is the newest frame, nil before the first, and a channel that is closed when there is a newer one.
+// Now returns the newest frame, or nil if there is none, and a channel that is closed when the next
+// frame is added.
 func (h *History) Now() (*Frame, <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.now, h.changed
 }
 
-// Span is from the oldest frame that is kept to the newest; zero before the first.
+// Span returns the times of the oldest and the newest stored frame, or zero times if there are
+// none.
 func (h *History) Span() (from, to time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -152,7 +157,8 @@ func (h *History) Span() (from, to time.Time) {
 	return h.open[0].Time, h.now.Time
 }
 
-// From yields the frame that held at a time, or else the oldest, and all that had followed when it was called.
+// From yields the frame that was current at the given time, or else the oldest frame. It then
+// yields all later frames that existed when From was called.
 func (h *History) From(at time.Time) iter.Seq2[*Frame, error] {
 	h.mu.Lock()
 	blocks, open := h.blocks, h.open
@@ -201,8 +207,8 @@ func (b block) unpack() (all []*Change, err error) {
 	}
 }
 
-// Search returns the newest events up to a time that have all words of query, at most limit and the
-// newest first, and how many have them.
+// Search finds the events up to the given time that contain all words of query. It returns at most
+// limit of them, newest first, and the total number of matches.
 func (h *History) Search(query string, until time.Time, limit int) (found []Event, total int) {
 	words := strings.Fields(strings.ToLower(query))
 	h.mu.Lock()
@@ -223,7 +229,7 @@ func (h *History) Search(query string, until time.Time, limit int) (found []Even
 	return found, total
 }
 
-// Curves are those of a rollout, nil if it was not seen.
+// Curves returns the time series of a rollout, or nil if it is unknown.
 func (h *History) Curves(rollout uint64) *Curves {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -231,6 +237,6 @@ func (h *History) Curves(rollout uint64) *Curves {
 		return nil
 	}
 	c := *h.curves[rollout]
-	c.Points, c.Forecast = orNone(c.Points), h.forecasts[c.plan]
+	c.Points, c.Forecast = nonNil(c.Points), h.forecasts[c.plan]
 	return &c
 }

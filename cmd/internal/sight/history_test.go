@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// story is one change a second, in each of which robot a has come a little further.
+// story returns one change per second, in each of which robot a makes some progress.
 func story(seconds int) (all []*Change) {
 	var before *Frame
 	for i := range seconds {
@@ -88,7 +88,7 @@ func TestCurvesTellCanariesFromTheOthers(t *testing.T) {
 	require.Equal(t, "p", c.Forecast.Plan)
 }
 
-// recorded is a recording that was never closed, and its length after each change.
+// recorded returns a recording that was never closed, and its length after each change.
 func recorded(t testing.TB, changes []*Change) (data []byte, ends []int) {
 	var file bytes.Buffer
 	r, err := NewRecorder(&file)
@@ -146,7 +146,7 @@ func FuzzRead(f *testing.F) {
 	data, _ := recorded(f, story(3))
 	f.Add(data)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		changes, _ := read(data) // what comes before a fault must be good
+		changes, _ := read(data) // the changes before an error must be valid
 		for _, err := range historyOf(t, 1<<20, changes).From(time.Time{}) {
 			require.NoError(t, err)
 		}

@@ -12,22 +12,25 @@ import (
 	"time"
 )
 
-// A recording is lines of JSON in gzip: a head with RecordingSchema, then one Change in each, the first
-// of them whole. What is cut off at its end, as by a power cut, costs only what came after the last Flush.
+// A recording is a gzipped file of JSON lines. The first line holds RecordingSchema. Each further
+// line is a Change, starting with a key frame. If the file is truncated, for example by a power
+// cut, only the changes after the last Flush are lost.
 
 const (
-	// RecordingSchema is that of a recording's first line.
+	// RecordingSchema is the schema in the first line of a recording.
 	RecordingSchema = "starling.recording/v1"
-	// maxLineBytes bounds a line: a thousand members, whole. maxMembers bounds a frame.
+	// maxLineBytes limits a line, and fits a key frame with a thousand members. maxMembers limits a
+	// frame.
 	maxLineBytes, maxMembers = 32 << 20, 10_000
-	// stillHere is how often a recording tells the time while nothing changes.
-	stillHere = 10 * time.Second
+	// heartbeatInterval is how often a recording stores a timestamp while nothing changes.
+	heartbeatInterval = 10 * time.Second
 )
 
 var (
-	// ErrNoRecording is returned for a file that does not begin as one.
+	// ErrNoRecording is returned for a file that does not start with a recording header.
 	ErrNoRecording = errors.New("is no recording")
-	// ErrCutOff is returned when a recording ends without its end, or is damaged: what came before is good.
+	// ErrCutOff is returned for a truncated or damaged recording. The changes before the damage are
+	// valid.
 	ErrCutOff = errors.New("is cut off")
 )
 
@@ -43,23 +46,24 @@ type Recorder struct {
 	unflushed bool
 }
 
-// NewRecorder begins a recording.
+// NewRecorder writes the header of a recording to w.
 func NewRecorder(w io.Writer) (*Recorder, error) {
 	r := &Recorder{packer: gzip.NewWriter(w), unflushed: true}
 	r.lines = json.NewEncoder(r.packer)
 	return r, r.lines.Encode(recordingHead{RecordingSchema})
 }
 
-// Add writes a change, unless it says next to nothing. The first must be whole.
+// Add writes a change. Empty changes are written at most once per heartbeatInterval. The first
+// change must be a key frame.
 func (r *Recorder) Add(c *Change) error {
-	if c.empty() && c.Time.Sub(r.last).Abs() < stillHere {
+	if c.empty() && c.Time.Sub(r.last).Abs() < heartbeatInterval {
 		return nil
 	}
 	r.last, r.unflushed = c.Time, true
 	return r.lines.Encode(c)
 }
 
-// Flush hands all that was added to the writer.
+// Flush writes all buffered changes to the underlying writer.
 func (r *Recorder) Flush() error {
 	if !r.unflushed {
 		return nil
@@ -68,14 +72,15 @@ func (r *Recorder) Flush() error {
 	return r.packer.Flush()
 }
 
-// Close ends the recording, and not the writer.
+// Close ends the recording. It does not close the underlying writer.
 func (r *Recorder) Close() error { return r.packer.Close() }
 
-// Read hands each change of a recording to take, until that fails. It may be unpacked.
+// Read calls take for each change of a recording, and stops at the first error. It also accepts an
+// uncompressed recording.
 func Read(file io.Reader, take func(*Change) error) error {
 	in := bufio.NewReader(file)
 	var text io.Reader = in
-	if begins, _ := in.Peek(2); string(begins) == "\x1f\x8b" { // a file that cannot be read says so below
+	if begins, _ := in.Peek(2); string(begins) == "\x1f\x8b" { // a read error is reported below
 		z, err := gzip.NewReader(in)
 		if err != nil {
 			return fmt.Errorf("%w: %v", ErrNoRecording, err)
@@ -118,7 +123,7 @@ func Read(file io.Reader, take func(*Change) error) error {
 	return nil
 }
 
-// check says why a change from a file cannot follow a frame, which may be nil.
+// check returns an error if c, read from a file, cannot be applied to before, which may be nil.
 func (c *Change) check(before *Frame) error {
 	switch {
 	case c.Time.IsZero() || c.Whole && c.Head == nil || slices.Contains(c.Members, nil):

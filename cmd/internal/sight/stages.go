@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// stageOrder are the stages as documents name them, from the first.
+// stageOrder lists the API names of the stages in order.
 var stageOrder = []string{"verify", "sim", "hil", "canary", "wave", "soak", "done"}
 
 func (l *Look) rollout(r *node.RolloutView, members map[string]*Member, before *Frame) Rollout {
@@ -21,16 +21,16 @@ func (l *Look) rollout(r *node.RolloutView, members map[string]*Member, before *
 	case was != nil && !was.Started.IsZero():
 		out.Started = was.Started
 	case was == nil && out.Started.IsZero() && !before.Time.IsZero() && before.Head.Lost == "":
-		out.Started = l.Status.Time.UTC().Truncate(time.Millisecond) // since the frame before
+		out.Started = l.Status.Time.UTC().Truncate(time.Millisecond) // it started since the previous frame
 	}
-	if x := l.Explain; x != nil && x.Rollout == r.ID && (strings.Contains(x.Text, r.Text) || x.Code == "alarm") { // else it has moved since
-		out.Details, out.Next = orNone(x.Details), x.Next
+	if x := l.Explain; x != nil && x.Rollout == r.ID && (strings.Contains(x.Text, r.Text) || x.Code == "alarm") { // otherwise the explanation is stale
+		out.Details, out.Next = nonNil(x.Details), x.Next
 	}
 	if n := r.Counts; n != nil {
 		out.Robots = n.Robots - n.Apart
 	}
 	for _, m := range members {
-		if p := m.Program(r.Component); runs(p, out.To) {
+		if p := m.Program(r.Component); hasCommitted(p, out.To) {
 			out.Run, out.Fetched = out.Run+1, out.Fetched+1
 		} else if p != nil && p.Release == out.To && slices.Contains([]string{"fetched", "staging", "staged", "armed", "trial"}, p.Phase) {
 			out.Fetched++
@@ -41,7 +41,7 @@ func (l *Look) rollout(r *node.RolloutView, members map[string]*Member, before *
 		out.Stages = []Stage{openStage(r, members)}
 		return out
 	}
-	out.StagesBy, out.Metrics, out.Stages = string(course.ToldBy), orNone(course.Metrics), []Stage{}
+	out.StagesBy, out.Metrics, out.Stages = string(course.ToldBy), nonNil(course.Metrics), []Stage{}
 	for i := range course.Stages {
 		s := stage(r, course, i, members, l.Status.Time)
 		if was != nil && i < len(was.Stages) && !s.WatchEnds.IsZero() {
@@ -66,34 +66,35 @@ func statusMark(status string) Mark {
 	return Failed
 }
 
-// runs reports whether a program, which may be nil, has committed a version.
-func runs(p *Program, version string) bool {
+// hasCommitted reports whether p, which may be nil, has committed the given version.
+func hasCommitted(p *Program, version string) bool {
 	return p != nil && p.Runs == version && p.Phase != "trial" && p.Phase != "reverting"
 }
 
-// running counts the robots that have committed the release of r.
-func running(r *node.RolloutView, robots []string, members map[string]*Member) (n int) {
+// countCommitted counts the robots that have committed the release of r.
+func countCommitted(r *node.RolloutView, robots []string, members map[string]*Member) (n int) {
 	for _, name := range robots {
-		if runs(members[name].Program(r.Component), r.Release.String()) {
+		if hasCommitted(members[name].Program(r.Component), r.Release.String()) {
 			n++
 		}
 	}
 	return n
 }
 
-// openStage is what the order alone tells.
+// openStage builds the current stage from the order alone, for when no voter has reported the
+// stages.
 func openStage(r *node.RolloutView, members map[string]*Member) Stage {
 	return Stage{
 		Name: StageWords(r.Stage, r.Wave), Mark: statusMark(r.Status), Open: true,
-		Robots: orNone(r.Opened), Run: running(r, r.Opened, members), Batch: orNone(r.Open),
+		Robots: nonNil(r.Opened), Run: countCommitted(r, r.Opened, members), Batch: nonNil(r.Open),
 	}
 }
 
 func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*Member, now time.Time) Stage {
 	c := &course.Stages[i]
 	s := Stage{
-		Name: StageWords(c.Stage, c.Wave), Mark: Idle, Robots: orNone(c.Robots), Run: running(r, c.Robots, members), Batch: []string{},
-		All: c.Stage == "soak", Rule: ruleWords(c, course.InUse), WatchSeconds: c.SoakSeconds,
+		Name: StageWords(c.Stage, c.Wave), Mark: Idle, Robots: nonNil(c.Robots), Run: countCommitted(r, c.Robots, members), Batch: []string{},
+		All: c.Stage == "soak", Rule: describeGate(c, course.InUse), WatchSeconds: c.SoakSeconds,
 	}
 	ahead := slices.Index(stageOrder, c.Stage) - slices.Index(stageOrder, r.Stage)
 	if ahead == 0 && c.Stage == "wave" {
@@ -105,25 +106,25 @@ func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*
 	case ahead == 0:
 		s.Mark, s.Open = statusMark(r.Status), true
 		if r.Status == "running" {
-			s.Batch = orNone(r.Open)
+			s.Batch = nonNil(r.Open)
 		}
 		if r.Status == "running" && len(r.Open) == 0 {
-			s.WatchEnds = watchEnds(r, c, members, now)
+			s.WatchEnds = soakEnd(r, c, members, now)
 		}
 	}
 	return s
 }
 
-// watchEnds is when the robots of a stage that run the release will have been well for long enough,
-// if all stay so and work; zero if none runs it, or that time has come.
-func watchEnds(r *node.RolloutView, c *node.CourseStage, members map[string]*Member, now time.Time) time.Time {
+// soakEnd estimates when a stage's soak time ends, assuming that its updated robots stay healthy
+// and in use. It returns zero if no robot runs the release or the time has passed.
+func soakEnd(r *node.RolloutView, c *node.CourseStage, members map[string]*Member, now time.Time) time.Time {
 	var left, sum time.Duration
 	watched := 0
 	for _, name := range c.Robots {
-		if m := members[name]; m != nil && m.Mark != Away && runs(m.Program(r.Component), r.Release.String()) {
+		if m := members[name]; m != nil && m.Mark != Away && hasCommitted(m.Program(r.Component), r.Release.String()) {
 			p := m.Program(r.Component)
-			well := time.Duration(p.WellSeconds)*time.Second + now.Sub(p.Heard)
-			left, sum, watched = max(left, time.Duration(c.SoakSeconds)*time.Second-well), sum+well, watched+1
+			healthy := time.Duration(p.WellSeconds)*time.Second + now.Sub(p.Heard)
+			left, sum, watched = max(left, time.Duration(c.SoakSeconds)*time.Second-healthy), sum+healthy, watched+1
 		}
 	}
 	if watched > 0 {

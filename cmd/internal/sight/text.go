@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// StageWords is what people call a stage; wave is 0 where that is not known.
+// StageWords returns the display name of a stage. wave is 0 if it is unknown.
 func StageWords(stage string, wave uint8) string {
 	if stage == "wave" && wave > 0 {
 		return fmt.Sprintf("wave %d", wave)
@@ -18,10 +18,10 @@ func StageWords(stage string, wave uint8) string {
 	return cmp.Or(stageNames[stage], stage)
 }
 
-// stageNames are for the stages whose names in documents say little.
+// stageNames maps the stages with cryptic API names to display names.
 var stageNames = map[string]string{"sim": "simulation", "hil": "bench test", "soak": "final watch"}
 
-// StateWords say whether a member is there.
+// StateWords returns the display text for a member's presence.
 func StateWords(w *node.NodeView) string {
 	switch {
 	case w.Revoked:
@@ -36,7 +36,7 @@ func StateWords(w *node.NodeView) string {
 	return w.State
 }
 
-// RoleWords say what a member is to the swarm.
+// RoleWords returns the display text for a member's role.
 func RoleWords(w *node.NodeView) string {
 	text := w.Role
 	switch {
@@ -51,7 +51,7 @@ func RoleWords(w *node.NodeView) string {
 	return text
 }
 
-// ReportWords say how far a robot is with the release that its report is about.
+// ReportWords describes a robot's progress with the release in its report.
 func ReportWords(rep *node.ReportView) string {
 	why := ""
 	if rep.Reason != "" {
@@ -72,8 +72,8 @@ func ReportWords(rep *node.ReportView) string {
 	return fmt.Sprintf("%s %s%s", rep.Phase, rep.Release, why)
 }
 
-// ruleWords say what the gate of a stage asks for.
-func ruleWords(s *node.CourseStage, inUse bool) string {
+// describeGate describes the conditions of a stage's gate.
+func describeGate(s *node.CourseStage, inUse bool) string {
 	switch s.Stage {
 	case "sim":
 		return "waits for the signed result of a simulation"
@@ -82,10 +82,10 @@ func ruleWords(s *node.CourseStage, inUse bool) string {
 	}
 	var rule []string
 	if s.SoakSeconds > 0 {
-		rule = append(rule, "each well for "+spanWords(uint64(s.SoakSeconds)))
+		rule = append(rule, "each well for "+formatSeconds(uint64(s.SoakSeconds)))
 	}
 	if s.ExposureSeconds > 0 {
-		rule = append(rule, spanWords(s.ExposureSeconds)+" together")
+		rule = append(rule, formatSeconds(s.ExposureSeconds)+" together")
 	}
 	if len(rule) > 0 && inUse {
 		rule = append(rule, "while at work")
@@ -96,8 +96,8 @@ func ruleWords(s *node.CourseStage, inUse bool) string {
 	return strings.Join(append(rule, fmt.Sprintf("%d may fail", s.MayFail)), ", ")
 }
 
-// spanWords is a time without the zeros at its end: 1h, 1m30s.
-func spanWords(seconds uint64) string {
+// formatSeconds formats a duration without trailing zero units: 1h, 1m30s.
+func formatSeconds(seconds uint64) string {
 	return human.FormatDuration(time.Duration(seconds) * time.Second)
 }
 

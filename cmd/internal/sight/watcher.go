@@ -15,41 +15,45 @@ import (
 )
 
 const (
-	// frameEvery is how often a node is asked for what it knows already.
+	// frameEvery is the interval at which the node's local state is polled.
 	frameEvery = 500 * time.Millisecond
-	// answerTime is how long it has for that, and askTime for what it must ask others.
-	answerTime, askTime = 3 * time.Second, 10 * time.Second
-	// maxPending bounds a node's events that wait for the next frame; the oldest go first.
+	// localTimeout applies to those requests, and remoteTimeout to requests that the node forwards
+	// to other members.
+	localTimeout, remoteTimeout = 3 * time.Second, 10 * time.Second
+	// maxPending limits the node events that are queued for the next frame. The oldest are dropped
+	// first.
 	maxPending = 4096
 )
 
-// A Watcher looks at a living swarm through the socket of a node.
+// A Watcher polls a running swarm through the API socket of a node.
 type Watcher struct {
-	// Sockets are the nodes that may be asked: the first that answers is, until it does not.
-	// One that decides, or an operator's, is preferred, for these hear all robots.
+	// Sockets returns the sockets of the candidate nodes. The watcher uses the first node that
+	// responds, until it fails. It prefers a voter or an operator's node, because these receive the
+	// reports of all robots.
 	Sockets func() []string
-	// AskMembers has members asked for their own views, in turn, at a pace that the swarm's links bear.
+	// AskMembers enables polling each member for its own view, at a rate that suits the swarm's
+	// network profile.
 	AskMembers bool
-	// Forecast, which may be nil, goes with the first change.
+	// Forecast, if not nil, is attached to the first change.
 	Forecast *Forecast
-	// After leaves out what a node remembers from until then.
+	// After omits the node's stored events up to this time.
 	After time.Time
 
 	mu      sync.Mutex
-	client  *api.Client // nil while no node answers
-	look    Look        // but for Status and Nodes; its maps are replaced, never changed
+	client  *api.Client // nil while no node responds
+	look    Look        // all responses except Status and Nodes; its maps are copy-on-write
 	frame   *Frame
 	profile string
 	pending []Event
 }
 
-// Run hands a change to take twice a second, the first of them whole, until ctx ends or take fails.
-// It goes on while no node answers: the frames say so.
+// Run calls take with a change twice per second, starting with a key frame, until ctx ends or take
+// fails. If no node responds, Run continues and marks the frames as stale.
 func (w *Watcher) Run(ctx context.Context, take func(*Change) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return w.frames(ctx, take) })
 	g.Go(func() error { return w.explain(ctx) })
-	g.Go(func() error { return w.listen(ctx) })
+	g.Go(func() error { return w.followEvents(ctx) })
 	if w.AskMembers {
 		g.Go(func() error { return w.poll(ctx) })
 	}
@@ -60,15 +64,15 @@ func (w *Watcher) Run(ctx context.Context, take func(*Change) error) error {
 	return err
 }
 
-// Client talks to the node that is looked through; it is nil while none answers.
+// Client returns the API client of the current node, or nil while no node responds.
 func (w *Watcher) Client() *api.Client {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.client
 }
 
-// now is the client and the newest frame; both are there, or neither.
-func (w *Watcher) now() (*api.Client, *Frame) {
+// current returns the client and the newest frame. Either both or neither are nil.
+func (w *Watcher) current() (*api.Client, *Frame) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.client == nil || w.frame == nil {
@@ -77,8 +81,8 @@ func (w *Watcher) now() (*api.Client, *Frame) {
 	return w.client, w.frame
 }
 
-// pause waits, and reports whether ctx goes on.
-func pause(ctx context.Context, d time.Duration) bool {
+// sleep waits for d, and reports false if ctx ended first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -95,10 +99,10 @@ func (w *Watcher) frames(ctx context.Context, take func(*Change) error) error {
 	var before *Frame
 	for {
 		w.mu.Lock()
-		look, told := w.look, w.pending // first, so that the frame shows what the events say
+		look, events := w.look, w.pending // read first, so that the frame is not older than the events
 		w.pending = nil
 		w.mu.Unlock()
-		status, nodes, err := w.glance(ctx)
+		status, nodes, err := w.queryAnyNode(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -113,7 +117,7 @@ func (w *Watcher) frames(ctx context.Context, take func(*Change) error) error {
 		w.frame, w.profile = f, profile
 		w.mu.Unlock()
 		c := Diff(before, f)
-		if c.Events = append(told, Happened(before, f)...); before == nil {
+		if c.Events = append(events, Happened(before, f)...); before == nil {
 			c.Forecast = w.Forecast
 		}
 		if err := take(c); err != nil {
@@ -128,22 +132,23 @@ func (w *Watcher) frames(ctx context.Context, take func(*Change) error) error {
 	}
 }
 
-// glance asks the node that has answered last, and if that does not, or hears only itself, the others.
-func (w *Watcher) glance(ctx context.Context) (status *node.Status, nodes *node.Nodes, err error) {
+// queryAnyNode queries the current node. If that fails, or the node receives no reports from other
+// robots, it tries the other sockets.
+func (w *Watcher) queryAnyNode(ctx context.Context) (status *node.Status, nodes *node.Nodes, err error) {
 	last, sockets := w.Client(), w.Sockets()
 	var chosen *api.Client
 	if last != nil {
-		if status, nodes, err = glance(ctx, last); err == nil {
+		if status, nodes, err = queryNode(ctx, last); err == nil {
 			chosen = last
 		}
 	}
 	for _, socket := range sockets {
-		if chosen != nil && (hearsAll(status) || len(sockets) == 1) {
+		if chosen != nil && (receivesAllReports(status) || len(sockets) == 1) {
 			break
 		}
 		cl := api.Dial(socket)
-		s, n, failed := glance(ctx, cl)
-		if err = failed; err != nil || chosen != nil && !hearsAll(s) {
+		s, n, failed := queryNode(ctx, cl)
+		if err = failed; err != nil || chosen != nil && !receivesAllReports(s) {
 			cl.Close()
 			continue
 		}
@@ -167,10 +172,10 @@ func (w *Watcher) glance(ctx context.Context) (status *node.Status, nodes *node.
 	return nil, nil, err
 }
 
-func hearsAll(s *node.Status) bool { return s.Self.Operator || s.Self.Voter }
+func receivesAllReports(s *node.Status) bool { return s.Self.Operator || s.Self.Voter }
 
-func glance(ctx context.Context, cl *api.Client) (*node.Status, *node.Nodes, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+func queryNode(ctx context.Context, cl *api.Client) (*node.Status, *node.Nodes, error) {
+	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
 	s, err := cl.Status(ctx)
 	if err != nil {
@@ -183,7 +188,7 @@ func glance(ctx context.Context, cl *api.Client) (*node.Status, *node.Nodes, err
 	return s, n, err
 }
 
-// with is m with one more entry; m stays as it is.
+// with returns a copy of m in which key is set to value.
 func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
 	out := make(map[K]V, len(m)+1)
 	maps.Copy(out, m)
@@ -191,15 +196,15 @@ func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
 	return out
 }
 
-// listen takes the events of the node, from those that it remembers on. Where it is another node
-// than before, those since the last that was taken.
-func (w *Watcher) listen(ctx context.Context) error {
+// followEvents streams the node's events, starting with its stored ones. After a change of node, it
+// skips the events that are not newer than the last one received.
+func (w *Watcher) followEvents(ctx context.Context) error {
 	var by string
 	var number uint64
 	var since time.Time
 	newest, began := w.After, time.Now()
-	for pause(ctx, frameEvery/5) {
-		cl, f := w.now()
+	for sleep(ctx, frameEvery/5) {
+		cl, f := w.current()
 		if cl == nil {
 			continue
 		}
@@ -207,17 +212,17 @@ func (w *Watcher) listen(ctx context.Context) error {
 			by, number, since = f.Head.SeenBy, 0, newest
 		}
 		for h, err := range cl.Events(ctx, number) {
-			if err != nil || w.Client() != cl { // frames tell of a node that is lost
+			if err != nil || w.Client() != cl { // the frames report a lost node
 				break
 			}
 			if h.Gap != nil {
-				w.tell(Event{Time: time.Now().UTC(), Kind: KindGap, Mark: Away, Text: "some events of " + by + " are lost"})
+				w.queueEvent(Event{Time: time.Now().UTC(), Kind: KindGap, Mark: Away, Text: "some events of " + by + " are lost"})
 				continue
 			}
 			if number = h.Event.Number; h.Event.Time.After(since) {
 				newest = h.Event.Time
 				if e, ok := EventOf(h.Event, h.Event.Time.Before(began)); ok {
-					w.tell(e)
+					w.queueEvent(e)
 				}
 			}
 		}
@@ -225,14 +230,16 @@ func (w *Watcher) listen(ctx context.Context) error {
 	return nil
 }
 
-func (w *Watcher) tell(e Event) {
+func (w *Watcher) queueEvent(e Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.pending = append(w.pending[max(0, len(w.pending)-maxPending+1):], e)
 }
 
-// EventOf is a node's event for the time line. It is left out if frames show the same, unless it
-// is early: from before the first of them. Those of rollouts always count: a step may be shorter than a frame.
+// EventOf converts a node event to a timeline event, and reports whether to show it. Events that
+// can be derived from frames are omitted, unless early indicates that they predate the first frame.
+// Rollout events are always shown, because a rollout step can be shorter than the interval between
+// frames.
 func EventOf(e *node.Event, early bool) (Event, bool) {
 	out := Event{Time: e.Time.UTC().Truncate(time.Millisecond), Kind: e.Kind, Member: e.Member, Text: e.Text}
 	if e.Kind == "order" && e.Status != "" {

@@ -12,49 +12,51 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// A pace is how much a swarm's links are asked to carry for a watcher; an answer has about a kilobyte.
-type pace struct {
-	// between any two questions to members, and between two to one that is busy. Others are
-	// asked restShare as often, and while no rollout is open all of them idleShare as often.
+// pollIntervals limits the network load of a watcher. Each response is about one kilobyte.
+type pollIntervals struct {
+	// any is the minimum interval between any two member queries, and busy is the interval for one
+	// busy member. The interval for other members is restFactor times as long, or idleFactor times
+	// while no rollout is open.
 	any, busy time.Duration
-	// explain is between two rounds of questions to the deciding robots.
+	// explain is the interval between rounds of queries to the voters.
 	explain time.Duration
 }
 
 const (
-	restShare, idleShare = 3, 15
-	// maxAsking bounds the members whose answers are waited for at a time.
-	maxAsking = 4
+	restFactor, idleFactor = 3, 15
+	// maxInFlight limits the concurrent member queries.
+	maxInFlight = 4
 )
 
-func paceOf(profile string) pace {
+func intervalsFor(profile string) pollIntervals {
 	switch profile {
 	case "local":
-		return pace{50 * time.Millisecond, 500 * time.Millisecond, time.Second}
+		return pollIntervals{50 * time.Millisecond, 500 * time.Millisecond, time.Second}
 	case "lan":
-		return pace{100 * time.Millisecond, 2 * time.Second, 2 * time.Second}
+		return pollIntervals{100 * time.Millisecond, 2 * time.Second, 2 * time.Second}
 	case "mesh":
-		return pace{time.Second, 10 * time.Second, 10 * time.Second}
+		return pollIntervals{time.Second, 10 * time.Second, 10 * time.Second}
 	}
-	return pace{5 * time.Second, time.Minute, 30 * time.Second}
+	return pollIntervals{5 * time.Second, time.Minute, 30 * time.Second}
 }
 
-func (w *Watcher) pace() pace {
+func (w *Watcher) intervals() pollIntervals {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return paceOf(w.profile)
+	return intervalsFor(w.profile)
 }
 
 func (f *Frame) open() bool {
 	return slices.ContainsFunc(f.Head.Rollouts, func(r Rollout) bool { return !r.Final })
 }
 
-// explain asks for what takes longer than a frame: when a rollout has moved, and now and then.
+// explain runs the queries that are too slow for every frame. It does so periodically and whenever
+// a rollout changes.
 func (w *Watcher) explain(ctx context.Context) error {
 	var last time.Time
 	var explained []string
-	for pause(ctx, frameEvery/5) {
-		cl, f := w.now()
+	for sleep(ctx, frameEvery/5) {
+		cl, f := w.current()
 		if cl == nil {
 			continue
 		}
@@ -63,9 +65,9 @@ func (w *Watcher) explain(ctx context.Context) error {
 			texts = append(texts, r.Text)
 		}
 		texts = append(texts, f.Head.SeenBy, f.Head.FreezeReason)
-		every := w.pace().explain
+		every := w.intervals().explain
 		if !f.open() {
-			every *= restShare
+			every *= restFactor
 		}
 		if time.Since(last) >= every || !slices.Equal(texts, explained) {
 			last, explained = time.Now(), texts
@@ -75,10 +77,11 @@ func (w *Watcher) explain(ctx context.Context) error {
 	return nil
 }
 
-// explainOnce keeps what is answered. What is not is left out of the frames, which are whole without,
-// but for a course: that of a rollout hardly changes.
+// explainOnce runs the slow queries once and stores the responses. Frames are valid without them.
+// After a failure, the explanation is cleared, but a rollout's stages are kept because they rarely
+// change.
 func (w *Watcher) explainOnce(ctx context.Context, cl *api.Client, f *Frame) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, remoteTimeout)
 	defer cancel()
 	keep := func(change func(l *Look)) {
 		w.mu.Lock()
@@ -108,19 +111,19 @@ func (w *Watcher) explainOnce(ctx context.Context, cl *api.Client, f *Frame) {
 	keep(func(l *Look) { l.Explain = x })
 }
 
-// poll asks the member that is most overdue, again and again.
+// poll repeatedly queries the most overdue member.
 func (w *Watcher) poll(ctx context.Context) error {
-	var asking sync.WaitGroup
-	defer asking.Wait()
-	slots := make(chan struct{}, maxAsking)
-	asked := map[string]question{}
-	for wait := frameEvery; pause(ctx, wait); {
-		cl, f := w.now()
+	var queries sync.WaitGroup
+	defer queries.Wait()
+	slots := make(chan struct{}, maxInFlight)
+	queried := map[string]lastQuery{}
+	for wait := frameEvery; sleep(ctx, wait); {
+		cl, f := w.current()
 		if wait = frameEvery; cl == nil {
 			continue
 		}
-		p := w.pace()
-		m := overdue(f, asked, p, time.Now())
+		p := w.intervals()
+		m := overdue(f, queried, p, time.Now())
 		if wait = p.any; m == nil {
 			continue
 		}
@@ -129,8 +132,8 @@ func (w *Watcher) poll(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		asked[m.Name] = question{time.Now(), m.Text}
-		asking.Go(func() {
+		queried[m.Name] = lastQuery{time.Now(), m.Text}
+		queries.Go(func() {
 			defer func() { <-slots }()
 			w.Ask(ctx, m.Name)
 		})
@@ -138,27 +141,27 @@ func (w *Watcher) poll(ctx context.Context) error {
 	return nil
 }
 
-// A question is when a member was last asked, and how it stood then.
-type question struct {
+// A lastQuery records when a member was last queried, and its status text at that time.
+type lastQuery struct {
 	at   time.Time
 	text string
 }
 
-// overdue is the member whose turn it is, or nil.
-func overdue(f *Frame, asked map[string]question, p pace, now time.Time) (next *Member) {
+// overdue returns the most overdue member, or nil if none is due.
+func overdue(f *Frame, queried map[string]lastQuery, p pollIntervals, now time.Time) (next *Member) {
 	most, open := 1.0, f.open()
 	for _, m := range f.Members {
-		q, every := asked[m.Name], p.busy
+		q, every := queried[m.Name], p.busy
 		switch {
 		case m.Mark == Away:
 			continue
 		case m.Unsaid != "":
-			every *= idleShare
+			every *= idleFactor
 		case m.Mark == Busy || q.text != m.Text:
 		case open:
-			every *= restShare
+			every *= restFactor
 		default:
-			every *= idleShare
+			every *= idleFactor
 		}
 		if late := float64(now.Sub(q.at)) / float64(every); late > most {
 			most, next = late, m
@@ -167,19 +170,20 @@ func overdue(f *Frame, asked map[string]question, p pace, now time.Time) (next *
 	return next
 }
 
-// Ask asks a member for its own view now. The frames that follow have it, or why there is none.
+// Ask immediately queries a member for its own view. Later frames contain the response or the
+// error.
 func (w *Watcher) Ask(ctx context.Context, name string) {
-	cl, f := w.now()
-	if cl == nil || f.Member(name) == nil { // answers are kept by name, and a page may ask for any
+	cl, f := w.current()
+	if cl == nil || f.Member(name) == nil { // responses are stored by name, and a page may send any name
 		return
 	}
-	within, cancel := context.WithTimeout(ctx, askTime)
+	within, cancel := context.WithTimeout(ctx, remoteTimeout)
 	defer cancel()
 	own, err := cl.Own(within, member.ID(name))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case ctx.Err() != nil || w.client != cl: // that was not the member's fault
+	case ctx.Err() != nil || w.client != cl: // not the member's fault
 	case err != nil:
 		w.look.Unsaid = with(w.look.Unsaid, name, api.ProblemOf(err).Reason)
 	default:
