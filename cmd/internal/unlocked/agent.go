@@ -18,37 +18,37 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// lookEvery is how often a holder that nobody asks looks at the clock and at its socket.
-const lookEvery = time.Second
+// checkInterval is how often an idle key agent checks its expiry time and its socket.
+const checkInterval = time.Second
 
-// A holder has the keys. One goroutine owns it.
-type holder struct {
-	secret []byte         // as handOver has it
-	public []envelope.Key // of each seed in it
-	folder string         // of the key files
-	path   string         // of the socket
+// An agent holds the unlocked keys. It is used by one goroutine.
+type agent struct {
+	secret []byte         // in the format of encodeKeys
+	public []envelope.Key // the public key of each seed in secret
+	folder string         // the directory of the key files
+	path   string         // the socket's path
 	socket fs.FileInfo
-	// now reads the wall clock, which goes on while a laptop sleeps. latest is by the clock
-	// that nobody can set back.
+	// now reads the wall clock, which advances while a laptop sleeps. latest is the expiry time on
+	// the monotonic clock, which cannot be set back.
 	now    func() time.Time
 	latest time.Time
 }
 
-// Hold is the life of the holder: it reads keys from in, says on out that it is ready, and answers
-// until the time is over, it is locked, ctx ends, or its socket or the folder of keys is gone.
-// From its call on the process leaves no core dump, and cannot be traced by its user.
+// Hold runs the key agent. It reads keys from in, signals readiness on out, and serves requests. It
+// returns when the keys expire or are locked, when ctx ends, or when its socket or the key
+// directory disappears. It also disables core dumps and ptrace for the rest of the process's life.
 func Hold(ctx context.Context, folder string, in io.Reader, out io.Writer) error {
-	if err := errors.Join(unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{}), untraceable()); err != nil {
+	if err := errors.Join(unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{}), disableTracing()); err != nil {
 		return fmt.Errorf("keep the keys out of dumps: %w", err)
 	}
 	return hold(ctx, folder, in, out, time.Now)
 }
 
 func hold(ctx context.Context, folder string, in io.Reader, out io.Writer, now func() time.Time) error {
-	h := &holder{folder: folder, now: now, secret: make([]byte, timeBytes+maxKeys*ed25519.SeedSize+1)}
-	_ = unix.Mlock(h.secret) // out of swap, where the user's limits allow it
+	h := &agent{folder: folder, now: now, secret: make([]byte, timeBytes+maxKeys*ed25519.SeedSize+1)}
+	_ = unix.Mlock(h.secret) // keep out of swap, if the resource limits allow it
 	defer clear(h.secret)
-	n, _ := io.ReadFull(in, h.secret) // it ends early: the length is judged
+	n, _ := io.ReadFull(in, h.secret) // a short read is expected; the length is checked below
 	if n <= timeBytes || (n-timeBytes)%ed25519.SeedSize != 0 {
 		return errors.New("no keys were handed over: this is run by starling key unlock")
 	}
@@ -70,16 +70,16 @@ func hold(ctx context.Context, folder string, in io.Reader, out io.Writer, now f
 	if ctx.Err() != nil {
 		err = nil
 	}
-	if h.reachable() {
-		if gone := os.Remove(h.path); !errors.Is(gone, fs.ErrNotExist) { // who locks removes it too
+	if h.ownsSocket() {
+		if gone := os.Remove(h.path); !errors.Is(gone, fs.ErrNotExist) { // Lock may have removed it already
 			err = errors.Join(err, gone)
 		}
 	}
 	return err
 }
 
-// listen puts a socket in the place of whatever is there, in one step.
-func (h *holder) listen() (l *net.UnixListener, err error) {
+// listen creates the socket, atomically replacing any existing one.
+func (h *agent) listen() (l *net.UnixListener, err error) {
 	if h.path, err = socketOf(h.folder); err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (h *holder) listen() (l *net.UnixListener, err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err
 	}
-	if err := private(dir); err != nil {
+	if err := checkPrivate(dir); err != nil {
 		return nil, err
 	}
 	own := h.path + "." + strconv.Itoa(os.Getpid())
@@ -104,21 +104,22 @@ func (h *holder) listen() (l *net.UnixListener, err error) {
 	return l, nil
 }
 
-// reachable reports whether the socket is still this holder's.
-func (h *holder) reachable() bool {
+// ownsSocket reports whether the socket path still refers to this agent's socket.
+func (h *agent) ownsSocket() bool {
 	info, err := os.Lstat(h.path)
 	return err == nil && os.SameFile(info, h.socket)
 }
 
-// over reports whether the keys are to be forgotten: also when nobody could lock them any more.
-func (h *holder) over() bool {
+// expired reports whether the keys must be erased. This includes the case that Lock could no longer
+// reach the agent.
+func (h *agent) expired() bool {
 	_, moved := os.Stat(h.folder)
-	return !h.now().Before(timeOf(h.secret)) || time.Now().After(h.latest) || moved != nil || !h.reachable()
+	return !h.now().Before(timeOf(h.secret)) || time.Now().After(h.latest) || moved != nil || !h.ownsSocket()
 }
 
-func (h *holder) serve(l *net.UnixListener) error {
-	for !h.over() {
-		if err := l.SetDeadline(time.Now().Add(lookEvery)); err != nil {
+func (h *agent) serve(l *net.UnixListener) error {
+	for !h.expired() {
+		if err := l.SetDeadline(time.Now().Add(checkInterval)); err != nil {
 			return err
 		}
 		conn, err := l.AcceptUnix()
@@ -128,21 +129,21 @@ func (h *holder) serve(l *net.UnixListener) error {
 		if err != nil {
 			return err
 		}
-		if locked := h.answer(conn); locked {
+		if locked := h.handle(conn); locked {
 			break
 		}
 	}
 	return nil
 }
 
-// answer serves one request. Who asks amiss, or leaves early, gets nothing and harms nothing.
-func (h *holder) answer(conn *net.UnixConn) (locked bool) {
+// handle serves one request. An invalid or aborted request gets no response and has no effect.
+func (h *agent) handle(conn *net.UnixConn) (locked bool) {
 	defer conn.Close()
 	var request [1 + len(envelope.Key{})]byte
-	if sameUser(conn) != nil || conn.SetDeadline(time.Now().Add(patience/2)) != nil {
+	if checkSameUser(conn) != nil || conn.SetDeadline(time.Now().Add(requestTimeout/2)) != nil {
 		return false
 	}
-	if _, err := io.ReadFull(conn, request[:]); err != nil || h.over() {
+	if _, err := io.ReadFull(conn, request[:]); err != nil || h.expired() {
 		return false
 	}
 	var answer net.Buffers
@@ -151,16 +152,16 @@ func (h *holder) answer(conn *net.UnixConn) (locked bool) {
 			continue
 		}
 		switch request[0] {
-		case askUntil:
+		case opUntil:
 			answer = net.Buffers{h.secret[:timeBytes]}
-		case askKey:
+		case opKey:
 			answer = net.Buffers{h.secret[:timeBytes], h.secret[timeBytes+i*ed25519.SeedSize:][:ed25519.SeedSize]}
 		}
 	}
-	if locked = request[0] == askLock; locked {
+	if locked = request[0] == opLock; locked {
 		clear(h.secret)
-		answer = net.Buffers{{askLock}}
+		answer = net.Buffers{{opLock}}
 	}
-	_, _ = answer.WriteTo(conn) // who has left asks for the passphrase
+	_, _ = answer.WriteTo(conn) // on failure, the client prompts for the passphrase
 	return locked
 }

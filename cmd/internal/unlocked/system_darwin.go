@@ -2,11 +2,12 @@ package unlocked
 
 import "golang.org/x/sys/unix"
 
-// untraceable keeps debuggers out of this process: PT_DENY_ATTACH in ptrace(2).
-func untraceable() error { return unix.PtraceDenyAttach() }
+// disableTracing prevents debuggers from attaching to this process; see PT_DENY_ATTACH in
+// ptrace(2).
+func disableTracing() error { return unix.PtraceDenyAttach() }
 
-// peer is the user at the other end of a socket.
-func peer(fd int) (int, error) {
+// peerUID returns the user ID at the other end of a socket.
+func peerUID(fd int) (int, error) {
 	cred, err := unix.GetsockoptXucred(fd, unix.SOL_LOCAL, unix.LOCAL_PEERCRED)
 	if err != nil {
 		return 0, err

@@ -4,8 +4,9 @@ package unlocked
 
 import "os"
 
-// untraceable has no means here.
-func untraceable() error { return nil }
+// disableTracing does nothing on this platform.
+func disableTracing() error { return nil }
 
-// peer cannot ask here: the mode of the socket's folder alone keeps others out.
-func peer(int) (int, error) { return os.Geteuid(), nil }
+// peerUID returns the current user, because this platform has no peer credentials. Only the mode of
+// the socket's directory excludes other users.
+func peerUID(int) (int, error) { return os.Geteuid(), nil }

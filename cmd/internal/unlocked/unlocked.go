@@ -1,12 +1,14 @@
-// Package unlocked keeps opened keys for a while in a process of their own, as ssh-agent does, so
-// that commands need no passphrase.
+// Package unlocked is a key agent like ssh-agent. It keeps decrypted keys in a separate process for
+// a limited time, so that commands need no passphrase.
 //
-// [Start] runs the holder, which calls [Hold]; [Key], [Until] and [Lock] talk to it. There is one
-// for each folder of keys. Its socket is in a folder that only this user can enter, and both ends
-// ask the kernel who the other is. Whoever runs as this user can have the keys while they are held.
+// [Start] launches the agent process, which calls [Hold]. [Key], [Until] and [Lock] send requests
+// to it. There is one agent for each key directory. Its socket is in a directory that only the user
+// can access, and both ends check the peer's credentials. Any process of the same user can read the
+// keys while they are held.
 //
-// A request is one letter and a public key. The answer is empty if that key is not held, else the
-// end of the time (Unix seconds, 8 bytes, big end first) and, if it was asked for, the key's seed.
+// A request is a one-byte command followed by a public key. The response is empty if the agent does
+// not hold that key. Otherwise it is the expiry time, as big-endian Unix seconds in 8 bytes,
+// followed by the key's seed if that was requested.
 package unlocked
 
 import (
@@ -31,24 +33,26 @@ import (
 )
 
 const (
-	// MaxTime bounds how long keys are held: a working day and its night.
+	// MaxTime limits how long keys are held.
 	MaxTime = 24 * time.Hour
-	// maxKeys bounds the keys of one holder.
+	// maxKeys limits the keys in one agent.
 	maxKeys = 8
-	// patience is how long either end waits for the other. A holder that is stopped costs a command so much.
-	patience = 2 * time.Second
+	// requestTimeout is how long either end waits for the other. A suspended agent delays a command
+	// by this much.
+	requestTimeout = 2 * time.Second
 
-	askKey, askUntil, askLock = 'k', 'u', 'l'
-	timeBytes                 = 8
-	ready                     = "ready"
+	opKey, opUntil, opLock = 'k', 'u', 'l'
+	timeBytes              = 8
+	ready                  = "ready"
 )
 
-// sockets is where the user's folder of sockets is. No variable of the environment moves it:
-// a shell in which it was set otherwise would lock nothing. Its path is short, and it takes
-// sockets, which that of the keys need not.
+// sockets is the parent of the user's socket directory. It ignores environment variables, because a
+// shell with different values would fail to lock the agent. The key directory is not used, because
+// its path may be too long or its file system may not support sockets.
 var sockets = "/tmp"
 
-// socketOf is the socket of the holder for a folder of keys, by whatever path that is named.
+// socketOf returns the agent's socket path for a key directory. All paths to that directory give
+// the same result.
 func socketOf(keys string) (string, error) {
 	real, err := filepath.Abs(keys)
 	if err == nil {
@@ -61,8 +65,8 @@ func socketOf(keys string) (string, error) {
 	return filepath.Join(sockets, fmt.Sprintf("starling-%d", os.Geteuid()), fmt.Sprintf("%x.sock", sum[:12])), nil
 }
 
-// private says why a folder is not this user's alone.
-func private(dir string) error {
+// checkPrivate returns an error unless dir is a directory that only this user can access.
+func checkPrivate(dir string) error {
 	info, err := os.Lstat(dir)
 	if err != nil {
 		return err
@@ -73,9 +77,9 @@ func private(dir string) error {
 	return nil
 }
 
-// Start runs holder, a command that calls Hold for the same folder with its standard input and
-// output, apart from this process and its terminal. It returns when the keys can be asked for. An
-// earlier holder ends.
+// Start stops any previous agent and runs holder in a new session, detached from this process and
+// its terminal. holder must call Hold for the same folder with its standard input and output. Start
+// returns when the agent is ready for requests.
 func Start(ctx context.Context, holder *exec.Cmd, folder string, until time.Time, keys ...ed25519.PrivateKey) error {
 	if _, err := Lock(folder); err != nil {
 		return err
@@ -85,15 +89,15 @@ func Start(ctx context.Context, holder *exec.Cmd, folder string, until time.Time
 		return err
 	}
 	defer answer.Close()
-	holder.Stdin, holder.Stdout, holder.Stderr = bytes.NewReader(handOver(until, keys)), out, out
-	holder.Dir, holder.Env = "/", []string{} // it keeps no stick busy, and no passphrase in its environment
+	holder.Stdin, holder.Stdout, holder.Stderr = bytes.NewReader(encodeKeys(until, keys)), out, out
+	holder.Dir, holder.Env = "/", []string{} // keep no removable drive busy, and inherit no passphrase
 	holder.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := errors.Join(holder.Start(), out.Close()); err != nil {
 		return err
 	}
-	giveUp := context.AfterFunc(ctx, func() { _ = holder.Process.Kill() }) // it may have ended by itself
+	giveUp := context.AfterFunc(ctx, func() { _ = holder.Process.Kill() }) // it may have exited already
 	word := make([]byte, len(ready))
-	n, _ := io.ReadFull(answer, word) // what is missing shows below
+	n, _ := io.ReadFull(answer, word) // a short read is handled below
 	if string(word) == ready && giveUp() {
 		return holder.Process.Release()
 	}
@@ -105,8 +109,8 @@ func Start(ctx context.Context, holder *exec.Cmd, folder string, until time.Time
 	return fmt.Errorf("%s (%w)", strings.TrimPrefix(strings.TrimSpace(string(word[:n])+string(rest)), "error: "), err)
 }
 
-// handOver is what Hold reads: the end of the time, and the seeds.
-func handOver(until time.Time, keys []ed25519.PrivateKey) []byte {
+// encodeKeys returns the input of Hold: the expiry time followed by the seeds.
+func encodeKeys(until time.Time, keys []ed25519.PrivateKey) []byte {
 	out := binary.BigEndian.AppendUint64(nil, uint64(until.Unix()))
 	for _, k := range keys {
 		out = append(out, k.Seed()...)
@@ -116,10 +120,10 @@ func handOver(until time.Time, keys []ed25519.PrivateKey) []byte {
 
 func timeOf(b []byte) time.Time { return time.Unix(int64(binary.BigEndian.Uint64(b)), 0) }
 
-// Key is the private half of public, if a holder has it. Whatever is wrong with the holder, the
-// answer is no: then the passphrase opens the file.
+// Key returns the private key for public if an agent holds it. It reports false on any error, and
+// the caller then falls back to the passphrase.
 func Key(folder string, public envelope.Key) (ed25519.PrivateKey, bool) {
-	answer, err := call(folder, askKey, public)
+	answer, err := call(folder, opKey, public)
 	if err != nil || len(answer) != timeBytes+ed25519.SeedSize {
 		return nil, false
 	}
@@ -129,24 +133,25 @@ func Key(folder string, public envelope.Key) (ed25519.PrivateKey, bool) {
 	return nil, false
 }
 
-// Until is when a holder forgets the private half of public, if one has it.
+// Until returns when the agent will erase the private key for public, and reports whether an agent
+// holds it.
 func Until(folder string, public envelope.Key) (time.Time, bool) {
-	answer, err := call(folder, askUntil, public)
+	answer, err := call(folder, opUntil, public)
 	if err != nil || len(answer) != timeBytes {
 		return time.Time{}, false
 	}
 	return timeOf(answer), true
 }
 
-// Lock ends the holder, and reports whether there was one. One that does not answer loses its
-// socket: nobody reaches it any more, and it ends when it notices.
+// Lock stops the agent and reports whether one was running. It also removes the socket, so an
+// unresponsive agent becomes unreachable and exits when it notices.
 func Lock(folder string) (held bool, err error) {
 	path, err := socketOf(folder)
 	if err == nil {
-		err = private(filepath.Dir(path))
+		err = checkPrivate(filepath.Dir(path))
 	}
 	if err == nil {
-		answer, unanswered := call(folder, askLock, envelope.Key{})
+		answer, unanswered := call(folder, opLock, envelope.Key{})
 		held = len(answer) > 0 || errors.Is(unanswered, os.ErrDeadlineExceeded)
 		err = os.Remove(path)
 	}
@@ -161,7 +166,7 @@ func call(folder string, what byte, public envelope.Key) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := private(filepath.Dir(path)); err != nil {
+	if err := checkPrivate(filepath.Dir(path)); err != nil {
 		return nil, err
 	}
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: path})
@@ -169,7 +174,7 @@ func call(folder string, what byte, public envelope.Key) ([]byte, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	if err := errors.Join(sameUser(conn), conn.SetDeadline(time.Now().Add(patience))); err != nil {
+	if err := errors.Join(checkSameUser(conn), conn.SetDeadline(time.Now().Add(requestTimeout))); err != nil {
 		return nil, err
 	}
 	if _, err := conn.Write(append([]byte{what}, public[:]...)); err != nil {
@@ -178,14 +183,14 @@ func call(folder string, what byte, public envelope.Key) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(conn, timeBytes+ed25519.SeedSize))
 }
 
-// sameUser says why the other end is not known to be this user.
-func sameUser(conn *net.UnixConn) error {
+// checkSameUser returns an error unless the peer of conn runs as this user.
+func checkSameUser(conn *net.UnixConn) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return err
 	}
 	var uid int
-	if failed := raw.Control(func(fd uintptr) { uid, err = peer(int(fd)) }); failed != nil || err != nil {
+	if failed := raw.Control(func(fd uintptr) { uid, err = peerUID(int(fd)) }); failed != nil || err != nil {
 		return errors.Join(failed, err)
 	}
 	if uid != os.Geteuid() {

@@ -22,7 +22,8 @@ var (
 	public = envelope.KeyOf(key)
 )
 
-// newFolder is one of keys, with a path that is too long for a socket, and a place for sockets.
+// newFolder returns a key directory whose path is too long for a socket, and the path of its
+// agent's socket.
 func newFolder(t *testing.T) (folder, socket string) {
 	short, err := os.MkdirTemp("/tmp", "s")
 	require.NoError(t, err)
@@ -36,13 +37,13 @@ func newFolder(t *testing.T) (folder, socket string) {
 	return folder, socket
 }
 
-// holding holds key for an hour by a wall clock that is ahead by so much.
+// holding runs an agent that holds key for an hour, with a wall clock that is offset by ahead.
 func holding(t *testing.T, folder string, ahead *atomic.Int64) (ended <-chan error) {
 	r, w := io.Pipe()
 	done := make(chan error, 1)
 	go func() {
 		defer w.Close()
-		done <- hold(t.Context(), folder, bytes.NewReader(handOver(time.Now().Add(time.Hour), []ed25519.PrivateKey{key})), w,
+		done <- hold(t.Context(), folder, bytes.NewReader(encodeKeys(time.Now().Add(time.Hour), []ed25519.PrivateKey{key})), w,
 			func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) })
 	}()
 	_, err := io.ReadFull(r, make([]byte, len(ready)))
@@ -112,6 +113,6 @@ func TestAFolderThatOthersMayEnterIsNotUsed(t *testing.T) {
 	folder, socket := newFolder(t)
 	require.NoError(t, os.Mkdir(filepath.Dir(socket), 0o700))
 	require.NoError(t, os.Chmod(filepath.Dir(socket), 0o755))
-	err := hold(t.Context(), folder, bytes.NewReader(handOver(time.Now(), []ed25519.PrivateKey{key})), io.Discard, time.Now)
+	err := hold(t.Context(), folder, bytes.NewReader(encodeKeys(time.Now(), []ed25519.PrivateKey{key})), io.Discard, time.Now)
 	require.ErrorContains(t, err, "not a folder of this user alone")
 }
