@@ -1,6 +1,6 @@
-// Package archives lets package bundle read archives as people have them: zip files, and all
-// compressions that tar knows and that have a library in Go. It is imported for this effect, by
-// programs that build releases. Robots build none, and their daemon is small.
+// Package archives registers additional input formats with package bundle: zip files, and the tar
+// compressions that have a Go library. Programs that build releases import it for this side effect.
+// The robot daemon builds no releases and omits it to stay small.
 package archives
 
 import (
@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 )
 
-// xzDictionary bounds what an xz file may ask for: xz -9 takes 64 MiB, larger ones are made by
-// hand.
+// xzDictionary limits the dictionary size of an xz file. xz -9 uses 64 MiB, and larger sizes need
+// custom options.
 const xzDictionary = 1 << 30
 
 func init() {

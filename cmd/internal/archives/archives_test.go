@@ -46,7 +46,7 @@ func writeFile(t *testing.T, name string, data []byte) string {
 	return p
 }
 
-// imageOf is what a release of path would bring to a robot.
+// imageOf builds a release from path and returns the digest and the entries of its image.
 func imageOf(t *testing.T, path string) (manifest.Digest, []manifest.Entry, error) {
 	out := filepath.Join(t.TempDir(), "x.star")
 	s := bundle.Spec{Component: "nav", Version: "1", Counter: 1, Variants: []bundle.VariantSpec{{Name: "all", Path: path}}}
@@ -63,7 +63,7 @@ func imageOf(t *testing.T, path string) (manifest.Digest, []manifest.Entry, erro
 	return m.Digest(), m.Entries, nil
 }
 
-// tree is a directory that can be packed.
+// tree creates a directory to pack.
 func tree(t *testing.T) string {
 	dir := t.TempDir()
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "bin"), 0o755))
@@ -73,7 +73,8 @@ func tree(t *testing.T) string {
 	return dir
 }
 
-// TestPackedByOthers holds archives that other programs wrote against the tree that they packed.
+// TestPackedByOthers compares archives written by other programs with the directory that they
+// packed.
 func TestPackedByOthers(t *testing.T) {
 	dir := tree(t)
 	want, _, err := imageOf(t, dir)
@@ -99,7 +100,7 @@ func TestPackedByOthers(t *testing.T) {
 			require.Error(t, err, "cut off")
 		})
 	}
-	t.Run("a.tlz", func(t *testing.T) { // lzip is on few machines
+	t.Run("a.tlz", func(t *testing.T) { // lzip is rarely installed
 		data, err := os.ReadFile(plain)
 		require.NoError(t, err)
 		var b bytes.Buffer
@@ -133,7 +134,7 @@ func TestZip(t *testing.T) {
 		{Path: "share", Kind: manifest.Dir, Mode: 0o755}, {Path: "share/map.txt", Kind: manifest.File, Mode: 0o644, Bytes: 3},
 	}, got)
 
-	// Older Windows programs part names by backslashes.
+	// Older Windows programs separate path elements with backslashes.
 	_, got, err = imageOf(t, writeFile(t, "w.zip", zipOf(t, zipName{`bin\nav.txt`, "x", 0})))
 	require.NoError(t, err)
 	require.Equal(t, "bin/nav.txt", got[1].Path)
@@ -144,7 +145,7 @@ func TestZip(t *testing.T) {
 	_, _, err = imageOf(t, writeFile(t, "c.zip", []byte("PK\x03\x04 and no more")))
 	require.ErrorContains(t, err, "no whole zip file")
 
-	// Many programs use zip files as they are.
+	// A zip file with another extension, such as a jar, is not unpacked.
 	_, got, err = imageOf(t, writeFile(t, "app.jar", zipOf(t, zipName{"a", "x", 0o644})))
 	require.NoError(t, err)
 	require.Equal(t, "app.jar", got[0].Path)

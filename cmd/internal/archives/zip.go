@@ -14,18 +14,18 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 )
 
-// What package archive/zip has no names for (APPNOTE.TXT §4.4).
+// Constants that package archive/zip does not export (APPNOTE.TXT §4.4).
 const (
 	methodBzip2   = 12
 	methodZstd    = 93
 	flagEncrypted = 1
-	creatorDOS    = 0 // the system that wrote a name, in the upper byte of the version
+	creatorDOS    = 0 // host system, in the upper byte of CreatorVersion
 )
 
-// listZip lists the names in a zip file, with the modes and links that Unix programs note.
+// listZip lists the entries of a zip file, including Unix modes and symbolic links.
 func listZip(r io.ReaderAt, size int64) ([]bundle.PackedFile, error) {
 	z, err := zip.NewReader(r, size)
-	if err != nil && !errors.Is(err, zip.ErrInsecurePath) { // bundle looks at names itself
+	if err != nil && !errors.Is(err, zip.ErrInsecurePath) { // package bundle validates the names
 		return nil, fmt.Errorf("it is no whole zip file: %w; copy or pack it again", err)
 	}
 	z.RegisterDecompressor(methodBzip2, func(r io.Reader) io.ReadCloser { return io.NopCloser(bzip2.NewReader(r)) })
@@ -37,7 +37,7 @@ func listZip(r io.ReaderAt, size int64) ([]bundle.PackedFile, error) {
 		}
 		p := bundle.PackedFile{Name: f.Name, Mode: f.Mode(), Open: func() (io.ReadCloser, error) { return open(f) }}
 		if f.CreatorVersion>>8 == creatorDOS && !strings.Contains(f.Name, "/") {
-			p.Name = strings.ReplaceAll(f.Name, "\\", "/") // as older Windows programs part names
+			p.Name = strings.ReplaceAll(f.Name, "\\", "/") // older Windows programs separate with backslashes
 		}
 		if strings.HasSuffix(p.Name, "/") {
 			p.Mode = fs.ModeDir | 0o755

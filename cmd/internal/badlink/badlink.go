@@ -1,14 +1,13 @@
-// Package badlink gives programs on one machine a bad network between them: packets come late, or
-// not at all. It needs no rights on a system that lets people make namespaces, and nothing of it is
-// seen outside.
+// Package badlink adds delay and packet loss between programs on one machine. It needs no
+// privileges if the system allows user namespaces, and has no effect outside its network namespace.
 //
-// Each member has two addresses. It listens at Here(i), and others reach it at There(i). What goes
-// there leaves by a device whose other end is this program. That writes the packet back with both
-// addresses turned from one kind into the other, as if it had come from outside:
+// Each member has a listen address, 10.99.0.i, and an advertised address, 10.99.1.i. Packets for an
+// advertised address are routed to a TUN device that this program reads. The program converts both
+// addresses to the other kind and writes the packet back, as if it had arrived from outside:
 //
 //	10.99.0.1 → 10.99.1.2    becomes    10.99.1.1 → 10.99.0.2
 //
-// The sum over both addresses stays what it was, and with it every checksum.
+// The sum of both addresses is unchanged, so all checksums remain valid.
 package badlink
 
 import (
@@ -16,29 +15,30 @@ import (
 	"time"
 )
 
-// A Link is what happens to each packet.
+// A Link describes the impairments that apply to each packet.
 type Link struct {
-	Delay time.Duration // one way
-	Loss  float64       // share of the packets, 0 to 1
+	Delay time.Duration // one-way
+	Loss  float64       // fraction of packets, from 0 to 1
 }
 
-// MaxMembers is how many members there may be.
+// MaxMembers is the maximum number of members.
 const MaxMembers = 250
 
-// Here is where member i, 1 to MaxMembers, listens.
+// Here returns the listen address of member i, for i from 1 to MaxMembers.
 func Here(i int) string { return fmt.Sprintf("10.99.0.%d", i) }
 
-// There is where others reach it.
+// There returns the address at which other members reach member i.
 func There(i int) string { return fmt.Sprintf("10.99.1.%d", i) }
 
 const (
 	ipv4Header = 20
-	// source and target are where the third bytes of the addresses stand in an IPv4 header.
+	// source and target are the offsets of the third byte of each address in an IPv4 header.
 	source, target = 14, 18
 )
 
-// turn makes of a packet that goes to one that comes. It returns false for others.
-func turn(p []byte) bool {
+// reflectPacket rewrites an outgoing packet as an incoming one. It reports false for any other
+// packet.
+func reflectPacket(p []byte) bool {
 	if len(p) < ipv4Header || p[0]>>4 != 4 || p[source] != 0 || p[target] != 1 {
 		return false
 	}

@@ -14,12 +14,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mark tells a program with a network of its own which one it was started from: a variable that was
-// left in some environment must not have Open change the machine's own network.
-const mark = "STARLING_BADLINK"
+// parentNetnsEnv names the environment variable that holds the parent's network namespace. It is
+// not a plain flag, so that a stale value cannot make Open modify the host's network.
+const parentNetnsEnv = "STARLING_BADLINK"
 
-// network names the one that this process is in, as "net:[4026531840]".
-func network() string {
+// currentNetns returns the process's network namespace, such as "net:[4026531840]".
+func currentNetns() string {
 	name, err := os.Readlink("/proc/self/ns/net")
 	if err != nil {
 		return ""
@@ -27,13 +27,13 @@ func network() string {
 	return name
 }
 
-// Inside reports whether this process has a network of its own, which Enter has made.
+// Inside reports whether this process runs in a network namespace created by Enter.
 func Inside() bool {
-	from, now := os.Getenv(mark), network()
+	from, now := os.Getenv(parentNetnsEnv), currentNetns()
 	return strings.HasPrefix(from, "net:") && now != "" && now != from
 }
 
-// Enter runs this program once more, with the same arguments, in a network of its own, and returns
+// Enter re-executes this program with the same arguments in a new network namespace, and returns
 // its exit code.
 func Enter(ctx context.Context) (int, error) {
 	self, err := os.Executable()
@@ -42,8 +42,8 @@ func Enter(ctx context.Context) (int, error) {
 	}
 	cmd := exec.CommandContext(ctx, self, os.Args[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.Env = append(os.Environ(), mark+"="+network())
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it cleans up
+	cmd.Env = append(os.Environ(), parentNetnsEnv+"="+currentNetns())
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets the child clean up
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 	if os.Geteuid() != 0 {
 		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
@@ -61,8 +61,8 @@ func Enter(ctx context.Context) (int, error) {
 	return 0, nil
 }
 
-// Open gives members 1 to n their addresses, and links of a kind between them until ctx ends. It works
-// Inside only.
+// Open assigns addresses to the given number of members and connects them with the link l until ctx
+// ends. It fails outside a namespace created by Enter.
 func Open(ctx context.Context, members int, l Link) error {
 	if !Inside() || members > MaxMembers {
 		return fmt.Errorf("bad links for %d members: not inside, or more than %d", members, MaxMembers)
@@ -79,7 +79,7 @@ func Open(ctx context.Context, members int, l Link) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("make a device: %w", err), unix.Close(fd))
 	}
-	air := os.NewFile(uintptr(fd), "air")
+	tun := os.NewFile(uintptr(fd), "air")
 	var commands strings.Builder
 	commands.WriteString("link set lo up\nlink set air up\n")
 	for i := 1; i <= members; i++ {
@@ -89,24 +89,24 @@ func Open(ctx context.Context, members int, l Link) error {
 	ip := exec.CommandContext(ctx, "ip", "-batch", "-")
 	ip.Stdin = strings.NewReader(commands.String())
 	if out, err := ip.CombinedOutput(); err != nil {
-		return errors.Join(fmt.Errorf("ip: %w: %s", err, out), air.Close())
+		return errors.Join(fmt.Errorf("ip: %w: %s", err, out), tun.Close())
 	}
-	context.AfterFunc(ctx, func() { _ = air.Close() }) // ends carry
-	go carry(air, l)
+	context.AfterFunc(ctx, func() { _ = tun.Close() }) // stops forward
+	go forward(tun, l)
 	return nil
 }
 
-// carry passes packets on until air is closed.
-func carry(air *os.File, l Link) {
+// forward forwards packets until the device is closed.
+func forward(tun *os.File, l Link) {
 	for {
 		p := make([]byte, 1<<16)
-		n, err := air.Read(p)
+		n, err := tun.Read(p)
 		if err != nil {
 			return
 		}
-		if p = p[:n]; !turn(p) || rand.Float64() < l.Loss {
+		if p = p[:n]; !reflectPacket(p) || rand.Float64() < l.Loss {
 			continue
 		}
-		time.AfterFunc(l.Delay, func() { _, _ = air.Write(p) }) // a packet that is not taken is lost, as on any link
+		time.AfterFunc(l.Delay, func() { _, _ = tun.Write(p) }) // a failed write counts as packet loss
 	}
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Members talk over links that are late and lose packets: TCP brings everything, UDP what is left.
+// Over links with delay and loss, TCP delivers all data and UDP a part of it.
 func TestLink(t *testing.T) {
 	if !Inside() {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestLink$", "-test.v")
-		cmd.Env = append(os.Environ(), mark+"="+network())
+		cmd.Env = append(os.Environ(), parentNetnsEnv+"="+currentNetns())
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 		if os.Geteuid() != 0 {
 			t.Skip("only root can be sure to get a network namespace")
@@ -29,11 +29,11 @@ func TestLink(t *testing.T) {
 		require.NoError(t, err, string(out))
 		return
 	}
-	for _, from := range []string{"", "1", network()} {
-		t.Setenv(mark, from)
+	for _, from := range []string{"", "1", currentNetns()} {
+		t.Setenv(parentNetnsEnv, from)
 		require.False(t, Inside(), "the network that somebody is in already is the machine's: %q", from)
 	}
-	t.Setenv(mark, "net:[1]")
+	t.Setenv(parentNetnsEnv, "net:[1]")
 	const delay = 30 * time.Millisecond
 	require.NoError(t, Open(t.Context(), 3, Link{Delay: delay, Loss: 0.2}))
 

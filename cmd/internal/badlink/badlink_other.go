@@ -7,13 +7,13 @@ import (
 	"errors"
 )
 
-// Inside reports whether this process has a network of its own.
+// Inside always reports false, because network namespaces require Linux.
 func Inside() bool { return false }
 
-// Enter is for Linux.
+// Enter returns an error, because network namespaces require Linux.
 func Enter(context.Context) (int, error) {
 	return 0, errors.New("only Linux gives a program a network of its own")
 }
 
-// Open is for Linux.
+// Open returns an error, because network namespaces require Linux.
 func Open(context.Context, int, Link) error { return errors.ErrUnsupported }

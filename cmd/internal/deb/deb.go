@@ -1,4 +1,4 @@
-// Package deb takes a file out of a Debian package (deb(5)), on systems without dpkg too.
+// Package deb extracts a file from a Debian package (deb(5)). It does not need dpkg.
 package deb
 
 import (
@@ -16,15 +16,15 @@ import (
 	"github.com/mikelolasagasti/xz"
 )
 
-// ErrNoFile is returned for a package that lacks the file.
+// ErrNoFile is returned if the package does not contain the file.
 var ErrNoFile = errors.New("not in the package")
 
 const (
 	magic       = "!<arch>\n"
-	headerBytes = 60 // of each member: 16 of its name, and from 48 on 10 of its length
+	headerBytes = 60 // ar member header: name at bytes 0-15, size at bytes 48-57
 )
 
-// Is reports whether the file at path begins as a package does.
+// Is reports whether the file at path starts like a Debian package.
 func Is(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return false
@@ -40,8 +40,8 @@ func Is(path string) bool {
 	return err == nil && string(head) == want
 }
 
-// Extract writes the file that a package installs at name, such as /usr/bin/starlingd. It reads on to the checksum
-// at the end: without an error the file is whole.
+// Extract copies the file that pkg installs at name, such as /usr/bin/starlingd, to the writer. It
+// reads the data archive up to its trailing checksum, so a nil error means that the file is intact.
 func Extract(to io.Writer, pkg io.Reader, name string) error {
 	data, err := dataOf(pkg)
 	if err != nil {
@@ -64,7 +64,7 @@ func Extract(to io.Writer, pkg io.Reader, name string) error {
 	}
 }
 
-// dataOf is the tar file with what a package installs.
+// dataOf returns the decompressed data.tar member of a package.
 func dataOf(pkg io.Reader) (io.Reader, error) {
 	for skip := int64(len(magic)); ; {
 		var h [headerBytes]byte
@@ -87,7 +87,7 @@ func dataOf(pkg io.Reader) (io.Reader, error) {
 		case "data.tar.xz":
 			return xz.NewReader(member, xz.DefaultDictMax)
 		case "data.tar.zst":
-			return zstd.NewReader(member, zstd.WithDecoderConcurrency(1)) // starts nothing that must be closed
+			return zstd.NewReader(member, zstd.WithDecoderConcurrency(1)) // starts no goroutines, so needs no Close
 		}
 		skip = int64(n + n%2)
 	}

@@ -61,7 +61,7 @@ func (e *Estimator) Observe(at time.Time, done int64) {
 		e.samples = nil // the rate before a restart or a stall does not predict the rate after it
 	}
 	e.done, e.advanced, e.reported = done, at, at
-	// Zero is no sample: the step from zero includes the data that the receiver already had.
+	// Zero is not a sample, because the step from zero includes data that the receiver already had.
 	if n := len(e.samples); done > 0 && (n == 0 || at.Sub(e.samples[n-1].at) >= resolution) {
 		e.samples = append(e.samples, sample{at, done})
 	}

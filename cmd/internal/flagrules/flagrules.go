@@ -22,7 +22,7 @@ const (
 	Join
 	// Refuse is a usage error.
 	Refuse
-	// Pass gives each value to a flag that accumulates by itself.
+	// Pass passes each value to a flag that accumulates values itself.
 	Pass
 )
 
@@ -82,13 +82,14 @@ func (v *value) Set(text string) error {
 	return v.Value.Set(text)
 }
 
-// Replaced is the warning for a flag whose later value overrides an earlier one.
+// Replaced returns the warning for a flag whose later value overrides an earlier one.
 func Replaced(name, earlier, later string) string {
 	return fmt.Sprintf("--%s is given more than once: %q replaces %q", name, later, earlier)
 }
 
 var (
-	// leadingZeros spares 0x, which is unambiguous, and makes 0o10 invalid.
+	// leadingZeros matches the zeros to strip. It keeps 0x, which is unambiguous, and makes 0o10
+	// invalid.
 	leadingZeros = regexp.MustCompile(`^([+-]?)0[0_]*([\doO])`)
 	// integerTypes describes the range of each integer type in use.
 	integerTypes = map[string]string{

@@ -31,7 +31,7 @@ func (b *burstLoss) drops(l Link) bool {
 // on the seed but not on the traffic.
 type fades struct {
 	random *rand.Rand
-	start  time.Duration // of the current or next fade
+	start  time.Duration // start of the current or next fade
 }
 
 // restart schedules the first fade within one period from now.

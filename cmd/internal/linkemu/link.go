@@ -34,7 +34,7 @@ type Link struct {
 	ChannelRate float64
 }
 
-// Validate reports whether a Model can emulate the link.
+// Validate returns an error if a Model cannot emulate the link.
 func (l Link) Validate() error {
 	switch {
 	case l.Delay < 0 || l.Jitter < 0 || l.FadeFor < 0 || !(l.Burst >= 0) || !(l.ChannelRate >= 0):

@@ -28,7 +28,7 @@ type Filter func(from, to int, frame []byte) bool
 // A Model is the state of the links between the ports of one switch. Times count from any fixed
 // moment and must not decrease from call to call. The same seed and calls give the same results.
 type Model struct {
-	// Filter drops frames before the link does. Nil passes all frames.
+	// Filter drops frames before the impairments apply. Nil passes all frames.
 	Filter Filter
 
 	seed  uint64

@@ -35,7 +35,7 @@ type Switch struct {
 	calls   chan func()
 	stopped chan struct{}
 
-	// Run owns the rest.
+	// The remaining fields are owned by Run.
 	epoch time.Time
 	model *Model
 	taps  []unix.PollFd    // by port; the descriptor is -1 without a device

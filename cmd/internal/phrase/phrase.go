@@ -1,4 +1,4 @@
-// Package phrase reads a passphrase from a file as people save it.
+// Package phrase reads passphrase files, tolerating the encodings and line endings of text editors.
 package phrase
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 )
 
-// maxFileBytes leaves room for a random key file that is used as a passphrase.
+// maxFileBytes is large enough for a random key file that is used as a passphrase.
 const maxFileBytes = 8 << 20
 
 // ReadFile returns the unmodified content of a passphrase file.
@@ -21,8 +21,8 @@ func ReadFile(path string) ([]byte, error) {
 	return bounded.ReadFile(path, "a passphrase file", maxFileBytes)
 }
 
-// Meant is what its writer would type: the text of the file without byte-order mark and last line
-// ends, in UTF-8. New keys are sealed under it. Spaces count.
+// Meant returns the passphrase as the file's author would type it: in UTF-8, without a byte-order
+// mark or trailing line endings. Spaces are kept. New keys are encrypted with this form.
 func Meant(file []byte) []byte {
 	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
 		if rest, ok := bytes.CutPrefix(file, []byte(mark)); ok {
@@ -36,9 +36,9 @@ func Meant(file []byte) []byte {
 	return bytes.TrimRight(bytes.TrimPrefix(file, []byte("\ufeff")), "\r\n")
 }
 
-// Readings are the passphrases that a file may stand for, each once, the likeliest first: what
-// was meant, the bytes as they are, under which a key may have been sealed, and the text without
-// spaces around it. A plain file has one.
+// Readings returns the distinct passphrases that a file may represent, most likely first. These are
+// the normalised text, the raw bytes, with which an existing key may have been encrypted, and the
+// text without surrounding spaces. A plain file yields one candidate.
 func Readings(file []byte) [][]byte {
 	out := [][]byte{Meant(file)}
 	for _, p := range [][]byte{file, bytes.TrimSpace(human.Text(file))} {
@@ -49,8 +49,8 @@ func Readings(file []byte) [][]byte {
 	return out
 }
 
-// Try calls open with each reading of file until it returns something else than
-// trust.ErrPassphrase, and returns that; or that error, if no reading is right.
+// Try calls open with each candidate passphrase of file, and returns the first result other than
+// trust.ErrPassphrase. If all candidates are wrong, it returns that error.
 func Try(file []byte, open func(passphrase []byte) error) (err error) {
 	for _, p := range Readings(file) {
 		if err = open(p); !errors.Is(err, trust.ErrPassphrase) {

@@ -9,10 +9,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// shortRunes is how much of a text Short keeps.
+// shortRunes is the number of runes that Short keeps.
 const shortRunes = 600
 
-// Short returns the beginning of s as one printable line, and marks it if there was more.
+// Short returns s as one printable line. A long text is truncated and marked as such.
 func Short(s string) string {
 	if all := []rune(s); len(all) > shortRunes {
 		return human.Printable(string(all[:shortRunes])) + " [cut]"
@@ -36,8 +36,8 @@ func Lines(s string) Safe {
 	}
 }
 
-// Message is Lines for an error message. It indents the continuation lines unless they all are,
-// so that a line break in a file name cannot start what looks like another message.
+// Message is like Lines, for an error message. It indents the continuation lines unless all of them
+// are already indented, so that a line break in a file name cannot fake another message.
 func Message(s string) Safe {
 	if strings.Count(s, "\n") != strings.Count(s, "\n ") {
 		s = strings.ReplaceAll(strings.TrimRight(s, "\n"), "\n", "\n  ")
