@@ -56,6 +56,3 @@ func checkNotInput(path string, read ...string) error {
 	}
 	return nil
 }
-
-// makeDir creates the output directory of a sweep.
-func makeDir(path string) error { return os.MkdirAll(path, 0o755) }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -134,17 +135,10 @@ func (o *rehearseOptions) replayCommand() string {
 
 func (o *rehearseOptions) show(out io.Writer, sub *netsim.Subject, reports []*netsim.Report) error {
 	if !o.asJSON {
-		plain.Fprintf(out, "rehearsal of %s %s → %s, plan %s: %s\n", sub.Plan.Component, orNone(sub.Plan.From.Version), sub.Release.Version,
+		plain.Fprintf(out, "rehearsal of %s %s → %s, plan %s: %s\n", sub.Plan.Component, cmp.Or(sub.Plan.From.Version, "nothing"), sub.Release.Version,
 			sub.Name(), netsim.RehearsalJudges)
 	}
 	return show(out, reports, o.asJSON)
-}
-
-func orNone(s string) string {
-	if s == "" {
-		return "nothing"
-	}
-	return s
 }
 
 // signer decrypts the operator's key and checks that it is authorised to sign reports.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -44,7 +45,7 @@ Ctrl-C, counts the runs that came to an end.`,
 				return err
 			}
 			if save != "" { // fail before hours of runs
-				if err := makeDir(save); err != nil {
+				if err := os.MkdirAll(save, 0o755); err != nil {
 					return usagef("--save: %w", err)
 				}
 			}
@@ -209,7 +210,7 @@ func (w *sweep) verdict() error {
 
 // saveFailure writes the scenario of a failed run to dir, with its faults expanded for seed.
 func saveFailure(dir string, s source, seed uint64, what string, err error) error {
-	if err := makeDir(dir); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
 	base := filepath.Join(dir, fmt.Sprintf("%s-%d", strings.ReplaceAll(s.label(), "/", "_"), seed))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 	"unicode"
@@ -177,7 +178,7 @@ func (c *checker) fleet() {
 // labels checks label keys and values. If remove is true, an empty value is allowed and removes the
 // label.
 func (c *checker) labels(path string, labels map[string]string, remove bool) {
-	for _, key := range sortedKeys(labels) {
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		switch value := labels[key]; {
 		case slices.Contains([]string{keyModel, keyGroup, keyPhase, keyRunning}, key):
 			c.fail(path+"."+key, "label %q has a meaning of its own", key)
@@ -187,15 +188,6 @@ func (c *checker) labels(path string, labels map[string]string, remove bool) {
 			c.fail(path+"."+key, "label %s=%q: want a value of 1 to 64 bytes", key, value)
 		}
 	}
-}
-
-func sortedKeys(m map[string]string) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }
 
 func (c *checker) place(path string, p *Place) {

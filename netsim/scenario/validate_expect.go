@@ -46,7 +46,7 @@ func (c *checker) expect() {
 	}
 	for i, r := range e.Reverted {
 		path := fmt.Sprintf("expect.reverted[%d]", i)
-		if first, _ := c.first(r); first || r == "" {
+		if c.first(r) || r == "" {
 			c.fail(path, "%q: only a release that went out can come back", string(r))
 		}
 	}

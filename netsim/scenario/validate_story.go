@@ -120,10 +120,10 @@ const minPlanRate = 4 << 10
 
 // ship checks p against the rules for real plans.
 func (c *checker) ship(path string, p *Ship) {
-	switch first, _ := c.first(p.Version); {
+	switch {
 	case p.Version == "":
 		c.fail(path+".version", "ship which release?")
-	case c.refs[p.Version] && first:
+	case c.refs[p.Version] && c.first(p.Version):
 		c.fail(path+".version", "%s is what robots join with: ship a later one", p.Version)
 	}
 	c.planPicks(path, p)
@@ -200,14 +200,14 @@ func (c *checker) planPicks(path string, p *Ship) {
 }
 
 // first reports whether ref is the first release of its component.
-func (c *checker) first(ref Ref) (first, found bool) {
+func (c *checker) first(ref Ref) bool {
 	component, _ := ref.Split()
 	for i := range c.s.Releases {
 		if r := &c.s.Releases[i]; r.Component == component {
-			return r.Ref() == ref, true
+			return r.Ref() == ref
 		}
 	}
-	return false, false
+	return false
 }
 
 func (c *checker) waves(path string, waves []Share) {
