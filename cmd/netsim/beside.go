@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -190,20 +191,20 @@ func measure(all []phase) (t times) {
 	}
 	began := -1.0
 	for _, p := range all {
-		if began < 0 && p.Phase == "fetching" {
+		if began < 0 && p.Phase == member.Fetching.String() {
 			began = p.Seconds
 		}
 		at := p.Seconds - began
 		switch p.Phase {
-		case "staging":
+		case member.Staging.String():
 			if comes(p, p.Phase) > 0 {
 				t.Fetched = at
 			}
-		case "trial":
+		case member.Trial.String():
 			if comes(p, p.Phase) == demoCanaries+1 {
 				t.WaveBegins = at
 			}
-		case "committed":
+		case member.Committed.String():
 			switch n := comes(p, p.Phase); {
 			case n == demoCanaries:
 				t.Canaries = at

@@ -82,13 +82,13 @@ func milestonesOf(run []phase) (at [numMilestones]float64, whole bool) {
 	at[atFirstFetch] = math.Inf(1)
 	image, committed := map[string]float64{}, map[string]bool{}
 	for _, p := range run {
-		committed[p.Robot] = committed[p.Robot] || p.Phase == "committed"
-		if p.Phase == "fetching" {
+		committed[p.Robot] = committed[p.Robot] || p.Phase == member.Committed.String()
+		if p.Phase == member.Fetching.String() {
 			at[atFirstFetch] = min(at[atFirstFetch], p.Seconds)
 		} else if had, ok := image[p.Robot]; !ok || p.Seconds < had {
 			image[p.Robot] = p.Seconds
 		}
-		if p.Phase == "committed" {
+		if p.Phase == member.Committed.String() {
 			at[atLastCommit] = max(at[atLastCommit], p.Seconds)
 		}
 	}

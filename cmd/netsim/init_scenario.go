@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	yaml "github.com/starling-swarm/starling/netsim/scenario/strict"
@@ -34,7 +35,7 @@ func (l *liveSwarm) note(format string, args ...any) {
 // scenario returns the YAML of a scenario in which the swarm receives its next release.
 func (l *liveSwarm) scenario() ([]byte, error) {
 	profile := l.status.Transfer.Profile
-	radio := cmp.Or(map[string]string{"mesh": "wifi-mesh", "narrow": "xbee-900"}[profile], "lan")
+	radio := cmp.Or(map[string]string{gossip.Mesh.String(): "wifi-mesh", gossip.Narrow.String(): "xbee-900"}[profile], "lan")
 	l.note("netsim help scenario explains every key.")
 	l.note("Guessed: radio %s, from the profile; all stand on one spot. Watch times are brief: duration: 3d has those of the command line.", radio)
 	s := &scenario.Scenario{
@@ -112,7 +113,7 @@ func (l *liveSwarm) addFleet(s *scenario.Scenario, radio string) (groups [][]nod
 		if m.Voter {
 			voters = append(voters, name)
 		}
-		if m.State != "alive" && m.State != "suspect" {
+		if m.State != gossip.Alive.String() && m.State != gossip.Suspect.String() {
 			off = append(off, name)
 		}
 	}

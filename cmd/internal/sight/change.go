@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/starling-swarm/starling/gossip/member"
 )
 
 // A Change is the difference between two consecutive frames. Recordings and the web page's stream
@@ -70,7 +72,9 @@ func (c *Change) Apply(before *Frame) *Frame {
 // isArmRetry reports whether a robot has only alternated between the staged and armed phases. A
 // robot that is waiting for its turn does this every few seconds.
 func isArmRetry(was, is *Program) bool {
-	ready := func(p *Program) bool { return p.Mark != Failed && (p.Phase == "staged" || p.Phase == "armed") }
+	ready := func(p *Program) bool {
+		return p.Mark != Failed && (p.Phase == member.Staged.String() || p.Phase == member.Armed.String())
+	}
 	return ready(was) && ready(is) && was.Phase != is.Phase && was.Release == is.Release
 }
 
@@ -79,8 +83,8 @@ func Happened(before, f *Frame) (out []Event) {
 	if before == nil {
 		return nil
 	}
-	emit := func(kind, member string, mark Mark, format string, args ...any) {
-		out = append(out, Event{Time: f.Time, Kind: kind, Member: member, Mark: mark, Text: fmt.Sprintf(format, args...)})
+	emit := func(kind, name string, mark Mark, format string, args ...any) {
+		out = append(out, Event{Time: f.Time, Kind: kind, Member: name, Mark: mark, Text: fmt.Sprintf(format, args...)})
 	}
 	was, is := before.Head, f.Head
 	switch {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -108,7 +110,7 @@ func releases(all *node.Releases) []Release {
 func (l *Look) member(w *node.NodeView, rollouts []*node.RolloutView, was *Member) *Member {
 	name := string(w.ID)
 	m := &Member{
-		Name: name, Index: int(w.Index), Robot: w.Role == "robot", Voter: w.Voter, Leader: w.Leader, Role: RoleWords(w), Labels: w.Labels,
+		Name: name, Index: int(w.Index), Robot: w.Role == member.Robot.String(), Voter: w.Voter, Leader: w.Leader, Role: RoleWords(w), Labels: w.Labels,
 		Presence: StateWords(w), Programs: []Program{}, Own: l.Own[name], Unsaid: l.Unsaid[name],
 	}
 	if !w.Self && w.State != "unheard" {
@@ -135,9 +137,9 @@ func (l *Look) member(w *node.NodeView, rollouts []*node.RolloutView, was *Membe
 			}
 		}
 	}
-	if !w.Self && (w.Leaving || w.State != "alive" && w.State != "suspect") {
+	if !w.Self && (w.Leaving || w.State != gossip.Alive.String() && w.State != gossip.Suspect.String()) {
 		m.Mark, m.Text = Away, "is "+m.Presence
-		if w.State == "dead" && !w.Leaving {
+		if w.State == gossip.Dead.String() && !w.Leaving {
 			m.Text = "is out of reach"
 		}
 	}
@@ -150,7 +152,7 @@ func (l *Look) program(robot string, rep *node.ReportView, r *node.RolloutView, 
 		Component: rep.Component, Runs: version(rep.Running), Release: version(rep.Release), Phase: rep.Phase, Text: ReportWords(rep),
 		Heard: ago(l.Nodes.Time, rep.AgeSeconds), WellSeconds: rep.HealthySeconds, Crashes: rep.Crashes, Failures: rep.Failures,
 	}
-	if rep.Phase == "fetching" {
+	if rep.Phase == member.Fetching.String() {
 		p.Progress = rep.Progress
 	}
 	if was != nil {
@@ -165,12 +167,12 @@ func (l *Look) program(robot string, rep *node.ReportView, r *node.RolloutView, 
 		p.Batch = r.Batch
 	}
 	switch p.Mark = l.markOf(&p, r); {
-	case rep.Result == "failed" && r != nil && p.Release != r.Release.String() && p.Release != p.Runs: // the failure was in an earlier rollout
-	case rep.Result == "failed":
+	case rep.Result == member.Failed.String() && r != nil && p.Release != r.Release.String() && p.Release != p.Runs: // the failure was in an earlier rollout
+	case rep.Result == member.Failed.String():
 		p.Mark = Failed
-	case rep.Result == "deferred":
+	case rep.Result == member.Deferred.String():
 		p.Mark = Waiting
-	case rep.Held && turn && p.Mark != Done && p.Phase != "trial":
+	case rep.Held && turn && p.Mark != Done && p.Phase != member.Trial.String():
 		p.Mark, p.Text = Waiting, p.Text+"; its update lock is closed"
 	}
 	return p
@@ -212,9 +214,9 @@ func (l *Look) markOf(p *Program, r *node.RolloutView) Mark {
 		goal = version(l.Status.Components[i].Active)
 	}
 	switch p.Phase {
-	case "fetching", "staging", "armed", "trial", "reverting":
+	case member.Fetching.String(), member.Staging.String(), member.Armed.String(), member.Trial.String(), member.Reverting.String():
 		return Busy
-	case "fetched", "staged":
+	case member.Fetched.String(), member.Staged.String():
 		if r != nil && !r.Final || p.Release == goal {
 			return Waiting
 		}

@@ -3,6 +3,8 @@ package sight
 import (
 	"slices"
 	"time"
+
+	"github.com/starling-swarm/starling/consensus/order"
 )
 
 const (
@@ -63,10 +65,12 @@ func (c *Curves) add(f *Frame, r *Rollout) {
 	if !r.Started.IsZero() {
 		c.Began = r.Started
 	}
-	if slices.ContainsFunc(r.Stages, func(s Stage) bool { return s.Open && (s.Name == stageNames["sim"] || s.Name == stageNames["hil"]) }) {
+	if slices.ContainsFunc(r.Stages, func(s Stage) bool {
+		return s.Open && (s.Name == stageNames[order.Sim.String()] || s.Name == stageNames[order.HIL.String()])
+	}) {
 		c.Rehearsed = f.Time
 	}
-	ends := r.Final && (r.Status == "done" && r.Run >= r.Robots || r.Status != "done")
+	ends := r.Final && (r.Status != order.Finished.String() || r.Run >= r.Robots)
 	if n := len(c.Points); c.ended && ends || f.Head.Lost != "" || n > 0 && !ends && f.Time.Sub(c.Points[n-1].Time) < c.step {
 		return
 	}

@@ -5,11 +5,22 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
 
 // stageOrder lists the API names of the stages in order.
-var stageOrder = []string{"verify", "sim", "hil", "canary", "wave", "soak", "done"}
+var stageOrder = []string{
+	order.Verify.String(), order.Sim.String(), order.HIL.String(), order.Canary.String(),
+	order.Wave.String(), order.Soak.String(), order.Done.String(),
+}
+
+// phasesWithImage lists the phases in which a robot has the image but has not committed it.
+var phasesWithImage = []string{
+	member.Fetched.String(), member.Staging.String(), member.Staged.String(),
+	member.Armed.String(), member.Trial.String(),
+}
 
 func (l *Look) rollout(r *node.RolloutView, members map[string]*Member, before *Frame) Rollout {
 	out := Rollout{
@@ -32,7 +43,7 @@ func (l *Look) rollout(r *node.RolloutView, members map[string]*Member, before *
 	for _, m := range members {
 		if p := m.Program(r.Component); hasCommitted(p, out.To) {
 			out.Run, out.Fetched = out.Run+1, out.Fetched+1
-		} else if p != nil && p.Release == out.To && slices.Contains([]string{"fetched", "staging", "staged", "armed", "trial"}, p.Phase) {
+		} else if p != nil && p.Release == out.To && slices.Contains(phasesWithImage, p.Phase) {
 			out.Fetched++
 		}
 	}
@@ -54,13 +65,13 @@ func (l *Look) rollout(r *node.RolloutView, members map[string]*Member, before *
 
 func statusMark(status string) Mark {
 	switch status {
-	case "running":
+	case order.Running.String():
 		return Busy
-	case "held":
+	case order.Held.String():
 		return Waiting
-	case "done":
+	case order.Finished.String():
 		return Done
-	case "superseded":
+	case order.Superseded.String():
 		return Idle
 	}
 	return Failed
@@ -68,7 +79,7 @@ func statusMark(status string) Mark {
 
 // hasCommitted reports whether p, which may be nil, has committed the given version.
 func hasCommitted(p *Program, version string) bool {
-	return p != nil && p.Runs == version && p.Phase != "trial" && p.Phase != "reverting"
+	return p != nil && p.Runs == version && p.Phase != member.Trial.String() && p.Phase != member.Reverting.String()
 }
 
 // countCommitted counts the robots that have committed the release of r.
@@ -94,10 +105,10 @@ func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*
 	c := &course.Stages[i]
 	s := Stage{
 		Name: StageWords(c.Stage, c.Wave), Mark: Idle, Robots: nonNil(c.Robots), Run: countCommitted(r, c.Robots, members), Batch: []string{},
-		All: c.Stage == "soak", Rule: describeGate(c, course.InUse), WatchSeconds: c.SoakSeconds,
+		All: c.Stage == order.Soak.String(), Rule: describeGate(c, course.InUse), WatchSeconds: c.SoakSeconds,
 	}
 	ahead := slices.Index(stageOrder, c.Stage) - slices.Index(stageOrder, r.Stage)
-	if ahead == 0 && c.Stage == "wave" {
+	if ahead == 0 && c.Stage == order.Wave.String() {
 		ahead = int(c.Wave) - int(r.Wave)
 	}
 	switch {
@@ -105,10 +116,10 @@ func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*
 		s.Mark = Done
 	case ahead == 0:
 		s.Mark, s.Open = statusMark(r.Status), true
-		if r.Status == "running" {
+		if r.Status == order.Running.String() {
 			s.Batch = nonNil(r.Open)
 		}
-		if r.Status == "running" && len(r.Open) == 0 {
+		if r.Status == order.Running.String() && len(r.Open) == 0 {
 			s.WatchEnds = soakEnd(r, c, members, now)
 		}
 	}

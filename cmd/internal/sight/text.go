@@ -7,19 +7,26 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
 
 // StageWords returns the display name of a stage. wave is 0 if it is unknown.
 func StageWords(stage string, wave uint8) string {
-	if stage == "wave" && wave > 0 {
+	if stage == order.Wave.String() && wave > 0 {
 		return fmt.Sprintf("wave %d", wave)
 	}
 	return cmp.Or(stageNames[stage], stage)
 }
 
 // stageNames maps the stages with cryptic API names to display names.
-var stageNames = map[string]string{"sim": "simulation", "hil": "bench test", "soak": "final watch"}
+var stageNames = map[string]string{
+	order.Sim.String():  "simulation",
+	order.HIL.String():  "bench test",
+	order.Soak.String(): "final watch",
+}
 
 // StateWords returns the display text for a member's presence.
 func StateWords(w *node.NodeView) string {
@@ -28,7 +35,7 @@ func StateWords(w *node.NodeView) string {
 		return "revoked"
 	case w.Self:
 		return "here"
-	case w.State == "left" || w.Leaving:
+	case w.State == gossip.Left.String() || w.Leaving:
 		return "switched off"
 	case w.State == "unheard":
 		return "not heard yet"
@@ -60,13 +67,13 @@ func ReportWords(rep *node.ReportView) string {
 	switch {
 	case rep.Release == nil:
 		return fmt.Sprintf("runs %s%s", rep.Running, why)
-	case rep.Result == "failed" && rep.Running != nil && rep.Running.Digest == rep.Release.Digest:
+	case rep.Result == member.Failed.String() && rep.Running != nil && rep.Running.Digest == rep.Release.Digest:
 		return fmt.Sprintf("runs %s and is not well%s", rep.Running, why)
-	case rep.Result == "failed":
+	case rep.Result == member.Failed.String():
 		return fmt.Sprintf("failed with %s, runs %s%s", rep.Release, rep.Running, why)
-	case rep.Phase == "committed":
+	case rep.Phase == member.Committed.String():
 		return fmt.Sprintf("runs %s", rep.Running)
-	case rep.Phase == "idle":
+	case rep.Phase == member.Idle.String():
 		return fmt.Sprintf("keeps %s%s", rep.Running, why)
 	}
 	return fmt.Sprintf("%s %s%s", rep.Phase, rep.Release, why)
@@ -75,9 +82,9 @@ func ReportWords(rep *node.ReportView) string {
 // describeGate describes the conditions of a stage's gate.
 func describeGate(s *node.CourseStage, inUse bool) string {
 	switch s.Stage {
-	case "sim":
+	case order.Sim.String():
 		return "waits for the signed result of a simulation"
-	case "hil":
+	case order.HIL.String():
 		return "waits for the signed result of the bench"
 	}
 	var rule []string

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -30,11 +31,11 @@ const (
 
 func intervalsFor(profile string) pollIntervals {
 	switch profile {
-	case "local":
+	case gossip.Local.String():
 		return pollIntervals{50 * time.Millisecond, 500 * time.Millisecond, time.Second}
-	case "lan":
+	case gossip.LAN.String():
 		return pollIntervals{100 * time.Millisecond, 2 * time.Second, 2 * time.Second}
-	case "mesh":
+	case gossip.Mesh.String():
 		return pollIntervals{time.Second, 10 * time.Second, 10 * time.Second}
 	}
 	return pollIntervals{5 * time.Second, time.Minute, 30 * time.Second}
