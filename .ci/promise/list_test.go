@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A listener is a test that hears complaints instead of failing.
+// A listener is a testing.TB that records errors instead of failing.
 type listener struct {
 	testing.TB
 	said []string
@@ -34,7 +34,7 @@ func TestAListOnlyGrows(t *testing.T) {
 	}
 	require.Empty(t, check(false, "--older", "--old"))
 
-	// What is new is named with the command that adds it.
+	// A new line is reported with the command that adds it.
 	said := check(false, "--old", "--older", "--new")
 	require.Len(t, said, 1)
 	require.Contains(t, said[0], "\n\t--new\n")
@@ -43,7 +43,7 @@ func TestAListOnlyGrows(t *testing.T) {
 	require.Equal(t, "--new\n", since())
 	require.Empty(t, check(false, "--old", "--older", "--new"))
 
-	// What is gone is named, and no flag makes it forgotten.
+	// A removed line is reported, even with update.
 	for _, update := range []bool{true, false, true} {
 		said = check(update, "--older", "--newer")
 		require.Contains(t, said[0], `released/flags.txt: "--old" is gone`)

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// TestWhatIsAnArchive says by which names and contents a file is taken for the tree in it.
+// TestWhatIsAnArchive checks which names and contents make a file count as an archive.
 func TestWhatIsAnArchive(t *testing.T) {
 	want, err := bundle.BuildImage(t.Context(), app(t), nil)
 	require.NoError(t, err)
@@ -45,7 +45,7 @@ func TestWhatIsAnArchive(t *testing.T) {
 	require.Contains(t, f.Warnings[0], "a.bin: is an archive")
 }
 
-// What has the name of an archive and cannot be read is named, and never shipped as one file.
+// An unreadable file with the name of an archive is an error, and is never shipped as a plain file.
 func TestUnreadArchives(t *testing.T) {
 	for name, c := range map[string]struct{ data, want string }{
 		"a.tar.lzo": {"\x89LZO\x00\r\n\x1a\n", "packed with lzop"}, "a.7z": {"7z\xbc\xaf\x27\x1c", "packed with 7z"}, "a.rar": {"Rar!\x1a\x07\x01\x00", "packed with rar"},
@@ -58,7 +58,7 @@ func TestUnreadArchives(t *testing.T) {
 	}
 }
 
-// GNU tar leaves out the holes of files in three ways, and bsdtar in one of them.
+// GNU tar has three formats for sparse files, and bsdtar uses one of them.
 func TestSparseFiles(t *testing.T) {
 	dir := writeTree(t, map[string]string{"a": "before", "z": "behind"})
 	f, err := os.Create(filepath.Join(dir, "map"))
@@ -90,7 +90,7 @@ func TestSparseFiles(t *testing.T) {
 	}
 }
 
-// TestNamesBehindLinks packs what tar -x would write through a link.
+// TestNamesBehindLinks uses entries that tar -x would write through a link.
 func TestNamesBehindLinks(t *testing.T) {
 	m, err := imageOf(t, writeFile(t, "a.tar", packTar(t, named{"usr/bin/", "", 0}, named{"bin", "->usr/bin", 0}, named{"bin/gunzip", "x", 0o755},
 		named{"bin/uncompress", "=>bin/gunzip", 0}, named{"usr/lib/x", "->../../bin/../lib/y", 0}, named{"etc/alternatives/awk", "->/usr/bin/gunzip", 0})))
@@ -103,7 +103,7 @@ func TestNamesBehindLinks(t *testing.T) {
 		"usr ", "usr/bin ", "usr/bin/gunzip ", "usr/bin/uncompress ", "usr/lib ", "usr/lib/x y"}, names)
 }
 
-// saved packs images as docker save does: all files by names of one's own.
+// saved packs images in the format of docker save, with arbitrary file names.
 func saved(t *testing.T, more map[string]string, images ...map[string]any) []byte {
 	list, err := json.Marshal(images)
 	require.NoError(t, err)
@@ -145,13 +145,13 @@ func TestDockerArchives(t *testing.T) {
 	got, err := shell(saved(t, one, image), "", "")
 	require.NoError(t, err)
 	require.Equal(t, "1", got)
-	one["repositories"], one["cd/layer.tar"] = "{}", "->../ab/layer.tar" // docker save says equal layers so
+	one["repositories"], one["cd/layer.tar"] = "{}", "->../ab/layer.tar" // docker save links identical layers
 	linked := map[string]any{"Config": "c.json", "RepoTags": nil, "Layers": []string{"cd/layer.tar"}}
 	got, err = shell(saved(t, one, linked), "", "linux/amd64")
 	require.NoError(t, err)
 	require.Equal(t, "1", got)
 
-	name := plain.String() + ".tar" // podman import of a packed file, and podman save
+	name := plain.String() + ".tar" // as after podman import of a compressed file and podman save
 	got, err = shell(saved(t, map[string]string{"c": config("amd64", "", manifest.Sum(gzipped(t, all[0]))), name: string(all[0])},
 		map[string]any{"Config": "c", "Layers": []string{name}}), "", "")
 	require.NoError(t, err)
@@ -189,7 +189,8 @@ func TestLeftoversAreNamed(t *testing.T) {
 	require.Contains(t, f.Warnings[0], "4 more")
 }
 
-// docker save of several images tells them apart by their names: the tags are often equal.
+// Several images from docker save are distinguished by their names, because the tags are often
+// equal.
 func TestImagesByName(t *testing.T) {
 	l := layoutDir{"oci-layout": []byte(`{}`)}
 	var list []map[string]any

@@ -18,11 +18,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A name in a tar file: a path that ends in "/" is a directory, a body of "->x" a link,
-// of "=>x" a hard link, of "dev" a device.
+// A named is a tar entry. A path that ends in "/" is a directory. A body of "->x" is a symbolic
+// link, "=>x" a hard link, and "dev" a device.
 type named struct {
 	path, body string
-	mode       int64 // of a file; zero is 0o644
+	mode       int64 // for files; zero means 0o644
 }
 
 func packTar(t testing.TB, names ...named) []byte {
@@ -74,7 +74,7 @@ func writeFile(t testing.TB, name string, data []byte) string {
 	return p
 }
 
-// imageOf is the image that Build makes of a path for all robots.
+// imageOf returns the image that Build makes from path, in a variant for all robots.
 func imageOf(t testing.TB, path string) (*manifest.Manifest, error) {
 	out := filepath.Join(t.TempDir(), "x.star")
 	s := bundle.Spec{Component: "nav", Version: "1", Counter: 1, Variants: []bundle.VariantSpec{{Name: "all", Path: path}}}
@@ -88,7 +88,7 @@ func imageOf(t testing.TB, path string) (*manifest.Manifest, error) {
 	return b.Manifest(r.Variants[0].Manifest)
 }
 
-// appTar is app as a tar file.
+// appTar returns the tree of app as a tar file.
 func appTar(t testing.TB) []byte {
 	return packTar(t,
 		named{"./", "", 0}, named{"./bin/nav", string(noise(1, 300<<10)), 0o750}, named{"bin/latest", "->nav", 0}, named{"empty", "", 0},
@@ -161,7 +161,7 @@ func TestTarRefuses(t *testing.T) {
 	}
 }
 
-// layers are those of a small container image: what the upper take away is gone.
+// layers returns the layers of a small container image. The upper layers delete some files.
 func layers(t testing.TB) [][]byte {
 	return [][]byte{
 		packTar(t, named{"usr/bin/sh", "shell", 0o4755}, named{"bin", "->/usr/bin", 0}, named{"etc/old", "x", 0}, named{"etc/d/a", "a", 0},
@@ -172,7 +172,7 @@ func layers(t testing.TB) [][]byte {
 	}
 }
 
-// A layoutDir is an OCI image layout on its way: paths and their bytes.
+// A layoutDir is an OCI image layout under construction. It maps paths to contents.
 type layoutDir map[string][]byte
 
 func (l layoutDir) blob(data []byte) map[string]any {
@@ -198,7 +198,7 @@ func (l layoutDir) image(t testing.TB, platform string, layers [][]byte) map[str
 	return d
 }
 
-// layout makes one image of layers per platform; an empty platform is not told.
+// layout builds one image from layers per platform. An empty platform is not declared.
 func layout(t testing.TB, platforms ...string) layoutDir {
 	l := layoutDir{"oci-layout": []byte(`{"imageLayoutVersion":"1.0.0"}`)}
 	var list []map[string]any
@@ -229,7 +229,7 @@ func (l layoutDir) write(t testing.TB) string {
 	return dir
 }
 
-// flattened is what the layers make.
+// flattened returns the tree that results from applying the layers.
 func flattened(platform string) map[string]string {
 	return map[string]string{
 		"bin 0": "->usr/bin", "usr 755": "/", "usr/bin 755": "/", "usr/bin/sh 755": "shell", "usr/bin/nav 755": "program", "usr/bin/nav2 755": "shell",
@@ -254,7 +254,7 @@ func TestLayout(t *testing.T) {
 				platform = "linux/arm64"
 			}
 			want := flattened(platform)
-			delete(want, "dev 755") // it held a device only
+			delete(want, "dev 755") // it contained only a device
 			require.Equal(t, want, unpack(t, b, r.Variants[0].Manifest))
 		})
 	}
@@ -273,7 +273,7 @@ func TestLayoutOfTwoPlatforms(t *testing.T) {
 	s.Variants[1].Match["platform"] = "linux/riscv64"
 	_, err = bundle.Build(t.Context(), s, builder, filepath.Join(t.TempDir(), "x.star"), nil)
 	require.ErrorIs(t, err, bundle.ErrPlatforms)
-	s = spec(layout(t, "linux/amd64").write(t)) // the only one, but another
+	s = spec(layout(t, "linux/amd64").write(t)) // a single image, for another platform
 	s.Variants[0].Match["platform"] = "linux/arm64"
 	_, err = bundle.Build(t.Context(), s, builder, filepath.Join(t.TempDir(), "x.star"), nil)
 	require.ErrorIs(t, err, bundle.ErrPlatforms)
@@ -291,14 +291,14 @@ func TestDamagedLayer(t *testing.T) {
 	require.ErrorContains(t, err, "layer 2 of 4")
 }
 
-// What is there and no file is not replaced by the bundle.
+// The bundle never replaces an output path that is not a regular file.
 func TestOutIsAFile(t *testing.T) {
 	s := bundle.Spec{Component: "app", Version: "1.0", Counter: 1, Variants: []bundle.VariantSpec{{Name: "all", Path: writeFile(t, "run", []byte("x"))}}}
 	_, err := bundle.Build(t.Context(), s, builder, os.DevNull, nil)
 	require.ErrorContains(t, err, "is there and no file")
 }
 
-// A blob that is not there is missed by name.
+// The error for a missing blob names it.
 func TestMissingLayer(t *testing.T) {
 	l := layout(t, "")
 	for p, data := range l {

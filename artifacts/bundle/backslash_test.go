@@ -12,11 +12,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// unitName is in every Debian system.
+// unitName is a file name with a backslash that every Debian system has.
 const unitName = `system-systemd\x2dcryptsetup.slice`
 
-// TestBackslashes builds a release of which one image needs what older robots cannot read: they
-// are told by what its variant requires, and robots of the other variant notice nothing.
+// TestBackslashes builds a release in which one image needs a format that older robots cannot read.
+// Its variant gets a requirement, and the other variant is unaffected.
 func TestBackslashes(t *testing.T) {
 	dir := writeTree(t, map[string]string{"run": "x", "lib/" + unitName: "[Slice]"})
 	link(t, "lib/"+unitName, dir, "slice")
@@ -34,7 +34,7 @@ func TestBackslashes(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, bundle.BackslashFormat, format(data), "an older starling says that it is too old")
 
-	// An export says the same, and a release that holds the image on goes on requiring it once.
+	// An export has the same format, and a release that reuses the image has the requirement once.
 	e, err := bundle.NewExport(b.ReleaseBytes(), b.ProvenanceBytes(), nil, stored(t, b), nil)
 	require.NoError(t, err)
 	var w bytes.Buffer

@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// robotTree is a GiB that a robot may run: two fifths are programs and text, for which Go's own are
-// taken twice, and the rest is a model's numbers, which cannot be compressed.
+// robotTree writes a realistic tree of 1 GiB. Two fifths are programs and text, made of two copies
+// of Go's own files. The rest is incompressible, like model weights.
 func robotTree(b *testing.B) (dir string, bytes int64) {
 	dir = b.TempDir()
 	root, err := exec.CommandContext(b.Context(), "go", "env", "GOROOT").Output()
@@ -36,7 +36,7 @@ func robotTree(b *testing.B) (dir string, bytes int64) {
 	return dir, 1 << 30
 }
 
-// inverted has each bit of each file the other way round: it compresses as well, and shares no chunk.
+// inverted inverts every bit of every file. The result compresses equally well but shares no chunk.
 type inverted struct{ fs.FS }
 
 func (i inverted) ReadDir(name string) ([]fs.DirEntry, error) { return fs.ReadDir(i.FS, name) }
@@ -56,8 +56,8 @@ func (f invertedFile) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// BenchmarkBuild makes a release of a tree and looks for what is odd there, in turns with tar
-// piped into zstd -1 of all processors. x-zstd is how many times as long it takes, by the medians.
+// BenchmarkBuild examines a tree and builds a release, alternating with tar piped into zstd -1 on
+// all processors. The metric x-zstd is the ratio of the median times.
 func BenchmarkBuild(b *testing.B) {
 	dir, bytes := robotTree(b)
 	out := filepath.Join(b.TempDir(), "out")
@@ -73,7 +73,7 @@ func BenchmarkBuild(b *testing.B) {
 		theirs = append(theirs, time.Since(start))
 		require.NoError(b, err, "%s", said)
 
-		unix.Sync() // else the build's own sync would wait for what zstd has left to the kernel
+		unix.Sync() // otherwise the build's sync would also flush zstd's output
 		start = time.Now()
 		spec.Examined = &Examined{}
 		_, err = spec.Examined.Examine(dir, Reading{})

@@ -24,7 +24,7 @@ import (
 
 var builder = ed25519.NewKeyFromSeed(bytes.Repeat([]byte{7}, 32))
 
-// noise returns n bytes that no compressor can shorten, the same for one seed.
+// noise returns n incompressible bytes that depend only on seed.
 func noise(seed byte, n int) []byte {
 	b := make([]byte, n)
 	_, _ = rand.NewChaCha8([32]byte{seed}).Read(b)
@@ -40,9 +40,8 @@ func prose(n int) []byte {
 	return b.Bytes()[:n]
 }
 
-// writeTree writes files under a new directory: a path that ends in "/" is a
-// directory, one whose contents start with "->" a link, "*" in front makes a file
-// executable.
+// writeTree writes files under a new directory. A path that ends in "/" is a directory. Contents
+// that start with "->" make a link, and a leading "*" makes a file executable.
 func writeTree(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -66,7 +65,7 @@ func writeTree(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-// app is a tree with something of everything that an image can hold.
+// app writes a tree with every kind of entry that an image can hold.
 func app(t *testing.T) string {
 	return writeTree(t, map[string]string{
 		"*bin/nav":         string(noise(1, 300<<10)),
@@ -111,7 +110,7 @@ func open(t *testing.T, path string) *bundle.Bundle {
 	return b
 }
 
-// unpack writes what the manifest lists, from the chunks of b, and returns it.
+// unpack reconstructs the files of a manifest from the chunks of b, and returns them.
 func unpack(t *testing.T, b *bundle.Bundle, d manifest.Digest) map[string]string {
 	t.Helper()
 	m, err := b.Manifest(d)
@@ -192,7 +191,7 @@ func TestEqualTreesGiveEqualBytes(t *testing.T) {
 		}
 		info, err := d.Info()
 		require.NoError(t, err)
-		require.NoError(t, os.Chmod(p, info.Mode()&0o700|0o020)) // as under another umask
+		require.NoError(t, os.Chmod(p, info.Mode()&0o700|0o020)) // simulates another umask
 		return os.Chtimes(p, old, old)
 	}))
 	a, _ := build(t, spec(one, two))
@@ -316,7 +315,7 @@ func TestTreeThatChangesIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir, changed := app(t), false
-			old := time.Now().Add(-time.Hour) // a change shows in any file system's clock
+			old := time.Now().Add(-time.Hour) // so that a change is visible at any timestamp resolution
 			require.NoError(t, os.Chtimes(filepath.Join(dir, "bin/nav"), old, old))
 			_, err := bundle.Build(t.Context(), spec(dir), builder, filepath.Join(t.TempDir(), "x.star"), func(done, total int64) {
 				if done >= total/2 && !changed {
@@ -342,7 +341,7 @@ func TestMemoryStaysBounded(t *testing.T) {
 	_, err = bundle.BuildImage(t.Context(), dir, func(done, total int64) {
 		if done-seen > 8<<20 {
 			seen = done
-			runtime.GC() // what is held counts, not how far behind the collector is
+			runtime.GC() // measure live memory, not garbage
 			runtime.ReadMemStats(&peak)
 			require.Less(t, int64(peak.HeapAlloc)-int64(before.HeapAlloc), int64(16<<20))
 		}
@@ -385,7 +384,7 @@ func TestBuildRefuses(t *testing.T) {
 	}
 }
 
-// oversized makes a release whose parts are all within bounds and whose sum is not.
+// oversized makes a release whose parts are each within their limits but whose total is too large.
 func oversized(s *bundle.Spec) {
 	base := s.Variants[0]
 	s.Variants = nil
@@ -401,8 +400,8 @@ func oversized(s *bundle.Spec) {
 	}
 }
 
-// Only a *DamagedError, ErrNotBundle and ErrFuture may come of a file that was
-// changed after it was built.
+// requireClear requires that a file modified after its build fails only with a *DamagedError,
+// ErrNotBundle or ErrFuture.
 func requireClear(t *testing.T, err error, what string, args ...any) {
 	t.Helper()
 	var damaged *bundle.DamagedError

@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// slowCut is the library's cut, which ours must not differ from in a byte.
+// slowCut returns the library's chunk lengths, which cutPoint must match exactly.
 func slowCut(t *testing.T, data []byte) (lengths []uint32) {
 	c, err := chunkers.NewChunker("fastcdc-v1.0.0", bytes.NewReader(data), &chunkers.ChunkerOpts{
 		MinSize: manifest.MinChunkBytes, NormalSize: manifest.AverageChunkBytes, MaxSize: manifest.MaxChunkBytes,
@@ -27,7 +27,7 @@ func slowCut(t *testing.T, data []byte) (lengths []uint32) {
 	require.NoError(t, err)
 	for err == nil {
 		var part []byte
-		if part, err = c.Next(); len(part) > 0 { // the last may come with io.EOF
+		if part, err = c.Next(); len(part) > 0 { // the last chunk may come with io.EOF
 			lengths = append(lengths, uint32(len(part)))
 		}
 	}
@@ -35,7 +35,7 @@ func slowCut(t *testing.T, data []byte) (lengths []uint32) {
 	return lengths
 }
 
-// streams are of all lengths near the bounds of chunks and blocks, and of many kinds.
+// streams returns inputs of many kinds, with lengths near the chunk and block limits.
 func streams() map[string][]byte {
 	r := rand.New(rand.NewPCG(1, 2))
 	noise := make([]byte, 5<<20+12345)
@@ -80,7 +80,7 @@ func TestCutsAsTheLibrary(t *testing.T) {
 	}
 }
 
-// TestProcessorsDoNotShow builds by one processor and by many.
+// TestProcessorsDoNotShow checks that the output does not depend on the number of processors.
 func TestProcessorsDoNotShow(t *testing.T) {
 	dir := t.TempDir()
 	r := rand.New(rand.NewPCG(3, 4))
@@ -107,7 +107,7 @@ func TestProcessorsDoNotShow(t *testing.T) {
 	require.True(t, bytes.Equal(files[1], files[2]), "two builds write different files")
 }
 
-// TestFlowEnds: whoever fails or is called off ends all others.
+// TestFlowEnds checks that an error or a cancellation stops all goroutines of chunkStream.
 func TestFlowEnds(t *testing.T) {
 	broken := errors.New("broken")
 	data := bytes.NewReader(make([]byte, 40<<20))

@@ -31,8 +31,8 @@ func small(t testing.TB, dir string) []byte {
 	return data
 }
 
-// readAll opens data as a bundle and reads all of it. What it returns without
-// error is what was built.
+// readAll opens data as a bundle and reads all of it. If it succeeds, the content must equal what
+// was built.
 func readAll(t testing.TB, path string, data []byte) error {
 	require.NoError(t, os.WriteFile(path, data, 0o644))
 	return readFile(t, path)
@@ -84,8 +84,8 @@ func TestEveryFlippedBit(t *testing.T) {
 	require.NoError(t, readFile(t, path))
 }
 
-// packedBytes returns the offsets in the file of the one compressed chunk: it
-// stands behind the noise of the first variant, before the manifests.
+// packedBytes returns the file offsets of the only compressed chunk. It follows the random data of
+// the first variant and precedes the manifests.
 func packedBytes(t *testing.T, path string, whole []byte) map[int]bool {
 	end := 56 + int(binary.BigEndian.Uint64(whole[8:]))
 	for _, v := range open(t, path).Release().Variants {
@@ -130,8 +130,8 @@ func TestFutureFormat(t *testing.T) {
 	require.ErrorIs(t, readAll(t, filepath.Join(dir, "x.star"), nil), bundle.ErrNotBundle)
 }
 
-// The seeds are a whole bundle and parts of it; the fuzzer has to get past two
-// digests, so it mostly exercises header and lengths. FuzzIndex goes behind them.
+// The seeds are a complete bundle and parts of it. The fuzzer rarely gets past the two digests, so
+// it mostly exercises the header and lengths. FuzzIndex covers the code behind them.
 func FuzzOpen(f *testing.F) {
 	dir := f.TempDir()
 	whole := small(f, dir)

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestOnlyWhatWasListedIsRead: whatever leads to another file since, also one of the same length
-// outside the tree, is noticed before a byte of it is read.
+// TestOnlyWhatWasListedIsRead checks that a file replaced after the listing is detected before it
+// is read, even if it leads to a file of the same size outside the tree.
 func TestOnlyWhatWasListedIsRead(t *testing.T) {
 	dir, other := t.TempDir(), t.TempDir()
 	for _, d := range []string{dir, other} {

@@ -28,7 +28,7 @@ func TestWhatWasExaminedIsNotUnpackedAgain(t *testing.T) {
 	s, found := examined(t, s)
 	names := slices.Clone(found.Entries)
 	out := t.TempDir()
-	t.Setenv("TMPDIR", filepath.Join(out, "nowhere")) // to unpack to
+	t.Setenv("TMPDIR", filepath.Join(out, "nowhere")) // decompressing again would fail
 	_, key, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
 	got, err := bundle.Build(t.Context(), s, key, filepath.Join(out, "a.star"), nil)

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// stored takes a bundle apart, as nodes do.
+// stored extracts the images of a bundle, as nodes do.
 func stored(t *testing.T, b *bundle.Bundle) map[manifest.Digest]bundle.Held {
 	out := map[manifest.Digest]bundle.Held{}
 	for _, v := range b.Release().Variants {
@@ -29,7 +29,7 @@ func TestExportIsThePlainBundle(t *testing.T) {
 	one := app(t)
 	other := writeTree(t, map[string]string{"nav": string(noise(1, 300<<10)), "map": string(prose(400 << 10))})
 	s := spec(one, other)
-	s.Variants = append(s.Variants, s.Variants[0]) // two variants of one image
+	s.Variants = append(s.Variants, s.Variants[0]) // two variants share one image
 	s.Variants[2].Name, s.Variants[2].Match = "mk3", map[string]string{"model": "mk3"}
 	packed, _ := build(t, s)
 	s.Plain = true
@@ -74,7 +74,7 @@ func TestExportRefuses(t *testing.T) {
 	require.Error(t, e.Write(t.Context(), full))
 }
 
-// What robots run already goes into the next release byte by byte, and keeps its name.
+// An existing image goes into the next release unchanged and keeps its digest.
 func TestABuiltImageGoesAlong(t *testing.T) {
 	one, other := app(t), writeTree(t, map[string]string{"nav": string(noise(1, 300<<10)), "map": string(prose(400 << 10))})
 	old, was := build(t, spec(one, other))

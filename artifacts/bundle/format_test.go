@@ -14,8 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// forge writes a bundle whose digests all fit, whatever is in it: what a stranger
-// could hand over on a stick.
+// forge writes a bundle with arbitrary content and valid digests, as an attacker could.
 func forge(t testing.TB, path string, format uint, data []byte, x []byte) {
 	h := header{format: uint32(format), data: uint64(len(data)), index: uint64(len(x)), digest: manifest.Sum(x)}
 	require.NoError(t, os.WriteFile(path, append(append(h.encode(), data...), x...), 0o644))
@@ -50,7 +49,7 @@ func TestForgedBundles(t *testing.T) {
 			x.Release = c.Encode()
 		}
 	}
-	longer := func(x *index) { // and the builder says so too
+	longer := func(x *index) { // and update the provenance to match
 		release(func(r *manifest.Release) {
 			r.Variants[0].Bytes, r.Provenance = r.Variants[0].Bytes+1, manifest.Digest{}
 			x.Provenance = provenanceOf(r, "", "").seal(ed25519.NewKeyFromSeed(make([]byte, 32))).Encode()
@@ -83,7 +82,7 @@ func TestForgedBundles(t *testing.T) {
 		"another in front":     {older: 1, want: "format 3 in a file of format 2"},
 		"format 2, no packs":   {index: func(x *index) { x.Format = 2 }, want: "with 0 packs"},
 		"packs in format 1":    {index: func(x *index) { x.Format, x.Packs = 1, make([]packEntry, 1) }, want: "with 1 packs"},
-		"an empty pack":        {index: packs(make([]packEntry, 1))}, // of no use, and no harm
+		"an empty pack":        {index: packs(make([]packEntry, 1))}, // useless but harmless
 		"packs and packs":      {index: packs(make([]packEntry, MaxPacks+1)), want: "65 packs"},
 		"a million packs":      {index: packs(make([]packEntry, 1<<20)), want: "too large"},
 		"an endless pack":      {index: packs([]packEntry{{Bytes: 1 << 63}}), want: "more bytes than the data"},
@@ -121,7 +120,7 @@ func TestForgedBundles(t *testing.T) {
 	}
 }
 
-// A pack has no bytes beside those that its manifest lists.
+// A pack must not have more bytes than its manifest lists.
 func TestAForgedPackLength(t *testing.T) {
 	data, x := parts(t)
 	r, err := manifest.DecodeRelease(x.Release)
@@ -138,24 +137,24 @@ func TestAForgedPackLength(t *testing.T) {
 	require.ErrorContains(t, err, "its manifest lists 4500 bytes, and it has 4501")
 }
 
-// packs makes an index of one with packs.
+// packs returns a function that sets the packs of an index.
 func packs(all []packEntry) func(*index) {
 	return func(x *index) { x.Format, x.Packs = Format, all }
 }
 
-// bombFrame is a zstd frame of a few bytes that says it holds a gigabyte.
+// bombFrame returns a tiny zstd frame that claims to hold a gigabyte.
 func bombFrame(testing.TB) []byte {
 	return []byte("\x28\xb5\x2f\xfd\xa4\x00\x00\x00\x40\x03\x00\x00")
 }
 
-// bomb puts that frame in place of the chunk.
+// bomb replaces the chunk with bombFrame.
 func bomb(x index) func([]byte) []byte {
 	return func(data []byte) []byte {
 		return append(bombFrame(nil), data[x.Stored[0]:]...)
 	}
 }
 
-// FuzzIndex hands over bundles with fitting digests around a fuzzed index.
+// FuzzIndex opens bundles with a fuzzed index and valid digests.
 func FuzzIndex(f *testing.F) {
 	data, good := parts(f)
 	f.Add(uint8(Format), data, canonical.Encode(&good))
@@ -170,7 +169,7 @@ func FuzzIndex(f *testing.F) {
 			return
 		}
 		defer b.Close()
-		_ = b.Verify(t.Context()) // may fail, may not panic
+		_ = b.Verify(t.Context()) // may fail but must not panic
 	})
 }
 

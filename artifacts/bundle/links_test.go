@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 )
 
-// followed builds the tree at dir with what its links lead to, and returns what is in it.
+// followed builds the tree at dir with FollowLinks, and returns the image's contents.
 func followed(t *testing.T, dir string) (map[string]string, error) {
 	out := filepath.Join(t.TempDir(), "x.star")
 	s := spec(dir)
@@ -31,7 +31,7 @@ func link(t *testing.T, target string, name ...string) {
 	require.NoError(t, os.Symlink(target, filepath.Join(name...)))
 }
 
-// TestAllFaultsAtOnce builds a tree with faults of several kinds, and many of one.
+// TestAllFaultsAtOnce builds a tree with several kinds of faults, and many faults of one kind.
 func TestAllFaultsAtOnce(t *testing.T) {
 	ws := writeTree(t, map[string]string{"install/run": "x", "install/su": "x", "src/a.py": "a"})
 	for i := range bundle.MaxNamed + 5 {
@@ -55,14 +55,14 @@ func TestAllFaultsAtOnce(t *testing.T) {
 	require.NotContains(t, err.Error(), "ln -sr")
 }
 
-// A link that names the tree by where it lies on this machine says the same as a relative one.
+// An absolute link into the tree gives the same image as a relative link.
 func TestLinksBackIntoTheTree(t *testing.T) {
 	dir := writeTree(t, map[string]string{"lib/x.so.1": "code", "share/doc/a": "a"})
 	link(t, filepath.Join(dir, "lib/x.so.1"), dir, "lib/x.so")
 	link(t, filepath.Join(dir, "lib"), dir, "share/lib")
 	link(t, dir, dir, "share/all")
 	link(t, "share/doc/../../lib", dir, "lib64")
-	link(t, "share/lib/../share", dir, "deep") // by the link, and up from where that leads
+	link(t, "share/lib/../share", dir, "deep") // through the link, then up from its target
 	out, r := build(t, spec(dir))
 	got := unpack(t, open(t, out), r.Variants[0].Manifest)
 	for name, want := range map[string]string{"lib/x.so": "->x.so.1", "share/lib": "->../lib", "share/all": "->..", "lib64": "->lib", "deep": "->share"} {
@@ -70,8 +70,8 @@ func TestLinksBackIntoTheTree(t *testing.T) {
 	}
 }
 
-// A tree that was installed with DESTDIR means itself by links from /. One that only has a link of
-// that name means the system.
+// In a tree installed with DESTDIR, absolute links refer to the tree itself. If the tree has only
+// the link itself at the target path, the link refers to the system.
 func TestLinksFromTheRoot(t *testing.T) {
 	dir := writeTree(t, map[string]string{"usr/lib/x.so.1": "code", "run": "x"})
 	link(t, "/usr/lib/x.so.1", dir, "usr/lib/x.so")
@@ -98,18 +98,18 @@ func TestLinksFromTheRoot(t *testing.T) {
 	}
 }
 
-// TestFollowLinks takes in what colcon build --symlink-install leaves: links to the sources, through
-// links in the build directory.
+// TestFollowLinks builds the output of colcon build --symlink-install, which links to the sources
+// through links in the build directory.
 func TestFollowLinks(t *testing.T) {
 	ws := writeTree(t, map[string]string{
 		"src/nav/a.py": "a", "src/nav/sub/b.py": "b", "src/other/c": "c", "install/run": "x", "install/lib/d": "d",
 	})
 	require.NoError(t, os.MkdirAll(filepath.Join(ws, "build"), 0o755))
 	link(t, filepath.Join(ws, "src/nav"), ws, "build/nav")
-	link(t, "sub/b.py", ws, "src/nav/b.py")                       // within what is followed
-	link(t, "../other", ws, "src/nav/other")                      // on from there
+	link(t, "sub/b.py", ws, "src/nav/b.py")                       // inside a followed directory
+	link(t, "../other", ws, "src/nav/other")                      // out of a followed directory
 	link(t, filepath.Join(ws, "install/lib/d"), ws, "src/nav/d")  // back into the tree
-	link(t, filepath.Join(ws, "build/nav"), ws, "install/python") // a directory, by a link
+	link(t, filepath.Join(ws, "build/nav"), ws, "install/python") // to a directory, through a link
 	link(t, "../src/nav/a.py", ws, "install/a.py")
 	install := filepath.Join(ws, "install")
 	got, err := followed(t, install)
@@ -121,7 +121,7 @@ func TestFollowLinks(t *testing.T) {
 	}, got)
 
 	link(t, ws, install, "up")
-	link(t, filepath.Join(ws, "src"), ws, "src/other/again") // around, outside the tree
+	link(t, filepath.Join(ws, "src"), ws, "src/other/again") // a loop outside the tree
 	link(t, os.DevNull, install, "null")
 	_, err = followed(t, install)
 	for _, want := range []string{`"up" -> ` + ws, `"python/other/again"`, `"null" (device)`} {
@@ -129,7 +129,7 @@ func TestFollowLinks(t *testing.T) {
 	}
 }
 
-// TestVenv makes a Python environment as people do, and starts it from an image elsewhere.
+// TestVenv creates a Python virtual environment and runs it from an image in another directory.
 func TestVenv(t *testing.T) {
 	python, err := exec.LookPath("/usr/bin/python3")
 	if err != nil {
@@ -158,7 +158,7 @@ func TestVenv(t *testing.T) {
 	require.Equal(t, "navigates\n", string(out))
 }
 
-// writeImage writes what unpack returned.
+// writeImage writes the files that unpack returned.
 func writeImage(t *testing.T, image map[string]string) string {
 	dir := t.TempDir()
 	for name, body := range image {

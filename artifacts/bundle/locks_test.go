@@ -14,7 +14,7 @@ import (
 
 func builtWithLocks(t *testing.T, record []byte) *bundle.Bundle {
 	dir, out := t.TempDir(), filepath.Join(t.TempDir(), "a.star")
-	for _, name := range []string{".a", "run"} { // before and behind it
+	for _, name := range []string{".a", "run"} { // sorted before and after LocksFile
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(name), 0o755))
 	}
 	spec := bundle.Spec{Component: "app", Version: "1", Counter: 1, Variants: []bundle.VariantSpec{{Name: "all", Path: dir, Locks: record}}}
@@ -26,7 +26,7 @@ func builtWithLocks(t *testing.T, record []byte) *bundle.Bundle {
 	return b
 }
 
-// Locks come back as they went in, over many chunks too, and ask nothing of robots.
+// Locks survive a round trip, even across many chunks, and add no requirement for robots.
 func TestLocksTravelInTheImage(t *testing.T) {
 	large := make([]byte, bundle.MaxLocksBytes)
 	_, err := rand.NewChaCha8([32]byte{}).Read(large)

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A .star file holds a release with needs as it does any other.
+// A .star file can hold a release with needs.
 func TestAReleaseWithNeedsInAFile(t *testing.T) {
 	in, out := filepath.Join(t.TempDir(), "in"), filepath.Join(t.TempDir(), "x.star")
 	require.NoError(t, os.WriteFile(in, []byte("starling"), 0o644))
@@ -31,7 +31,7 @@ func TestAReleaseWithNeedsInAFile(t *testing.T) {
 	}
 }
 
-// A program that cannot read the release of a file says so: nothing is damaged.
+// A release in a future format is reported as such, not as damage.
 func TestAReleaseOfAFutureFormatIsNotDamaged(t *testing.T) {
 	data, x := parts(t)
 	r, err := manifest.DecodeRelease(x.Release)

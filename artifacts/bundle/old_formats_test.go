@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 )
 
-// Files of formats 1 and 2, whose manifests stand in front, are read as ever; publishing
-// keeps their form.
+// Files of formats 1 and 2, whose manifests come first, can still be read. Publishing keeps their
+// format.
 func TestOlderFormatsAreRead(t *testing.T) {
 	for name, packs := range map[string]int{"format1.star": 0, "format2.star": 1} {
 		t.Run(name, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// twoPacks are two packs, one of them of several chunks and some of those twice.
+// twoPacks returns two packs. One has several chunks, some of them repeated.
 func twoPacks(t *testing.T) []bundle.Carried {
 	dir := t.TempDir()
 	var out []bundle.Carried
@@ -32,7 +32,7 @@ func twoPacks(t *testing.T) []bundle.Carried {
 	return out
 }
 
-// export writes a bundle with packs, and says what it must be without.
+// export writes a bundle with packs. It also returns the expected bytes without packs.
 func export(t *testing.T, packs []bundle.Carried) (path string, plain []byte) {
 	built, _ := build(t, spec(app(t), writeTree(t, map[string]string{"x": "y"})))
 	b := open(t, built)
@@ -52,7 +52,7 @@ func export(t *testing.T, packs []bundle.Carried) (path string, plain []byte) {
 func TestPacksGoAlong(t *testing.T) {
 	packs := twoPacks(t)
 	path, _ := export(t, packs)
-	require.NoError(t, bundle.SetMetadata(path, []byte("another word"))) // keeps them
+	require.NoError(t, bundle.SetMetadata(path, []byte("another word"))) // keeps the packs
 	b := open(t, path)
 	require.NoError(t, b.Verify(t.Context()))
 	require.Len(t, b.Packs(), len(packs))
@@ -89,14 +89,13 @@ func TestTooManyPacksAreNotExported(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// Whatever happened to the bytes of a pack, the images are as good as before, and the
-// pack says that it is not.
+// Damage to a pack leaves the images readable, and reading the pack reports the damage.
 func TestADamagedPackHurtsNobodyElse(t *testing.T) {
 	packs := twoPacks(t)
 	path, plain := export(t, packs)
 	whole, err := os.ReadFile(path)
 	require.NoError(t, err)
-	var length int64 // of all packs
+	var length int64 // total length of the packs
 	for _, p := range packs {
 		length += int64(len(p.Image.Manifest().Encode())) + p.Image.Manifest().Bytes()
 	}
@@ -133,5 +132,5 @@ func TestAPackCutWhileOpen(t *testing.T) {
 	requireClear(t, readFile(t, path), "cut within the packs")
 }
 
-// indexBytes is the length of the index of a whole file.
+// indexBytes returns the length of the index of a complete bundle.
 func indexBytes(data []byte) uint64 { return binary.BigEndian.Uint64(data[16:]) }

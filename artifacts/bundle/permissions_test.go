@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 )
 
-// niceAndRaw is what setcap cap_sys_nice,cap_net_raw+ep writes.
+// niceAndRaw is the attribute that setcap cap_sys_nice,cap_net_raw+ep writes.
 const niceAndRaw = "\x01\x00\x00\x02\x00\x20\x80\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
 
 func TestCapabilitiesAreTold(t *testing.T) {
@@ -53,7 +53,7 @@ func TestCapabilitiesAreTold(t *testing.T) {
 	}
 }
 
-// An image keeps no owners. That is told where they differ, for then they mean something.
+// An image keeps no owners. There is a warning if the owners differ, because they then matter.
 func TestOwnersAreTold(t *testing.T) {
 	packed := func(users ...int) string {
 		var b bytes.Buffer
@@ -73,7 +73,7 @@ func TestOwnersAreTold(t *testing.T) {
 	require.Contains(t, f.Warnings[0], ":b: belongs to user 33, and other files to user 0: an image keeps no owners")
 }
 
-// Of modes that an image does not keep those are told that mean something.
+// Only the lost modes that matter cause a warning.
 func TestModesAreTold(t *testing.T) {
 	dir := writeTree(t, map[string]string{"etc/password": "x", "tmp/x": "x"})
 	require.NoError(t, os.Chmod(filepath.Join(dir, "etc/password"), 0o600))

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 )
 
-// elfFor is the start of a program for a machine (e_machine).
+// elfFor returns an ELF header for the given machine (e_machine).
 func elfFor(machine byte) string {
 	head := make([]byte, 64)
 	copy(head, "\x7fELF\x02\x01\x01")
@@ -19,7 +19,7 @@ func elfFor(machine byte) string {
 	return string(head)
 }
 
-// TestPrograms says what robots make of a program that is to be run.
+// TestPrograms checks the warnings about a command that robots cannot run.
 func TestPrograms(t *testing.T) {
 	for name, c := range map[string]struct{ body, platform, want string }{
 		"script":               {"#!/bin/sh\n", "", ""},
@@ -63,7 +63,7 @@ func TestRunIsThere(t *testing.T) {
 	}
 }
 
-// What leads Python to this machine fails on robots only.
+// A Python path that refers to the build machine fails only on robots.
 func TestPythonThatLeadsElsewhere(t *testing.T) {
 	for name, body := range map[string]string{
 		"site-packages/nav.egg-link": "/home/me/ws/build/nav\n.", "site-packages/__editable__.nav.pth": "import x\n/home/me/ws/src\n", "venv/pyvenv.cfg": "version = 3.11.7\nhome = /home/me/.pyenv/versions/3.11.7/bin\n",
@@ -79,7 +79,7 @@ func TestPythonThatLeadsElsewhere(t *testing.T) {
 	require.Empty(t, f.Odd)
 }
 
-// However much there is to say, what fails on robots is said.
+// Warnings about failures on robots are reported, however many other warnings there are.
 func TestManyWarnings(t *testing.T) {
 	files := map[string]string{"z/nav.egg-link": "/home/me/ws/build/nav"}
 	for i := range bundle.MaxWarnings + 7 {

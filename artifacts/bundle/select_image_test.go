@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// single lists an image as umoci and skopeo do: by its tag, with its platform in the
-// config alone. Its one file says which it is.
+// single adds an image as umoci and skopeo do: with a tag, and with its platform only in the
+// config. Its only file identifies the image.
 func (l layoutDir) single(t testing.TB, platform, tag string) map[string]any {
 	layer := l.blob(gzipped(t, packTar(t, named{"./", "", 0}, named{"is", tag, 0})))
 	config := []byte(`{"architecture":"` + platform + `","os":"linux","config":{}}`)
@@ -35,7 +35,7 @@ func (l layoutDir) index(t testing.TB, list ...map[string]any) []byte {
 	return data
 }
 
-// nested lists an index under a tag, as buildah's "manifest push --all" does.
+// nested adds an index under a tag, as buildah's "manifest push --all" does.
 func (l layoutDir) nested(t testing.TB, tag string, list ...map[string]any) map[string]any {
 	d := l.blob(l.index(t, list...))
 	d["mediaType"] = "application/vnd.oci.image.index.v1+json"
@@ -43,14 +43,14 @@ func (l layoutDir) nested(t testing.TB, tag string, list ...map[string]any) map[
 	return d
 }
 
-// withPlatform lists an image for "arm64" or "arm/v7".
+// withPlatform sets the platform of a descriptor to an architecture such as "arm64" or "arm/v7".
 func withPlatform(d map[string]any, arch string) map[string]any {
 	arch, variant, _ := strings.Cut(arch, "/")
 	d["platform"] = map[string]string{"os": "linux", "architecture": arch, "variant": variant}
 	return d
 }
 
-// Tools leave layouts in which one image is found by its platform, its tag, or both.
+// In the layouts that tools write, an image is selected by its platform, its tag, or both.
 func TestChoiceOfAnImage(t *testing.T) {
 	empty := func() layoutDir { return layoutDir{"oci-layout": []byte(`{"imageLayoutVersion":"1.0.0"}`)} }
 	one := func(arch string) func() layoutDir {
@@ -74,7 +74,7 @@ func TestChoiceOfAnImage(t *testing.T) {
 		l["index.json"] = l.index(t, old, fresh)
 		return l
 	}
-	arms := func(list ...string) func() layoutDir { // each says what it is for
+	arms := func(list ...string) func() layoutDir { // each image declares its platform
 		return func() layoutDir {
 			l := empty()
 			var all []map[string]any
@@ -85,7 +85,7 @@ func TestChoiceOfAnImage(t *testing.T) {
 			return l
 		}
 	}
-	// As docker buildx writes it: beside the image lies where it came from.
+	// docker buildx stores an attestation next to the image.
 	attested := func() layoutDir {
 		l := empty()
 		from := l.single(t, "", "from")
@@ -160,8 +160,8 @@ func TestChoiceOfAnImage(t *testing.T) {
 	}
 }
 
-// Robots say no more of their processor than "linux/arm": who asks for an image by its
-// variant gets a release that is for them, and who does not is told which was taken.
+// Robots report only "linux/arm", without a CPU variant. Selecting an image by its CPU variant must
+// still give a release that matches them. Without a variant, a warning names the selected image.
 func TestVariantOfAProcessor(t *testing.T) {
 	l := layoutDir{"oci-layout": []byte(`{}`)}
 	l["index.json"] = l.index(t, l.nested(t, "all", withPlatform(l.single(t, "arm", "seven"), "arm/v7"), withPlatform(l.single(t, "arm", "six"), "arm/v6")))
@@ -179,8 +179,8 @@ func TestVariantOfAProcessor(t *testing.T) {
 	require.NotContains(t, strings.Join(found.Warnings, "\n"), "is taken")
 }
 
-// A layer's hard link may be named through a link of a lower one, and lead to a link: that
-// has two names then.
+// A layer's hard link may go through a symbolic link of a lower layer. It may also point to a
+// symbolic link, which then has two names.
 func TestHardLinksOfLayers(t *testing.T) {
 	l := layoutDir{"oci-layout": []byte(`{}`)}
 	below := packTar(t, named{"usr/bin/", "", 0}, named{"usr/bin/sh", "->dash", 0}, named{"bin", "->usr/bin", 0})
@@ -193,7 +193,7 @@ func TestHardLinksOfLayers(t *testing.T) {
 	}, unpack(t, open(t, out), r.Variants[0].Manifest))
 }
 
-// A config that is not there is missed, not passed over: the layout is not whole.
+// A missing config is an error, because the layout is incomplete.
 func TestMissingConfig(t *testing.T) {
 	l := layoutDir{"oci-layout": []byte(`{}`)}
 	l["index.json"] = l.index(t, l.single(t, "arm64", "v1"))
@@ -202,14 +202,14 @@ func TestMissingConfig(t *testing.T) {
 	require.ErrorContains(t, err, "is not in the image")
 }
 
-// Where a layer puts a link in place of a directory, umoci 0.4.7 writes the link first
-// and then what was in the directory as taken away. What the link leads to stays.
+// When a layer replaces a directory with a link, umoci 0.4.7 writes the link first and then
+// whiteouts for the directory's contents. The link's target must not be deleted.
 func TestWhiteoutBehindALinkOfItsLayer(t *testing.T) {
 	l := layoutDir{"oci-layout": []byte(`{}`)}
 	below := packTar(t, named{"opt/app/", "", 0}, named{"opt/app/one", "gone", 0}, named{"srv/one", "stays", 0}, named{"d2/x", "gone", 0},
 		named{"lib", "->usr/lib", 0}, named{"usr/lib/old", "gone", 0})
 	above := packTar(t, named{"d2", "file", 0}, named{"d2/.wh.x", "", 0}, named{"opt/", "", 0}, named{"opt/app", "->../srv", 0}, named{"opt/app/.wh.one", "", 0},
-		named{"lib/.wh.old", "", 0}, named{"lib/new", "new", 0}) // behind a link that stands below it is what that leads to
+		named{"lib/.wh.old", "", 0}, named{"lib/new", "new", 0}) // a link in a lower layer is followed
 	l["index.json"] = l.index(t, l.image(t, "", [][]byte{below, gzipped(t, above)}))
 	path := l.write(t)
 	out, r := build(t, spec(path))
@@ -219,7 +219,7 @@ func TestWhiteoutBehindALinkOfItsLayer(t *testing.T) {
 	}, unpack(t, open(t, out), r.Variants[0].Manifest))
 }
 
-// What skopeo writes to dir: looks like any directory, and is not what anybody ships.
+// skopeo's dir: format looks like an ordinary directory, but is never meant to be shipped as one.
 func TestCopyOfSkopeo(t *testing.T) {
 	dir := writeTree(t, map[string]string{"version": "Directory Transport Version: 1.1\n", "manifest.json": "{}", "0f3a": "layer"})
 	require.True(t, bundle.IsArchive(dir))
@@ -229,7 +229,7 @@ func TestCopyOfSkopeo(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// A path with a colon is that path, if it is there.
+// An existing path with a colon is not split into a path and a tag.
 func TestPathWithAColon(t *testing.T) {
 	dir := writeTree(t, map[string]string{"a:b/run": "x"})
 	m, err := imageOf(t, dir+"/a:b")
@@ -240,7 +240,7 @@ func TestPathWithAColon(t *testing.T) {
 	require.ErrorContains(t, err, "only container images have tags")
 }
 
-// A release names processors as robots do, whatever they were called.
+// A release uses the architecture names that robots report, whichever alias was given.
 func TestRobotsOfAPlatform(t *testing.T) {
 	for said, want := range map[string]string{
 		"linux/arm64": "linux/arm64", "arm64/v8": "linux/arm64", "aarch64": "linux/arm64", "linux/arm/v7": "linux/arm", "linux/armhf": "linux/arm",

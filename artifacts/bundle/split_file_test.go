@@ -11,8 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 )
 
-// split writes the parts of a file as split -d does, beside each other, and returns the name without
-// their numbers.
+// split splits a file as split -d does, and returns the name of the parts without the number.
 func split(t *testing.T, file, form string, size int) string {
 	data, err := os.ReadFile(file)
 	require.NoError(t, err)

@@ -11,8 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 )
 
-// The root directory of a system, as debootstrap leaves it and docker export packs it, is taken as
-// a container image is.
+// A root file system from debootstrap or docker export is treated like a container image.
 func TestRootOfASystem(t *testing.T) {
 	dir := writeTree(t, map[string]string{"etc/os-release": "ID=debian", "usr/bin/su": "x", "usr/lib/x": "x"})
 	require.NoError(t, os.Chmod(filepath.Join(dir, "usr/bin/su"), 0o755|os.ModeSetuid))

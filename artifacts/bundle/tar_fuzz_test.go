@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// tarOf packs names that hold as many zeros as they say.
+// tarOf returns a tar file with these headers, whose files contain zeros.
 func tarOf(t testing.TB, names ...tar.Header) []byte {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
@@ -24,8 +24,8 @@ func tarOf(t testing.TB, names ...tar.Header) []byte {
 	return b.Bytes()
 }
 
-// FuzzTar reads tar files, alone or as a layer of a container over itself: hostile bytes
-// are refused, and what is taken is an image that a robot would take.
+// FuzzTar reads a tar file, alone or as two identical container layers. It must either be rejected
+// or give an image that a robot accepts.
 func FuzzTar(f *testing.F) {
 	f.Add(tarOf(f, tar.Header{Name: "bin/run", Mode: 0o755, Typeflag: tar.TypeReg, Size: 3}, tar.Header{Name: "lib", Linkname: "bin", Typeflag: tar.TypeSymlink},
 		tar.Header{Name: "bin/again", Linkname: "bin/run", Typeflag: tar.TypeLink}, tar.Header{Name: "bin/", Mode: 0o755, Typeflag: tar.TypeDir}), false)
@@ -52,7 +52,7 @@ func FuzzTar(f *testing.F) {
 	})
 }
 
-// openTwice lists a tar file as a layer over itself.
+// openTwice lists a tar file as two identical layers.
 func (t *tree) openTwice(real string) error {
 	a := &archiveSource{ctx: t.ctx, path: t.path}
 	t.from = a

@@ -11,8 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 )
 
-// tool runs a program that makes container images, in dir; the test is skipped where it
-// is not installed.
+// tool runs a container tool in dir. It skips the test if the tool is not installed.
 func tool(t *testing.T, dir string, argv ...string) {
 	if _, err := exec.LookPath(argv[0]); err != nil {
 		t.Skipf("needs %s: apt-get install %s", argv[0], argv[0])
@@ -23,8 +22,8 @@ func tool(t *testing.T, dir string, argv ...string) {
 	require.NoError(t, err, "%v: %s", argv, out)
 }
 
-// umociImage makes the layout "img" in dir, whose image v1 has the first tree, and v2 a
-// layer more that makes the second of it. It returns the second as a directory.
+// umociImage creates the layout "img" in dir. Image v1 has the first tree, and v2 adds a layer that
+// turns it into the second tree. It returns a directory with the second tree.
 func umociImage(t *testing.T, dir string) string {
 	root := []string{}
 	if os.Getuid() != 0 {
@@ -63,7 +62,7 @@ func umociImage(t *testing.T, dir string) string {
 	return second
 }
 
-// What umoci and skopeo write is read as the tree that it was made of.
+// Layouts written by umoci and skopeo give the tree that they were made from.
 func TestLayoutsOfTools(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs other programs")

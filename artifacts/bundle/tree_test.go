@@ -76,7 +76,7 @@ func TestWarnings(t *testing.T) {
 		"tls/ca.pem":      "-----BEGIN CERTIFICATE-----",
 		"id_ed25519":      key,
 		"keyboard.txt":    "qwerty",
-		"docs.txt":        key, // an example, by its name
+		"docs.txt":        key, // not named like a key, so no warning
 		"model.gz":        "\x1f\x8b" + string(noise(1, 100<<10)),
 		"model.xz":        "\xfd7zXZ\x00" + string(noise(1, 100<<10)),
 		"model.zst":       "\x28\xb5\x2f\xfd" + string(noise(1, 100<<10)),

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestWritebackLosesNoError has a disk that fails once, as Linux reports it.
+// TestWritebackLosesNoError simulates a sync error that is reported only once, as on Linux.
 func TestWritebackLosesNoError(t *testing.T) {
 	errDisk := errors.New("disk")
 	for name, hear := range map[string]func(*writeback) error{
@@ -23,7 +23,7 @@ func TestWritebackLosesNoError(t *testing.T) {
 					send: func(off, n int64) { require.Equal(t, sent, off); sent += n },
 					sync: func() error { return <-disk },
 				}
-				for _, bytes := range []int64{1, sendBytes, syncBytes, 3 * syncBytes} { // a second sync would never end
+				for _, bytes := range []int64{1, sendBytes, syncBytes, 3 * syncBytes} { // a second sync would block for ever
 					require.NoError(t, w.notifySize(bytes))
 					synctest.Wait()
 				}

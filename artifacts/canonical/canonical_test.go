@@ -102,7 +102,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// A few bytes that claim a huge list must not be believed before they are there.
+// Decode must not allocate a huge list because a few bytes claim its length.
 func TestDecodeDoesNotTrustLengths(t *testing.T) {
 	data := []byte{0xa1, 0x00, 0x01, 0x05, 0x9a, 0x00, 0x0f, 0xff, 0xff}
 	var before, after runtime.MemStats

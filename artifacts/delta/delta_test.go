@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// cut makes an image of some files, in chunks of varying length.
+// cut builds an image from some files, with chunks of varying length.
 func cut(names []string, contents [][]byte, average int) *memoryImage {
 	m := &manifest.Manifest{Format: manifest.Format, PieceBytes: manifest.MinPieceBytes}
 	i := &memoryImage{m: m, lacks: map[int]bool{}}
@@ -31,8 +31,8 @@ func cut(names []string, contents [][]byte, average int) *memoryImage {
 	return i
 }
 
-// boundary is where content cuts the first chunk off: after a byte pair that stands
-// every average bytes or so.
+// boundary returns the first content-defined chunk boundary. It follows a byte pair that occurs
+// about once every average bytes.
 func boundary(b []byte, average int) int {
 	for n := average / 4; n < min(len(b), 4*average); n++ {
 		if (int(b[n-1])*251+int(b[n])*13)%(average/2) == 0 {
@@ -42,7 +42,7 @@ func boundary(b []byte, average int) int {
 	return min(len(b), 4*average)
 }
 
-// noise is n random bytes.
+// noise returns n random bytes.
 func noise(r *rand.Rand, n int) []byte {
 	b := make([]byte, n)
 	for i := range b {
@@ -51,7 +51,7 @@ func noise(r *rand.Rand, n int) []byte {
 	return b
 }
 
-// edited is b with some runs changed, taken out, put in and moved.
+// edited returns b with some ranges changed, deleted, inserted and moved.
 func edited(r *rand.Rand, b []byte, edits int) []byte {
 	b = bytes.Clone(b)
 	for range edits {
@@ -89,7 +89,8 @@ func mustOpen(t testing.TB, data []byte) *Pack {
 	return p
 }
 
-// copied is a slot for fresh with the chunks that old has, as a robot begins.
+// copied returns a slot for fresh that has the chunks shared with old, as on a robot before a pack
+// is applied.
 func copied(t testing.TB, old, fresh *memoryImage) *store.Mem {
 	into := store.NewMem(fresh.m)
 	has := map[manifest.Digest]int{}
@@ -106,8 +107,8 @@ func copied(t testing.TB, old, fresh *memoryImage) *store.Mem {
 	return into
 }
 
-// Whatever two images are: what a pack makes is right, and what the pack leaves out
-// is what its stats say. Building twice gives equal bytes.
+// For any two images, a pack produces correct chunks and its stats describe what it omits. Building
+// twice gives equal bytes.
 func TestAPackMakesWhatIsMissing(t *testing.T) {
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -119,7 +120,7 @@ func TestAPackMakesWhatIsMissing(t *testing.T) {
 				b := noise(r, r.IntN(200<<10))
 				before, after = append(before, b), append(after, edited(r, b, r.IntN(300)))
 			}
-			if r.IntN(2) == 0 { // a file that is new
+			if r.IntN(2) == 0 { // a new file
 				after[0] = noise(r, 50<<10)
 			}
 			old, fresh := cut(names, before, 8<<10), cut(names, after, 8<<10)
@@ -140,7 +141,7 @@ func TestAPackMakesWhatIsMissing(t *testing.T) {
 	}
 }
 
-// relinked is a program of the given length before and after all addresses moved.
+// relinked returns a synthetic program of the given size, before and after all its addresses moved.
 func relinked(bytes int) (old, fresh *memoryImage) {
 	r := rand.New(rand.NewPCG(3, 4))
 	a := noise(r, bytes)
@@ -160,7 +161,7 @@ func TestAProgramWhoseAddressesMovedIsPatched(t *testing.T) {
 	p := mustOpen(t, data)
 	require.GreaterOrEqual(t, len(p.Index().Segments), 5)
 
-	// A robot that was cut off goes on where it was, and is told of progress.
+	// An interrupted Apply resumes and reports its progress.
 	into := store.NewMem(fresh.m)
 	ctx, cancel := context.WithCancelCause(context.Background())
 	stop := errors.New("power is gone")
@@ -199,7 +200,7 @@ func TestAPackIsForTwoImagesOnly(t *testing.T) {
 	require.ErrorIs(t, err, ErrOther)
 }
 
-// A large old image is looked at through a window that moves along.
+// A large old image is searched through a sliding window.
 func TestTheWindowMovesAlong(t *testing.T) {
 	if testing.Short() {
 		t.Skip("50 MB")
@@ -231,7 +232,7 @@ func TestCompareNamesWhatChanged(t *testing.T) {
 	require.Empty(t, Compare(old.m, old.m).Files)
 }
 
-// A chunk that is new and stands at several places is made once.
+// A new chunk that occurs several times is produced once.
 func TestEqualChunksAreMadeOnce(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	a, b := noise(r, 100<<10), noise(r, 4)

@@ -35,8 +35,7 @@ func one(text string) *memoryImage {
 	return &memoryImage{m: m, layout: manifest.NewLayout(m), stream: []byte(text), lacks: map[int]bool{}}
 }
 
-// stored is a zstd frame of one raw block: what a library makes of bytes may change
-// with its version.
+// stored returns a zstd frame with one raw block. A library's output could change with its version.
 func stored(b []byte) []byte {
 	out := []byte{0x28, 0xb5, 0x2f, 0xfd, 0xa0} // single segment, length in four bytes
 	out = binary.LittleEndian.AppendUint32(out, uint32(len(b)))
@@ -44,7 +43,7 @@ func stored(b []byte) []byte {
 	return append(out, b...)
 }
 
-// assemble writes a pack of frames as format.go says.
+// assemble builds a pack from frames, following the layout in format.go.
 func assemble(x *Index, frames ...[]byte) []byte {
 	out := binary.BigEndian.AppendUint32([]byte(magic), Format)
 	for i, f := range frames {
@@ -56,7 +55,7 @@ func assemble(x *Index, frames ...[]byte) []byte {
 	return append(binary.BigEndian.AppendUint64(append(out, data...), uint64(len(data))), sum[:]...)
 }
 
-// golden is a pack from oldText to freshText, made by hand.
+// golden returns a pack from oldText to freshText, assembled without Build.
 func golden() (old, fresh *memoryImage, x *Index, payload []byte) {
 	old, fresh = one(oldText), one(freshText)
 	ops := []op{{pos: 0, add: 39, insert: 13}, {pos: 39, add: 30}}
@@ -129,7 +128,7 @@ func TestGoldenNotice(t *testing.T) {
 	}
 }
 
-// What is fetched as a pack is one file of the length that was signed, and nothing else.
+// A pack's image must be exactly one file of the signed length.
 func TestNoticeFits(t *testing.T) {
 	notice := func(m *manifest.Manifest) *Notice { return &Notice{Pack: m.Digest(), Bytes: 700} }
 	pack := func() *manifest.Manifest {
@@ -193,8 +192,7 @@ func TestIndexRefuses(t *testing.T) {
 	require.ErrorIs(t, err, canonical.ErrFuture)
 }
 
-// A pack that is signed and wrong costs time and nothing else: no wrong byte is
-// written, and the error says that it is the pack's fault.
+// A signed but wrong pack only costs time. No wrong byte is written, and the error blames the pack.
 func TestABadPackIsNamedAndWritesNothing(t *testing.T) {
 	bomb := func(n int) []byte {
 		e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
@@ -204,7 +202,7 @@ func TestABadPackIsNamedAndWritesNothing(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		bend    func(x *Index, payload []byte) []byte // returns the frame
-		refused bool                                  // by Open
+		refused bool                                  // Open rejects it
 	}{
 		"wrong bytes":       {bend: func(_ *Index, p []byte) []byte { p[len(p)-1] ^= 1; return stored(p) }},
 		"not zstd":          {bend: func(_ *Index, p []byte) []byte { return p }},
@@ -237,7 +235,7 @@ func TestABadPackIsNamedAndWritesNothing(t *testing.T) {
 	}
 }
 
-// A frame that unpacks to more than the index says takes no memory for it.
+// A frame that decompresses to more than the index states does not allocate the excess.
 func TestABombTakesNoMemory(t *testing.T) {
 	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 	require.NoError(t, err)
@@ -293,7 +291,7 @@ func FuzzIndex(f *testing.F) {
 	})
 }
 
-// FuzzUnpack looks for payloads that make the robot read or write where it must not.
+// FuzzUnpack searches for payloads that cause out-of-range reads or writes.
 func FuzzUnpack(f *testing.F) {
 	_, _, _, payload := golden()
 	f.Add(payload, []byte(oldText), len(freshText))
@@ -310,7 +308,7 @@ func FuzzUnpack(f *testing.F) {
 	})
 }
 
-// FuzzPack opens and applies whatever it is given.
+// FuzzPack opens and applies arbitrary packs.
 func FuzzPack(f *testing.F) {
 	old, fresh, x, payload := golden()
 	f.Add(assemble(x, stored(payload)))

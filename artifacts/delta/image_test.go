@@ -31,7 +31,7 @@ func (i *memoryImage) ReadChunk(n int, _ []byte) ([]byte, error) {
 	return i.stream[from : from+int64(i.m.Chunks[n].Bytes)], nil
 }
 
-// load cuts what is at path as a release would be.
+// load builds an image from path, chunked as in a release.
 func load(t testing.TB, path string) *memoryImage {
 	m, err := bundle.BuildImage(context.Background(), path, nil)
 	require.NoError(t, err)

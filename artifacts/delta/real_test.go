@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// TestRealImages measures a pack between two trees or files of yours:
+// TestRealImages measures a pack between two trees or files given in the environment:
 //
 //	STARLING_OLD=a STARLING_NEW=b go test -run TestRealImages -v ./artifacts/delta
 func TestRealImages(t *testing.T) {

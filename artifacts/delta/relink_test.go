@@ -15,8 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// Two versions of a program: the second imports three packages more, so that every
-// address in it moves.
+// Two versions of a program. The second imports three more packages, so that every address moves.
 const (
 	programBefore = `package main
 
@@ -49,7 +48,7 @@ func main() {
 `
 )
 
-// linked is a program of this source, as a release has it.
+// linked compiles source and returns the program as an image.
 func linked(t testing.TB, source string) *memoryImage {
 	dir := t.TempDir()
 	for name, text := range map[string]string{"main.go": source, "go.mod": "module nav\n\ngo 1.26\n"} {
@@ -62,8 +61,8 @@ func linked(t testing.TB, source string) *memoryImage {
 	return load(t, filepath.Join(dir, "image"))
 }
 
-// A linked program with three imports more is the hard case: nearly no chunk is
-// equal. It must take a tenth of itself at most, and a robot little memory.
+// A relinked program with three more imports is the hard case, because almost no chunk is equal.
+// Its pack must be at most a tenth of its size, and applying it must use little memory.
 func TestARelinkedProgramTakesATenth(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds two programs")
@@ -77,7 +76,7 @@ func TestARelinkedProgramTakesATenth(t *testing.T) {
 	require.NoError(t, err)
 	runtime.ReadMemStats(&after)
 	raw, fetched := fresh.m.Bytes(), s.Pack+s.Wire-s.Saved
-	allocated := after.TotalAlloc - before.TotalAlloc - uint64(a.Bytes) // the slot in memory keeps what is made
+	allocated := after.TotalAlloc - before.TotalAlloc - uint64(a.Bytes) // excludes the output, which the in-memory slot keeps
 	t.Logf("%.1f MB, of which %.0f %% in new chunks: as chunks %.1f %%, with a pack %.2f %%; applying it allocates %.1f MB",
 		float64(raw)/1e6, 100*float64(s.Missing)/float64(raw), 100*float64(s.Wire)/float64(raw), 100*float64(fetched)/float64(raw), float64(allocated)/1e6)
 	require.Greater(t, s.Missing, raw/2, "else this shows nothing")
@@ -87,8 +86,8 @@ func TestARelinkedProgramTakesATenth(t *testing.T) {
 	require.Equal(t, s.Missing-s.Covered, left)
 }
 
-// The bounds of a segment bound the memory that applying needs, whatever a pack says:
-// frame, what it unpacks to, what it reads and what it makes.
+// The segment limits bound the memory for applying any pack: the frame, its decompressed payload,
+// the base and the output.
 func TestTheBoundsKeepApplyingSmall(t *testing.T) {
 	require.LessOrEqual(t, 2*MaxRawBytes+MaxBaseBytes+MaxSegmentBytes, 32<<20)
 }
@@ -103,7 +102,7 @@ func BenchmarkBuild(b *testing.B) {
 	}
 }
 
-// discard is a slot that forgets, so that only applying is measured.
+// discard is a slot that drops the chunks, so that only Apply is measured.
 type discard struct{ *store.Mem }
 
 func (discard) WriteChunk(int, []byte) error { return nil }
@@ -121,7 +120,7 @@ func BenchmarkApply(b *testing.B) {
 	}
 }
 
-// A new model has nothing of the old one.
+// A retrained model shares nothing with the old one.
 func BenchmarkBuildOfNoise(b *testing.B) {
 	r := rand.New(rand.NewPCG(8, 9))
 	model := func() *memoryImage { return cut([]string{"model"}, [][]byte{noise(r, 160<<20)}, 64<<10) }

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable/durabletest"
 )
 
-// When WriteFile has returned, a loss of power takes nothing back: neither the bytes nor the name.
+// After WriteFile has returned, both the contents and the name survive a power cut.
 func TestWhatIsWrittenSurvivesALossOfPower(t *testing.T) {
 	dir, cut := durabletest.Battery(t)
 	for _, text := range []string{"old", "new"} {
@@ -22,7 +22,7 @@ func TestWhatIsWrittenSurvivesALossOfPower(t *testing.T) {
 	}
 }
 
-// A reserve that finds no room must not be what fills the disk.
+// A refill that runs out of disk space must release what it has written.
 func TestAReserveWithoutRoomTakesNone(t *testing.T) {
 	dir, _ := durabletest.Disk(t, "256k")
 	r := kept(t, dir, 1<<20)

@@ -35,8 +35,8 @@ func TestWriteFileKeepsTheOldOnError(t *testing.T) {
 	require.Len(t, names, 1, "the temporary file is gone")
 }
 
-// What a loss of power leaves of WriteFile is removed later, and nothing else, also while
-// files are written.
+// Sweep removes the temporary files left by a power cut and nothing else, even during concurrent
+// writes.
 func TestSweepRemovesWhatAPowerCutLeft(t *testing.T) {
 	dir := t.TempDir()
 	others := []string{"record", "record.17", ".hidden", ".hidden.d", ".17", "..17", ".record."}

@@ -17,7 +17,7 @@ func kept(t *testing.T, dir string, bytes int64) *Reserve {
 	return r
 }
 
-// A reserve gives up part after part, only for files below it, and until it is empty.
+// A reserve releases one part at a time until it is empty, and only for files below its directory.
 func TestReserveIsGivenUpInParts(t *testing.T) {
 	dir := t.TempDir()
 	r := kept(t, dir, 3*partBytes-1)
@@ -56,8 +56,8 @@ func TestReserveIsGivenUpInParts(t *testing.T) {
 	require.ErrorIs(t, err, syscall.ENOSPC, "not in use any more")
 }
 
-// What was used up before a restart is not counted on after it; one directory has
-// one reserve, and the nearest counts.
+// Space used before a restart stays used after it. A directory has one reserve, and the nearest
+// reserve applies.
 func TestReserveIsTakenUpAsItWasLeft(t *testing.T) {
 	dir := t.TempDir()
 	r := kept(t, dir, 2*partBytes)

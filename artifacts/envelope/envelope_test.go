@@ -20,7 +20,7 @@ var kinds = []envelope.Kind{
 	envelope.Report, envelope.Halt, envelope.Armed, envelope.Ack, envelope.Builder, envelope.Delta,
 }
 
-// word is a body that could be of any kind.
+// word is a body that fits any kind.
 type word struct {
 	Format uint   `cbor:"0,keyasint"`
 	Text   string `cbor:"1,keyasint"`
@@ -118,8 +118,7 @@ func bent(how func(*envelope.Envelope)) *envelope.Envelope {
 	return e
 }
 
-// A signature on a document of one kind says nothing about another kind with the
-// very same body.
+// A signature on a document of one kind is not valid for another kind with the same body.
 func TestSignaturesDoNotCrossKinds(t *testing.T) {
 	for _, a := range kinds {
 		for _, b := range kinds {
@@ -135,8 +134,7 @@ func TestSignaturesDoNotCrossKinds(t *testing.T) {
 	}
 }
 
-// What is signed has no second reading: moving a byte from one field to the next
-// changes it.
+// The signed bytes are unambiguous: moving a byte from one field to the next changes them.
 func TestSignedBytesAreUnambiguous(t *testing.T) {
 	seen := map[manifest.Digest]bool{}
 	for _, e := range []*envelope.Envelope{
@@ -219,7 +217,7 @@ func TestLimits(t *testing.T) {
 	require.Panics(t, func() { envelope.New("poem", 1, scope, &word{}) })
 }
 
-// What one robot says has one signature: who passes it on cannot make it longer.
+// A document from a single robot has one signature, so a relay cannot enlarge it.
 func TestOneRobotSignsOnce(t *testing.T) {
 	for _, k := range kinds {
 		_, err := envelope.Decode(sealed(k, "x", 1, 2).Encode(), k)

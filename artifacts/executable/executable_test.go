@@ -32,12 +32,12 @@ func TestOf(t *testing.T) {
 	require.Equal(t, "linux/"+runtime.GOARCH, Of(data[:HeadBytes]).Platform)
 	sh, err := os.ReadFile("/bin/sh")
 	require.NoError(t, err)
-	if loader := Of(sh[:HeadBytes]).Loader; loader != "" { // else the system's shell is static
+	if loader := Of(sh[:HeadBytes]).Loader; loader != "" { // otherwise the system's shell is static
 		require.FileExists(t, loader)
 	}
 }
 
-// The section table lies beyond the head of a real file, and the program headers may.
+// In a real file, the section table lies beyond the head, and the program headers may too.
 func TestOfReadsATruncatedELFFile(t *testing.T) {
 	const loader = "/lib/ld.so.1\x00"
 	ident := func(class elf.Class, data elf.Data) [elf.EI_NIDENT]byte {
@@ -71,7 +71,7 @@ func TestRunsOn(t *testing.T) {
 	require.False(t, Program{Platform: "windows"}.RunsOn("linux/amd64"))
 }
 
-// A file may say anything of itself: images come from everywhere.
+// Headers are untrusted, because images can come from anywhere.
 func FuzzOf(f *testing.F) {
 	if own, err := os.ReadFile("/bin/sh"); err == nil {
 		f.Add(own[:HeadBytes])

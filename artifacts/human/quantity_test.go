@@ -15,7 +15,7 @@ func TestDuration(t *testing.T) {
 		"30min": 30 * time.Minute, "30 Min.": 30 * time.Minute, "2 hours": 2 * time.Hour, "1 hour": time.Hour, "1 h 30 m": 90 * time.Minute, "1 h, 30 min": 90 * time.Minute,
 		"90 secs": 90 * time.Second, "1,5 h": 90 * time.Minute, "2 weeks": 14 * day, "1 day 12 hours": 36 * time.Hour, "250 µs": 250 * time.Microsecond,
 		"3 min 5 s": 185 * time.Second, "2 h 5 min": 125 * time.Minute, "1.5d": 36 * time.Hour, "1:30:05": 90*time.Minute + 5*time.Second, "010s": 10 * time.Second,
-		"1.500s": 1500 * time.Millisecond, // Go's own notation, in which a point never parts thousands
+		"1.500s": 1500 * time.Millisecond, // Go's notation, in which a point never separates thousands
 	} {
 		got, err := Duration(text)
 		require.NoError(t, err, text)
@@ -153,7 +153,7 @@ func TestWords(t *testing.T) {
 	}
 }
 
-// What Go's parser of times reads means the same here.
+// Any text that time.ParseDuration accepts has the same meaning for Duration.
 func FuzzDuration(f *testing.F) {
 	for _, s := range []string{"1h30m", "1.5s", "-2m", "1µs", "0", "1h1h", "3"} {
 		f.Add(s)

@@ -30,7 +30,7 @@ func TestText(t *testing.T) {
 	require.Equal(t, "> a\nb\n", string(Text([]byte("> a\nb\n"))), "one line alone is no quote")
 }
 
-// Complaints name the line of the file, not of what is left of it.
+// Errors must refer to the line numbers of the original file.
 func TestAFenceKeepsTheNumbersOfLines(t *testing.T) {
 	for name, c := range map[string]struct {
 		data string

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// modelBitmap is a Bitmap as a map: slow and plain.
+// modelBitmap is a simple reference implementation of Bitmap.
 type modelBitmap map[int]bool
 
 func (w modelBitmap) all() []int { return slices.Sorted(maps.Keys(w)) }

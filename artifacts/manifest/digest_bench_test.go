@@ -8,7 +8,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// BenchmarkSum hashes a chunk in turns with the standard library. x-stdlib is how many times as long it takes.
+// BenchmarkSum hashes a chunk, alternating with the standard library. The metric x-stdlib is the
+// ratio of the times.
 func BenchmarkSum(b *testing.B) {
 	chunk := make([]byte, 64<<10)
 	var ours, theirs time.Duration

@@ -15,7 +15,7 @@ import (
 
 func sum(s string) manifest.Digest { return manifest.Sum([]byte(s)) }
 
-// rich is a small tree with an entry of every kind.
+// rich returns a small manifest with an entry of every kind.
 func rich() *manifest.Manifest {
 	return &manifest.Manifest{
 		Format: manifest.Format, PieceBytes: manifest.MinPieceBytes,
@@ -119,7 +119,7 @@ func TestManifestCheckRefuses(t *testing.T) {
 	}
 }
 
-// Each bound by itself: everything else is right.
+// Each case violates one limit and is otherwise valid.
 func TestManifestBounds(t *testing.T) {
 	file := func(path string, bytes uint64) manifest.Entry {
 		return manifest.Entry{Path: path, Kind: manifest.File, Mode: 0o644, Bytes: bytes}
@@ -182,7 +182,7 @@ func TestManifestFuture(t *testing.T) {
 	require.ErrorIs(t, err, canonical.ErrFuture)
 }
 
-// Names with a backslash have a format of their own, and nothing else has it.
+// BackslashFormat is used if and only if a name has a backslash.
 func TestManifestWithBackslashes(t *testing.T) {
 	m := rich()
 	m.Entries[6].Path, m.Entries[5].Target = `ü\x2db`, `../ü\x2db`
@@ -203,7 +203,7 @@ func TestManifestWithBackslashes(t *testing.T) {
 	require.Equal(t, uint(manifest.Format), manifest.FormatOf(m.Entries))
 }
 
-// random makes a manifest whose files and chunks have nothing to do with each other.
+// random returns a manifest whose file and chunk boundaries are unrelated.
 func random(r *rand.Rand) *manifest.Manifest {
 	m := &manifest.Manifest{Format: manifest.Format, PieceBytes: manifest.MinPieceBytes}
 	var total int
@@ -226,7 +226,7 @@ func random(r *rand.Rand) *manifest.Manifest {
 	return m
 }
 
-// slowExtents walks the stream byte by byte.
+// slowExtents computes the extents of a chunk byte by byte.
 func slowExtents(m *manifest.Manifest, chunk int) []manifest.Extent {
 	var from, at int64
 	for _, c := range m.Chunks[:chunk] {

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// needy is a release that waits for two other components.
+// needy returns a release that depends on two other components.
 func needy() *manifest.Release {
 	r := release()
 	r.Needs = []manifest.Need{{Component: "maps", Counter: 3}, {Component: "models", Counter: 21}}
@@ -27,8 +27,8 @@ func TestNeedsVector(t *testing.T) {
 	require.EqualValues(t, 2, got.Format)
 }
 
-// Programs that read format 1 alone go on reading every release that needs nothing, also
-// where whoever made it asked for the newest format.
+// Builds that read only format 1 can still read every release without needs, even if its builder
+// requested the newest format.
 func TestAReleaseWithoutNeedsKeepsItsBytes(t *testing.T) {
 	newest, plain := release(), release()
 	plain.Format = manifest.PlainReleaseFormat
@@ -43,7 +43,7 @@ func TestAReleaseWithoutNeedsKeepsItsBytes(t *testing.T) {
 	require.ErrorIs(t, err, canonical.ErrFuture)
 	require.ErrorContains(t, err, "update starling")
 
-	_, err = manifest.DecodeRelease(canonical.Encode(newest)) // format 2 without needs: a second spelling
+	_, err = manifest.DecodeRelease(canonical.Encode(newest)) // format 2 without needs would be a second encoding
 	require.ErrorIs(t, err, manifest.ErrInvalid)
 }
 

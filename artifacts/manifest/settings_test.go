@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// As images have them: these bytes must be read for ever.
+// writtenSettings is what released images contain, so it must always stay readable.
 const writtenSettings = `{"env":{"A":"1"},"limits":{"memory_bytes":67108864,"cpu_percent":150,"tasks":9,"log_bytes":65536},
 "user":"robot","groups":["video"],"devices":[],"beside":true,"probes":[{"name":"a","exec":["./check"],"every_ns":1000000000,"timeout_ns":2,"fail_after":3,"start_after_ns":4},
 {"name":"b","file":"fix","contains":"3d","max_age_ns":5},{"name":"c","http":"http://127.0.0.1/"}]}`

@@ -108,7 +108,7 @@ func TestEqualArgumentsEqualBytes(t *testing.T) {
 		return b
 	}
 	require.Equal(t, run().Encode(), run().Encode())
-	// Nor does it matter in which order keys are named or sign.
+	// The order in which keys are listed or sign does not matter either.
 	a, err := Init(pubs("own", "own2"), 2, pubs("op", "op2"), Signers{Owner: privs("own", "own2"), Operator: privs("op", "op2")}, day0)
 	require.NoError(t, err)
 	b, err := Init(pubs("own2", "own"), 2, pubs("op2", "op"), Signers{Owner: privs("own2", "own"), Operator: privs("op2", "op")}, day0.In(time.FixedZone("", 7200)).Add(300*time.Millisecond))
@@ -157,7 +157,7 @@ func TestCoSign(t *testing.T) {
 	_, err = Publish(draft, []*manifest.Release{release("app", "1.1", 2)}, alice, day1)
 	require.ErrorIs(t, err, ErrUnsigned, "no change on top of a draft")
 
-	// With an operator's key at hand, the second owner finishes it at once.
+	// With an operator key, the second owner completes the bundle at once.
 	done, err := CoSign(draft, Signers{Owner: privs("own2"), Operator: privs("op")}, day2)
 	require.NoError(t, err)
 	s := open(t, done, b)
@@ -168,7 +168,7 @@ func TestCoSign(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, done, again, "what is complete stays as it is")
 
-	// Without it, it is a draft that only lacks the binding.
+	// Without an operator key, it stays a draft that lacks only the snapshot and timestamp.
 	half, err := CoSign(draft, bob, day2)
 	require.NoError(t, err)
 	_, err = Open(pin(b), half, nil, day0)
@@ -178,7 +178,7 @@ func TestCoSign(t *testing.T) {
 	open(t, done, b)
 }
 
-// A third signature where two suffice would move the digest that robots pin.
+// A third signature where two suffice would change the digest that robots pin.
 func TestSpareOwnerDoesNotMoveThePin(t *testing.T) {
 	b, err := Init(pubs("own", "own2", "own3"), 2, pubs("op"), Signers{Owner: privs("own", "own2"), Operator: privs("op")}, day0)
 	require.NoError(t, err)
@@ -194,7 +194,7 @@ func TestSignersOfTheWrongRole(t *testing.T) {
 	require.ErrorIs(t, err, ErrSigner)
 	_, err = Renew(b, Signers{Owner: privs("own")}, day1)
 	require.ErrorIs(t, err, ErrSigner)
-	// The operator alone can renew, and can do no more.
+	// The operator alone can renew, but can change nothing else.
 	op := Signers{Operator: privs("op")}
 	renewed, err := Renew(b, op, day1)
 	require.NoError(t, err)
@@ -214,7 +214,7 @@ func TestSignersOfTheWrongRole(t *testing.T) {
 func TestRotateOwner(t *testing.T) {
 	b := publish(t, initSolo(t), day0, release("app", "1.0", 1))
 	change := RootChange{Owner: pubs("own2", "own3"), OwnerThreshold: 2}
-	// The old owner alone does not suffice, nor do the new.
+	// Neither the old owner nor the new owners suffice alone.
 	draft, err := RotateRoot(b, change, soloKeys, day1)
 	require.NoError(t, err)
 	_, err = Open(pin(b), draft, b, day0)

@@ -10,7 +10,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// twoOfThree is a swarm of the owners a, b and c, and a draft of a's that gives c's place to d and lists a release.
+// twoOfThree returns metadata with the owners a, b and c, and a draft by a that replaces c with d
+// and adds a release.
 func twoOfThree(t *testing.T) (base *Set, c Change, draft *Bundle) {
 	now := time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC)
 	b, err := Init(pubs("a", "b", "c"), 2, pubs("op"), Signers{Owner: privs("a", "b"), Operator: privs("op")}, now)
@@ -57,7 +58,8 @@ func TestDraftGoesFromHandToHand(t *testing.T) {
 	require.Equal(t, "lee", open(t, later, done).Holder(pubs("op")[0]), "names are handed on")
 }
 
-// TestDraftHidesNothing: what a Change does not show is refused, though it is good metadata.
+// TestDraftHidesNothing checks that a draft with changes that a Change cannot express is rejected,
+// even if it is valid metadata.
 func TestDraftHidesNothing(t *testing.T) {
 	for name, hide := range map[string]func(p *parts){
 		"one owner makes the next root": func(p *parts) { p.root().Signed.Roles[metadata.ROOT].Threshold = 1 },

@@ -10,8 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 )
 
-// The owner publishes a release; a robot that knows no more than the digest of
-// the first root tells it from any other.
+// The owner publishes a release. A robot that knows only the digest of the first root verifies it.
 func ExampleOpen() {
 	owner := ed25519.NewKeyFromSeed(make([]byte, 32))
 	operator := ed25519.NewKeyFromSeed([]byte("thirty-two bytes of an operator!"))

@@ -31,7 +31,7 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// The parts are fuzzed apart as well: a whole bundle seldom gets past its digest.
+// The parts are also fuzzed separately, because a mutated bundle rarely passes the digest check.
 func FuzzParts(f *testing.F) {
 	b := publish(f, initSolo(f), day1, release("app", "1.0", 1))
 	f.Add(b.Roots[0], b.Timestamp, b.Snapshot, b.Targets)

@@ -14,8 +14,7 @@ import (
 
 var update = flag.Bool("update", false, "write testdata anew")
 
-// Robots in the field must read tomorrow what was signed today, whatever
-// version of go-tuf writes the next bundle.
+// Existing signed bundles must stay readable, whichever version of go-tuf writes the next one.
 func TestGoldenBundle(t *testing.T) {
 	const file = "testdata/bundle.txt"
 	b := publish(t, initSolo(t), day1, release("app", "1.4.2", 7), release("cam", "0.9", 1))

@@ -18,7 +18,7 @@ var (
 	day2 = day0.Add(48 * time.Hour)
 )
 
-// key returns a key that only name determines.
+// key returns a key derived deterministically from name.
 func key(name string) ed25519.PrivateKey {
 	d := manifest.Sum([]byte("trust test key " + name))
 	return ed25519.NewKeyFromSeed(d[:])
@@ -73,8 +73,7 @@ func open(t testing.TB, b, stored *Bundle) *Set {
 	return s
 }
 
-// forge takes b apart, lets change have its way, and signs targets, snapshot and
-// timestamp again with solo's keys where change returns true for them.
+// forge parses b, applies change to its parts, and signs the result again with signers.
 func forge(t testing.TB, b *Bundle, signers Signers, change func(p *parts)) *Bundle {
 	t.Helper()
 	p, err := parseBundle(b, false)

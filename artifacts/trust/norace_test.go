@@ -2,5 +2,5 @@
 
 package trust
 
-// raced says that the race detector runs.
+// raced is true under the race detector.
 const raced = false

@@ -72,7 +72,7 @@ func TestOpenRefusesToGoBack(t *testing.T) {
 	require.NoError(t, err)
 	rotatedTwin, err := RotateRoot(b3, RootChange{Operator: pubs("op", "op2")}, soloKeys, day2)
 	require.NoError(t, err)
-	rotatedTwin, err = Renew(rotatedTwin, soloKeys, day2) // its timestamp speaks for it, its root does not
+	rotatedTwin, err = Renew(rotatedTwin, soloKeys, day2) // its timestamp is newer, but its root differs
 	require.NoError(t, err)
 	newOp := Signers{Owner: privs("own"), Operator: privs("op2")}
 	replaced, err := RotateRoot(b2, RootChange{Operator: pubs("op2")}, newOp, day2)
@@ -124,8 +124,8 @@ func TestOpenRefusesToGoBack(t *testing.T) {
 	}
 }
 
-// Two laptops publish at once; the swarm chooses one; a robot that has stored
-// the other is brought back by Renew on the chosen one.
+// Two laptops publish concurrently, and the swarm chooses one bundle. Renew on the chosen bundle
+// recovers a robot that stored the other.
 func TestRenewSettlesAFork(t *testing.T) {
 	base := initSolo(t)
 	chosen := publish(t, base, day1, release("app", "1.0", 1))
@@ -138,8 +138,8 @@ func TestRenewSettlesAFork(t *testing.T) {
 	require.True(t, ok)
 }
 
-// A thief of the operator's key races the versions ahead, so that robots would
-// refuse the true ones for ever. A new root with a new operator's key cures it.
+// An attacker with the operator key fast-forwards the versions, so that robots would reject all
+// genuine metadata. A new root with a new operator key recovers from that.
 func TestFastForwardAndRecovery(t *testing.T) {
 	b := publish(t, initSolo(t), day1, release("app", "1.0", 1))
 	raced := b
@@ -196,7 +196,8 @@ func TestExpiryNeverRefuses(t *testing.T) {
 		require.Equal(t, year == 2099, s.Expired(time.Unix(0, 0)), "floor %d", year)
 		require.True(t, s.Expired(day1.Add(31*24*time.Hour)))
 	}
-	// Years later the owner has signed; a robot at 1970 knows it is at least that late.
+	// From metadata signed years later, a robot whose clock shows 1970 learns a lower bound for the
+	// time.
 	late, err := Renew(b, soloKeys, day0.AddDate(3, 0, 0))
 	require.NoError(t, err)
 	s := open(t, late, b)
@@ -217,7 +218,7 @@ func TestExpiryNeverRefuses(t *testing.T) {
 
 func TestTamperedByteNeverOpens(t *testing.T) {
 	t.Parallel()
-	b, err := Delegate(initSolo(t), order.Roles{Plan: envelope.Only(pubs("op")[0])}, soloKeys, day0) // a small one
+	b, err := Delegate(initSolo(t), order.Roles{Plan: envelope.Only(pubs("op")[0])}, soloKeys, day0) // a small bundle
 	require.NoError(t, err)
 	b = publish(t, b, day1, release("app", "1.0", 1))
 	rotated, err := RotateRoot(b, RootChange{}, soloKeys, day2)
@@ -225,10 +226,10 @@ func TestTamperedByteNeverOpens(t *testing.T) {
 	data := rotated.Encode()
 	for i := range data {
 		if i%8 != 0 && (raced || inHex(data, i)) {
-			continue // one digit of a digest or signature is like the other
+			continue // all digits of a digest or signature behave alike
 		}
 		bad := bytes.Clone(data)
-		bad[i] ^= 1 << ((i + i/8) % 7) // the eighth bit makes no JSON
+		bad[i] ^= 1 << ((i + i/8) % 7) // flipping the eighth bit gives invalid JSON
 		got, err := DecodeBundle(bad)
 		if err != nil {
 			require.Nil(t, got)
@@ -239,7 +240,7 @@ func TestTamperedByteNeverOpens(t *testing.T) {
 	}
 }
 
-// inHex reports whether data[i] stands amid eight hexadecimal digits.
+// inHex reports whether data[i] is in the middle of eight hexadecimal digits.
 func inHex(data []byte, i int) bool {
 	for _, c := range data[max(0, i-4):min(len(data), i+5)] {
 		if !strings.ContainsRune("0123456789abcdef", rune(c)) {
@@ -249,7 +250,7 @@ func inHex(data []byte, i int) bool {
 	return true
 }
 
-// What a relay may change is who else has signed: that leaves the meaning.
+// A relay may add or remove surplus signatures, which does not change the meaning.
 func TestSpareSignatureMayGo(t *testing.T) {
 	two := Signers{Owner: privs("own"), Operator: privs("op", "op2")}
 	b, err := Init(pubs("own"), 1, pubs("op", "op2"), two, day0)
@@ -276,7 +277,7 @@ func TestHostileJSON(t *testing.T) {
 	require.NoError(t, err)
 	own := p.root().Signed.Roles[metadata.ROOT].KeyIDs[0]
 	const root, timestamp, snapshot, targets = 0, 1, 2, 3
-	strangers := "" // whose signatures count for nothing, and whom a relay may add
+	strangers := "" // irrelevant signatures, which a relay may add
 	for i := range 2 * MaxKeys {
 		strangers += fmt.Sprintf(`{"keyid":"%d","sig":"00"},`, i)
 	}
@@ -339,7 +340,7 @@ func TestNullIsRefusedBeforeGoTUF(t *testing.T) {
 	}
 }
 
-// go-tuf counts public keys, not key ids; so must we, before it and after.
+// go-tuf counts public keys, not key IDs. This package's own checks must count in the same way.
 func TestOneKeyUnderTwoNames(t *testing.T) {
 	b, err := Init(pubs("own", "own2"), 2, pubs("op"), Signers{Owner: privs("own", "own2"), Operator: privs("op")}, day0)
 	require.NoError(t, err)
@@ -393,7 +394,7 @@ func TestVerifyRelease(t *testing.T) {
 	_, err = s.VerifyRelease(r.Encode()[1:])
 	require.ErrorIs(t, err, canonical.ErrMalformed)
 
-	// The counter under which a release is listed is the release's own.
+	// The listed counter must equal the release's own counter.
 	b := forge(t, s.Bundle(), soloKeys, func(p *parts) {
 		raw := []byte(`{"component":"app","counter":7,"version":"1.0"}`)
 		require.NoError(t, p.targets.Signed.Targets["app/1.0"].Custom.UnmarshalJSON(raw))
@@ -403,7 +404,7 @@ func TestVerifyRelease(t *testing.T) {
 	require.ErrorContains(t, err, "counter 7")
 }
 
-// Targets that others list beside releases are none of ours.
+// Targets that other tools list next to the releases are ignored.
 func TestForeignTargetsArePassedOver(t *testing.T) {
 	b := forge(t, publish(t, initSolo(t), day1, release("app", "1.0", 1)), soloKeys, func(p *parts) {
 		p.targets.Signed.Targets["sbom/app-1.0.json"] = &metadata.TargetFiles{Length: 7, Hashes: metadata.Hashes{"sha256": []byte{1}}}

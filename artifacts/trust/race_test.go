@@ -2,5 +2,5 @@
 
 package trust
 
-// raced says that the race detector runs, which makes JSON ten times slower.
+// raced is true under the race detector, which makes JSON ten times slower.
 const raced = true

@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 )
 
-// What a clock in 2060 has signed is signed again with the right time, and robots that have
-// the wrong metadata take the new one.
+// Metadata signed by a clock set to 2060 is re-signed with the correct time. Robots that have the
+// misdated metadata accept the new one.
 func TestRedate(t *testing.T) {
 	y2060 := time.Date(2060, 1, 1, 0, 0, 0, 0, time.UTC)
 	wrongRoot, err := Init(pubs("own"), 1, pubs("op"), soloKeys, y2060)
@@ -47,7 +47,7 @@ func TestRedate(t *testing.T) {
 	}
 }
 
-// The operator's key renews a month; what the owner signs has its own date.
+// The operator key renews for a month. The parts that the owner signs have their own expiry.
 func TestOwnerExpires(t *testing.T) {
 	b := initSolo(t)
 	s := open(t, b, nil)

@@ -171,7 +171,7 @@ func TestCheckKnowsBounds(t *testing.T) {
 	}, got)
 }
 
-// What decodes prints back to something that decodes to an equal value.
+// Any value that decodes survives a round trip through Encode.
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte("lamps: [{name: a, at: [1, 2], labels: {x: y}}]\nfront: {burn: 1h, next: {}}\n"))
 	f.Add([]byte("rooms: []\nfront: {name: \"a\\tb\", tags: [\"\", \" \", '-', '1', \"true\"]}\n"))

@@ -11,7 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// sample is a segment of four records, and where each begins and the last ends.
+// sample returns a segment of four records, with the offsets of their starts and of the segment's
+// end.
 func sample() (all []Record, data []byte, at []int) {
 	var last manifest.Digest
 	for i, name := range []string{"", "7/app", "g1/12", ""} {
@@ -22,7 +23,7 @@ func sample() (all []Record, data []byte, at []int) {
 	return all, data, append(at, len(data))
 }
 
-// whole is how many records end by an offset.
+// whole returns the number of records that end at or before offset.
 func whole(at []int, offset int) int {
 	n, _ := slices.BinarySearch(at, offset+1)
 	return n - 1

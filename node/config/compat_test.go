@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Earlier releases started with each of these files, and read it like the file beside it.
+// Earlier releases accepted each of these files, and read it as equivalent to the file paired with
+// it.
 func TestLoadAcceptsWhatEarlierReleasesAccepted(t *testing.T) {
 	const app = "components:\n  app:\n    "
 	for text, same := range map[string]string{

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What can never work is refused, also where only half of it is said: each good release would
-// be thrown out, and blamed.
+// Timings that can never work are rejected, even if some of them are defaults. Otherwise every good
+// release would be rolled back and blamed.
 func TestWhatCanNeverWork(t *testing.T) {
 	for yaml, want := range map[string]string{
 		"app: {min_healthy: 20m}":                                         "healthy_deadline 15m0s (the default) must exceed min_healthy 20m0s",

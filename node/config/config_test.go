@@ -31,8 +31,8 @@ components:
 	require.Equal(t, 3, app.Probes[0].FailAfter)
 }
 
-// "starlingd --config robot.yaml" is typed where the file lies; programs, probes and scripts run
-// elsewhere.
+// "starlingd --config robot.yaml" runs in the file's directory, but programs, probes and scripts
+// run elsewhere.
 func TestProgramsAreToldAbsolutePaths(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
@@ -45,8 +45,8 @@ func TestProgramsAreToldAbsolutePaths(t *testing.T) {
 	require.Equal(t, filepath.Join(dir, "arm.sh"), c.Components["arm"].Script)
 }
 
-// "starling join --dir D" keeps the state in D/node, and starlingd with "dir: D" is the same
-// robot.
+// "starling join --dir D" keeps the state in D/node, and starlingd with "dir: D" must use the same
+// state.
 func TestADirectoryIsOneRobot(t *testing.T) {
 	for name, c := range map[string]struct {
 		joined []string

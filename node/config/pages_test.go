@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What the robots' pages show of robot.yaml is good, also when all of a page stands in one file.
+// The robot.yaml examples in the manual are valid, even when all examples of a page are joined in
+// one file.
 func TestPagesAreGood(t *testing.T) {
 	paths, err := filepath.Glob("../../cmd/starlingd/*.md")
 	require.NoError(t, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A probe that can never succeed throws back every release, so who asks is told before.
+// A probe that can never succeed would roll back every release, so Check reports it in advance.
 func TestProbesThatCanNeverSucceed(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)

@@ -14,19 +14,19 @@ import (
 
 var update = flag.Bool("update", false, "add what is new to the lists in testdata/since")
 
-// What people have written into robot.yaml is understood.
+// All released keys of robot.yaml are still accepted.
 func TestKeys(t *testing.T) {
 	promise.Check(t, *update, "keys", promise.Keys("yaml", "robot.yaml", Config{}))
 }
 
-// So are the values, in every form that they may have.
+// All released forms of the values are still accepted.
 func TestReleasedFile(t *testing.T) {
 	file := filepath.Join("testdata", "released", "robot.yaml")
 	_, err := Load(file, nil)
 	require.NoError(t, err)
 }
 
-// So is what they have set in the environment of the daemon.
+// All released environment variables of the daemon are still accepted.
 func TestVariables(t *testing.T) {
 	var lines []string
 	for _, key := range promise.Keys("yaml", "robot.yaml", Config{}) {

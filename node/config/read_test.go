@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// However a person types a value, it is the same configuration.
+// Different spellings of a value give the same configuration.
 func TestValuesAsPeopleTypeThem(t *testing.T) {
 	const clean = `dir: /x
 name: r07
@@ -59,7 +59,7 @@ components:
 	}
 }
 
-// What could mean two things is not guessed: the message has the line, why, and what to write.
+// An ambiguous value is an error that shows the line, the reason and what to write.
 func TestWhatIsNotClearIsNamed(t *testing.T) {
 	for text, wants := range map[string][]string{
 		"components: {app: {grace: 5}}":               {":2:27:", `"5" has no unit (5 what?): write 5s for seconds`, "\n    2 | components: {app: {grace: 5}}\n      | " + strings.Repeat(" ", 26) + "^"},
@@ -78,7 +78,7 @@ func TestWhatIsNotClearIsNamed(t *testing.T) {
 		"log:\n  level: info\n\tformat: text":         {":4:1:", "indented by a tab: write spaces"},
 		"swarm: J\xf6rg":                              {":2:9:", "save the file as UTF-8"},
 		"listen: {gossip: \":1\", \"\": }":            {":2:24:", `unknown field ""`},
-		"base: maybe\nreserve: much":                  {":2:7:", ":3:10:"}, // all at once
+		"base: maybe\nreserve: much":                  {":2:7:", ":3:10:"}, // all errors at once
 		"profile: moon":                               {"robot.yaml:2:1: profile \"moon\": want lan, mesh, narrow or local"},
 		"listen: {bulk: 7947}":                        {":2:10:", `want host:port or :port: write ":7947"`},
 		"name: R07":                                   {":2:1:", "write r07"},
@@ -95,7 +95,7 @@ func TestWhatIsNotClearIsNamed(t *testing.T) {
 	}
 }
 
-// A value that the environment gives is not looked for in the file.
+// An error in a value from the environment names the variable, not a line of the file.
 func TestAFaultOfTheEnvironmentNamesTheVariable(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "robot.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("dir: /x\nprofile: lan\nstore: {high: 50%}\n"), 0o600))

@@ -25,7 +25,7 @@ Keys outside ` + "`components`" + ` that are one value can be set by the environ
 sizes 64MiB, 1.5GB or in bytes. [YAML files](yaml.md) has the rules for text, numbers and quotes.
 `
 
-// A page of keys is made from the types that read them.
+// A reference generates the reference page of keys from the configuration types.
 type reference struct {
 	structs map[string]*ast.StructType
 	about   map[string]string // the comment of each type
@@ -33,7 +33,7 @@ type reference struct {
 	out     strings.Builder
 }
 
-// The page of all keys says what the code says.
+// The reference page matches the comments in the code.
 func TestReference(t *testing.T) {
 	r := &reference{structs: map[string]*ast.StructType{}, about: map[string]string{}, keys: map[string]string{}}
 	files := token.NewFileSet()
@@ -84,7 +84,7 @@ func key(f *ast.Field) string {
 	return reflect.StructTag(strings.Trim(f.Tag.Value, "`")).Get("yaml")
 }
 
-// table lists the keys of one type, and then those of the types that it holds.
+// table writes the keys of one type, followed by those of its nested types.
 func (r *reference) table(t *testing.T, name, prefix string) {
 	if prefix != "" {
 		fmt.Fprintf(&r.out, "\n## %s\n\n%s\n", strings.TrimSuffix(prefix, "."), r.words(r.about[name]))
@@ -110,7 +110,7 @@ func (r *reference) table(t *testing.T, name, prefix string) {
 	}
 }
 
-// row is what the comment of a field says of its key.
+// row returns the description of a field's key, taken from its comment.
 func (r *reference) row(f *ast.Field) string {
 	text := r.words(f.Doc.Text() + f.Comment.Text())
 	for _, start := range []string{"`" + key(f) + "` is ", "`" + key(f) + "` are ", "`" + key(f) + "` "} {
@@ -122,7 +122,7 @@ func (r *reference) row(f *ast.Field) string {
 	return strings.ToUpper(text[:1]) + strings.TrimSuffix(text[1:], ".") + "."
 }
 
-// holds is the type that a key holds, one or many.
+// holds returns the type of a key's value, or of its elements for a list or map.
 func holds(t ast.Expr) (name, suffix string) {
 	switch t := t.(type) {
 	case *ast.Ident:
@@ -139,7 +139,7 @@ func holds(t ast.Expr) (name, suffix string) {
 
 var goName = regexp.MustCompile(`\b[A-Z][A-Za-z]+\b`)
 
-// words is a comment for people who write keys.
+// words replaces the Go field names in a comment with their YAML keys.
 func (r *reference) words(comment string) string {
 	return goName.ReplaceAllStringFunc(strings.Join(strings.Fields(comment), " "), func(w string) string {
 		if k := r.keys[w]; k != "" {

@@ -26,7 +26,7 @@ func TestASignatureCountsForItsListAndDomain(t *testing.T) {
 	require.ErrorIs(t, err, ErrDamaged)
 }
 
-// frames is a stream of these, as they are.
+// frames returns a stream with one uncompressed frame for each argument.
 func frames(all ...string) (stream []byte) {
 	w := NewWriter(func(frame []byte, _ bool) error { stream = append(stream, frame...); return nil })
 	for _, f := range all {

@@ -90,8 +90,8 @@ func TestUnreadableMeansHalted(t *testing.T) {
 	require.False(t, halted)
 }
 
-// Who ends a halt frees a robot that has lost its file as well; a token from before, which
-// other members still hand on, does not, for the halt that was lost may be newer.
+// A new token that clears the halt also releases a robot that has lost its file. An older token
+// that other members still forward does not, because the lost halt may be newer.
 func TestWhatEndsAHaltThatWasLost(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "halt")
 	rotten := func() *File {
@@ -109,7 +109,7 @@ func TestWhatEndsAHaltThatWasLost(t *testing.T) {
 	require.NoError(t, f.Accept(&Token{Format: Format, Swarm: "s", Counter: 1, Halted: true}, nil))
 	require.False(t, f.Stale(ends(2)), "that halt is known, and so is what ends it")
 
-	// A laptop whose clock is a day behind: the second word counts.
+	// If the laptop's clock is a day behind, its second token is accepted.
 	f = rotten()
 	require.True(t, f.Stale(ends(now-uint64(24*time.Hour))))
 	again := ends(now - uint64(24*time.Hour) + 5)
@@ -148,7 +148,7 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// One flipped bit ends no halt.
+// A flipped bit never clears a halt.
 func TestADamagedHaltStays(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "halt")
 	data := token(5, true, 1)
@@ -168,10 +168,10 @@ func TestADamagedHaltStays(t *testing.T) {
 	}
 }
 
-// What a disk does not take: a stop counts all the same, and leaves no file that says
-// otherwise; what ends a halt does not count, now or after a restart.
+// If the file cannot be written, a halt still takes effect and no outdated file remains. A token
+// that clears the halt has no effect, either at once or after a restart.
 func TestWhatCannotBeWrittenOverAFile(t *testing.T) {
-	// Beside so long a name no temporary file can be made.
+	// The name is so long that no temporary file can be created for it.
 	path := filepath.Join(t.TempDir(), strings.Repeat("h", 250))
 	for _, stops := range []bool{true, false} {
 		known := stored{Format: Format, Token: Token{Format: Format, Swarm: "s", Counter: 1, Halted: !stops}}
@@ -186,7 +186,7 @@ func TestWhatCannotBeWrittenOverAFile(t *testing.T) {
 	}
 }
 
-// A halt that cannot be written counts all the same, and is written when it is heard again.
+// A halt that cannot be written still takes effect, and is written when it is received again.
 func TestHaltThatCannotBeWritten(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "state")
 	require.NoError(t, os.Mkdir(dir, 0o700))
@@ -210,8 +210,8 @@ func TestHaltThatCannotBeWritten(t *testing.T) {
 	require.Equal(t, "smoke", why)
 }
 
-// Tokens go round for years: one with a lower counter than the newest changes nothing, neither
-// an old clearing a halt, nor an old halt a clearing.
+// Old tokens can circulate for years. A token with a lower counter than the newest has no effect,
+// whether it halts or clears.
 func TestOldTokensChangeNothing(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "halt")
 	require.NoError(t, Create(path, "s"))

@@ -81,7 +81,7 @@ func TestBookCountsUses(t *testing.T) {
 	require.Equal(t, Unknown, use(stranger, key(13), now))
 }
 
-// The id in a request is a name in the book and no way out of it, though a good invite lies there.
+// The ID in a request cannot escape the book's directory, even to reach a valid invite.
 func TestBookIsNotLeft(t *testing.T) {
 	dir := t.TempDir()
 	outer, err := OpenBook(dir)
@@ -130,7 +130,7 @@ func TestInviteRefuses(t *testing.T) {
 	require.ErrorIs(t, err, ErrInvite)
 }
 
-// What strangers and members send is bounded part by part.
+// Every part of a received message has a size limit.
 func TestMessagesAreBounded(t *testing.T) {
 	i := invite(t, 1, time.Now())
 	long := strings.Repeat("x", 33)
@@ -206,7 +206,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// A book does not grow for ever: what has expired longest goes, what counts stays.
+// A book is bounded. It removes the invites that expired first and keeps the valid ones.
 func TestABookForgetsOldInvites(t *testing.T) {
 	now := time.Now()
 	dir := t.TempDir()

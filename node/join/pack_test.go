@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// halves are pseudo-digests and words around them, as in a manifest.
+// halves returns random digests mixed with repeated text, like a manifest.
 func halves(n int) []byte {
 	var out []byte
 	for len(out) < n {
@@ -23,13 +23,13 @@ func halves(n int) []byte {
 func TestPackedDocuments(t *testing.T) {
 	for name, c := range map[string]struct {
 		data []byte
-		most int // bytes packed
+		most int // upper bound on the packed size
 	}{
 		"none":          {nil, 0},
 		"a few":         {[]byte("a"), 2},
 		"a manifest":    {halves(500 << 10), 300 << 10},
 		"noise":         {halves(32), 33},
-		"nothing in it": {make([]byte, 10<<20), 1 + 10<<20}, // shrinks too much to be believed
+		"nothing in it": {make([]byte, 10<<20), 1 + 10<<20}, // exceeds maxRatio, so it is sent uncompressed
 	} {
 		packed, err := new(Packer).Pack(c.data)
 		require.NoError(t, err, name)
@@ -53,7 +53,7 @@ func TestHostilePacking(t *testing.T) {
 	unsized.WriteByte(zstdDocument)
 	w, err := zstd.NewWriter(&unsized, zstd.WithEncoderConcurrency(1))
 	require.NoError(t, err)
-	for range 3 { // a stream does not say how long it is
+	for range 3 { // a streamed frame does not declare its size
 		_, err = w.Write(halves(100 << 10))
 		require.NoError(t, err)
 		require.NoError(t, w.Flush())

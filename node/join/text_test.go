@@ -62,7 +62,7 @@ func TestAnInviteIsALineOfText(t *testing.T) {
 	}
 }
 
-// swap is another letter.
+// swap returns a letter other than b.
 func swap(b byte) string {
 	if b == 'a' {
 		return "b"
@@ -70,7 +70,7 @@ func swap(b byte) string {
 	return "a"
 }
 
-// swapped changes the places of the first two letters that differ.
+// swapped swaps the first two letters that differ.
 func swapped(s string) string {
 	for i := 1; ; i++ {
 		if s[i] != s[i-1] {
