@@ -57,6 +57,8 @@ var owners = map[string]string{
 	"github.com/secure-systems-lab/":  "artifacts/trust",
 	"github.com/hashicorp/mdns":       "node/internal/nearby",
 	"github.com/godbus/":              "node/internal/systemd",
+	"github.com/coreos/go-systemd/":   "node/internal/systemd",
+	"github.com/prometheus/":          "node/internal/exposition",
 	"github.com/compose-spec/":        "cmd/internal/compose node/install/internal/composefile",
 	"rsc.io/qr":                       "cmd/internal/ui",
 	"github.com/miekg/dns":            "node/internal/nearby",

@@ -34,7 +34,7 @@ func (v *view) page() []byte {
 	p.components(s.Here)
 	p.alerts(v.alerts)
 	p.measured(v.metrics)
-	return p.text
+	return p.encode()
 }
 
 func (p *page) swarm(s *node.Status) {

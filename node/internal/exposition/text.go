@@ -1,52 +1,60 @@
 package exposition
 
 import (
+	"bytes"
+	"slices"
 	"strconv"
 	"strings"
+
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
 )
 
-// contentType is that of Prometheus's text format.
-const contentType = "text/plain; version=0.0.4; charset=utf-8"
+// contentType identifies the Prometheus text format.
+const contentType = "text/plain; version=" + expfmt.TextVersion + "; charset=utf-8"
 
-var escapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-
-// A page is text in that format. Names and help are constants of this package; whatever people and robots have
-// named stands in the values of labels, where everything is allowed.
+// A page collects metric families. Metric names and help texts are constants of this package.
+// User-defined names appear only in label values, where any character is allowed.
 type page struct {
-	text []byte
-	name string          // of the family that is being written
-	head string          // its HELP and TYPE, until it has a sample
-	seen map[string]bool // its labels so far
+	families []*dto.MetricFamily
+	seen     map[string]bool // label sets of the last family
 }
 
-// family begins a gauge, or a counter if the name ends in _total.
+// family starts a gauge, or a counter if the name ends in _total.
 func (p *page) family(name, help string) {
-	kind := "gauge"
+	kind := dto.MetricType_GAUGE
 	if strings.HasSuffix(name, "_total") {
-		kind = "counter"
+		kind = dto.MetricType_COUNTER
 	}
-	p.name, p.seen = "starling_"+name, map[string]bool{}
-	p.head = "# HELP " + p.name + " " + help + "\n# TYPE " + p.name + " " + kind + "\n"
+	p.families = append(p.families, &dto.MetricFamily{Name: new("starling_" + name), Help: &help, Type: &kind})
+	p.seen = map[string]bool{}
 }
 
-// add writes a sample; labels are names and values in turn. Of two with the same labels the first counts.
+// add adds a sample to the last family. labels alternates names and values. A sample with the same
+// labels as an earlier one is dropped.
 func (p *page) add(value float64, labels ...string) {
-	var pairs []string
-	for i := 0; i < len(labels); i += 2 {
-		if labels[i+1] != "" { // which Prometheus reads as none
-			pairs = append(pairs, labels[i]+`="`+escapes.Replace(strings.ToValidUTF8(labels[i+1], "?"))+`"`)
+	m := &dto.Metric{Gauge: &dto.Gauge{Value: &value}, Counter: &dto.Counter{Value: &value}} // the family's type selects one
+	key := ""
+	for pair := range slices.Chunk(labels, 2) {
+		if text := strings.ToValidUTF8(pair[1], "?"); text != "" { // Prometheus treats an empty label as absent
+			m.Label = append(m.Label, &dto.LabelPair{Name: &pair[0], Value: &text})
+			key += pair[0] + strconv.Quote(text)
 		}
 	}
-	which := ""
-	if pairs != nil {
-		which = "{" + strings.Join(pairs, ",") + "}"
+	if f := p.families[len(p.families)-1]; !p.seen[key] {
+		f.Metric, p.seen[key] = append(f.Metric, m), true
 	}
-	if p.seen[which] {
-		return
+}
+
+// encode returns the families that have samples, in the text format.
+func (p *page) encode() []byte {
+	var text bytes.Buffer
+	for _, f := range p.families {
+		if len(f.Metric) > 0 {
+			_, _ = expfmt.MetricFamilyToText(&text, f) // cannot fail: the family is valid and the writer is a buffer
+		}
 	}
-	p.text = append(p.text, p.head+p.name+which+" "...)
-	p.text = append(strconv.AppendFloat(p.text, value, 'g', -1, 64), '\n')
-	p.seen[which], p.head = true, ""
+	return text.Bytes()
 }
 
 // one writes a family of one sample.

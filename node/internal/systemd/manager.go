@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	sdbus "github.com/coreos/go-systemd/v22/dbus"
 	"github.com/godbus/dbus/v5"
 )
 
@@ -106,15 +107,7 @@ func (m *manager) get(unit, property string, into any) error {
 
 // pathOf is the object of a unit (sd_bus_path_encode(3)).
 func pathOf(unit string) dbus.ObjectPath {
-	var b strings.Builder
-	for i, c := range []byte(unit) {
-		if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || i > 0 && '0' <= c && c <= '9' {
-			b.WriteByte(c)
-		} else {
-			fmt.Fprintf(&b, "_%02x", c)
-		}
-	}
-	return dbus.ObjectPath(managerPath + "/unit/" + b.String())
+	return dbus.ObjectPath(managerPath + "/unit/" + sdbus.PathBusEscape(unit))
 }
 
 // Version is that of the systemd which runs this machine, such as 252.
