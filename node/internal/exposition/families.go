@@ -3,6 +3,9 @@ package exposition
 import (
 	"strconv"
 
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -77,7 +80,7 @@ func (p *page) members(s *node.Status, all []node.NodeView) {
 	each := func(value func(w *node.NodeView, on bool) bool) {
 		for i := range all {
 			if w := &all[i]; !w.Revoked {
-				p.add(is(value(w, w.State == "alive" || w.State == "suspect")), "member", string(w.ID), "role", w.Role)
+				p.add(is(value(w, w.State == gossip.Alive.String() || w.State == gossip.Suspect.String())), "member", string(w.ID), "role", w.Role)
 			}
 		}
 	}
@@ -99,7 +102,7 @@ func (p *page) rollouts(s *node.Status) {
 	}
 	p.family("rollout_held", "Whether that rollout is held.")
 	for i := range all {
-		p.add(is(all[i].Status == "held"), "component", all[i].Component)
+		p.add(is(all[i].Status == order.Held.String()), "component", all[i].Component)
 	}
 	p.family("rollout_robots", "Robots by how far they are with that rollout, as far as this node hears them.")
 	for i := range all {
@@ -127,7 +130,7 @@ func (p *page) components(here []node.ComponentView) {
 			p.add(value(&here[i]), "component", here[i].Name)
 		}
 	}
-	each("component_failed", "Whether it has failed with its newest release.", func(c *node.ComponentView) float64 { return is(c.Result == "failed") })
+	each("component_failed", "Whether it has failed with its newest release.", func(c *node.ComponentView) float64 { return is(c.Result == member.Failed.String()) })
 	each("component_stopped", "Whether its program does not run though it may.", func(c *node.ComponentView) float64 { return is(c.Stopped != "") })
 	each("component_locked", "Whether its update lock keeps it from switching.", func(c *node.ComponentView) float64 { return is(!c.Gate.Open) })
 	each("component_healthy_seconds", "How long its program has been well.", func(c *node.ComponentView) float64 { return float64(c.HealthySeconds) })
