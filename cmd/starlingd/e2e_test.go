@@ -53,7 +53,7 @@ func TestKilledAtEachStep(t *testing.T) {
 		{robot: "r4", step: "committed", runs: "1.3.0", power: true},
 		{robot: "r5", step: "staged", runs: "1.2.0", power: true},
 	})
-	s.throwBack("1.3.0", "1.4.0")
+	s.rollBack("1.3.0", "1.4.0")
 	s.losesRecord(s.robots[0], "1.3.0", false)
 	s.losesRecord(s.robots[1], "1.3.0", true)
 	s.noBugs()
@@ -77,7 +77,7 @@ func (s *swarm) shipThrough(from, to string, faults []*fault) {
 
 // throwBack ships a release that falls ill after it has begun well, and kills its
 // canaries on their way back. One may fail, so that there is a second one to kill.
-func (s *swarm) throwBack(from, to string) {
+func (s *swarm) rollBack(from, to string) {
 	rel := s.publish(to, "sleep 0.3\necho 'navigation lost its heartbeat' > \"$STARLING_DATA/health\"\nexec sleep 600")
 	plan := s.plan(rel)
 	plan.CanaryMin, plan.CanaryGate.MaxFailures = 2, 1

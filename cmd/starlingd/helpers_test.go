@@ -252,7 +252,7 @@ func (r *robot) payloads() []payload {
 // environ is the environment of a process. It is empty for the moment in which a
 // process becomes another program, so an empty one is read again.
 func environ(pid int) []string {
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); runtime.Gosched() {
+	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); runtime.Gosched() {
 		data, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 		if len(data) > 0 {
 			return strings.Split(string(data), "\x00")
@@ -279,7 +279,7 @@ func (r *robot) killPayloads() {
 	for _, p := range r.payloads() {
 		_ = syscall.Kill(-p.pid, syscall.SIGKILL) // gone already is as good
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(testTimeout)
 	for len(r.payloads()) > 0 && time.Now().Before(deadline) {
 		runtime.Gosched()
 	}

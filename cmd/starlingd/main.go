@@ -72,7 +72,7 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 	})
 	check := flags.Bool("check", false, "check the configuration and end")
 	show := flags.Bool("print", false, "like --check, and print the settings as they were understood, without secrets")
-	apart := flags.Bool("freeze-service", false, "run no node, but what hears \"starling freeze\" beside it; that freezes updates, and is no safety function")
+	freezeService := flags.Bool("freeze-service", false, "run no node, but what hears \"starling freeze\" beside it; that freezes updates, and is no safety function")
 	startedBy := flags.String("started-by", "", "for starlingd itself: the `PATH` of the installed one, when that starts a release of component agent")
 	version := flags.Bool("version", false, "print the version and end")
 	flags.Usage = func() { usage(stderr, flags) }
@@ -92,18 +92,18 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 		return err
 	}
 	if *check || *show {
-		return unnamed(file, checkConfig(file, env, *startedBy != "", *show, stdout, stderr))
+		return hintConfigFlag(file, checkConfig(file, env, *startedBy != "", *show, stdout, stderr))
 	}
-	if *apart {
+	if *freezeService {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 		defer stop()
-		return unnamed(file, daemon.ServeFreeze(ctx, file, env, stderr))
+		return hintConfigFlag(file, daemon.ServeFreeze(ctx, file, env, stderr))
 	}
-	return unnamed(file, runDaemon(file, *startedBy, env, stderr))
+	return hintConfigFlag(file, runDaemon(file, *startedBy, env, stderr))
 }
 
 // unnamed tells who named no configuration file to name one, rather than to correct it.
-func unnamed(file string, err error) error {
+func hintConfigFlag(file string, err error) error {
 	if file != "" || !errors.Is(err, config.ErrConfig) {
 		return err
 	}

@@ -32,7 +32,7 @@ import (
 const (
 	swarmName = "orchard-3"
 	// patience bounds each wait. Everything takes seconds; a loaded machine is slow.
-	patience = 5 * time.Minute
+	testTimeout = 5 * time.Minute
 )
 
 // swarm is an operator's node in this process and robots in processes of their own,
@@ -118,7 +118,7 @@ func (s *swarm) startOperator(b *trust.Bundle) {
 	s.op = n
 	select {
 	case <-n.Ready():
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		require.Fail(s.t, "the operator's node does not start")
 	}
 }
@@ -161,7 +161,7 @@ func (s *swarm) publish(version, then string) *released {
 	require.NoError(s.t, err)
 	b, err := trust.Publish(s.op.View().Trust.Bundle(), []*manifest.Release{rel.Release}, s.signers(), time.Now())
 	require.NoError(s.t, err)
-	ctx, cancel := context.WithTimeout(s.ctx, patience)
+	ctx, cancel := context.WithTimeout(s.ctx, testTimeout)
 	defer cancel()
 	published, err := s.op.TakeTrust(ctx, b.Encode())
 	require.NoError(s.t, err)
@@ -205,7 +205,7 @@ func (s *swarm) start(p *rollout.Plan, rel *released) {
 	in := rollout.Intent{
 		Format: rollout.IntentFormat, Swarm: swarmName, Counter: uint64(time.Now().UnixNano()), Verb: rollout.VerbStart, Plan: sealed.Digest(), Extract: x.Digest(),
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, patience)
+	ctx, cancel := context.WithTimeout(s.ctx, testTimeout)
 	defer cancel()
 	require.NoError(s.t, s.op.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: &rollout.Start{
 		Intent: in.Seal().Sign(s.operator).Encode(), Plan: sealed.Encode(), Release: rel.Encode(), Extract: x,
@@ -224,7 +224,7 @@ func (s *swarm) over(rel *released) (order.Status, bool) {
 // until looks at the swarm again and again, and at every payload, until done.
 func (s *swarm) until(what string, done func() bool) {
 	s.t.Helper()
-	limit := time.NewTimer(patience)
+	limit := time.NewTimer(testTimeout)
 	defer limit.Stop()
 	tick := time.NewTicker(20 * time.Millisecond) // processes change without telling us
 	defer tick.Stop()
@@ -321,12 +321,12 @@ func (r *robot) adopted(p payload) bool {
 }
 
 // looksAfter is what the daemon says of a payload that it starts or takes over.
-var looksAfter = regexp.MustCompile(`msg="payload (?:started|adopted)" component=app pid=\d+ slot=(\w)`)
+var supervisesLine = regexp.MustCompile(`msg="payload (?:started|adopted)" component=app pid=\d+ slot=(\w)`)
 
 // firstSlot is the slot of the first payload that the daemon has looked after since its
 // last start; "" if there was none yet.
 func (r *robot) firstSlot() string {
-	if m := looksAfter.FindStringSubmatch(r.log(r.from)); m != nil {
+	if m := supervisesLine.FindStringSubmatch(r.log(r.from)); m != nil {
 		return m[1]
 	}
 	return ""

@@ -50,7 +50,7 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 		out.OnlyWhen = append(out.OnlyWhen, node.Condition(w))
 	}
 	invite, err := Invite(c)
-	if err != nil && !isThere(filepath.Join(c.Dir, "state")) {
+	if err != nil && !exists(filepath.Join(c.Dir, "state")) {
 		return out, err // nothing is installed here
 	}
 	out.Invite = invite
@@ -100,11 +100,11 @@ func Invite(c *config.Config) (*join.Invite, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.Join, err)
 	}
-	return i, fits(c, i)
+	return i, checkSwarm(c, i)
 }
 
 // fits is an error if the configuration names another swarm than the invite.
-func fits(c *config.Config, i *join.Invite) error {
+func checkSwarm(c *config.Config, i *join.Invite) error {
 	if c.Swarm == "" || i.Swarm == c.Swarm {
 		return nil
 	}
@@ -187,15 +187,15 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 }
 
 // systemdWithin bounds what systemd is asked before programs start.
-const systemdWithin = 10 * time.Second
+const systemdTimeout = 10 * time.Second
 
 // launcher is systemd where that runs this node. One that does not answer now is asked again at each start: a
 // child of this process would be in its sandbox.
 func launcher(component, dir string, log *slog.Logger) install.Launcher {
-	if !underSystemd(os.Environ()) || os.Getuid() != 0 || !isThere("/run/systemd/system") { // sd_booted(3)
+	if !underSystemd(os.Environ()) || os.Getuid() != 0 || !exists("/run/systemd/system") { // sd_booted(3)
 		return install.Launcher{}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), systemdWithin) // Config has none
+	ctx, cancel := context.WithTimeout(context.Background(), systemdTimeout) // Config has none
 	defer cancel()
 	if err := install.CheckSystemd(ctx); errors.Is(err, install.ErrOldSystemd) {
 		log.Info("programs run as processes of the node", "err", err)
@@ -241,7 +241,7 @@ func Logger(c config.Log, w io.Writer) (*slog.Logger, error) {
 	}
 	to, ring := withRing(to, level)
 	if level > slog.LevelDebug {
-		to = newFold(to)
+		to = newDedupHandler(to)
 	}
 	return slog.New(logs.Handler{Handler: to, Ring: ring}), nil
 }

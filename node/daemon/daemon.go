@@ -20,7 +20,7 @@ import (
 
 // goodbyeTime is how long saying goodbye may take: whoever switches a robot off
 // does not wait longer.
-const goodbyeTime = 2 * time.Second
+const leaveTimeout = 2 * time.Second
 
 // Options are what a configuration file does not hold; the zero value is good.
 type Options struct {
@@ -36,10 +36,10 @@ type Options struct {
 	// has joined; nil is nobody.
 	Started func(n *node.Node)
 
-	again    bool // not the first try of this process; see Keep
-	warnings []node.Warning
-	agent    *agent.Config // nil unless this process updates itself
-	told     *telling
+	retry      bool // not the first try of this process; see Keep
+	warnings   []node.Warning
+	agent      *agent.Config // nil unless this process updates itself
+	monitoring *monitoring
 }
 
 // Run opens a node and its API and runs both until ctx ends; then the node says
@@ -63,10 +63,10 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 		if err := node.StartPrograms(cfg); err != nil {
 			log.Error("what is installed here was not started", "err", err)
 		}
-		return &nodeless{err, cfg}
+		return &startError{err, cfg}
 	}
 	if opts.Invite != nil {
-		if err := fits(c, opts.Invite); err != nil {
+		if err := checkSwarm(c, opts.Invite); err != nil {
 			return err
 		}
 		cfg.Invite = opts.Invite
@@ -75,25 +75,25 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	if _, err := node.SwarmOf(c.Dir); err == nil && programs > 0 {
 		cfg.AnyPort = underSystemd(opts.Env)
 	}
-	opts.told = newTelling(c, opts.OperatorKey != nil, log)
-	cfg.Amend = opts.told.amend
+	opts.monitoring = newMonitoring(c, opts.OperatorKey != nil, log)
+	cfg.Amend = opts.monitoring.amend
 	n, err := node.New(cfg)
 	if err == nil {
 		err = errors.Join(serve(ctx, n, c, log, opts), n.Close())
 	}
 	if err != nil {
-		return &nodeless{err, cfg}
+		return &startError{err, cfg}
 	}
 	return nil
 }
 
 // nodeless is why no node runs of cfg, whose programs do.
-type nodeless struct {
+type startError struct {
 	error
 	cfg node.Config
 }
 
-func (n *nodeless) Unwrap() error { return n.error }
+func (n *startError) Unwrap() error { return n.error }
 
 // serve runs the node, the API and the word to systemd. They end after the goodbye.
 func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger, opts Options) error {
@@ -110,22 +110,22 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 	g, inner := errgroup.WithContext(inner)
 	g.Go(func() error { return n.Run(inner) })
 	g.Go(func() error {
-		return l.serve(inner, api.New(n, api.Options{Log: log, Shared: c.APIGroup != "", Alerts: opts.told.alerts}))
+		return l.serve(inner, api.New(n, api.Options{Log: log, Shared: c.APIGroup != "", Alerts: opts.monitoring.alerts}))
 	})
-	g.Go(func() error { return opts.told.run(inner, n) })
+	g.Go(func() error { return opts.monitoring.run(inner, n) })
 	g.Go(func() error { return systemd.run(inner, n, log) })
 	g.Go(func() error {
 		defer stop()
 		select {
 		case <-ctx.Done():
 			if context.Cause(ctx) != errRestart {
-				goodbye(n, systemd, log)
+				leave(n, systemd, log)
 			}
 		case <-inner.Done():
 		}
 		return nil
 	})
-	if !opts.again && l.Listener != nil {
+	if !opts.retry && l.Listener != nil {
 		log.Info("listening", "api", c.API)
 	}
 	if opts.Started != nil {
@@ -136,9 +136,9 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 
 // goodbye says that this node is being switched off. Nobody is waited for longer
 // than goodbyeTime, and it is no error if nobody heard it.
-func goodbye(n *node.Node, systemd *notifier, log *slog.Logger) {
-	systemd.say(log, "STOPPING=1\nSTATUS=says goodbye")
-	ctx, cancel := context.WithTimeout(context.Background(), goodbyeTime) // the caller's context is over
+func leave(n *node.Node, systemd *notifier, log *slog.Logger) {
+	systemd.send(log, "STOPPING=1\nSTATUS=says goodbye")
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout) // the caller's context is over
 	defer cancel()
 	if err := n.Leave(ctx); err != nil {
 		log.Warn("goodbye not heard by everybody", "err", err)
@@ -165,7 +165,7 @@ func Check(c *config.Config) (notes []string, err error) {
 	default:
 		return nil, joined
 	}
-	for _, o := range oversights(c) {
+	for _, o := range configWarnings(c) {
 		notes = append(notes, "warning: "+o)
 	}
 	return append(notes, missingProbes(c)...), nil

@@ -18,7 +18,7 @@ import (
 )
 
 // freezeAgain is the pause of a freeze service that cannot listen.
-const freezeAgain = time.Second
+const freezeRetry = time.Second
 
 // ServeFreeze runs the freeze service of a configuration file until ctx ends: a process beside the node that
 // hears halts, keeps them, passes them on and runs the hooks "halt", whatever state the node is in. It waits for
@@ -36,18 +36,18 @@ func ServeFreeze(ctx context.Context, file string, env []string, stderr io.Write
 		return err
 	}
 	defer f.hooks.Wait()
-	dog, stop := f.systemd.dog()
+	watchdogTicks, stop := f.systemd.watchdogTicks()
 	defer stop()
-	for f.dog = dog; ctx.Err() == nil; f.reload() {
+	for f.watchdogTicks = watchdogTicks; ctx.Err() == nil; f.reload() {
 		err := f.serve(ctx)
 		if err == nil || errors.Is(err, freeze.ErrMoved) {
 			continue
 		}
 		f.log.Warn("no freeze is heard apart from the node, trying again", "err", err)
-		f.systemd.say(f.log, "READY=1\nWATCHDOG=1\nSTATUS=does not listen: "+reason(err))
+		f.systemd.send(f.log, "READY=1\nWATCHDOG=1\nSTATUS=does not listen: "+reason(err))
 		select {
 		case <-ctx.Done():
-		case <-time.After(freezeAgain):
+		case <-time.After(freezeRetry):
 		}
 	}
 	return f.systemd.close()
@@ -56,7 +56,7 @@ func ServeFreeze(ctx context.Context, file string, env []string, stderr io.Write
 // loadGood loads a configuration file or, if that has a mistake, the last good one.
 func loadGood(file string, env []string) (*config.Config, error) {
 	c, err := config.Load(file, env)
-	if err != nil && isThere(file) {
+	if err != nil && exists(file) {
 		if last, also := config.Load(LastGood(file), env); also == nil {
 			return last, nil
 		}
@@ -65,13 +65,13 @@ func loadGood(file string, env []string) (*config.Config, error) {
 }
 
 type freezeService struct {
-	file    string
-	env     []string
-	c       *config.Config
-	log     *slog.Logger
-	systemd *notifier
-	dog     <-chan time.Time
-	hooks   sync.WaitGroup
+	file          string
+	env           []string
+	c             *config.Config
+	log           *slog.Logger
+	systemd       *notifier
+	watchdogTicks <-chan time.Time
+	hooks         sync.WaitGroup
 }
 
 // reload reads the configuration anew: nobody thinks of restarting this service.
@@ -96,14 +96,14 @@ func (f *freezeService) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.systemd.say(f.log, "READY=1\nSTATUS=updates go on")
+	f.systemd.send(f.log, "READY=1\nSTATUS=updates go on")
 	return errors.Join(s.Run(ctx), s.Close())
 }
 
 func (f *freezeService) alive() {
 	select {
-	case <-f.dog:
-		f.systemd.say(f.log, "WATCHDOG=1")
+	case <-f.watchdogTicks:
+		f.systemd.send(f.log, "WATCHDOG=1")
 	default:
 	}
 }
@@ -112,11 +112,11 @@ func (f *freezeService) alive() {
 func (f *freezeService) changed(ctx context.Context, t halt.Token) {
 	if !t.Halted {
 		f.log.Info("updates go on")
-		f.systemd.say(f.log, "STATUS=updates go on")
+		f.systemd.send(f.log, "STATUS=updates go on")
 		return
 	}
 	f.log.Info("updates are frozen", "reason", t.Reason)
-	f.systemd.say(f.log, "STATUS=updates are frozen: "+strings.Join(strings.Fields(t.Reason), " "))
+	f.systemd.send(f.log, "STATUS=updates are frozen: "+strings.Join(strings.Fields(t.Reason), " "))
 	f.reload()
 	for name, comp := range f.c.Components {
 		if comp.Hooks == "" {

@@ -18,7 +18,7 @@ import (
 
 // haltWithin is how long freeze services are told. If one has answered, the node is waited for no longer: it
 // may hang, or wait for nodes that do.
-const haltWithin = 3 * time.Second
+const haltTimeout = 3 * time.Second
 
 // haltGrace is how long the one way is waited for when the other has reached everybody.
 const haltGrace = 700 * time.Millisecond
@@ -39,12 +39,12 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	apart, enough := context.WithTimeout(ctx, haltWithin)
+	apart, enough := context.WithTimeout(ctx, haltTimeout)
 	defer enough()
 
 	others := slices.DeleteFunc(swarm.Members(), func(name string) bool { return name == swarm.Self() })
-	all := func(told []string) bool {
-		return len(told) >= len(others) && !slices.ContainsFunc(others, func(name string) bool { return !slices.Contains(told, name) })
+	all := func(notified []string) bool {
+		return len(notified) >= len(others) && !slices.ContainsFunc(others, func(name string) bool { return !slices.Contains(notified, name) })
 	}
 	var byNode *node.Halting
 	var asked sync.WaitGroup
@@ -56,30 +56,30 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 			time.AfterFunc(haltGrace, enough)
 		}
 	})
-	var told []string
+	var notified []string
 	unsent := swarm.Tell(apart, controlHost(c), token, func(name string) {
-		if told = append(told, name); all(told) {
+		if notified = append(notified, name); all(notified) {
 			time.AfterFunc(haltGrace, enough)
 		}
 	})
-	served := slices.Sorted(slices.Values(told))
-	if len(told) > 0 || outdated(unsent) {
+	served := slices.Sorted(slices.Values(notified))
+	if len(notified) > 0 || outdated(unsent) {
 		cancel()
 	}
 	asked.Wait()
 	switch {
 	case outdated(unsent):
 		return nil, api.ProblemOf(unsent)
-	case outdated(err) || len(told) == 0:
+	case outdated(err) || len(notified) == 0:
 		return byNode, err
 	case err == nil:
-		told = append(told, byNode.Told...)
+		notified = append(notified, byNode.Told...)
 	case halt.Load(filepath.Join(c.Dir, "halt")).Counter() == t.Counter:
-		told = append(told, swarm.Self())
+		notified = append(notified, swarm.Self())
 	}
-	out := &node.Halting{Schema: "starling.halt/v1", Halted: t.Halted, Counter: t.Counter, Told: slices.Compact(slices.Sorted(slices.Values(told))), Unheard: []string{}, Apart: served}
+	out := &node.Halting{Schema: "starling.halt/v1", Halted: t.Halted, Counter: t.Counter, Told: slices.Compact(slices.Sorted(slices.Values(notified))), Unheard: []string{}, Apart: served}
 	for _, name := range swarm.Members() {
-		if !slices.Contains(told, name) {
+		if !slices.Contains(notified, name) {
 			out.Unheard = append(out.Unheard, name)
 		}
 	}

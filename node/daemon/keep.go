@@ -37,8 +37,8 @@ const (
 func Keep(ctx context.Context, file string, env []string, stderr io.Writer, prepare func(*config.Config, *slog.Logger) (Options, error)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go spareProcessors(ctx, env)
-	return keep(ctx, once(file, env, stderr, prepare), env, stderr, firstPause)
+	go adaptGOMAXPROCS(ctx, env)
+	return keep(ctx, newAttempt(file, env, stderr, prepare), env, stderr, firstPause)
 }
 
 func keep(ctx context.Context, run func(context.Context) error, env []string, stderr io.Writer, pause time.Duration) error {
@@ -52,13 +52,13 @@ func keep(ctx context.Context, run func(context.Context) error, env []string, st
 	}
 	for ; ; pause = min(2*pause, longestPause) {
 		err := run(ctx)
-		if err == nil || ctx.Err() != nil || systemd.conn == nil || !mendable(err) {
+		if err == nil || ctx.Err() != nil || systemd.conn == nil || !retryable(err) {
 			return errors.Join(err, systemd.close())
 		}
 		text := advice(err, nil)
 		log.Error("no node runs here, trying again", "err", text)
-		systemd.say(log, "READY=1\nSTATUS="+text)
-		if systemd.without(ctx, log, pause, err); ctx.Err() != nil {
+		systemd.send(log, "READY=1\nSTATUS="+text)
+		if systemd.superviseWithoutNode(ctx, log, pause, err); ctx.Err() != nil {
 			return systemd.close()
 		}
 	}
@@ -67,7 +67,7 @@ func keep(ctx context.Context, run func(context.Context) error, env []string, st
 // once returns what loads the file and runs its node; where the file has a mistake and systemd
 // runs this, that of the last one that was good. The log and what prepare returned stay the
 // same from try to try.
-func once(file string, env []string, stderr io.Writer, prepare func(*config.Config, *slog.Logger) (Options, error)) func(context.Context) error {
+func newAttempt(file string, env []string, stderr io.Writer, prepare func(*config.Config, *slog.Logger) (Options, error)) func(context.Context) error {
 	var log *slog.Logger
 	var opts Options
 	run := func(ctx context.Context, file string, warnings []node.Warning) error {
@@ -87,14 +87,14 @@ func once(file string, env []string, stderr io.Writer, prepare func(*config.Conf
 			if _, _, err := config.CheckRunnable(file, env); err != nil { // what is installed runs all the same
 				log.Warn("no release can be kept here", "err", reason(err))
 			}
-			if all := oversights(c); all != nil {
+			if all := configWarnings(c); all != nil {
 				log.Warn("the configuration will not do all that it says", "err", strings.Join(all, "; "))
 			}
 		}
 		try := opts
 		if try.warnings = warnings; warnings == nil && underSystemd(env) && file != "" {
 			try.Started = func(n *node.Node) {
-				if err := keepGood(file); err != nil {
+				if err := saveLastGood(file); err != nil {
 					log.Debug("configuration not kept for the day on which it has a mistake", "err", err)
 				}
 				if opts.Started != nil {
@@ -103,12 +103,12 @@ func once(file string, env []string, stderr io.Writer, prepare func(*config.Conf
 			}
 		}
 		err = Run(ctx, c, log, try)
-		opts.again = true
+		opts.retry = true
 		return err
 	}
 	return func(ctx context.Context) error {
 		_, bad := config.Load(file, env)
-		if !errors.Is(bad, config.ErrConfig) || !underSystemd(env) || !isThere(file) || !isThere(LastGood(file)) {
+		if !errors.Is(bad, config.ErrConfig) || !underSystemd(env) || !exists(file) || !exists(LastGood(file)) {
 			return run(ctx, file, nil)
 		}
 		w := node.Warning{Code: "bad_config", Text: "the configuration has a mistake, and the last good one counts: " + reason(bad), Next: "correct " + file + ", and then: sudo systemctl restart starlingd"}
@@ -136,7 +136,7 @@ func warnOfMistakes(c *config.Config, log *slog.Logger) []node.Warning {
 	}}
 }
 
-func isThere(file string) bool {
+func exists(file string) bool {
 	_, err := os.Stat(file)
 	return err == nil
 }
@@ -146,7 +146,7 @@ func isThere(file string) bool {
 // the robot removes it first, or the program from before might run beside the one of now.
 func LastGood(file string) string { return file + ".last" }
 
-func keepGood(file string) error {
+func saveLastGood(file string) error {
 	text, err := config.ReadFile(file)
 	if err != nil {
 		return err
@@ -166,7 +166,7 @@ func keepGood(file string) error {
 
 // mendable reports whether the fault lies outside of this process. What has no code of its
 // own may lie in it, and a new process is the better try.
-func mendable(err error) bool {
+func retryable(err error) bool {
 	return api.ProblemOf(err).Code != api.Failed || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EROFS)
 }
 
@@ -174,7 +174,7 @@ func mendable(err error) bool {
 func advice(err error, here []node.ComponentView) string {
 	text := reason(err)
 	for i := range here {
-		text += "; " + standing(&here[i])
+		text += "; " + componentStatus(&here[i])
 	}
 	if p := api.ProblemOf(err); p.Next != "" {
 		text += " → " + p.Next
@@ -197,36 +197,36 @@ func reason(err error) string {
 
 // without keeps for as long as d what is installed running where no node does, and says how it
 // fares. Systemd hears signs of life meanwhile.
-func (s *notifier) without(ctx context.Context, log *slog.Logger, d time.Duration, why error) {
+func (s *notifier) superviseWithoutNode(ctx context.Context, log *slog.Logger, d time.Duration, why error) {
 	ctx, stop := context.WithTimeout(ctx, d)
 	defer stop()
 	kept := make(chan struct{})
 	go func() {
 		defer close(kept)
-		var n *nodeless
+		var n *startError
 		if !errors.As(why, &n) || errors.Is(why, node.ErrLocked) { // nothing is known, or another process sees to it
 			return
 		}
-		said := ""
+		sent := ""
 		err := node.KeepPrograms(ctx, n.cfg, func(here []node.ComponentView) {
-			if text := advice(why, here); text != said {
-				s.say(log, "STATUS="+text)
-				said = text
+			if text := advice(why, here); text != sent {
+				s.send(log, "STATUS="+text)
+				sent = text
 			}
 		})
 		if err != nil {
 			log.Error("what is installed here is not looked after", "err", err)
 		}
 	}()
-	dog, end := s.dog()
+	watchdogTicks, end := s.watchdogTicks()
 	defer end()
 	for {
 		select {
 		case <-ctx.Done():
 			<-kept
 			return
-		case <-dog:
-			s.say(log, "WATCHDOG=1")
+		case <-watchdogTicks:
+			s.send(log, "WATCHDOG=1")
 		}
 	}
 }

@@ -25,7 +25,7 @@ import (
 )
 
 // ear is systemd's end of NOTIFY_SOCKET.
-func ear(t *testing.T) (env []string, heard func(want string) string) {
+func fakeNotifySocket(t *testing.T) (env []string, heard func(want string) string) {
 	path := filepath.Join(t.TempDir(), "notify")
 	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	require.NoError(t, err)
@@ -54,16 +54,16 @@ func TestAServiceWaitsForWhatOthersMend(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(file, []byte(strings.Replace(string(text), `control: "127.0.0.1:0"`, `control: "`+taken.Addr().String()+`"`, 1)), 0o600))
 
-	env, heard := ear(t)
+	env, heard := fakeNotifySocket(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	done := make(chan error, 1)
-	run := once(file, env, io.Discard, func(*config.Config, *slog.Logger) (Options, error) { return Options{OperatorKey: key}, nil })
+	run := newAttempt(file, env, io.Discard, func(*config.Config, *slog.Logger) (Options, error) { return Options{OperatorKey: key}, nil })
 	go func() { done <- keep(ctx, run, env, io.Discard, 50*time.Millisecond) }()
-	said := heard("the port is taken by another process")
-	require.True(t, strings.HasPrefix(said, "READY=1\nSTATUS="), said)
-	require.Contains(t, said, taken.Addr().String())
-	require.Contains(t, said, "→ stop the other process")
+	sent := heard("the port is taken by another process")
+	require.True(t, strings.HasPrefix(sent, "READY=1\nSTATUS="), sent)
+	require.Contains(t, sent, taken.Addr().String())
+	require.Contains(t, sent, "→ stop the other process")
 	heard("WATCHDOG=1")
 	require.NoError(t, taken.Close())
 	heard("STATUS=orchard-3: 1 members, 1 alive")
@@ -81,7 +81,7 @@ func TestAMistakeInTheFileLeavesTheLastOneInForce(t *testing.T) {
 	file := filepath.Join(dir, "agent.yaml")
 	good, err := os.ReadFile(file)
 	require.NoError(t, err)
-	env, heard := ear(t)
+	env, heard := fakeNotifySocket(t)
 	boot := func(says ...string) {
 		t.Helper()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -121,7 +121,7 @@ func TestWhichFaultsAreMendedElsewhere(t *testing.T) {
 		fmt.Errorf("make the state directory: %w", syscall.EROFS):        true,
 		errors.New("raft has diverged"):                                  false,
 	} {
-		require.Equal(t, want, mendable(fmt.Errorf("try: %w", err)), err.Error())
+		require.Equal(t, want, retryable(fmt.Errorf("try: %w", err)), err.Error())
 	}
 }
 
@@ -152,13 +152,13 @@ func TestAProgramIsKeptRunningWithoutANode(t *testing.T) {
 	require.NoError(t, errors.Join(slots.Switch(update.A), slots.Commit(t.Context(), install.Payload{Slot: update.A, Run: one.Run}), os.MkdirAll(filepath.Join(c.Dir, "state", "app"), 0o700)))
 	require.NoError(t, recordfile.New(filepath.Join(c.Dir, "state", "app", "record"), "app").Save(update.Baseline("app", update.A, one)))
 
-	env, heard := ear(t)
+	env, heard := fakeNotifySocket(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	run := once(file, env, io.Discard, func(*config.Config, *slog.Logger) (Options, error) { return Options{}, nil })
+	run := newAttempt(file, env, io.Discard, func(*config.Config, *slog.Logger) (Options, error) { return Options{}, nil })
 	go func() { done <- keep(ctx, run, env, io.Discard, time.Hour) }()
-	said := heard("; app runs 1.0, phase committed → restore the file")
-	require.Contains(t, said, "damaged")
+	sent := heard("; app runs 1.0, phase committed → restore the file")
+	require.Contains(t, sent, "damaged")
 	for tries := 0; ; tries++ {
 		heard("WATCHDOG=1") // ten times a second
 		if text, err := os.ReadFile(starts); err == nil && string(text) == "\n\n" {

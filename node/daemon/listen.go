@@ -15,7 +15,7 @@ import (
 )
 
 // listenAgain is how often a socket is tried that the disk has not taken.
-const listenAgain = 10 * time.Second
+const listenRetry = 10 * time.Second
 
 // A socket is where the local API listens. On a disk that is full or read-only there is none
 // yet: the robot needs its node all the same, and starling's commands find it at the spare one.
@@ -70,7 +70,7 @@ func (s *socket) serve(ctx context.Context, a *api.Server) error {
 		g.Go(func() error { return a.Serve(ctx, s.spare) })
 	}
 	g.Go(func() error {
-		tick := time.NewTicker(listenAgain)
+		tick := time.NewTicker(listenRetry)
 		defer tick.Stop()
 		for s.Listener == nil {
 			select {

@@ -15,7 +15,7 @@ import (
 )
 
 // statusEvery is the least time between two status lines to systemd.
-const statusEvery = time.Second
+const statusInterval = time.Second
 
 // notifier tells systemd how the service does (sd_notify(3)). Outside systemd it
 // does nothing.
@@ -60,23 +60,23 @@ func (s *notifier) run(ctx context.Context, n *node.Node, log *slog.Logger) erro
 	if s.conn == nil {
 		return nil
 	}
-	s.say(log, "READY=1")
-	dog, stop := s.dog()
+	s.send(log, "READY=1")
+	watchdogTicks, stop := s.watchdogTicks()
 	defer stop()
-	pause := time.NewTicker(statusEvery)
+	pause := time.NewTicker(statusInterval)
 	defer pause.Stop()
-	said := ""
+	sent := ""
 	for {
 		changed := n.Changed()
-		if line := statusLine(n.Status()); line != said {
-			s.say(log, "STATUS="+line)
-			said = line
+		if line := statusLine(n.Status()); line != sent {
+			s.send(log, "STATUS="+line)
+			sent = line
 		}
 		for waiting := true; waiting; {
 			select {
 			case <-ctx.Done():
 				return nil
-			case <-dog:
+			case <-watchdogTicks:
 				s.alive(ctx, n, log)
 			case <-pause.C:
 				select {
@@ -90,7 +90,7 @@ func (s *notifier) run(ctx context.Context, n *node.Node, log *slog.Logger) erro
 }
 
 // dog ticks when a sign of life is due; never, if systemd wants none.
-func (s *notifier) dog() (due <-chan time.Time, stop func()) {
+func (s *notifier) watchdogTicks() (due <-chan time.Time, stop func()) {
 	if s.watchdog == 0 {
 		return nil, func() {}
 	}
@@ -104,7 +104,7 @@ func statusLine(s *node.Status) string {
 	parts := []string{s.Summary}
 	for i := range s.Here {
 		if s.Joined {
-			parts = append(parts, standing(&s.Here[i]))
+			parts = append(parts, componentStatus(&s.Here[i]))
 		}
 	}
 	if len(s.Warnings) > 0 {
@@ -117,7 +117,7 @@ func statusLine(s *node.Status) string {
 	return strings.Join(strings.Fields(strings.Join(parts, "; ")), " ")
 }
 
-func standing(c *node.ComponentView) string {
+func componentStatus(c *node.ComponentView) string {
 	if c.Stopped != "" {
 		return c.Name + " does not run: " + c.Stopped
 	}
@@ -132,10 +132,10 @@ func (s *notifier) alive(ctx context.Context, n *node.Node, log *slog.Logger) {
 		log.Error("the node does not answer; systemd is not told that it lives", "err", err)
 		return
 	}
-	s.say(log, "WATCHDOG=1")
+	s.send(log, "WATCHDOG=1")
 }
 
-func (s *notifier) say(log *slog.Logger, state string) {
+func (s *notifier) send(log *slog.Logger, state string) {
 	if s.conn == nil {
 		return
 	}

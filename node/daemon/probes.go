@@ -16,7 +16,7 @@ import (
 func missingProbes(c *config.Config) (notes []string) {
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
 		slot := placeOf(name, c.Components[name].Dir).current
-		if c.Base || c.Components[name].Driver == "exec" || !isThere(slot) { // a script keeps its own slots
+		if c.Base || c.Components[name].Driver == "exec" || !exists(slot) { // a script keeps its own slots
 			continue
 		}
 		for _, p := range c.Components[name].Probes {

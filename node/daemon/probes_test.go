@@ -45,7 +45,7 @@ func TestANodeWarnsOfAProbeThatCanNeverSucceed(t *testing.T) {
 	for probe, warns := range map[string]bool{"localhost:8080/ok": true, "http://localhost:8080/ok": false} {
 		require.NoError(t, os.WriteFile(file, []byte("dir: state\ncomponents: {app: {probes: [{name: web, http: \""+probe+"\"}]}}\n"), 0o600))
 		var log bytes.Buffer
-		run := once(file, nil, &log, func(*config.Config, *slog.Logger) (Options, error) { return Options{}, nil })
+		run := newAttempt(file, nil, &log, func(*config.Config, *slog.Logger) (Options, error) { return Options{}, nil })
 		require.ErrorIs(t, run(t.Context()), node.ErrNotJoined)
 		require.Equal(t, warns, strings.Contains(log.String(), "no release can be kept here"), log.String())
 		require.Equal(t, warns, strings.Contains(log.String(), "write http://localhost:8080/ok"), log.String())

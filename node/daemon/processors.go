@@ -14,7 +14,7 @@ import (
 // than the work. So a process that is busy, and no busier than one processor can bear, uses one.
 const (
 	// processorsEvery is how often it is looked at.
-	processorsEvery = time.Second
+	processorsInterval = time.Second
 	// leastBusy, enoughForOne and tooMuchForOne are shares of one processor's time. A process that
 	// does next to nothing has all of them: what comes next may be large.
 	leastBusy     = 0.02
@@ -24,11 +24,11 @@ const (
 
 // spareProcessors adapts how many processors this process uses, until ctx ends. A person who has
 // set GOMAXPROCS knows better.
-func spareProcessors(ctx context.Context, env []string) {
+func adaptGOMAXPROCS(ctx context.Context, env []string) {
 	if slices.ContainsFunc(env, func(kv string) bool { return strings.HasPrefix(kv, "GOMAXPROCS=") }) || runtime.GOMAXPROCS(0) == 1 {
 		return
 	}
-	tick := time.NewTicker(processorsEvery)
+	tick := time.NewTicker(processorsInterval)
 	defer tick.Stop()
 	one, at, used := false, time.Now(), processorTime()
 	for {

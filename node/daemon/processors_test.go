@@ -30,6 +30,6 @@ func TestProcessorTimeIsMeasured(t *testing.T) {
 // Who has set GOMAXPROCS is not overruled.
 func TestProcessorsThatSomebodyHasSet(t *testing.T) {
 	before := runtime.GOMAXPROCS(0)
-	spareProcessors(context.Background(), []string{"GOMAXPROCS=3"})
+	adaptGOMAXPROCS(context.Background(), []string{"GOMAXPROCS=3"})
 	require.Equal(t, before, runtime.GOMAXPROCS(0))
 }

@@ -30,7 +30,7 @@ func TestWhatIsDoneSurvivesALossOfPower(t *testing.T) {
 	require.NoError(t, d.Commit(bounded(t), r.write(update.B, ready)))
 	after, f := found()
 	require.Equal(t, Found{Linked: true, Link: update.B, Marked: true, Mark: update.B}, f)
-	require.Equal(t, []string{"run", "arg"}, after.known(Payload{Slot: update.B}).Run)
+	require.Equal(t, []string{"run", "arg"}, after.withCommitted(Payload{Slot: update.B}).Run)
 
 	gate, err := NewGate(GateHold, filepath.Join(dir, "gate"))
 	require.NoError(t, err)

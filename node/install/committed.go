@@ -34,7 +34,7 @@ func (d *DirSlot) Commit(ctx context.Context, p Payload) error {
 			return fmt.Errorf("commit slot %s: %w", p.Slot, err)
 		}
 	}
-	if err := d.endBeside(ctx, p.Slot); err != nil { // before the mark: until that stands, Commit is called again
+	if err := d.stopPrevious(ctx, p.Slot); err != nil { // before the mark: until that stands, Commit is called again
 		return err
 	}
 	if err := d.slots.Commit(ctx, p); err != nil {
@@ -49,7 +49,7 @@ func (d *DirSlot) Commit(ctx context.Context, p Payload) error {
 
 // known fills in what a lost record no longer says of p. A file that makes no sense
 // says nothing.
-func (d *DirSlot) known(p Payload) Payload {
+func (d *DirSlot) withCommitted(p Payload) Payload {
 	if len(p.Run) > 0 || !p.Release.IsZero() {
 		return p
 	}

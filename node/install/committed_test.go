@@ -25,9 +25,9 @@ func TestACommittedSlotRunsWithoutARecord(t *testing.T) {
 	require.NoError(t, d.Commit(bounded(t), lost), "a lost record must not erase the note")
 	require.NoError(t, d.Start(bounded(t), lost))
 	r.up()
-	said, err := os.ReadFile(d.cfg.Data + "/said")
+	output, err := os.ReadFile(d.cfg.Data + "/said")
 	require.NoError(t, err)
-	require.Equal(t, "1.2.3 arg\n", string(said))
+	require.Equal(t, "1.2.3 arg\n", string(output))
 	require.NoError(t, d.Stop(bounded(t)))
 
 	require.NoError(t, os.WriteFile(d.committedPath(update.B), []byte(`{"run":["ru`), 0o600))

@@ -36,7 +36,7 @@ func (d *DirSlot) containerSpec(l *launch) container.Spec {
 // slotSpec is containerSpec for a slot that is not about to start.
 func (d *DirSlot) slotSpec(s update.Slot) (container.Spec, error) {
 	// The version is not recorded for a slot on trial, but a compose file may require it to be set.
-	l, err := d.settle(Payload{Slot: s, Release: manifest.Ref{Version: "unknown"}})
+	l, err := d.resolve(Payload{Slot: s, Release: manifest.Ref{Version: "unknown"}})
 	if err != nil {
 		return container.Spec{}, err
 	}
@@ -49,7 +49,7 @@ func (d *DirSlot) startContainer(ctx context.Context, l *launch) (*process, erro
 		return nil, err
 	}
 	p := d.containerProcess(pid, l.Slot)
-	d.notePid(p)
+	d.recordPid(p)
 	return p, nil
 }
 
@@ -75,7 +75,7 @@ func (d *DirSlot) runningContainer(ctx context.Context, s update.Slot) *process 
 func (d *DirSlot) findContainer(ctx context.Context, current update.Slot) *process {
 	for _, s := range []update.Slot{current, current.Other()} {
 		if p := d.runningContainer(ctx, s); p != nil {
-			d.notePid(p)
+			d.recordPid(p)
 			return p
 		}
 	}

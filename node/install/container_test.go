@@ -127,7 +127,7 @@ func needDocker(t *testing.T) {
 		require.ErrorContains(t, service.Wait(), "killed")
 		require.NoError(t, os.RemoveAll(dir))
 	})
-	require.Eventually(t, func() bool { return exec.Command("docker", "ps").Run() == nil }, patience, 100*time.Millisecond)
+	require.Eventually(t, func() bool { return exec.Command("docker", "ps").Run() == nil }, testTimeout, 100*time.Millisecond)
 }
 
 // toolsLayer is the layer of a container with a shell and little else.
@@ -252,10 +252,10 @@ func TestAContainerBesideTheOneBefore(t *testing.T) {
 	r := robot{t: t, root: t.TempDir(), contained: true}
 	d := r.driver()
 	a, b := r.write(update.A, ready), r.write(update.B, ready)
-	r.settle(update.B, manifest.Settings{Beside: true})
+	r.writeSettings(update.B, manifest.Settings{Beside: true})
 	require.NoError(t, d.Activate(bounded(t), a, false))
 	old := r.up()
-	for _, well := range []bool{false, true} {
+	for _, healthy := range []bool{false, true} {
 		require.NoError(t, d.Activate(bounded(t), b, false))
 		tried := r.up()
 		require.NoError(t, d.Commit(bounded(t), a), "repeated, and late")
@@ -264,12 +264,12 @@ func TestAContainerBesideTheOneBefore(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, update.B, f.Slot)
 		require.True(t, running(old) && running(tried))
-		if well {
+		if healthy {
 			require.NoError(t, d.Commit(bounded(t), b))
 		} else {
 			require.NoError(t, d.Activate(bounded(t), a, true))
 		}
-		require.Equal(t, []bool{!well, well}, []bool{running(old), running(tried)})
+		require.Equal(t, []bool{!healthy, healthy}, []bool{running(old), running(tried)})
 	}
 }
 

@@ -89,7 +89,7 @@ func (r *rig) kill() {
 		return
 	}
 	require.NoError(r.t, syscall.Kill(r.pids[len(r.pids)-1], syscall.SIGKILL))
-	require.Eventually(r.t, func() bool { _, f := r.find(); return !f.Running }, patience, 50*time.Millisecond)
+	require.Eventually(r.t, func() bool { _, f := r.find(); return !f.Running }, testTimeout, 50*time.Millisecond)
 }
 
 // keepsContract is what node/update relies on. An update is played whole, and then cut before each of its steps:
@@ -105,17 +105,17 @@ func (k kind) keepsContract(t *testing.T) {
 		})
 	}
 	run("life", k.lives)
-	for _, well := range []bool{true, false} {
+	for _, healthy := range []bool{true, false} {
 		whole := &life{rig: k.rig(t), now: time.Now(), left: -1}
-		whole.survives(well)
+		whole.survives(healthy)
 		for left, step := range whole.steps {
 			for _, power := range []bool{false, true} {
-				if left > 0 && step == whole.steps[left-1] || testing.Short() && power == well {
+				if left > 0 && step == whole.steps[left-1] || testing.Short() && power == healthy {
 					continue
 				}
-				run(fmt.Sprintf("well=%v,power=%v,before %s", well, power, step), func(t *testing.T) {
+				run(fmt.Sprintf("well=%v,power=%v,before %s", healthy, power, step), func(t *testing.T) {
 					l := &life{rig: k.rig(t), now: time.Now(), left: left, power: power}
-					l.survives(well)
+					l.survives(healthy)
 					require.Negative(t, l.left, "it was not cut")
 				})
 			}
@@ -133,7 +133,7 @@ func (k kind) lives(t *testing.T) {
 	defer r.run(d)()
 
 	p := r.write(update.B, wheels)
-	r.settle(update.B, manifest.Settings{
+	r.writeSettings(update.B, manifest.Settings{
 		Env:    map[string]string{"RATE": "7 for $STARLING_COMPONENT"},
 		Probes: []manifest.Probe{{Name: "fix", Exec: []string{"sh", "-c", `echo "none at $RATE" >&2; exit 1`}}},
 	})
@@ -157,20 +157,20 @@ func (k kind) lives(t *testing.T) {
 
 // survives plays a good or a bad update through a cut. The payload lives on, or the next daemon starts the right
 // one; what it keeps is that of the release that runs in the end.
-func (l *life) survives(well bool) {
+func (l *life) survives(healthy bool) {
 	t, old := l.t, manifest.Sum([]byte("v1"))
 	l.file = recordfile.New(filepath.Join(l.root, "app.record"), "app")
 	require.NoError(t, l.file.Save(update.Baseline("app", update.A, update.SlotRecord{
 		Release: manifest.Ref{Version: "1.0.0", Counter: 1, Digest: old}, Manifest: old, Run: []string{"run"},
 	})))
-	l.live(well)
+	l.live(healthy)
 	d, f := l.find()
-	want := map[bool]update.Slot{true: update.B, false: update.A}[well]
+	want := map[bool]update.Slot{true: update.B, false: update.A}[healthy]
 	require.Equal(t, Found{Linked: true, Link: want, Marked: true, Mark: want, Running: true, Slot: want}, f, "%s", l.u.Status())
 	db := l.read("data/db")
 	require.Contains(t, db, "1.2.3\n")
-	require.Equal(t, well, strings.HasSuffix(db, "2.0.0\n"), db)
-	if _, restores := d.(*DirSlot); restores && !well {
+	require.Equal(t, healthy, strings.HasSuffix(db, "2.0.0\n"), db)
+	if _, restores := d.(*DirSlot); restores && !healthy {
 		require.NotContains(t, db, "2.0.0", "a release that is taken back leaves nothing in the data")
 	}
 }

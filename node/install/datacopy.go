@@ -34,7 +34,7 @@ const (
 	dataNew = ".new"
 
 	// shareBlocks has cp fail unless the disk lets two files share their blocks.
-	shareBlocks = "--reflink=always"
+	reflinkOption = "--reflink=always"
 )
 
 // copyData keeps the payload's data as the release in the slot has left it.
@@ -44,7 +44,7 @@ func (d *DirSlot) copyData(ctx context.Context, of update.Slot) error {
 		return err
 	}
 	// Blocks that both share cost neither time nor room.
-	err := d.copyTree(ctx, data, tmp, shareBlocks)
+	err := d.copyTree(ctx, data, tmp, reflinkOption)
 	if err != nil {
 		err = errors.Join(os.RemoveAll(tmp), d.copyTree(ctx, data, tmp))
 	}
@@ -71,7 +71,7 @@ func (d *DirSlot) dataOf(s update.Slot) string { return d.cfg.Data + dataOf + s.
 
 // takeData gives the payload in a slot what it had left, if that is aside. Nothing runs meanwhile. It
 // may be cut off and called again, for this slot or the other.
-func (d *DirSlot) takeData(s update.Slot) error {
+func (d *DirSlot) restoreData(s update.Slot) error {
 	if fsutil.Missing(d.dataOf(s)) {
 		return nil
 	}
@@ -101,7 +101,7 @@ func (d *DirSlot) copyTree(ctx context.Context, from, to string, options ...stri
 }
 
 // roomToCopy reports whether the disk has room for another copy of the folder, and half as much again.
-func (d *DirSlot) roomToCopy(ctx context.Context, dir string) error {
+func (d *DirSlot) checkCopySpace(ctx context.Context, dir string) error {
 	var size int64
 	largest, most := "", int64(-1)
 	err := filepath.WalkDir(dir, func(p string, e fs.DirEntry, err error) error {
@@ -130,7 +130,7 @@ func (d *DirSlot) roomToCopy(ctx context.Context, dir string) error {
 		return nil
 	}
 	probe := dir + dataNew
-	if d.copyTree(ctx, largest, probe, shareBlocks) == nil { // copies take no room here
+	if d.copyTree(ctx, largest, probe, reflinkOption) == nil { // copies take no room here
 		return os.Remove(probe)
 	}
 	return errors.Join(fmt.Errorf("it has %d MiB, and %d are free", size>>20, free>>20), os.RemoveAll(probe))
@@ -151,31 +151,31 @@ func syncDisk(path string) error {
 
 // copies reports whether a switch is preceded by a copy of the data: one to a newer release, or to an
 // older one that has left none.
-func (d *DirSlot) copies(from update.Slot, p Payload, back bool) bool {
+func (d *DirSlot) needsBackup(from update.Slot, p Payload, back bool) bool {
 	older := p.Release.Counter < d.installed(from).Counter && !fsutil.Missing(d.dataOf(p.Slot))
 	return d.cfg.RestoreData && !back && !older
 }
 
 // mayKeepData is asked while the payload still runs: it need not stop for a copy that has no room.
-func (d *DirSlot) mayKeepData(ctx context.Context, p Payload, back bool) error {
-	if from, linked := d.read(linkCurrent); !linked || from == p.Slot || !d.copies(from, p, back) {
+func (d *DirSlot) checkBackup(ctx context.Context, p Payload, back bool) error {
+	if from, linked := d.read(linkCurrent); !linked || from == p.Slot || !d.needsBackup(from, p, back) {
 		return nil
 	}
-	if err := d.roomToCopy(ctx, d.cfg.Data); err != nil {
+	if err := d.checkCopySpace(ctx, d.cfg.Data); err != nil {
 		return outcome.Refuse("no room to copy the program's data: "+err.Error(), ErrLater)
 	}
 	return nil
 }
 
 // keepData is called between the stop of one payload and the start of another.
-func (d *DirSlot) keepData(ctx context.Context, p Payload, back bool) error {
+func (d *DirSlot) backUpData(ctx context.Context, p Payload, back bool) error {
 	from, linked := d.read(linkCurrent)
 	switch {
 	case !linked || from == p.Slot:
 		return nil
 	case !d.cfg.RestoreData:
 		return d.dropCopies() // of when it was on: they are not for what comes now
-	case !d.copies(from, p, back):
+	case !d.needsBackup(from, p, back):
 		return nil
 	}
 	err := d.copyData(ctx, from)
@@ -213,7 +213,7 @@ func (d *DirSlot) installed(s update.Slot) (f installedFile) {
 
 // noteInstalled says which release is in a slot now. Without its file no data is put back into the
 // slot but after a failure.
-func (d *DirSlot) noteInstalled(p Payload) error {
+func (d *DirSlot) recordInstalled(p Payload) error {
 	is := installedFile{p.Manifest, p.Release.Counter}
 	if d.installed(p.Slot) == is {
 		return nil

@@ -70,7 +70,7 @@ func TestDataAfterACut(t *testing.T) {
 	for cut, steps := range []func(d *DirSlot) error{
 		func(*DirSlot) error { return nil },
 		func(d *DirSlot) error { return os.Rename(d.cfg.Data, d.dataOf(update.B)) },
-		func(d *DirSlot) error { return d.takeData(update.A) },
+		func(d *DirSlot) error { return d.restoreData(update.A) },
 	} {
 		for _, first := range []update.Slot{update.A, update.B} {
 			d := robot{t: t, root: t.TempDir()}.driver()
@@ -83,7 +83,7 @@ func TestDataAfterACut(t *testing.T) {
 			require.NoError(t, steps(d))
 			d = robot{t: t, root: filepath.Dir(d.dir)}.driver()
 			for _, s := range []update.Slot{first, first.Other(), first} {
-				require.NoError(t, d.takeData(s))
+				require.NoError(t, d.restoreData(s))
 				data, err := os.ReadFile(filepath.Join(d.cfg.Data, "db"))
 				require.NoError(t, err)
 				require.Equal(t, s.String(), string(data), "cut %d, then slot %s first", cut, first)
@@ -122,14 +122,14 @@ func TestDataThatShares(t *testing.T) {
 	d := r.driver()
 	large := filepath.Join(d.cfg.Data, "map")
 	require.NoError(t, os.WriteFile(large, make([]byte, 1<<20), 0o644))
-	if d.copyTree(t.Context(), large, large+".copy", shareBlocks) != nil {
+	if d.copyTree(t.Context(), large, large+".copy", reflinkOption) != nil {
 		t.Skip("files do not share blocks on this disk (TMPDIR)")
 	}
 	require.NoError(t, os.Remove(large+".copy"))
 	var disk unix.Statfs_t
 	require.NoError(t, unix.Statfs(d.cfg.Data, &disk))
 	require.NoError(t, os.Truncate(large, 2*int64(disk.Bavail)*int64(disk.Bsize))) // a hole, and so no room of its own
-	require.NoError(t, d.roomToCopy(t.Context(), d.cfg.Data))
+	require.NoError(t, d.checkCopySpace(t.Context(), d.cfg.Data))
 	require.NoError(t, d.copyData(t.Context(), update.A))
 	info, err := os.Stat(filepath.Join(d.cfg.Data+dataOf+"a", "map"))
 	require.NoError(t, err)

@@ -73,11 +73,11 @@ type DirSlotConfig struct {
 // its number. Under systemd, the unit of this program needs KillMode=process.
 type DirSlot struct {
 	slots
-	cfg    DirSlotConfig
-	log    *slog.Logger
-	exited chan Exit     // sent by watch, unbuffered: a payload that was stopped meanwhile is not told
-	turns  chan Turn     // likewise
-	comes  chan *process // sent by Start and Find, read by Run; one deep, newest replaces older
+	cfg     DirSlotConfig
+	log     *slog.Logger
+	exited  chan Exit     // sent by watch, unbuffered: a payload that was stopped meanwhile is not told
+	turns   chan Turn     // likewise
+	toWatch chan *process // sent by Start and Find, read by Run; one deep, newest replaces older
 
 	containers *container.Runtime
 	service    unit.Service // runs the payload if systemd is the launcher
@@ -106,7 +106,7 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	d := &DirSlot{
 		slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component),
-		exited: make(chan Exit), turns: make(chan Turn), comes: make(chan *process, 1),
+		exited: make(chan Exit), turns: make(chan Turn), toWatch: make(chan *process, 1),
 	}
 	name := "starling-" + command.InstanceName(s.component, s.dir)
 	d.service = unit.Service{Name: name + ".service", Enabled: command.UsesSystemd(cfg.Launcher)}
@@ -159,29 +159,29 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 		d.log.Warn("pid file unreadable, looking for the payload among all that runs", "err", err)
 	}
 	if p == nil || !p.Alive() {
-		p = d.search(f)
+		p = d.findByEnvironment(f)
 	}
 	if p == nil {
 		p = d.findContainer(ctx, f.Link)
 	}
 	if p == nil {
 		if d.Stopping(ctx) {
-			f.Stopped = d.byHand()
+			f.Stopped = d.stopReason()
 		}
 		return f, nil
 	}
 	if s, err := settingsIn(d.SlotDir(p.Slot), d.cfg.Settings); err == nil { // else a probe says it
 		d.logLimit.Store(s.Limits.LogBytes)
 	}
-	d.took(p)
+	d.setCurrent(p)
 	f.Running, f.Slot = true, p.Slot
 	d.log.Info("payload adopted", "pid", p.PID, "slot", p.Slot)
 	others := func(*process) []proc.Process {
-		return slices.DeleteFunc(proc.Payloads(d.places()), func(x proc.Process) bool { return x.Main == 0 || x.Main == p.PID })
+		return slices.DeleteFunc(proc.Payloads(d.slotDirs()), func(x proc.Process) bool { return x.Main == 0 || x.Main == p.PID })
 	}
 	if second := others(p); len(second) > 0 {
 		d.log.Warn("a second payload runs, and is ended", "processes", proc.Names(second))
-		if err := d.end(ctx, nil, d.cfg.Grace, others); err != nil {
+		if err := d.terminate(ctx, nil, d.cfg.Grace, others); err != nil {
 			return f, fmt.Errorf("a second payload: %w", err)
 		}
 	}
@@ -190,9 +190,9 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 
 // search finds a payload that no pid file names, the one in the current slot if there are
 // several, and writes the file.
-func (d *DirSlot) search(f Found) *process {
+func (d *DirSlot) findByEnvironment(f Found) *process {
 	var found *proc.Process
-	for _, x := range proc.Payloads(d.places()) {
+	for _, x := range proc.Payloads(d.slotDirs()) {
 		if x.Main != x.PID && (x.Main != 0 || !proc.LeadsSession(x.PID)) {
 			continue
 		}
@@ -214,11 +214,11 @@ func (d *DirSlot) search(f Found) *process {
 }
 
 // took makes p the payload and hands it to Run.
-func (d *DirSlot) took(p *process) {
+func (d *DirSlot) setCurrent(p *process) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.current = p
-	sendLatest(d.comes, p)
+	sendLatest(d.toWatch, p)
 }
 
 // sendLatest sends v on a channel of capacity 1 without blocking. It replaces an unread value.
@@ -242,11 +242,11 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 	if err := d.slots.Install(ctx, p); err != nil {
 		return err
 	}
-	l, err := d.settle(p)
+	l, err := d.resolve(p)
 	if err != nil {
 		return err
 	}
-	if err := d.noteInstalled(p); err != nil {
+	if err := d.recordInstalled(p); err != nil {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
 	}
 	err = d.containers.Install(ctx, d.containerSpec(l), p.Rollback)
@@ -268,7 +268,7 @@ func (d *DirSlot) Run(ctx context.Context) error {
 			select {
 			case <-ctx.Done():
 				return nil
-			case p := <-d.comes:
+			case p := <-d.toWatch:
 				g.Go(func() error { return d.watch(ctx, p) })
 			}
 		}
@@ -282,17 +282,17 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 	if p.Wait(ctx) != nil {
 		return nil // ctx ended; the payload goes on
 	}
-	p.remember()
+	p.snapshotSession()
 	if p.container != "" && p.isDropped() {
 		return nil
 	}
 	if p.container != "" {
-		return d.tell(ctx, p, d.containers.Exit(ctx, p.Slot, p.container))
+		return d.reportExit(ctx, p, d.containers.Exit(ctx, p.Slot, p.container))
 	}
 	e := p.exit()
 	if p.unit != "" {
 		s := unit.AwaitSettled(ctx, p.unit, p.PID, p.isDropped)
-		if d.turned(ctx, p, s) {
+		if d.handleManualAction(ctx, p, s) {
 			return nil
 		}
 		if s.HasExit() {
@@ -300,10 +300,10 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 			e.Slot = p.Slot
 		}
 	}
-	if left := d.family(p); len(left) > 0 {
+	if left := d.processTree(p); len(left) > 0 {
 		e.Left = proc.Names(left)
 		d.log.Warn("what the payload had started ends with it", "processes", e.Left)
-		if err := d.end(ctx, p, d.cfg.Grace, d.family); err != nil {
+		if err := d.terminate(ctx, p, d.cfg.Grace, d.processTree); err != nil {
 			d.log.Error("what the payload had started still runs", "err", err)
 		}
 	}
@@ -316,11 +316,11 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 		e.Reason, e.Why = "all services have ended", ""
 	}
 	e.Log = d.cfg.Log
-	return d.tell(ctx, p, e)
+	return d.reportExit(ctx, p, e)
 }
 
 // tell hands on how p has ended, unless it was stopped.
-func (d *DirSlot) tell(ctx context.Context, p *process, e Exit) error {
+func (d *DirSlot) reportExit(ctx context.Context, p *process, e Exit) error {
 	if p.isDropped() {
 		return nil
 	}

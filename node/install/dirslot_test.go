@@ -22,10 +22,10 @@ import (
 )
 
 // patience bounds every wait for something that must come.
-const patience = time.Minute
+const testTimeout = time.Minute
 
 func bounded(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -377,8 +377,8 @@ func TestTheLogIsTrimmedWhileThePayloadRuns(t *testing.T) {
 		return string(data)
 	}
 	first := ""
-	require.Eventually(t, func() bool { first = old(); return len(first) == 1<<20 }, patience, time.Millisecond)
-	require.Eventually(t, func() bool { return old() != first }, patience, time.Millisecond, "and again")
+	require.Eventually(t, func() bool { first = old(); return len(first) == 1<<20 }, testTimeout, time.Millisecond)
+	require.Eventually(t, func() bool { return old() != first }, testTimeout, time.Millisecond, "and again")
 }
 
 func TestCapabilities(t *testing.T) {

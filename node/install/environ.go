@@ -19,22 +19,22 @@ func (d *DirSlot) environ(l *launch) []string {
 		env = command.Environ(append([]string{"HOME", "USER", "LOGNAME"}, command.SystemdVariables...)...)
 	}
 	env = append(env, d.variables(l)...)
-	said := func(names ...string) bool {
+	isSet := func(names ...string) bool {
 		return slices.ContainsFunc(env, func(kv string) bool {
 			name, value, _ := strings.Cut(kv, "=")
 			return value != "" && slices.Contains(names, name)
 		})
 	}
-	if !said("HOME") { // systemd gives the system's services none
+	if !isSet("HOME") { // systemd gives the system's services none
 		env = append(env, "HOME="+d.cfg.Data)
 	}
-	if !said("PATH") {
+	if !isSet("PATH") {
 		env = append(env, "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
 	}
-	if !said("LANG", "LC_ALL", "LC_CTYPE") {
+	if !isSet("LANG", "LC_ALL", "LC_CTYPE") {
 		env = append(env, "LANG=C.UTF-8")
 	}
-	if cache := d.pythonCache(l.Slot); cache != "" && !said("PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE") {
+	if cache := d.pythonCache(l.Slot); cache != "" && !isSet("PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE") {
 		env = append(env, "PYTHONPYCACHEPREFIX="+cache)
 	}
 	if container.ComposeFile(l.dir) != "" { // else podman-compose says what it did long after what came of it

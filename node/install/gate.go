@@ -238,7 +238,7 @@ func (g *Gate) store() error {
 
 // lostHold is how long a gate whose leases cannot be read stays closed: somebody
 // may have held it, and renews if it still does.
-const lostHold = 5 * time.Minute
+const corruptLeaseHold = 5 * time.Minute
 
 func (g *Gate) load() {
 	data, err := readLeases(g.path)
@@ -248,7 +248,7 @@ func (g *Gate) load() {
 	now := time.Now()
 	f, ok := parseLeases(data)
 	if err != nil || !ok {
-		g.leases = []lease{{"unknown", "the file of leases cannot be read", now.Add(lostHold)}}
+		g.leases = []lease{{"unknown", "the file of leases cannot be read", now.Add(corruptLeaseHold)}}
 		return
 	}
 	for _, l := range f.Leases {

@@ -73,7 +73,7 @@ func TestGateHold(t *testing.T) {
 		again, err = NewGate(GateHold, path)
 		require.NoError(t, err)
 		require.False(t, again.State().Open, "somebody may have held it")
-		time.Sleep(lostHold)
+		time.Sleep(corruptLeaseHold)
 		require.True(t, again.State().Open)
 	})
 	_, err := NewGate(GateHold, "")

@@ -47,12 +47,12 @@ func (l *launch) name() string {
 // prepare makes the launch of p, or says why it cannot be started.
 func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 	if d.Stopping(ctx) {
-		return nil, outcome.Refuse(d.byHand(), ErrStopped)
+		return nil, outcome.Refuse(d.stopReason(), ErrStopped)
 	}
 	if err := unit.CheckFormerUnits(ctx, d.dir, ""); err != nil {
 		return nil, err
 	}
-	l, err := d.settle(d.known(p))
+	l, err := d.resolve(d.withCommitted(p))
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 }
 
 // settle is a launch without its command.
-func (d *DirSlot) settle(p Payload) (l *launch, err error) {
+func (d *DirSlot) resolve(p Payload) (l *launch, err error) {
 	l = &launch{Payload: p}
 	if l.dir, err = filepath.EvalSymlinks(d.SlotDir(p.Slot)); err != nil {
 		return nil, fmt.Errorf("slot %s: %w", p.Slot, err)
@@ -125,24 +125,24 @@ func (d *DirSlot) command(l *launch) (argv []string, err error) {
 
 // furnish gives the payload its folders, and bounds its log. It runs whatever becomes of that: the disk may be
 // read-only.
-func (d *DirSlot) furnish(l *launch) {
+func (d *DirSlot) prepareDirs(l *launch) {
 	d.logLimit.Store(l.settings.Limits.LogBytes)
 	owner := l.as
 	if owner.User == "" && l.image != nil {
 		owner = container.ImageAccount(l.dir)
 	}
-	if err := d.give(owner, l.Slot); err != nil {
+	if err := d.chownDirs(owner, l.Slot); err != nil {
 		d.log.Warn("the payload's user does not own its folders", "user", owner.User, "err", err)
 	}
 }
 
 // givenFile is there, and empty, while no payload has run as root since its folders were given to a user. So
 // they are walked once, and not at each start.
-const givenFile = "given"
+const chownedFile = "given"
 
 // give gives the payload's user its folders, and the log, which it opens anew as /dev/stderr.
-func (d *DirSlot) give(to command.Account, slot update.Slot) error {
-	given := filepath.Join(d.dir, givenFile)
+func (d *DirSlot) chownDirs(to command.Account, slot update.Slot) error {
+	given := filepath.Join(d.dir, chownedFile)
 	again := fsutil.Missing(given)
 	switch {
 	case os.Getuid() != 0, to.UID == 0 && again:

@@ -62,7 +62,7 @@ func calls(t *testing.T, by Launcher) {
 		_, err := (&command.Script{Argv: []string{"sh", "-c", `sleep 600 & echo $! >"$0.new"; mv "$0.new" "$0"; wait`, file}, Launcher: by}).Run(ctx)
 		done <- err
 	}()
-	require.Eventually(t, func() bool { return !fsutil.Missing(file) }, patience, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return !fsutil.Missing(file) }, testTimeout, 10*time.Millisecond)
 	cancel()
 	require.ErrorIs(t, next(t, done), context.Canceled)
 	pid, err := os.ReadFile(file)
@@ -91,7 +91,7 @@ func TestSystemdCalls(t *testing.T) {
 	require.Eventually(t, func() bool {
 		left, err := systemd.Units(t.Context(), prefix+"*")
 		return err == nil && len(left) == 0
-	}, patience, 50*time.Millisecond)
+	}, testTimeout, 50*time.Millisecond)
 	files, err := filepath.Glob(filepath.Join(systemd.RunDir, prefix+"*"))
 	require.NoError(t, err)
 	require.Empty(t, files)

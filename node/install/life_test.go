@@ -91,7 +91,7 @@ func (l *life) do(a update.Action) (answer update.Event, alive bool) {
 }
 
 // live runs until the update has ended, through the deaths of the daemon.
-func (l *life) live(well bool) {
+func (l *life) live(healthy bool) {
 	events := l.born()
 	for round := 0; round < 200; round++ {
 		if len(events) == 0 {
@@ -99,7 +99,7 @@ func (l *life) live(well bool) {
 				return
 			}
 			l.now = l.now.Add(2 * time.Second)
-			events = []update.Event{update.Probe{OK: well, Reason: "probe"}, update.Tick{}}
+			events = []update.Event{update.Probe{OK: healthy, Reason: "probe"}, update.Tick{}}
 		}
 		e := events[0]
 		events = events[1:]

@@ -15,11 +15,11 @@ const (
 	keptOnFull = 64 << 10
 	// betweenLooks is the least time from one look at a running payload's log to the next: a
 	// program can write a gigabyte in a second.
-	betweenLooks = 50 * time.Millisecond
+	minLogInterval = 50 * time.Millisecond
 	// lookAtLog is how often one looks where the system does not tell who writes; lookAnyway is
 	// how often where it does.
-	lookAtLog  = time.Second
-	lookAnyway = time.Minute
+	logPollInterval     = time.Second
+	logFallbackInterval = time.Minute
 )
 
 // trim keeps the payload's log within bounds while it is written.
@@ -31,14 +31,14 @@ func (d *DirSlot) trim(ctx context.Context) error {
 		defer watch.close() //nolint:errcheck // nothing was written to it
 	}
 	for {
-		told := watch != nil && watch.ask(d.cfg.Log) == nil // not before there is a log
+		told := watch != nil && watch.arm(d.cfg.Log) == nil // not before there is a log
 		if err := trimLog(d.cfg.Log, d.logBytes()); err != nil {
 			d.log.Warn("payload log not trimmed", "err", err)
 		}
-		pause := lookAtLog
+		pause := logPollInterval
 		if told {
-			watch.written(ctx, lookAnyway)
-			pause = betweenLooks
+			watch.wait(ctx, logFallbackInterval)
+			pause = minLogInterval
 		}
 		select {
 		case <-ctx.Done():

@@ -20,7 +20,7 @@ func newLogWatch() (*logWatch, error) {
 }
 
 // ask has the next written notice whoever writes to the file from now on.
-func (w *logWatch) ask(path string) error {
+func (w *logWatch) arm(path string) error {
 	conn, err := w.events.SyscallConn()
 	if err != nil {
 		return err
@@ -36,7 +36,7 @@ func (w *logWatch) ask(path string) error {
 }
 
 // written returns when somebody writes to the file, or after so long, or when ctx ends.
-func (w *logWatch) written(ctx context.Context, atMost time.Duration) {
+func (w *logWatch) wait(ctx context.Context, atMost time.Duration) {
 	if w.events.SetReadDeadline(time.Now().Add(atMost)) != nil {
 		return
 	}

@@ -13,6 +13,6 @@ type logWatch struct{}
 
 func newLogWatch() (*logWatch, error) { return nil, errors.ErrUnsupported }
 
-func (*logWatch) ask(string) error                       { return errors.ErrUnsupported }
-func (*logWatch) written(context.Context, time.Duration) {}
-func (*logWatch) close() error                           { return nil }
+func (*logWatch) arm(string) error                    { return errors.ErrUnsupported }
+func (*logWatch) wait(context.Context, time.Duration) {}
+func (*logWatch) close() error                        { return nil }

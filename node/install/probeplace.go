@@ -44,7 +44,7 @@ func (at ProbePlace) Watches(s manifest.Settings) (out []Watch) {
 }
 
 // released are the probes that came with the release in Slot, on a robot with these variables.
-func (at ProbePlace) released(env map[string]string) []Watch {
+func (at ProbePlace) releaseWatches(env map[string]string) []Watch {
 	s, err := settingsIn(at.Slot, manifest.Settings{Env: env})
 	if err != nil {
 		return probe.Failing(err)
@@ -59,11 +59,11 @@ func (d *DirSlot) Watches() []Watch {
 	if p == nil {
 		return nil
 	}
-	l, err := d.settle(Payload{Slot: p.Slot})
+	l, err := d.resolve(Payload{Slot: p.Slot})
 	if err != nil {
 		return probe.Failing(err)
 	}
-	all := d.asProgram(p, l, l.settings)
+	all := d.payloadWatches(p, l, l.settings)
 	if p.container != "" {
 		// An engine may take long to say how it has ended. Meanwhile it must not count as well.
 		return append(all, Watch{Name: "container", Prober: probe.Func(func(context.Context) error {
@@ -77,7 +77,7 @@ func (d *DirSlot) Watches() []Watch {
 }
 
 // asProgram are the probes of s, whose commands run as p does.
-func (d *DirSlot) asProgram(p *process, l *launch, s manifest.Settings) []Watch {
+func (d *DirSlot) payloadWatches(p *process, l *launch, s manifest.Settings) []Watch {
 	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.Watches(s)
 	if p.container != "" {
 		return d.containers.Watches(p.Slot, p.container, all)
@@ -95,7 +95,7 @@ func (d *DirSlot) asProgram(p *process, l *launch, s manifest.Settings) []Watch 
 }
 
 // Watches are the probes of the release.
-func (d *Unit) Watches() []Watch { return d.probePlace().released(d.cfg.Env) }
+func (d *Unit) Watches() []Watch { return d.probePlace().releaseWatches(d.cfg.Env) }
 
 func (d *Unit) probePlace() ProbePlace {
 	data, cache := d.Folders()
@@ -103,7 +103,7 @@ func (d *Unit) probePlace() ProbePlace {
 }
 
 // Watches are the probes of the release.
-func (d *Data) Watches() []Watch { return d.probePlace().released(d.cfg.Env) }
+func (d *Data) Watches() []Watch { return d.probePlace().releaseWatches(d.cfg.Env) }
 
 func (d *Data) probePlace() ProbePlace {
 	in := func(name string) string { return filepath.Join(d.dir, name) }
@@ -111,7 +111,7 @@ func (d *Data) probePlace() ProbePlace {
 }
 
 // Watches are the probes of the release.
-func (d *Script) Watches() []Watch { return d.probePlace().released(d.cfg.Settings.Env) }
+func (d *Script) Watches() []Watch { return d.probePlace().releaseWatches(d.cfg.Settings.Env) }
 
 func (d *Script) probePlace() ProbePlace {
 	in := func(name string) string { return filepath.Join(d.cfg.Root, name) }

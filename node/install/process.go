@@ -39,8 +39,8 @@ type process struct {
 
 	left atomic.Pointer[[]proc.Process] // what ran in its session when it had ended; nil before
 
-	reap    sync.Once // cmd.Wait, once the process has ended
-	waitErr error     // set by reap
+	reapOnce sync.Once // cmd.Wait, once the process has ended
+	waitErr  error     // set by reap
 
 	dropOnce sync.Once
 	dropped  chan struct{} // closes when the process is stopped on purpose
@@ -64,7 +64,7 @@ func (p *process) isDropped() bool {
 
 // remember notes who is left in p's session; call it after wait, and before exit: who is there
 // keeps the number from being given away.
-func (p *process) remember() {
+func (p *process) snapshotSession() {
 	all := proc.Session(p.PID)
 	p.left.Store(&all)
 }
@@ -75,7 +75,7 @@ func (p *process) exit() Exit {
 	if p.cmd == nil {
 		return e
 	}
-	p.collect()
+	p.reap()
 	if st := p.cmd.ProcessState; st != nil {
 		e.Code, e.Reason = st.ExitCode(), st.String()
 	} else if p.waitErr != nil {
@@ -85,9 +85,9 @@ func (p *process) exit() Exit {
 }
 
 // collect takes the ended child off the kernel's hands.
-func (p *process) collect() {
+func (p *process) reap() {
 	if p.cmd != nil {
-		p.reap.Do(func() { p.waitErr = p.cmd.Wait() })
+		p.reapOnce.Do(func() { p.waitErr = p.cmd.Wait() })
 	}
 }
 
@@ -127,7 +127,7 @@ func (d *DirSlot) spawn(l *launch) (*process, error) {
 	err = errors.Join(err, gate.Close())
 	if err != nil {
 		p.drop()
-		return nil, errors.Join(err, d.end(context.Background(), p, 0, d.family)) // bounded by killWait
+		return nil, errors.Join(err, d.terminate(context.Background(), p, 0, d.processTree)) // bounded by killWait
 	}
 	return p, nil
 }
@@ -157,7 +157,7 @@ func (d *DirSlot) writePid(p *process) error {
 }
 
 // notePid writes down a payload that systemd or the engine knows as well, unless it has ended.
-func (d *DirSlot) notePid(p *process) {
+func (d *DirSlot) recordPid(p *process) {
 	if !p.Alive() {
 		return
 	}

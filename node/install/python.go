@@ -40,7 +40,7 @@ type bytecode struct {
 
 // datePython gives the Python sources in a slot the times that their bytecode knows, and returns
 // that. python says whether there are sources at all.
-func datePython(ctx context.Context, slot string) (compiled []bytecode, python bool, err error) {
+func restorePythonTimes(ctx context.Context, slot string) (compiled []bytecode, python bool, err error) {
 	err = filepath.WalkDir(slot, func(p string, d fs.DirEntry, err error) error {
 		if err != nil || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
@@ -51,7 +51,7 @@ func datePython(ctx context.Context, slot string) (compiled []bytecode, python b
 			return nil
 		}
 		b := bytecode{p, filepath.Join(filepath.Dir(filepath.Dir(p)), module+".py")}
-		is, err := b.date()
+		is, err := b.restoreTime()
 		if is {
 			compiled = append(compiled, b)
 		}
@@ -61,7 +61,7 @@ func datePython(ctx context.Context, slot string) (compiled []bytecode, python b
 }
 
 // date gives b's source the time that b knows. It reports whether b was made of that source.
-func (b bytecode) date() (bool, error) {
+func (b bytecode) restoreTime() (bool, error) {
 	f, err := os.Open(b.path)
 	if err != nil {
 		return false, err
@@ -95,7 +95,7 @@ func (d *DirSlot) preparePython(ctx context.Context, p Payload) error {
 	if err != nil {
 		return err
 	}
-	compiled, python, err := datePython(ctx, slot)
+	compiled, python, err := restorePythonTimes(ctx, slot)
 	if err != nil {
 		return fmt.Errorf("give Python sources their times: %w", err)
 	}

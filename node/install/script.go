@@ -21,7 +21,7 @@ import (
 const Protocol = 1
 
 // statusEvery is how often a Script driver asks whether the payload still runs.
-const statusEvery = 10 * time.Second
+const statusInterval = 10 * time.Second
 
 // noSlot is the slot of a call that is about none.
 const noSlot = update.Slot(0xff)
@@ -86,13 +86,13 @@ type ScriptConfig struct {
 // verbs above as argument and a ScriptInput on stdin. Exit 0 is done, 21 later, 22
 // unsafe now, anything else failed.
 type Script struct {
-	cfg    ScriptConfig
-	turns  chan Turn     // sent by Run, unbuffered
-	exited chan Exit     // sent by Run, unbuffered
-	watch  chan bool     // sent by the driver's methods: whether a payload should run
-	off    bool          // set by Find, before Run: somebody has stopped the payload
-	may    atomic.Bool   // set by Allow: the next start does not ask whether somebody has
-	slot   atomic.Uint32 // the update.Slot that was last seen to run
+	cfg     ScriptConfig
+	turns   chan Turn     // sent by Run, unbuffered
+	exited  chan Exit     // sent by Run, unbuffered
+	watch   chan bool     // sent by the driver's methods: whether a payload should run
+	stopped bool          // set by Find, before Run: somebody has stopped the payload
+	allowed atomic.Bool   // set by Allow: the next start does not ask whether somebody has
+	slot    atomic.Uint32 // the update.Slot that was last seen to run
 }
 
 // NewScript checks cfg and makes the slots' folders.
@@ -106,7 +106,7 @@ func NewScript(cfg ScriptConfig) (*Script, error) {
 		return nil, fmt.Errorf("install: driver script %s is not executable: chmod +x", cfg.Path)
 	}
 	if cfg.Every <= 0 {
-		cfg.Every = statusEvery
+		cfg.Every = statusInterval
 	}
 	if cfg.Can.SpaceFactor == 0 {
 		cfg.Can.SpaceFactor = 2
@@ -144,7 +144,7 @@ func (d *Script) Find(ctx context.Context) (Found, error) {
 	}
 	d.slot.Store(uint32(f.Slot))
 	if f.Stopped = st.stopped(); f.Stopped != "" {
-		d.off = true
+		d.stopped = true
 	} else {
 		d.expect(f.Running)
 	}
@@ -192,7 +192,7 @@ func (d *Script) Activate(ctx context.Context, p Payload, back bool) error {
 	if back {
 		v = VerbRevert
 	}
-	if !d.may.Swap(false) { // Run may not have seen it yet
+	if !d.allowed.Swap(false) { // Run may not have seen it yet
 		if st, err := d.status(ctx); err == nil && st.stopped() != "" {
 			d.expect(true) // Run tells the rest
 			return outcome.Refuse(st.stopped(), ErrStopped)
@@ -242,7 +242,7 @@ func (d *Script) expect(running bool) { sendLatest(d.watch, running) }
 
 // Allow leaves it to the script to refuse what would be unsafe.
 func (d *Script) Allow(context.Context) error {
-	d.may.Store(true)
+	d.allowed.Store(true)
 	return nil
 }
 
@@ -251,13 +251,13 @@ func (d *Script) Run(ctx context.Context) error {
 	tick := time.NewTicker(d.cfg.Every)
 	defer tick.Stop()
 	last := update.A
-	off := d.off // somebody has stopped it, and the machine knows
-	for expected := off; ; {
+	stopped := d.stopped // somebody has stopped it, and the machine knows
+	for expected := stopped; ; {
 		select {
 		case <-ctx.Done():
 			return nil
 		case expected = <-d.watch:
-			off = false
+			stopped = false
 			continue
 		case <-tick.C:
 		}
@@ -271,16 +271,16 @@ func (d *Script) Run(ctx context.Context) error {
 		s, running, err := optionalSlot(st.Running)
 		if running = running && err == nil; running {
 			last = s
-			if off {
+			if stopped {
 				d.slot.Store(uint32(s))
 			}
 		}
 		var turns chan Turn // nil: there is none to tell
 		var exits chan Exit
 		switch by := st.stopped() != ""; {
-		case off && running, !off && by:
+		case stopped && running, !stopped && by:
 			turns = d.turns
-		case !off && !running:
+		case !stopped && !running:
 			exits = d.exited
 		default:
 			continue
@@ -289,9 +289,9 @@ func (d *Script) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case expected = <-d.watch: // stopped, or started again, while we asked
-			off = false
+			stopped = false
 		case turns <- Turn{On: running, Slot: last, Reason: st.stopped()}:
-			off = !running
+			stopped = !running
 		case exits <- Exit{Slot: last, Code: -1, Reason: "the driver script says nothing runs"}:
 			expected = false
 		}

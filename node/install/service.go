@@ -39,12 +39,12 @@ func (d *DirSlot) serviceProcess(s unit.State, slot update.Slot, logAt int64) *p
 	started, _ := proc.Lookup(pid)
 	p := newProcess(pid, started, slot, nil)
 	p.unit, p.invocation, p.logAt = d.service.Name, s["InvocationID"], logAt
-	d.notePid(p)
+	d.recordPid(p)
 	return p
 }
 
 // byHand says what has happened, and what a person does about it: systemd has forgotten the service.
-func (d *DirSlot) byHand() string { return ByHand + ": starling program start " + d.component }
+func (d *DirSlot) stopReason() string { return ByHand + ": starling program start " + d.component }
 
 // Turns tells of a service that somebody has stopped or restarted with systemctl.
 func (d *DirSlot) Turns() <-chan Turn { return d.turns }
@@ -57,13 +57,13 @@ func (d *DirSlot) Allow(context.Context) error { return d.service.Allow() }
 
 // turned tells what a person has done to p's service, which is in state s since p has ended. It reports
 // whether there was such a thing.
-func (d *DirSlot) turned(ctx context.Context, p *process, s unit.State) bool {
+func (d *DirSlot) handleManualAction(ctx context.Context, p *process, s unit.State) bool {
 	t := Turn{Slot: p.Slot, On: s.RestartedSince(p.invocation)}
 	if p.isDropped() || !t.On && !d.Stopping(ctx) {
 		return false
 	}
 	if !t.On {
-		t.Reason = d.byHand()
+		t.Reason = d.stopReason()
 		d.service.ResetFailed(ctx) // or systemctl start would run it, and nobody watch
 		if err := d.containers.StopCompose(ctx); err != nil {
 			d.log.Error("containers still run, though their service was stopped", "err", err)
@@ -73,7 +73,7 @@ func (d *DirSlot) turned(ctx context.Context, p *process, s unit.State) bool {
 		d.mu.Lock()
 		if d.current == p {
 			d.current, p = next, next
-			sendLatest(d.comes, next)
+			sendLatest(d.toWatch, next)
 		}
 		d.mu.Unlock()
 	}

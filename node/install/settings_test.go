@@ -17,7 +17,7 @@ import (
 )
 
 // settle gives the release in a slot settings.
-func (r robot) settle(slot update.Slot, s manifest.Settings) {
+func (r robot) writeSettings(slot update.Slot, s manifest.Settings) {
 	data, err := s.Encode()
 	require.NoError(r.t, err)
 	require.NoError(r.t, os.WriteFile(filepath.Join(r.root, "app", slot.String(), manifest.SettingsFile), data, 0o644))
@@ -38,12 +38,12 @@ func TestAReleaseBoundsItsLog(t *testing.T) {
 	d := r.driver()
 	defer r.run(d)()
 	p := r.write(update.A, "head -c 100000 /dev/zero; "+ready)
-	r.settle(update.A, manifest.Settings{Limits: manifest.Limits{LogBytes: 16 << 10}})
+	r.writeSettings(update.A, manifest.Settings{Limits: manifest.Limits{LogBytes: 16 << 10}})
 	require.NoError(t, d.Activate(bounded(t), p, false))
 	require.Eventually(t, func() bool {
 		info, err := os.Stat(d.cfg.Log + ".1")
 		return err == nil && info.Size() == 16<<10
-	}, patience, 10*time.Millisecond)
+	}, testTimeout, 10*time.Millisecond)
 }
 
 func TestUser(t *testing.T) {
@@ -75,14 +75,14 @@ func runsAsUser(t *testing.T, r robot) {
 	first := r.up()
 
 	p := r.write(update.B, "set -e; echo >>/dev/stderr; "+ready)
-	r.settle(update.B, manifest.Settings{User: "no-such-user"})
+	r.writeSettings(update.B, manifest.Settings{User: "no-such-user"})
 	for _, err := range []error{d.Install(bounded(t), p), d.Activate(bounded(t), p, false)} {
 		require.ErrorIs(t, err, ErrLater)
 		require.ErrorContains(t, err, "useradd")
 	}
 	require.True(t, running(first))
 
-	r.settle(update.B, manifest.Settings{User: "nobody", Groups: []string{"20"}, Probes: []manifest.Probe{{Name: "who", Exec: []string{"grep", "^Uid:.65534", "/proc/self/status"}}}})
+	r.writeSettings(update.B, manifest.Settings{User: "nobody", Groups: []string{"20"}, Probes: []manifest.Probe{{Name: "who", Exec: []string{"grep", "^Uid:.65534", "/proc/self/status"}}}})
 	require.NoError(t, d.Activate(bounded(t), p, false))
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", r.up()))
 	require.NoError(t, err)
@@ -113,7 +113,7 @@ func TestSystemdLimits(t *testing.T) {
 	require.NoError(t, err)
 	service := r.driver()
 	a, b := r.write(update.A, ready), r.write(update.B, ready)
-	r.settle(update.B, manifest.Settings{Limits: manifest.Limits{MemoryBytes: 64 << 20, CPUPercent: 200, Tasks: 50}})
+	r.writeSettings(update.B, manifest.Settings{Limits: manifest.Limits{MemoryBytes: 64 << 20, CPUPercent: 200, Tasks: 50}})
 	for name, d := range map[string]Driver{service.service.Name: service, own.(*Unit).cfg.Unit: own} {
 		limits := func(p Payload) []string {
 			require.NoError(t, d.Activate(bounded(t), p, false))

@@ -84,7 +84,7 @@ func measureIn(dir string) (manifest.Measure, error) {
 }
 
 // measured is released for sources.
-func (at ProbePlace) measured(env map[string]string) (Measures, error) {
+func (at ProbePlace) releaseMeasures(env map[string]string) (Measures, error) {
 	m, err := measureIn(at.Slot)
 	if err != nil {
 		return Measures{}, err
@@ -106,18 +106,20 @@ func (d *DirSlot) Measures() (Measures, error) {
 	if err != nil || len(m.Sources) == 0 {
 		return Measures{Every: m.Every, Thresholds: m.Thresholds}, err
 	}
-	l, err := d.settle(Payload{Slot: p.Slot})
+	l, err := d.resolve(Payload{Slot: p.Slot})
 	if err != nil {
 		return Measures{}, err
 	}
-	return measuresOf(m, d.asProgram(p, l, asProbes(m, l.settings.Env)))
+	return measuresOf(m, d.payloadWatches(p, l, asProbes(m, l.settings.Env)))
 }
 
 // Measures are those of the release.
-func (d *Unit) Measures() (Measures, error) { return d.probePlace().measured(d.cfg.Env) }
+func (d *Unit) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.cfg.Env) }
 
 // Measures are those of the release.
-func (d *Data) Measures() (Measures, error) { return d.probePlace().measured(d.cfg.Env) }
+func (d *Data) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.cfg.Env) }
 
 // Measures are those of the release.
-func (d *Script) Measures() (Measures, error) { return d.probePlace().measured(d.cfg.Settings.Env) }
+func (d *Script) Measures() (Measures, error) {
+	return d.probePlace().releaseMeasures(d.cfg.Settings.Env)
+}

@@ -34,7 +34,7 @@ func TestSourcesOfARelease(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
 	p := r.write(update.A, ready)
-	r.settle(update.A, manifest.Settings{Env: map[string]string{"GAIN": "7"}})
+	r.writeSettings(update.A, manifest.Settings{Env: map[string]string{"GAIN": "7"}})
 	require.NoError(t, d.Activate(bounded(t), p, false))
 	m, err := d.Measures()
 	require.NoError(t, err)

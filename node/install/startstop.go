@@ -20,18 +20,18 @@ func (d *DirSlot) Activate(ctx context.Context, p Payload, back bool) error {
 	}
 	if back {
 		if before := d.runningContainer(ctx, p.Slot); before != nil {
-			return d.returnTo(ctx, before)
+			return d.rollBackTo(ctx, before)
 		}
-	} else if d.overlaps(l) {
-		return d.startBeside(ctx, l)
+	} else if d.canOverlap(l) {
+		return d.startBlueGreen(ctx, l)
 	}
-	if err := d.mayKeepData(ctx, l.Payload, back); err != nil {
+	if err := d.checkBackup(ctx, l.Payload, back); err != nil {
 		return err
 	}
 	if err := d.Stop(ctx); err != nil {
 		return err
 	}
-	if err := d.keepData(ctx, l.Payload, back); err != nil {
+	if err := d.backUpData(ctx, l.Payload, back); err != nil {
 		return err
 	}
 	if err := d.Switch(p.Slot); err != nil {
@@ -56,9 +56,9 @@ func (d *DirSlot) Start(ctx context.Context, p Payload) error {
 // start stops nothing.
 func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 	if d.Stopping(ctx) { // since the launch was prepared: the link has moved, so this is no "later"
-		return outcome.Refuse(d.byHand(), ErrUnable)
+		return outcome.Refuse(d.stopReason(), ErrUnable)
 	}
-	if err := d.takeData(l.Slot); err != nil {
+	if err := d.restoreData(l.Slot); err != nil {
 		return fmt.Errorf("give %s its data: %w", l.name(), err)
 	}
 	if l.compose != nil {
@@ -66,7 +66,7 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 			return err
 		}
 	}
-	d.furnish(l)
+	d.prepareDirs(l)
 	var p *process
 	switch {
 	case l.image != nil:
@@ -81,7 +81,7 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 	if err != nil {
 		return err
 	}
-	d.took(p)
+	d.setCurrent(p)
 	d.log.Info("payload started", "pid", p.PID, "slot", l.Slot, "release", l.Release.Version)
 	return nil
 }
@@ -130,7 +130,7 @@ func (d *DirSlot) endAll(ctx context.Context, p *process) error {
 			return err
 		}
 	}
-	if err := d.end(ctx, p, d.cfg.Grace, d.all); err != nil || !engaged {
+	if err := d.terminate(ctx, p, d.cfg.Grace, d.allProcesses); err != nil || !engaged {
 		return err
 	}
 	return d.containers.StopCompose(ctx) // what compose was still starting

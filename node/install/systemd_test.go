@@ -38,9 +38,9 @@ func TestSystemd(t *testing.T) {
 			require.Eventually(t, func() bool {
 				s, err := d.supervisor.State(t.Context())
 				return err == nil && s["ActiveState"] == state && fsutil.Missing(filepath.Join(d.dir, "ended"))
-			}, patience, 100*time.Millisecond)
+			}, testTimeout, 100*time.Millisecond)
 			byHand("stop", "--no-block")(t, d)
-			require.Eventually(t, func() bool { return d.Stopping(t.Context()) }, patience, 100*time.Millisecond)
+			require.Eventually(t, func() bool { return d.Stopping(t.Context()) }, testTimeout, 100*time.Millisecond)
 		}
 	}
 	activate := func(t *testing.T, d *Unit) <-chan error {

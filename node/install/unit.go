@@ -89,13 +89,13 @@ func (d *Unit) Find(ctx context.Context) (Found, error) {
 	if err := d.endFormerPayload(ctx); err != nil {
 		return Found{}, err
 	}
-	d.furnish(ctx, nil)
+	d.configure(ctx, nil)
 	s, err := d.supervisor.State(ctx)
 	if err != nil {
 		return Found{}, err
 	}
 	data, cache := d.Folders()
-	if err := lend(s["User"], data, cache); err != nil {
+	if err := chownIfRoot(s["User"], data, cache); err != nil {
 		d.log.Warn("the unit's user does not own its data", "user", s["User"], "err", err)
 	}
 	var known bool
@@ -120,7 +120,7 @@ func (d *Unit) Install(ctx context.Context, p Payload) error {
 	if s.User != "" || s.Groups != nil || s.Devices != nil {
 		d.log.Warn("the release names a user, groups or devices; those of the unit count", "release", p.Release.Version)
 	}
-	if _, _, err := datePython(ctx, d.SlotDir(p.Slot)); err != nil {
+	if _, _, err := restorePythonTimes(ctx, d.SlotDir(p.Slot)); err != nil {
 		d.log.Warn("bytecode of Python is stale, and compiled at each start", "slot", p.Slot, "err", err)
 	}
 	return ctx.Err()
@@ -162,7 +162,7 @@ func (d *Unit) start(ctx context.Context, p Payload) error {
 		if err := d.point(linkRunning, p.Slot); err != nil {
 			return err
 		}
-		d.furnish(ctx, &p)
+		d.configure(ctx, &p)
 		return nil
 	}, "slot", p.Slot, "release", p.Release.Version)
 }
@@ -172,7 +172,7 @@ func (d *Unit) Move(ctx context.Context, p Payload) error {
 	if err := d.slots.Move(ctx, p); err != nil {
 		return err
 	}
-	d.furnish(ctx, &p)
+	d.configure(ctx, &p)
 	return d.point(linkRunning, p.Slot)
 }
 
@@ -205,7 +205,7 @@ func (d *Unit) endFormerPayload(ctx context.Context) error {
 // furnish makes the files and folders that the unit's payload relies on. What cannot be
 // made is said, and no reason not to run: most payloads do without. p is what is about to
 // run; nil leaves that as it was.
-func (d *Unit) furnish(ctx context.Context, p *Payload) {
+func (d *Unit) configure(ctx context.Context, p *Payload) {
 	if err := errors.Join(d.environment(ctx, p), d.supervisor.WriteFiles(ctx)); err != nil {
 		d.log.Warn("the unit lacks what it should know; add to it: EnvironmentFile=-"+unit.EnvironmentFile(d.dir), "err", err)
 	}
@@ -234,7 +234,7 @@ func (d *Unit) environment(ctx context.Context, p *Payload) error {
 }
 
 // lend gives folders to the user that a service runs as, unless they belong to somebody already.
-func lend(name string, folders ...string) error {
+func chownIfRoot(name string, folders ...string) error {
 	if name == "" || name == "root" || os.Getuid() != 0 {
 		return nil
 	}

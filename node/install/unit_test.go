@@ -19,7 +19,7 @@ import (
 )
 
 // A smallSystemd is as much of it as a driver sees of one unit.
-type smallSystemd struct {
+type fakeSystemd struct {
 	t     *testing.T
 	mu    sync.Mutex
 	clock int64 // microseconds since it was booted
@@ -30,12 +30,12 @@ type smallSystemd struct {
 	amid  func()            // what somebody does just before the next restart of ours; nil is nothing
 }
 
-func newSystemd(t *testing.T) *smallSystemd {
-	return &smallSystemd{t: t, clock: 1000, unit: map[string]string{"LoadState": "loaded", "ActiveState": "inactive", "SubState": "dead", "Result": "success", "NRestarts": "0"}, flag: map[string]string{}}
+func newSystemd(t *testing.T) *fakeSystemd {
+	return &fakeSystemd{t: t, clock: 1000, unit: map[string]string{"LoadState": "loaded", "ActiveState": "inactive", "SubState": "dead", "Result": "success", "NRestarts": "0"}, flag: map[string]string{}}
 }
 
 // set changes the unit.
-func (s *smallSystemd) set(kv ...string) {
+func (s *fakeSystemd) set(kv ...string) {
 	s.clock++
 	for i := 0; i < len(kv); i += 2 {
 		s.unit[kv[i]] = kv[i+1]
@@ -43,19 +43,19 @@ func (s *smallSystemd) set(kv ...string) {
 }
 
 // begins is a start, by whomever.
-func (s *smallSystemd) begins() {
+func (s *fakeSystemd) begins() {
 	s.set("ActiveState", "active", "SubState", "running", "Result", "success", "InvocationID", fmt.Sprint("run-", s.clock))
 	s.allows()
 }
 
-func (s *smallSystemd) allows() {
+func (s *fakeSystemd) allows() {
 	s.flag["ActiveState"], s.flag["InactiveExitTimestampMonotonic"] = "active", fmt.Sprint(s.clock)
 }
 
-func (s *smallSystemd) runs() bool { return s.unit["ActiveState"] == "active" }
+func (s *fakeSystemd) runs() bool { return s.unit["ActiveState"] == "active" }
 
 // stop is systemctl stop, by whomever.
-func (s *smallSystemd) stop() {
+func (s *fakeSystemd) stop() {
 	s.flag["ActiveState"] = "inactive"
 	if s.runs() {
 		s.set("ActiveState", "inactive", "SubState", "dead", "ExecMainCode", "2", "ExecMainStatus", "15")
@@ -65,16 +65,16 @@ func (s *smallSystemd) stop() {
 }
 
 // by does what a person does.
-func (s *smallSystemd) by(f func()) {
+func (s *fakeSystemd) by(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f()
 }
 
 // dies ends the unit by itself; again is Restart=always.
-func (s *smallSystemd) dies(status string, again bool) { s.by(func() { s.ends(status, again) }) }
+func (s *fakeSystemd) dies(status string, again bool) { s.by(func() { s.ends(status, again) }) }
 
-func (s *smallSystemd) ends(status string, again bool) {
+func (s *fakeSystemd) ends(status string, again bool) {
 	result, state := "exit-code", "failed"
 	if status == "0" {
 		result, state = "success", "inactive"
@@ -86,7 +86,7 @@ func (s *smallSystemd) ends(status string, again bool) {
 	}
 }
 
-func (s *smallSystemd) ctl(_ context.Context, args ...string) ([]byte, error) {
+func (s *fakeSystemd) ctl(_ context.Context, args ...string) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if args[0] == "show" {
@@ -130,7 +130,7 @@ func (s *smallSystemd) ctl(_ context.Context, args ...string) ([]byte, error) {
 	return nil, nil
 }
 
-func (s *smallSystemd) driver(root string) *Unit {
+func (s *fakeSystemd) driver(root string) *Unit {
 	d, err := NewUnit(UnitConfig{
 		Root: root, Component: "app", Unit: "nav.service", Every: time.Millisecond, Systemctl: s.ctl,
 		UnitDirs: []string{filepath.Join(root, "etc"), filepath.Join(root, "run")},
@@ -140,7 +140,7 @@ func (s *smallSystemd) driver(root string) *Unit {
 }
 
 // watch runs the driver until the test ends.
-func (s *smallSystemd) watch(d *Unit) {
+func (s *fakeSystemd) watch(d *Unit) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- d.Run(ctx) }()
@@ -280,18 +280,18 @@ func TestUnitUnable(t *testing.T) {
 // unit has failed, or waits for its next start, or is just being switched.
 func TestUnitStoppedWhateverItDoes(t *testing.T) {
 	b := Payload{Slot: update.B}
-	for name, does := range map[string]func(s *smallSystemd, d *Unit){
-		"failed": func(s *smallSystemd, d *Unit) {
+	for name, does := range map[string]func(s *fakeSystemd, d *Unit){
+		"failed": func(s *fakeSystemd, d *Unit) {
 			s.dies("3", false)
 			require.Equal(t, 3, (<-d.Exited()).Code)
 			s.by(s.stop)
 		},
-		"waits for its next start": func(s *smallSystemd, d *Unit) {
+		"waits for its next start": func(s *fakeSystemd, d *Unit) {
 			s.by(func() { s.set("ActiveState", "activating", "SubState", "auto-restart", "Result", "exit-code") })
 			require.True(t, (<-d.Exited()).Again)
 			s.by(s.stop)
 		},
-		"is being switched": func(s *smallSystemd, d *Unit) {
+		"is being switched": func(s *fakeSystemd, d *Unit) {
 			s.by(func() { s.amid = s.stop })
 			require.NoError(t, d.Activate(bounded(t), b, false), "it was switched, and then stopped")
 		},

@@ -51,9 +51,9 @@ type Driver struct {
 	killed  string          // the reason of the last Kill
 	starts  []install.Payload
 
-	turns  chan install.Turn // sent by ByHand, unbuffered
-	exited chan install.Exit // sent by Run, unbuffered
-	comes  chan struct{}     // sent by each start and stop, one deep, merging
+	turns   chan install.Turn // sent by ByHand, unbuffered
+	exited  chan install.Exit // sent by Run, unbuffered
+	changed chan struct{}     // sent by each start and stop, one deep, merging
 }
 
 // New returns a driver whose slots are named root/a and root/b. behaves may be nil:
@@ -63,7 +63,7 @@ func New(root string, behaves func(manifest.Ref) Behaviour) *Driver {
 		behaves = func(manifest.Ref) Behaviour { return Behaviour{} }
 	}
 	return &Driver{
-		root: root, behaves: behaves, turns: make(chan install.Turn), exited: make(chan install.Exit), comes: make(chan struct{}, 1),
+		root: root, behaves: behaves, turns: make(chan install.Turn), exited: make(chan install.Exit), changed: make(chan struct{}, 1),
 	}
 }
 
@@ -268,7 +268,7 @@ func (d *Driver) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-d.comes:
+		case <-d.changed:
 			continue
 		case <-timer:
 		}
@@ -311,7 +311,7 @@ func (d *Driver) end(epoch int) (install.Exit, bool) {
 
 func (d *Driver) notify() {
 	select {
-	case d.comes <- struct{}{}:
+	case d.changed <- struct{}{}:
 	default:
 	}
 }

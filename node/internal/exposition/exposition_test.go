@@ -44,7 +44,7 @@ func full() *view {
 			Ways: []api.AlertWay{{Way: "webhook", Sent: 3, Lost: 2, Waiting: 1}},
 		},
 		metrics: &node.MetricsView{
-			Metrics:  []node.MetricView{{Name: "gone", Value: 1, AgeSeconds: forgotten}},
+			Metrics:  []node.MetricView{{Name: "gone", Value: 1, AgeSeconds: maxMetricAge}},
 			Breached: []node.MetricTrouble{{Name: "motor \"left\"\n> 80 \xff"}}, Failing: []node.MetricTrouble{{Name: `C:\ros`}},
 		},
 	}
@@ -111,7 +111,7 @@ func TestServer(t *testing.T) {
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	s, n := NewServer(other.Addr().String(), slog.New(slog.DiscardHandler)), still{view: full()}
-	s.again = 10 * time.Millisecond
+	s.retry = 10 * time.Millisecond
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx, n, n) }()

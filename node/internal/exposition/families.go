@@ -11,7 +11,7 @@ import (
 )
 
 // forgotten is the age in seconds from which on a metric's last value is left out.
-const forgotten = 24 * 60 * 60
+const maxMetricAge = 24 * 60 * 60
 
 // A view is what a page is made of.
 type view struct {
@@ -24,7 +24,7 @@ type view struct {
 func (v *view) page() []byte {
 	p, s := &page{}, v.status
 	p.one("node_info", "Which member of which swarm this node is.", 1, "swarm", s.Swarm, "member", string(s.Self.ID), "role", s.Self.Role, "platform", s.Self.Platform)
-	p.one("node_joined", "Whether this node takes part in its swarm.", is(s.Joined))
+	p.one("node_joined", "Whether this node takes part in its swarm.", boolValue(s.Joined))
 	p.family("warning", "A warning that starling status shows here.")
 	for _, w := range s.Warnings {
 		p.add(1, "code", w.Code)
@@ -41,16 +41,16 @@ func (v *view) page() []byte {
 }
 
 func (p *page) swarm(s *node.Status) {
-	p.one("updates_frozen", "Whether updates are frozen.", is(s.Halted))
-	p.one("node_deciding", "Whether this node is one of those that decide.", is(s.Self.Voter))
-	p.one("node_leading", "Whether this node leads them.", is(s.Self.Leader))
+	p.one("updates_frozen", "Whether updates are frozen.", boolValue(s.Halted))
+	p.one("node_deciding", "Whether this node is one of those that decide.", boolValue(s.Self.Voter))
+	p.one("node_leading", "Whether this node leads them.", boolValue(s.Self.Leader))
 	if o, q := s.Order, &s.Quorum; o != nil {
 		p.one("order_index", "Number of the newest order that this node has verified.", float64(o.Index))
 		p.one("feature_level", "Feature level of the swarm.", float64(o.Level))
 		p.one("deciding_seats", "How many robots decide.", float64(len(q.Voters)))
 		p.one("deciding_needed", "How many of them must be on.", float64(q.Need))
 		p.one("deciding_on", "How many of them are on, as seen from here.", float64(q.Alive))
-		p.one("leader_known", "Whether one of them leads, as seen from here.", is(q.Leader != ""))
+		p.one("leader_known", "Whether one of them leads, as seen from here.", boolValue(q.Leader != ""))
 	}
 	p.family("release_active_info", "The release that the swarm has made active.")
 	for _, c := range s.Components {
@@ -80,7 +80,7 @@ func (p *page) members(s *node.Status, all []node.NodeView) {
 	each := func(value func(w *node.NodeView, on bool) bool) {
 		for i := range all {
 			if w := &all[i]; !w.Revoked {
-				p.add(is(value(w, w.State == gossip.Alive.String() || w.State == gossip.Suspect.String())), "member", string(w.ID), "role", w.Role)
+				p.add(boolValue(value(w, w.State == gossip.Alive.String() || w.State == gossip.Suspect.String())), "member", string(w.ID), "role", w.Role)
 			}
 		}
 	}
@@ -102,7 +102,7 @@ func (p *page) rollouts(s *node.Status) {
 	}
 	p.family("rollout_held", "Whether that rollout is held.")
 	for i := range all {
-		p.add(is(all[i].Status == order.Held.String()), "component", all[i].Component)
+		p.add(boolValue(all[i].Status == order.Held.String()), "component", all[i].Component)
 	}
 	p.family("rollout_robots", "Robots by how far they are with that rollout, as far as this node hears them.")
 	for i := range all {
@@ -130,9 +130,9 @@ func (p *page) components(here []node.ComponentView) {
 			p.add(value(&here[i]), "component", here[i].Name)
 		}
 	}
-	each("component_failed", "Whether it has failed with its newest release.", func(c *node.ComponentView) float64 { return is(c.Result == member.Failed.String()) })
-	each("component_stopped", "Whether its program does not run though it may.", func(c *node.ComponentView) float64 { return is(c.Stopped != "") })
-	each("component_locked", "Whether its update lock keeps it from switching.", func(c *node.ComponentView) float64 { return is(!c.Gate.Open) })
+	each("component_failed", "Whether it has failed with its newest release.", func(c *node.ComponentView) float64 { return boolValue(c.Result == member.Failed.String()) })
+	each("component_stopped", "Whether its program does not run though it may.", func(c *node.ComponentView) float64 { return boolValue(c.Stopped != "") })
+	each("component_locked", "Whether its update lock keeps it from switching.", func(c *node.ComponentView) float64 { return boolValue(!c.Gate.Open) })
 	each("component_healthy_seconds", "How long its program has been well.", func(c *node.ComponentView) float64 { return float64(c.HealthySeconds) })
 	each("component_crashes", "How often its program has ended by itself with this release.", func(c *node.ComponentView) float64 { return float64(c.Crashes) })
 	each("component_probe_failures", "How often its probes have failed with this release.", func(c *node.ComponentView) float64 { return float64(c.Failures) })
@@ -167,7 +167,7 @@ func (p *page) alerts(a *api.Alerts) {
 func (p *page) measured(m *node.MetricsView) {
 	p.family("measured", "The newest value of a metric of this machine, in the unit of its source.")
 	for _, x := range m.Metrics {
-		if x.AgeSeconds < forgotten {
+		if x.AgeSeconds < maxMetricAge {
 			p.add(x.Value, "metric", x.Name)
 		}
 	}

@@ -21,13 +21,13 @@ import (
 
 const (
 	// listenAgain is how often an address is tried that cannot be had.
-	listenAgain = 10 * time.Second
+	listenRetry = 10 * time.Second
 	// maxConnections bounds the connections; one more is closed at once.
 	maxConnections = 32
 	// exchangeTime bounds a request, and its answer.
-	exchangeTime = 15 * time.Second
+	requestTimeout = 15 * time.Second
 	// freshFor is how long a page is handed out again.
-	freshFor = 500 * time.Millisecond
+	cacheTTL = 500 * time.Millisecond
 )
 
 // Node is what is needed of a *node.Node.
@@ -39,32 +39,32 @@ type Node interface {
 
 // A Server answers at one address. It is safe for concurrent use; Run runs once.
 type Server struct {
-	address string
-	again   time.Duration
-	log     *slog.Logger
-	stands  atomic.Pointer[standing]
-	last    chan made // of depth 1; who has taken it makes the next
+	address   string
+	retry     time.Duration
+	log       *slog.Logger
+	listening atomic.Pointer[listenState]
+	last      chan cachedPage // of depth 1; who has taken it makes the next
 }
 
 // standing is where a Server answers, or why it does not.
-type standing struct{ url, fault string }
+type listenState struct{ url, fault string }
 
-type made struct {
+type cachedPage struct {
 	page []byte
 	at   time.Time
 }
 
 // NewServer opens nothing yet.
 func NewServer(address string, log *slog.Logger) *Server {
-	s := &Server{address: address, again: listenAgain, log: log, last: make(chan made, 1)}
-	s.stands.Store(&standing{})
-	s.last <- made{}
+	s := &Server{address: address, retry: listenRetry, log: log, last: make(chan cachedPage, 1)}
+	s.listening.Store(&listenState{})
+	s.last <- cachedPage{}
 	return s
 }
 
 // Amend adds to a status where the page is, or why it is nowhere.
 func (s *Server) Amend(to *node.Status) {
-	now := s.stands.Load()
+	now := s.listening.Load()
 	if to.Prometheus = now.url; now.fault != "" {
 		to.Warnings = append(to.Warnings, node.Warning{
 			Code: "prometheus_port", Text: "Prometheus cannot scrape this node: " + now.fault,
@@ -75,14 +75,14 @@ func (s *Server) Amend(to *node.Status) {
 
 // Run answers until ctx ends, and returns nil. While it cannot listen it tries again.
 func (s *Server) Run(ctx context.Context, n Node, alerts api.Alerter) error {
-	tick := time.NewTicker(s.again)
+	tick := time.NewTicker(s.retry)
 	defer tick.Stop()
 	for {
 		err := s.serve(ctx, n, alerts)
 		if ctx.Err() != nil {
 			return nil
 		}
-		s.stands.Store(&standing{fault: err.Error()})
+		s.listening.Store(&listenState{fault: err.Error()})
 		s.log.Warn("not scraped by Prometheus, trying again", "err", err)
 		select {
 		case <-ctx.Done():
@@ -102,7 +102,7 @@ func (s *Server) serve(ctx context.Context, n Node, alerts api.Alerter) error {
 	var open atomic.Int32
 	srv := &http.Server{
 		Handler: s.handler(n, alerts, at != nil && at.IP.IsLoopback()), ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
-		ReadTimeout: exchangeTime, WriteTimeout: exchangeTime, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 8 << 10,
+		ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 8 << 10,
 		ConnState: func(c net.Conn, state http.ConnState) {
 			if state == http.StateClosed {
 				open.Add(-1)
@@ -113,7 +113,7 @@ func (s *Server) serve(ctx context.Context, n Node, alerts api.Alerter) error {
 	}
 	defer context.AfterFunc(ctx, func() { _ = srv.Close() })() // Serve returns, and that is all it is for
 	url := "http://" + l.Addr().String() + "/metrics"
-	s.stands.Store(&standing{url: url})
+	s.listening.Store(&listenState{url: url})
 	s.log.Info("listening", "prometheus", url)
 	return errors.Join(srv.Serve(l), srv.Close())
 }
@@ -151,7 +151,7 @@ func (s *Server) handler(n Node, alerts api.Alerter, loopback bool) http.Handler
 func (s *Server) page(ctx context.Context, n Node, alerts api.Alerter) ([]byte, error) {
 	last := <-s.last
 	defer func() { s.last <- last }()
-	if last.page != nil && time.Since(last.at) < freshFor {
+	if last.page != nil && time.Since(last.at) < cacheTTL {
 		return last.page, nil
 	}
 	m, err := n.Metrics(ctx, "", false)
@@ -162,6 +162,6 @@ func (s *Server) page(ctx context.Context, n Node, alerts api.Alerter) ([]byte, 
 	if v.status.Self.Operator || v.alerts.Watches == "swarm" {
 		v.nodes = n.Nodes().Nodes
 	}
-	last = made{v.page(), time.Now()}
+	last = cachedPage{v.page(), time.Now()}
 	return last.page, nil
 }

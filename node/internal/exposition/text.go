@@ -63,7 +63,7 @@ func (p *page) one(name, help string, value float64, labels ...string) {
 	p.add(value, labels...)
 }
 
-func is(b bool) float64 {
+func boolValue(b bool) float64 {
 	if b {
 		return 1
 	}

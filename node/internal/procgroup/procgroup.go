@@ -12,8 +12,8 @@ import (
 
 const (
 	// endWithin bounds the wait for a process that hangs in the kernel, on a dead disk for one.
-	endWithin = 2 * time.Second
-	lookEvery = 2 * time.Millisecond
+	exitTimeout  = 2 * time.Second
+	pollInterval = 2 * time.Millisecond
 )
 
 // Kill sends SIGKILL to the group that pid leads or led. It returns os.ErrProcessDone if there is none.
@@ -34,14 +34,14 @@ func End(pid int) {
 	if Kill(pid) != nil { // nothing is left, or nothing that we may kill
 		return
 	}
-	for limit := time.Now().Add(endWithin); lives(pid) && time.Now().Before(limit); {
-		time.Sleep(lookEvery)
+	for limit := time.Now().Add(exitTimeout); groupAlive(pid) && time.Now().Before(limit); {
+		time.Sleep(pollInterval)
 	}
 }
 
 // lives says whether the group has a member that is more than an entry in the process table. In a container,
 // such entries may stay for ever.
-func lives(group int) bool {
+func groupAlive(group int) bool {
 	if syscall.Kill(-group, 0) != nil {
 		return false
 	}

@@ -20,7 +20,7 @@ func TestWhatAGroupHeldIsFreeWhenItHasEnded(t *testing.T) {
 		cmd.ExtraFiles, cmd.SysProcAttr = []*os.File{lock}, &syscall.SysProcAttr{Setpgid: true}
 		require.NoError(t, cmd.Run())
 		require.NoError(t, lock.Close())
-		require.True(t, lives(cmd.Process.Pid))
+		require.True(t, groupAlive(cmd.Process.Pid))
 		End(cmd.Process.Pid)
 	}
 }
@@ -33,7 +33,7 @@ func TestAnEntryInTheTableIsNoMember(t *testing.T) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	require.NoError(t, cmd.Start())
 	End(cmd.Process.Pid)
-	require.False(t, lives(cmd.Process.Pid))
+	require.False(t, groupAlive(cmd.Process.Pid))
 	require.EqualError(t, cmd.Wait(), "signal: killed")
 	require.ErrorIs(t, Kill(cmd.Process.Pid), os.ErrProcessDone)
 }

@@ -15,7 +15,7 @@ import (
 
 const (
 	// removeWithin bounds the end of a command whose caller has no time left.
-	removeWithin = 10 * time.Second
+	removeTimeout = 10 * time.Second
 	// logErr is the level of syslog(3) below which systemd says nothing of a quiet command.
 	logErr = int32(3)
 	// exited is how waitid(2) says that no signal has ended a process.
@@ -68,7 +68,7 @@ func (c *Command) Run(ctx context.Context) error {
 	if err != nil && ctx.Err() != nil {
 		err = ctx.Err()
 	}
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeWithin)
+	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 	defer cancel()
 	if left := Remove(ending, c.Unit); left != nil && ctx.Err() != nil { // else only its name is left, which Units finds
 		return fmt.Errorf("%w, and it may still run: %v", ctx.Err(), left)
@@ -97,7 +97,7 @@ func (c *Command) run(ctx context.Context, p *pipes) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(redialAfter):
+		case <-time.After(redialDelay):
 		}
 		if again, err := dial(ctx, c.Unit); err == nil { // else the lost one leads here again
 			m = again
@@ -137,7 +137,7 @@ func (c *Command) start(ctx context.Context, m *manager, p *pipes) error {
 		{"StandardErrorFileDescriptor", dbus.UnixFD(p.theirs[2].Fd())},
 	}
 	if end, ok := ctx.Deadline(); ok { // should this process die
-		all = append(all, property{"RuntimeMaxUSec", uint64((max(time.Until(end), 0) + removeWithin).Microseconds())})
+		all = append(all, property{"RuntimeMaxUSec", uint64((max(time.Until(end), 0) + removeTimeout).Microseconds())})
 	}
 	if c.Quiet {
 		all = append(all, property{"LogLevelMax", logErr})

@@ -29,9 +29,9 @@ const (
 	managerPath = "/org/freedesktop/systemd1"
 
 	// knockEvery is how often a new connection is asked whether it hears.
-	knockEvery = 20 * time.Millisecond
+	pingInterval = 20 * time.Millisecond
 	// redialAfter is the pause before a lost connection is made again.
-	redialAfter = 200 * time.Millisecond
+	redialDelay = 200 * time.Millisecond
 )
 
 // A manager is one connection. systemd sends all its signals there, unasked.
@@ -52,7 +52,7 @@ func dial(ctx context.Context, units ...string) (*manager, error) {
 		return nil, fmt.Errorf("%w: %v", ErrManager, err)
 	}
 	if err = m.conn.Auth([]dbus.Auth{dbus.AuthExternal(strconv.Itoa(os.Getuid()))}); err == nil {
-		err = m.knock()
+		err = m.awaitHandshake()
 	}
 	if err != nil {
 		m.close()
@@ -63,12 +63,12 @@ func dial(ctx context.Context, units ...string) (*manager, error) {
 
 // knock waits until systemd has ended the handshake on its side. A message that it reads together with the
 // handshake's last line may carry no files, and may lie unanswered until another comes.
-func (m *manager) knock() error {
+func (m *manager) awaitHandshake() error {
 	ping := func() *dbus.Call {
 		return m.conn.Object(destination, managerPath).Go("org.freedesktop.DBus.Peer.Ping", 0, nil)
 	}
 	first := ping()
-	for pause := knockEvery; ; pause *= 2 {
+	for pause := pingInterval; ; pause *= 2 {
 		select {
 		case <-first.Done:
 			return first.Err

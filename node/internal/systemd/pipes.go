@@ -8,7 +8,7 @@ import (
 )
 
 // drainWithin is how long what a command has left running may keep its output open.
-const drainWithin = time.Second
+const drainTimeout = time.Second
 
 // pipes are the standard input, output and error of a command, in this order.
 type pipes struct {
@@ -45,7 +45,7 @@ func openPipes(in io.Reader, out, errOut io.Writer) (*pipes, error) {
 func (p *pipes) close() {
 	for i := range p.ours {
 		p.theirs[i].Close()
-		_ = p.ours[i].SetDeadline(time.Now().Add(drainWithin)) // fails for one that is closed
+		_ = p.ours[i].SetDeadline(time.Now().Add(drainTimeout)) // fails for one that is closed
 	}
 	p.readers.Wait()
 	for _, f := range p.ours {

@@ -39,7 +39,7 @@ func TestHowServicesAre(t *testing.T) {
 	watch := func() *composeWatch {
 		return &composeWatch{services: []string{"cam", "nav"}, restarts: map[string]int{}, due: now.Add(time.Minute)}
 	}
-	said := func(states ...string) []serviceContainer {
+	output := func(states ...string) []serviceContainer {
 		all := make([]serviceContainer, len(states))
 		for i, state := range states {
 			text := fmt.Sprintf(`{"Name":%[1]q,"Config":{"Labels":{"com.docker.compose.service":%[1]q}},"State":{%s}}`, watch().services[i], state)
@@ -48,17 +48,17 @@ func TestHowServicesAre(t *testing.T) {
 		return all
 	}
 	const runs, crashed = `"Status":"running"`, `"Status":"exited","ExitCode":4`
-	require.NoError(t, watch().judge(said(runs, `"Status":"exited","Health":{"Status":"starting"}`), now), "one has done its work")
-	stopped := said(runs, `"Status":"exited"`)
+	require.NoError(t, watch().evaluate(output(runs, `"Status":"exited","Health":{"Status":"starting"}`), now), "one has done its work")
+	stopped := output(runs, `"Status":"exited"`)
 	stopped[1].HostConfig.RestartPolicy.Name = "always"
-	require.EqualError(t, watch().judge(stopped, now), "nav has ended with exit status 0")
+	require.EqualError(t, watch().evaluate(stopped, now), "nav has ended with exit status 0")
 	w := watch()
-	require.ErrorIs(t, w.judge(said(runs), now), outcome.ErrNotYet)
-	require.EqualError(t, w.judge(said(runs), now.Add(time.Hour)), "nav has no container; the log says why")
-	require.EqualError(t, watch().judge(said(`"Status":"created"`, runs+`,"Healthcheck":{"Status":"unhealthy"}`), now), "nav is unhealthy", "who waits for it does not hide it")
+	require.ErrorIs(t, w.evaluate(output(runs), now), outcome.ErrNotYet)
+	require.EqualError(t, w.evaluate(output(runs), now.Add(time.Hour)), "nav has no container; the log says why")
+	require.EqualError(t, watch().evaluate(output(`"Status":"created"`, runs+`,"Healthcheck":{"Status":"unhealthy"}`), now), "nav is unhealthy", "who waits for it does not hide it")
 	for i := range probe.DefaultFailAfter {
-		require.NoError(t, w.judge(said(runs, runs), now))
-		err := w.judge(said(runs, crashed), now)
+		require.NoError(t, w.evaluate(output(runs, runs), now))
+		err := w.evaluate(output(runs, crashed), now)
 		require.EqualError(t, err, "nav has ended with exit status 4")
 		require.Equal(t, i == probe.DefaultFailAfter-1, errors.Is(err, probe.ErrFailNow))
 	}

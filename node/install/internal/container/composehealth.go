@@ -20,9 +20,9 @@ import (
 
 const (
 	// composeEvery is how often the services of a compose file are looked at.
-	composeEvery = 5 * time.Second
+	composeInterval = 5 * time.Second
 	// composeWithin is how long compose may take to make the next container, on a slow card.
-	composeWithin = 2 * time.Minute
+	createTimeout = 2 * time.Minute
 )
 
 // composeWatches ask how the services of a compose file are.
@@ -31,7 +31,7 @@ func (r *Runtime) ComposeWatches(s update.Slot) []probe.Watch {
 		return nil
 	}
 	e, err := r.composeEngine(context.Background()) // bounded by engineTimeout
-	w := &composeWatch{engine: e, project: r.Project(), stopping: r.Stopping, restarts: map[string]int{}, due: time.Now().Add(composeWithin)}
+	w := &composeWatch{engine: e, project: r.Project(), stopping: r.Stopping, restarts: map[string]int{}, due: time.Now().Add(createTimeout)}
 	w.log, w.restarter = r.Log, &restarter{engine: e, appendTo: r.AppendLog, restarted: map[string]*restartedContainer{}}
 	if c := r.composeReleaseIn(s); c.resolved() {
 		w.services, w.always, w.restarter.limits = c.project.Started(), c.project.AlwaysRestarted(), c.project.RestartLimits()
@@ -41,7 +41,7 @@ func (r *Runtime) ComposeWatches(s update.Slot) []probe.Watch {
 	if err != nil {
 		return probe.Failing(err)
 	}
-	return []probe.Watch{{Name: "services", Prober: w, Every: composeEvery, Timeout: time.Minute}}
+	return []probe.Watch{{Name: "services", Prober: w, Every: composeInterval, Timeout: time.Minute}}
 }
 
 // A composeWatch asks how the services are: each is there, and runs and is healthy or has ended well.
@@ -55,7 +55,7 @@ type composeWatch struct {
 	stopping  func(context.Context) bool // reports a systemctl stop in progress
 	due       time.Time                  // from when on a service without a container has failed
 	restarts  map[string]int             // by container, when it was last asked
-	ends      int                        // how often a look has found that something had ended
+	exits     int                        // how often a look has found that something had ended
 }
 
 // A serviceContainer is what an engine says of one.
@@ -96,7 +96,7 @@ func (c *serviceContainer) service() string { return c.Config.Labels[serviceLabe
 
 // containersOf returns the IDs of a project's containers.
 func (e *Engine) containersOf(ctx context.Context, project string) ([]string, error) {
-	out, err := e.ask(ctx, "ps", "--all", "--quiet", "--filter", ofProject(project))
+	out, err := e.query(ctx, "ps", "--all", "--quiet", "--filter", ofProject(project))
 	return strings.Fields(out), err
 }
 
@@ -104,7 +104,7 @@ func (e *Engine) inspect(ctx context.Context, ids []string) (all []serviceContai
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	out, err := e.ask(ctx, append([]string{"inspect"}, ids...)...)
+	out, err := e.query(ctx, append([]string{"inspect"}, ids...)...)
 	if err == nil {
 		err = json.Unmarshal([]byte(out), &all)
 	}
@@ -131,7 +131,7 @@ func (w *composeWatch) Probe(ctx context.Context) error {
 	if w.stopping(ctx) {
 		return outcome.ErrNotYet
 	}
-	err = w.judge(all, time.Now())
+	err = w.evaluate(all, time.Now())
 	for i := range all {
 		if err := w.restarter.copyOutput(ctx, &all[i]); err != nil {
 			w.log.Warn("the output of a restarted service is missing from the log", "service", all[i].service(), "err", err)
@@ -147,16 +147,16 @@ func (w *composeWatch) Probe(ctx context.Context) error {
 }
 
 // judge names a service that is sick, or else one that is still starting.
-func (w *composeWatch) judge(all []serviceContainer, now time.Time) error {
-	var ended, sick, starting error
-	there := map[string]bool{}
+func (w *composeWatch) evaluate(all []serviceContainer, now time.Time) error {
+	var ended, unhealthy, starting error
+	existing := map[string]bool{}
 	for i := range all {
 		c := &all[i]
 		name, health := c.service(), cmp.Or(c.State.Health.Status, c.State.Healthcheck.Status)
 		before, known := w.restarts[c.Name]
-		w.restarts[c.Name], there[name] = c.RestartCount, true
+		w.restarts[c.Name], existing[name] = c.RestartCount, true
 		if !known || health == healthStarting && c.State.Status == statusRunning { // others may wait for it
-			w.due = now.Add(composeWithin)
+			w.due = now.Add(createTimeout)
 		}
 		switch status := c.State.Status; {
 		case w.failed(c):
@@ -164,28 +164,28 @@ func (w *composeWatch) judge(all []serviceContainer, now time.Time) error {
 		case known && c.RestartCount > before:
 			ended = fmt.Errorf("%s has ended, and was started again", name)
 		case status != statusRunning && c.State.Error != "":
-			sick = fmt.Errorf("%s does not start: %s", name, complaint(c.State.Error))
+			unhealthy = fmt.Errorf("%s does not start: %s", name, errorReason(c.State.Error))
 		case status == statusExited || status == statusStopped:
 		case health == healthUnhealthy:
-			sick = fmt.Errorf("%s is unhealthy", name)
+			unhealthy = fmt.Errorf("%s is unhealthy", name)
 		case health == healthStarting || status != statusRunning:
 			starting = fmt.Errorf("%w: %s is starting", outcome.ErrNotYet, name)
 		}
 	}
 	for _, name := range w.services {
 		switch {
-		case there[name]:
+		case existing[name]:
 		case now.Before(w.due):
 			starting = fmt.Errorf("%w: %s has no container", outcome.ErrNotYet, name)
 		default:
-			sick = fmt.Errorf("%s has no container; the log says why", name)
+			unhealthy = fmt.Errorf("%s has no container; the log says why", name)
 		}
 	}
 	if ended == nil {
-		return cmp.Or(sick, starting)
+		return cmp.Or(unhealthy, starting)
 	}
 	// One that waits for another may end once or twice. One that runs for a while each time is never sick in a row.
-	if w.ends++; w.ends >= probe.DefaultFailAfter {
+	if w.exits++; w.exits >= probe.DefaultFailAfter {
 		return outcome.Refuse(ended.Error(), probe.ErrFailNow)
 	}
 	return ended

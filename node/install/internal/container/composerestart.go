@@ -36,7 +36,7 @@ func (r *restarter) restart(ctx context.Context, c *serviceContainer) error {
 	}
 	state.restarts++
 	r.restarted[c.Name] = state
-	_, err := r.engine.ask(ctx, "start", strings.TrimPrefix(c.Name, "/"))
+	_, err := r.engine.query(ctx, "start", strings.TrimPrefix(c.Name, "/"))
 	return err
 }
 
@@ -47,7 +47,7 @@ func (r *restarter) copyOutput(ctx context.Context, c *serviceContainer) error {
 		return nil
 	}
 	out := &command.Tail{Max: command.MaxStdout}
-	err := r.engine.call(ctx, nil, out, out, "logs", "--since", state.copied.Format(time.RFC3339Nano),
+	err := r.engine.stream(ctx, nil, out, out, "logs", "--since", state.copied.Format(time.RFC3339Nano),
 		"--until", now.Format(time.RFC3339Nano), strings.TrimPrefix(c.Name, "/"))
 	state.copied = now
 	var text strings.Builder

@@ -125,7 +125,7 @@ func (c *Compose) stopWithTool(ctx context.Context, e *Engine, grace time.Durati
 		return err
 	}
 	argv := c.stopCommand()
-	tool := Engine{path: argv[0], by: e.by, env: c.env}
+	tool := Engine{path: argv[0], launcher: e.launcher, env: c.env}
 	_, err := tool.run(ctx, c.StopTimeout(grace)+engineTimeout, nil, argv[1:]...)
 	return err
 }
@@ -158,7 +158,7 @@ func (r *Runtime) StopCompose(ctx context.Context) error {
 			return err
 		}
 	}
-	if _, err := e.ask(ctx, "network", "prune", "--force", "--filter", ofProject(r.Project())); err != nil {
+	if _, err := e.query(ctx, "network", "prune", "--force", "--filter", ofProject(r.Project())); err != nil {
 		r.Log.Info("networks of the compose file not removed", "err", err)
 	}
 	return nil
@@ -171,13 +171,13 @@ func (e *Engine) remove(ctx context.Context, all []string, anonymousVolumes bool
 		args = append(args, "--volumes")
 	}
 	for {
-		_, err := e.ask(ctx, slices.Concat(args, all)...)
+		_, err := e.query(ctx, slices.Concat(args, all)...)
 		if err == nil {
 			return nil
 		}
-		there, unknown := e.ask(ctx, "ps", "--all", "--quiet")
+		existing, unknown := e.query(ctx, "ps", "--all", "--quiet")
 		before := len(all)
-		all = slices.DeleteFunc(all, func(id string) bool { return !strings.Contains(there, id) })
+		all = slices.DeleteFunc(all, func(id string) bool { return !strings.Contains(existing, id) })
 		if unknown != nil || len(all) == before {
 			return err
 		}

@@ -30,7 +30,7 @@ type composeTool struct {
 // composeTools yields the tools that work with e, Docker's first. Finding each starts a program.
 func composeTools(ctx context.Context, e *Engine) iter.Seq[*composeTool] {
 	return func(yield func(*composeTool) bool) {
-		version, _ := e.ask(ctx, "--version") // a broken engine is reported when it is used
+		version, _ := e.query(ctx, "--version") // a broken engine is reported when it is used
 		// "docker" may be podman's wrapper script.
 		if !strings.Contains(filepath.Base(e.path)+version, "podman") {
 			if t := dockerCompose(ctx, e, e.path); t != nil {
@@ -57,8 +57,8 @@ func hasComposeTool(ctx context.Context, e *Engine) bool {
 
 // probeTool returns a tool and the output of its version command, or nil if it does not run.
 func probeTool(ctx context.Context, e *Engine, name string, args ...string) (*composeTool, string) {
-	for _, program := range findEngines([]string{name}, e.by) {
-		if out, err := program.ask(ctx, append(args, "version")...); err == nil {
+	for _, program := range findEngines([]string{name}, e.launcher) {
+		if out, err := program.query(ctx, append(args, "version")...); err == nil {
 			return &composeTool{engine: e, argv: append([]string{program.path}, args...)}, out
 		}
 	}
@@ -126,7 +126,7 @@ func (t *composeTool) checkKeys(ctx context.Context, p *composefile.Project) err
 	if t.Podman {
 		return p.Unsupported(t.Tool)
 	}
-	out, err := t.engine.ask(ctx, "info", "--format", "{{json .}}")
+	out, err := t.engine.query(ctx, "info", "--format", "{{json .}}")
 	if err != nil {
 		return err
 	}
@@ -152,12 +152,12 @@ func (t *composeTool) checkSyntax(ctx context.Context, p *composefile.Project, a
 	ctx, cancel := context.WithTimeout(ctx, engineTimeout)
 	defer cancel()
 	out := &command.Tail{Max: command.MaxStderr}
-	err := command.Run(ctx, t.engine.by, command.Job{Argv: slices.Concat(argv, []string{"config", "-q"}), Env: env, Quiet: true, Stdout: out, Stderr: out})
+	err := command.Run(ctx, t.engine.launcher, command.Job{Argv: slices.Concat(argv, []string{"config", "-q"}), Env: env, Quiet: true, Stdout: out, Stderr: out})
 	if err == nil {
 		return nil
 	}
 	if m := rejectedKey.FindSubmatch(out.Data); m != nil {
 		return fmt.Errorf("docker-compose %s does not support %s%s: upgrade it", t.Version, m[1], m[2])
 	}
-	return fmt.Errorf("%s (docker-compose config: %w)", complaint(string(out.Data)), err)
+	return fmt.Errorf("%s (docker-compose config: %w)", errorReason(string(out.Data)), err)
 }

@@ -29,10 +29,10 @@ const (
 
 // An engine is one of them.
 type Engine struct {
-	name string // as configured
-	path string
-	by   command.Launcher
-	env  []string
+	name     string // as configured
+	path     string
+	launcher command.Launcher
+	env      []string
 }
 
 // engine returns the engine for releases that are a single container.
@@ -45,10 +45,10 @@ func (r *Runtime) engine() (*Engine, error) {
 }
 
 // findEngines returns those of the named programs that are installed.
-func findEngines(names []string, by command.Launcher) (found []*Engine) {
+func findEngines(names []string, launcher command.Launcher) (found []*Engine) {
 	for _, name := range names {
 		if path, err := exec.LookPath(name); err == nil {
-			found = append(found, &Engine{name: name, path: path, by: by})
+			found = append(found, &Engine{name: name, path: path, launcher: launcher})
 		}
 	}
 	return found
@@ -60,12 +60,12 @@ func (e *Engine) run(ctx context.Context, timeout time.Duration, in io.Reader, a
 	defer cancel()
 	var out bytes.Buffer
 	stderr := &command.Tail{Max: command.MaxStderr}
-	if err := e.call(ctx, in, &out, stderr, args...); err != nil {
-		said := string(stderr.Data)
-		if strings.Contains(said, syscall.ENOSPC.Error()) {
+	if err := e.stream(ctx, in, &out, stderr, args...); err != nil {
+		output := string(stderr.Data)
+		if strings.Contains(output, syscall.ENOSPC.Error()) {
 			err = syscall.ENOSPC
 		}
-		return "", fmt.Errorf("%s (%s %s: %w)", complaint(said), filepath.Base(e.path), args[0], err) // a report has room for the first words
+		return "", fmt.Errorf("%s (%s %s: %w)", errorReason(output), filepath.Base(e.path), args[0], err) // a report has room for the first words
 	}
 	return strings.TrimSpace(out.String()), nil
 }
@@ -74,24 +74,24 @@ func (e *Engine) run(ctx context.Context, timeout time.Duration, in io.Reader, a
 var preamble = regexp.MustCompile(`(?m)^(Run|See) '.* --help'.*|^(docker: |Error: |Error response from daemon: )+`)
 
 // complaint is the reason in what an engine wrote.
-func complaint(said string) string {
-	return outcome.Printable(outcome.Shorten(outcome.LastLine(preamble.ReplaceAllString(said, ""))))
+func errorReason(output string) string {
+	return outcome.Printable(outcome.Shorten(outcome.LastLine(preamble.ReplaceAllString(output, ""))))
 }
 
 // answers says why the engine does not work: docker's daemon starts after this one, or not at all.
-func (e *Engine) answers(ctx context.Context) error {
-	if _, err := e.ask(ctx, "ps", "--quiet"); err != nil {
+func (e *Engine) ping(ctx context.Context) error {
+	if _, err := e.query(ctx, "ps", "--quiet"); err != nil {
 		return outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
 	}
 	return nil
 }
 
-func (e *Engine) call(ctx context.Context, in io.Reader, out, errOut io.Writer, args ...string) error {
-	return command.Run(ctx, e.by, command.Job{Argv: append([]string{e.path}, args...), Env: e.env, Quiet: true, Stdin: in, Stdout: out, Stderr: errOut})
+func (e *Engine) stream(ctx context.Context, in io.Reader, out, errOut io.Writer, args ...string) error {
+	return command.Run(ctx, e.launcher, command.Job{Argv: append([]string{e.path}, args...), Env: e.env, Quiet: true, Stdin: in, Stdout: out, Stderr: errOut})
 }
 
 // ask is a short command of the engine.
-func (e *Engine) ask(ctx context.Context, args ...string) (string, error) {
+func (e *Engine) query(ctx context.Context, args ...string) (string, error) {
 	return e.run(ctx, engineTimeout, nil, args...)
 }
 
@@ -100,12 +100,12 @@ func (e *Engine) output(ctx context.Context, container string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, engineTimeout)
 	defer cancel()
 	out := &command.Tail{Max: command.MaxStdout}
-	err := e.call(ctx, nil, out, out, "logs", "--tail", "1000", container)
+	err := e.stream(ctx, nil, out, out, "logs", "--tail", "1000", container)
 	return string(out.Data), err
 }
 
 // knows reports whether the engine has an image of that name, or ID.
-func (e *Engine) knows(ctx context.Context, image string) bool {
-	_, err := e.ask(ctx, "image", "inspect", "--format", "{{.Id}}", image)
+func (e *Engine) hasImage(ctx context.Context, image string) bool {
+	_, err := e.query(ctx, "image", "inspect", "--format", "{{.Id}}", image)
 	return err == nil
 }

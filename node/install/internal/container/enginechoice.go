@@ -19,7 +19,7 @@ import (
 type engineChoice struct {
 	record     string // the file with the name of the engine in use
 	configured string // overrides the record; may be empty
-	by         command.Launcher
+	launcher   command.Launcher
 }
 
 func (r *Runtime) engineChoice(driver string) engineChoice {
@@ -59,11 +59,11 @@ func (c engineChoice) available() []*Engine {
 	if c.configured != "" {
 		names = []string{c.configured}
 	}
-	return findEngines(names, c.by)
+	return findEngines(names, c.launcher)
 }
 
 func (c engineChoice) installed(names ...string) ([]*Engine, error) {
-	if all := findEngines(names, c.by); len(all) > 0 {
+	if all := findEngines(names, c.launcher); len(all) > 0 {
 		return all, nil
 	}
 	return nil, outcome.Refuse("the release needs "+strings.Join(names, " or ")+": install it", outcome.ErrUnable, outcome.ErrLater)
@@ -72,8 +72,8 @@ func (c engineChoice) installed(names ...string) ([]*Engine, error) {
 // previous returns the engine of the last start if that is not e and still responds, or else e.
 func (c engineChoice) previous(ctx context.Context, e *Engine) *Engine {
 	if name, err := c.recorded(); err == nil && name != e.name {
-		for _, other := range findEngines([]string{name}, c.by) {
-			if other.answers(ctx) == nil {
+		for _, other := range findEngines([]string{name}, c.launcher) {
+			if other.ping(ctx) == nil {
 				return other
 			}
 		}
@@ -82,7 +82,7 @@ func (c engineChoice) previous(ctx context.Context, e *Engine) *Engine {
 }
 
 // keep records that the component uses e. A failure must not block a start.
-func (c engineChoice) keep(e *Engine, log *slog.Logger) {
+func (c engineChoice) save(e *Engine, log *slog.Logger) {
 	if name, err := c.recorded(); err == nil && name == e.name {
 		return
 	} else if name != "" {
@@ -107,7 +107,7 @@ func (c engineChoice) forCompose(ctx context.Context, project string, inUse bool
 	var responding []*Engine
 	for _, list := range [][]string{{"ps", "--all"}, {"volume", "ls"}} {
 		for _, e := range all {
-			out, err := e.ask(ctx, append(list, "--quiet", "--filter", ofProject(project))...)
+			out, err := e.query(ctx, append(list, "--quiet", "--filter", ofProject(project))...)
 			if err == nil && out != "" {
 				return e, nil
 			} else if err == nil {

@@ -28,7 +28,7 @@ func (r *Runtime) Watches(slot update.Slot, name string, all []probe.Watch) []pr
 		return probe.Failing(err)
 	}
 	inContainer := func(argv []string) probe.Prober {
-		return probe.ContainerProbe{Launcher: e.by, Argv: append([]string{e.path, "exec", name}, argv...)}
+		return probe.ContainerProbe{Launcher: e.launcher, Argv: append([]string{e.path, "exec", name}, argv...)}
 	}
 	for i := range all {
 		if check, is := all[i].Prober.(probe.ExecProbe); is {

@@ -43,10 +43,10 @@ func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 		}
 	}
 	// What the engine has without us is not ours to remove.
-	held = slices.DeleteFunc(held, func(i string) bool { return e.knows(ctx, i) })
+	held = slices.DeleteFunc(held, func(i string) bool { return e.hasImage(ctx, i) })
 	all, err := r.loaded()
 	if err == nil && len(held) > 0 {
-		err = r.noteLoaded(append(all, held...))
+		err = r.recordLoaded(append(all, held...))
 	}
 	if err != nil { // an image too many stays in the engine
 		r.Log.Warn("not written down which images were loaded", "err", err)
@@ -54,7 +54,7 @@ func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 	began := time.Now()
 	if i := ImageIn(dir); i == nil {
 		err = r.loadComposeImages(ctx, e, dir)
-	} else if !e.knows(ctx, i.Tag()) {
+	} else if !e.hasImage(ctx, i.Tag()) {
 		err = r.load(ctx, *e, dir, []Image{*i})
 	}
 	if errors.Is(err, syscall.ENOSPC) {
@@ -95,13 +95,13 @@ func (r *Runtime) loadComposeImages(ctx context.Context, e *Engine, dir string) 
 		return err
 	}
 	for _, image := range all {
-		if slices.ContainsFunc(image.handles(), func(name string) bool { return !e.knows(ctx, name) }) {
+		if slices.ContainsFunc(image.handles(), func(name string) bool { return !e.hasImage(ctx, name) }) {
 			return r.load(ctx, *e, dir, all)
 		}
 	}
 	for _, image := range slices.DeleteFunc(all, Image.ownTags) {
 		for _, tag := range image.RepoTags {
-			if _, err := e.ask(ctx, "tag", image.id(), tag); err != nil {
+			if _, err := e.query(ctx, "tag", image.id(), tag); err != nil {
 				return err
 			}
 		}
@@ -152,16 +152,16 @@ func (r *Runtime) PruneImages(ctx context.Context, s update.Slot) {
 		if slices.Contains(a, tag) || slices.Contains(b, tag) {
 			return false
 		}
-		_, err := e.ask(ctx, "rmi", tag)
+		_, err := e.query(ctx, "rmi", tag)
 		if err != nil { // somebody else uses it
 			r.Log.Info("container image not removed", "image", tag, "err", err)
 		}
-		return err == nil || !e.knows(ctx, tag) && e.answers(ctx) == nil // a cut may have come after its removal
+		return err == nil || !e.hasImage(ctx, tag) && e.ping(ctx) == nil // a cut may have come after its removal
 	})
 	if len(kept) == len(all) {
 		return
 	}
-	if err := r.noteLoaded(kept); err != nil {
+	if err := r.recordLoaded(kept); err != nil {
 		r.Log.Warn("not written down which images are loaded", "err", err)
 	}
 }
@@ -177,7 +177,7 @@ func (r *Runtime) loaded() (all []string, err error) {
 	return all, json.Unmarshal(data, &all)
 }
 
-func (r *Runtime) noteLoaded(all []string) error {
+func (r *Runtime) recordLoaded(all []string) error {
 	data, err := json.Marshal(all)
 	if err != nil {
 		return err

@@ -80,7 +80,7 @@ func (r *Runtime) ReadyEngine(ctx context.Context, dir string) (*Engine, error) 
 	if err != nil {
 		return nil, err
 	}
-	return e, e.answers(ctx)
+	return e, e.ping(ctx)
 }
 
 // containerName is that of a slot's container: "starling-nav-3fa9c1-a".
@@ -118,8 +118,8 @@ func (r *Runtime) containerArgs(image *Image, spec Spec) (args []string, input s
 
 // startContainer starts the payload from the image in its slot.
 func (r *Runtime) Start(ctx context.Context, e *Engine, image *Image, spec Spec) (int, error) {
-	r.engineChoice(manifest.ContainerDriver).keep(e, r.Log)
-	if !e.knows(ctx, image.Tag()) { // Install has given it the image, and it has lost it
+	r.engineChoice(manifest.ContainerDriver).save(e, r.Log)
+	if !e.hasImage(ctx, image.Tag()) { // Install has given it the image, and it has lost it
 		if err := r.load(ctx, *e, spec.Dir, []Image{*image}); err != nil {
 			return 0, err
 		}
@@ -127,7 +127,7 @@ func (r *Runtime) Start(ctx context.Context, e *Engine, image *Image, spec Spec)
 	args, input := r.containerArgs(image, spec)
 	if _, err := e.run(ctx, engineTimeout, strings.NewReader(input), args...); err != nil {
 		// A cut may leave podman a name without a container, which no list shows.
-		if _, unknown := e.ask(ctx, "rm", "--force", r.ContainerName(spec.Slot)); unknown != nil {
+		if _, unknown := e.query(ctx, "rm", "--force", r.ContainerName(spec.Slot)); unknown != nil {
 			return 0, err
 		}
 		if _, err := e.run(ctx, engineTimeout, strings.NewReader(input), args...); err != nil {
@@ -144,20 +144,20 @@ func (r *Runtime) Stop(ctx context.Context, of ...update.Slot) error {
 		return nil // none runs then
 	}
 	e = r.engineChoice(manifest.ContainerDriver).previous(ctx, e)
-	there, err := e.ask(ctx, "ps", "--all", "--format", "{{.Names}}", "--filter", "name="+r.Name)
+	existing, err := e.query(ctx, "ps", "--all", "--format", "{{.Names}}", "--filter", "name="+r.Name)
 	if err != nil {
 		return err
 	}
 	for _, s := range of {
 		name := r.ContainerName(s)
-		if !slices.Contains(strings.Fields(there), name) {
+		if !slices.Contains(strings.Fields(existing), name) {
 			continue
 		}
 		e.stop(ctx, r.Log, r.Grace, name)
-		if err := r.keepOutput(ctx, e, name); err != nil {
+		if err := r.saveOutput(ctx, e, name); err != nil {
 			r.Log.Warn("the container's output is lost with it", "err", err)
 		}
-		if _, err := e.ask(ctx, "rm", "--force", name); err != nil {
+		if _, err := e.query(ctx, "rm", "--force", name); err != nil {
 			return err
 		}
 	}
@@ -173,12 +173,12 @@ func (e *Engine) stop(ctx context.Context, log *slog.Logger, grace time.Duration
 }
 
 // keepOutput appends what a container wrote last to the payload's log: it goes with the container.
-func (r *Runtime) keepOutput(ctx context.Context, e *Engine, name string) error {
-	said, err := e.output(ctx, name)
+func (r *Runtime) saveOutput(ctx context.Context, e *Engine, name string) error {
+	output, err := e.output(ctx, name)
 	if err != nil {
 		return err
 	}
-	return r.AppendLog(said)
+	return r.AppendLog(output)
 }
 
 // containerExit says how the payload's container has ended.
@@ -189,7 +189,7 @@ func (r *Runtime) Exit(ctx context.Context, slot update.Slot, name string) outco
 		return exit
 	}
 	exit.Log = r.LogFile // where it is kept: see keepOutput
-	out, err := e.ended(ctx, name)
+	out, err := e.awaitExit(ctx, name)
 	if code, oom, ok := strings.Cut(out, " "); err == nil && ok {
 		if exit.Code, err = strconv.Atoi(code); err != nil {
 			exit.Code = -1
@@ -202,20 +202,20 @@ func (r *Runtime) Exit(ctx context.Context, slot update.Slot, name string) outco
 		}
 	}
 	exit.Why = cmp.Or(exit.Why, outcome.Diagnose(exit, ""))
-	if said, err := e.output(ctx, name); err == nil {
-		exit.Said = outcome.Summarize(said)
+	if output, err := e.output(ctx, name); err == nil {
+		exit.Said = outcome.Summarize(output)
 	}
 	return exit
 }
 
 // endLooks is how often an engine is asked until it has heard of a container's end too.
-const endLooks, exitPollInterval = 10, 200 * time.Millisecond
+const exitPolls, exitPollInterval = 10, 200 * time.Millisecond
 
 // ended is the exit code of a container whose process has ended, and whether that was for memory: "137 true". It
 // is empty if the engine does not know yet. podman's command wait may block though the container has ended.
-func (e *Engine) ended(ctx context.Context, container string) (string, error) {
-	for range endLooks {
-		out, err := e.ask(ctx, "inspect", "--format", "{{.State.Running}} {{.State.ExitCode}} {{.State.OOMKilled}}", container)
+func (e *Engine) awaitExit(ctx context.Context, container string) (string, error) {
+	for range exitPolls {
+		out, err := e.query(ctx, "inspect", "--format", "{{.State.Running}} {{.State.ExitCode}} {{.State.OOMKilled}}", container)
 		if rest, over := strings.CutPrefix(out, "false "); over || err != nil {
 			return rest, err
 		}
@@ -268,7 +268,7 @@ func (r *Runtime) PID(ctx context.Context, s update.Slot) int {
 }
 
 func (e *Engine) pid(ctx context.Context, name string) (int, error) {
-	out, err := e.ask(ctx, "inspect", "--format", "{{.State.Pid}}", name)
+	out, err := e.query(ctx, "inspect", "--format", "{{.State.Pid}}", name)
 	if err != nil {
 		return 0, err
 	}

@@ -112,13 +112,13 @@ func (r *Runtime) PruneVolumes(ctx context.Context, committed update.Slot) error
 	if err != nil {
 		return err
 	}
-	out, err := e.ask(ctx, "volume", "ls", "--quiet")
+	out, err := e.query(ctx, "volume", "ls", "--quiet")
 	for volume := range strings.FieldsSeq(out) {
 		name, ours := strings.CutPrefix(volume, r.Project()+"_")
 		if !ours || !composefile.GeneratedVolume.MatchString(name) || slices.Contains(a, name) || slices.Contains(b, name) {
 			continue
 		}
-		if _, err := e.ask(ctx, "volume", "rm", volume); err != nil {
+		if _, err := e.query(ctx, "volume", "rm", volume); err != nil {
 			return err
 		}
 		r.Log.Info("removed a volume that no installed release uses", "volume", volume)

@@ -28,13 +28,13 @@ func Diagnose(e Exit, program string) string {
 	case e.Code == 0:
 		return "ended without an error; it must keep running"
 	case (e.Code == cannotRun || e.Code == notFound) && program != "":
-		return notStarted(program)
+		return diagnoseExec(program)
 	}
 	return ""
 }
 
 // notStarted looks for what keeps the system from running a program that is there.
-func notStarted(program string) string {
+func diagnoseExec(program string) string {
 	f, err := os.Open(program)
 	if err != nil {
 		return ""

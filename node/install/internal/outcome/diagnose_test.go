@@ -42,11 +42,11 @@ func TestNotStarted(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "run")
 			require.NoError(t, os.WriteFile(path, []byte(c.program), 0o755))
-			require.Equal(t, c.want, notStarted(path))
+			require.Equal(t, c.want, diagnoseExec(path))
 		})
 	}
-	require.Equal(t, "", notStarted(filepath.Join(t.TempDir(), "none")))
+	require.Equal(t, "", diagnoseExec(filepath.Join(t.TempDir(), "none")))
 	own, err := os.Executable()
 	require.NoError(t, err)
-	require.Equal(t, "", notStarted(own))
+	require.Equal(t, "", diagnoseExec(own))
 }

@@ -18,7 +18,7 @@ import (
 const (
 	// lastWordsBytes is how much of the end of a log is looked at: a trace of calls may stand
 	// below what went wrong.
-	lastWordsBytes = 32 << 10
+	logTailBytes = 32 << 10
 	// MaxSaid bounds Exit.Said, in bytes.
 	MaxSaid = 160
 	// exitTextBytes is how much of a health report Text may take; whoever passes it on fills
@@ -45,18 +45,18 @@ func SummarizeLog(log string, from int64, slot string) (string, error) {
 	if st.Size() < from {
 		from = 0
 	}
-	from = max(from, st.Size()-lastWordsBytes)
-	data, err := io.ReadAll(io.NewSectionReader(in, from, lastWordsBytes))
+	from = max(from, st.Size()-logTailBytes)
+	data, err := io.ReadAll(io.NewSectionReader(in, from, logTailBytes))
 	if err != nil {
 		return "", err
 	}
-	line := strings.ReplaceAll(telling(string(data)), slot+"/", "")
+	line := strings.ReplaceAll(significantLine(string(data)), slot+"/", "")
 	return Printable(Shorten(line)), nil
 }
 
 // traces begin the lines that programming languages write below what went wrong: where it was
 // called, and how the runtime can be told to say more.
-var traces = []string{
+var tracePrefixes = []string{
 	" ", "\t", "at ", "}", "]", // calls, and the fields of an error
 	"goroutine ", "created by ", "exit status ", "[signal ", // Go
 	"note: ", "Node.js v", "Aborted", "Segmentation fault", // Rust, Node.js, the shell
@@ -65,11 +65,11 @@ var traces = []string{
 
 func isTrace(line string) bool {
 	call := strings.HasSuffix(line, ")") && strings.Contains(line, "(") && !strings.Contains(line, " ") // main.(*nav).start(0x0)
-	return call || slices.ContainsFunc(traces, func(begin string) bool { return strings.HasPrefix(line, begin) })
+	return call || slices.ContainsFunc(tracePrefixes, func(begin string) bool { return strings.HasPrefix(line, begin) })
 }
 
 // telling is the last line that is no trace, or if there is none the last line.
-func telling(text string) string {
+func significantLine(text string) string {
 	lines := strings.Split(strings.TrimRight(text, " \t\r\n"), "\n")
 	for i := len(lines) - 1; i >= 0; i-- {
 		line := strings.TrimRight(lines[i], " \t\r")
@@ -84,11 +84,11 @@ func telling(text string) string {
 }
 
 // notStartedBy is what engines and their runtimes say before they come to the reason.
-var notStartedBy = regexp.MustCompile(`^.*unable to start container ("?[0-9a-f]{64}"?|process): `)
+var enginePrefix = regexp.MustCompile(`^.*unable to start container ("?[0-9a-f]{64}"?|process): `)
 
 // brief says in few words what the system's loader, or an engine, says in many.
 func Shorten(line string) string {
-	line = notStartedBy.ReplaceAllString(line, "")
+	line = enginePrefix.ReplaceAllString(line, "")
 	_, library, is := strings.Cut(line, "error while loading shared libraries: ")
 	if library, is2 := strings.CutSuffix(library, ": cannot open shared object file: No such file or directory"); is && is2 {
 		return library + " is not here (a shared library)"
@@ -120,4 +120,4 @@ func FirstLine(b []byte) string {
 }
 
 // Summarize returns the line of a program's output that best explains its failure.
-func Summarize(output string) string { return Printable(Shorten(telling(output))) }
+func Summarize(output string) string { return Printable(Shorten(significantLine(output))) }

@@ -23,7 +23,7 @@ type Monitor struct {
 	watches []Watch
 	// results is sent by Run, unbuffered, and never closed.
 	results chan update.Probe
-	last    atomic.Pointer[lastAnswers] // of the run under way; nil while there is none
+	last    atomic.Pointer[latestResults] // of the run under way; nil while there is none
 }
 
 // NewProbes checks the watches. Without any the payload is well as long as it runs.
@@ -33,7 +33,7 @@ func NewMonitor(watches []Watch) (*Monitor, error) {
 	seen := map[string]bool{}
 	for i := range p.watches {
 		w := &p.watches[i]
-		errs = append(errs, w.fill())
+		errs = append(errs, w.setDefaults())
 		if seen[w.Name] {
 			errs = append(errs, fmt.Errorf("install: two probes are called %q", w.Name))
 		}
@@ -46,40 +46,40 @@ func NewMonitor(watches []Watch) (*Monitor, error) {
 func (p *Monitor) Results() <-chan update.Probe { return p.results }
 
 // answer is one probe's, counted.
-type answer struct {
-	watch  int
-	well   bool
-	failed string // the reason, when FailAfter was reached
+type result struct {
+	watch   int
+	healthy bool
+	failed  string // the reason, when FailAfter was reached
 }
 
 // RunWith is Run with further watches for this start.
 func (p *Monitor) Run(ctx context.Context, further []Watch) error {
 	watches := slices.Concat(p.watches, further)
 	for i := range watches {
-		if err := watches[i].fill(); err != nil {
+		if err := watches[i].setDefaults(); err != nil {
 			return err
 		}
 	}
 	if len(watches) == 0 {
-		return p.always(ctx)
+		return p.alwaysHealthy(ctx)
 	}
-	last := newLastAnswers(watches)
+	last := newLatestResults(watches)
 	p.last.Store(last)
 	defer p.last.CompareAndSwap(last, nil)
-	answers := make(chan answer) // sent by each follow, read by fold
+	checks := make(chan result) // sent by each follow, read by fold
 	g, ctx := errgroup.WithContext(ctx)
 	for i := range watches {
-		g.Go(func() error { return follow(ctx, i, &watches[i], answers) })
+		g.Go(func() error { return poll(ctx, i, &watches[i], checks) })
 	}
-	g.Go(func() error { return p.fold(ctx, last, answers) })
+	g.Go(func() error { return p.combine(ctx, last, checks) })
 	return g.Wait()
 }
 
 // always is well without asking.
-func (p *Monitor) always(ctx context.Context) error {
+func (p *Monitor) alwaysHealthy(ctx context.Context) error {
 	tick := time.NewTicker(DefaultProbeEvery)
 	defer tick.Stop()
-	for p.tell(ctx, update.Probe{OK: true}) {
+	for p.send(ctx, update.Probe{OK: true}) {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -90,17 +90,17 @@ func (p *Monitor) always(ctx context.Context) error {
 }
 
 // follow asks one probe again and again.
-func follow(ctx context.Context, i int, w *Watch, out chan<- answer) error {
+func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
 	begin := time.Now()
 	tick := time.NewTicker(w.Every)
 	defer tick.Stop()
 	failures, up := 0, false
 	for {
-		err := w.ask(ctx)
+		err := w.check(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
-		a := answer{watch: i, well: err == nil}
+		a := result{watch: i, healthy: err == nil}
 		switch {
 		case err == nil:
 			failures, up = 0, true
@@ -125,25 +125,25 @@ func follow(ctx context.Context, i int, w *Watch, out chan<- answer) error {
 }
 
 // fold makes one verdict of the probes' last answers.
-func (p *Monitor) fold(ctx context.Context, last *lastAnswers, in <-chan answer) error {
-	well := make([]bool, len(last.of)) // by watch; what it said last
+func (p *Monitor) combine(ctx context.Context, last *latestResults, in <-chan result) error {
+	healthy := make([]bool, len(last.of)) // by watch; what it said last
 	for {
-		var a answer
+		var a result
 		select {
 		case <-ctx.Done():
 			return nil
 		case a = <-in:
 		}
-		last.note(a)
-		well[a.watch] = a.well
-		r := update.Probe{OK: !slices.Contains(well, false), Reason: a.failed}
-		if (r.OK || a.failed != "") && !p.tell(ctx, r) {
+		last.record(a)
+		healthy[a.watch] = a.healthy
+		r := update.Probe{OK: !slices.Contains(healthy, false), Reason: a.failed}
+		if (r.OK || a.failed != "") && !p.send(ctx, r) {
 			return nil
 		}
 	}
 }
 
-func (p *Monitor) tell(ctx context.Context, r update.Probe) bool {
+func (p *Monitor) send(ctx context.Context, r update.Probe) bool {
 	select {
 	case p.results <- r:
 		return true
@@ -160,21 +160,21 @@ type ProbeAnswer struct {
 }
 
 // lastAnswers are those of one run, by watch.
-type lastAnswers struct {
+type latestResults struct {
 	mu sync.Mutex // guards the elements of of
 	of []ProbeAnswer
 }
 
-func newLastAnswers(watches []Watch) *lastAnswers {
-	l := &lastAnswers{}
+func newLatestResults(watches []Watch) *latestResults {
+	l := &latestResults{}
 	for _, w := range watches {
 		l.of = append(l.of, ProbeAnswer{Name: w.Name})
 	}
 	return l
 }
 
-func (l *lastAnswers) note(a answer) {
-	if !a.well && a.failed == "" {
+func (l *latestResults) record(a result) {
+	if !a.healthy && a.failed == "" {
 		return
 	}
 	l.mu.Lock()
@@ -188,7 +188,7 @@ func (l *lastAnswers) note(a answer) {
 func (p *Monitor) Last() []ProbeAnswer {
 	l := p.last.Load()
 	if l == nil {
-		l = newLastAnswers(p.watches)
+		l = newLatestResults(p.watches)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

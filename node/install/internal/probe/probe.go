@@ -181,7 +181,7 @@ type Watch struct {
 	StartAfter time.Duration
 }
 
-func (w *Watch) fill() error {
+func (w *Watch) setDefaults() error {
 	if w.Name == "" || w.Prober == nil || w.Every < 0 || w.Timeout < 0 || w.FailAfter < 0 || w.StartAfter < 0 {
 		return fmt.Errorf("install: probe %q: needs a name and a question, and no time may be negative", w.Name)
 	}
@@ -192,7 +192,7 @@ func (w *Watch) fill() error {
 }
 
 // ask puts the question once, within the timeout.
-func (w *Watch) ask(ctx context.Context) error {
+func (w *Watch) check(ctx context.Context) error {
 	timed, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
 	err := w.Prober.Probe(timed)

@@ -57,8 +57,8 @@ func TestProbers(t *testing.T) {
 		}
 	}
 	w := Watch{Name: "slow", Prober: ExecProbe{Argv: []string{"sleep", "60"}}, Timeout: 50 * time.Millisecond}
-	require.NoError(t, w.fill())
-	require.EqualError(t, w.ask(t.Context()), "no answer within 50ms")
+	require.NoError(t, w.setDefaults())
+	require.EqualError(t, w.check(t.Context()), "no answer within 50ms")
 }
 
 // A program cannot have the node read out what only the node may read.

@@ -29,7 +29,7 @@ func Reader(p Prober) ReadFunc {
 }
 
 // whole is what a source has said, unless that was cut off at limit.
-func whole(data []byte, limit int, err error) ([]byte, time.Time, error) {
+func checkComplete(data []byte, limit int, err error) ([]byte, time.Time, error) {
 	if err == nil && len(data) >= limit {
 		err = fmt.Errorf("it says %d KiB or more: have it say less", limit>>10)
 	}
@@ -38,18 +38,18 @@ func whole(data []byte, limit int, err error) ([]byte, time.Time, error) {
 
 func (p ExecProbe) read(ctx context.Context) ([]byte, time.Time, error) {
 	data, err := p.run(ctx)
-	return whole(data, command.MaxStdout, err)
+	return checkComplete(data, command.MaxStdout, err)
 }
 
 func (p HTTPProbe) read(ctx context.Context) ([]byte, time.Time, error) {
 	data, err := p.get(ctx, maxSourceBytes)
-	return whole(data, maxSourceBytes, err)
+	return checkComplete(data, maxSourceBytes, err)
 }
 
 func (c ContainerProbe) read(ctx context.Context) ([]byte, time.Time, error) {
 	out := &command.Head{Max: command.MaxStdout}
 	err := c.run(ctx, out, &command.Tail{Max: command.MaxStderr})
-	return whole(out.Data, command.MaxStdout, err)
+	return checkComplete(out.Data, command.MaxStdout, err)
 }
 
 func (p FileProbe) read(context.Context) ([]byte, time.Time, error) {
@@ -69,7 +69,7 @@ func (p FileProbe) read(context.Context) ([]byte, time.Time, error) {
 		return nil, time.Time{}, fmt.Errorf("%s is a link to a file that not everybody may read: name that file itself", p.Path)
 	}
 	data, err := io.ReadAll(io.LimitReader(in, maxSourceBytes))
-	data, written, err := whole(data, maxSourceBytes, err)
+	data, written, err := checkComplete(data, maxSourceBytes, err)
 	if !strings.HasPrefix(p.Path, "/sys/") && !strings.HasPrefix(p.Path, "/proc/") { // the kernel makes those as they are read
 		written = st.ModTime()
 	}

@@ -67,7 +67,7 @@ func (p Process) poll(ctx context.Context) error {
 
 const (
 	// goneEvery is how often a stopped session is looked at until it is empty.
-	goneEvery = 10 * time.Millisecond
+	exitPollInterval = 10 * time.Millisecond
 	// killWait is how long a killed session may take to vanish: a process in an
 	// uninterruptible read of a broken disk does not.
 	killWait = 10 * time.Second
@@ -88,7 +88,7 @@ func Terminate(ctx context.Context, grace time.Duration, list func() []Process) 
 func signalAll(ctx context.Context, sig syscall.Signal, timeout time.Duration, list func() []Process) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	tick := time.NewTicker(goneEvery)
+	tick := time.NewTicker(exitPollInterval)
 	defer tick.Stop()
 	for signalled := []Process(nil); ; {
 		if !slices.ContainsFunc(signalled, Process.Alive) {

@@ -77,7 +77,7 @@ func Lookup(pid int) (started string, running bool) {
 }
 
 // everything is all that runs.
-func everything() []stat {
+func listAll() []stat {
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil
@@ -105,7 +105,7 @@ func Session(pid int) []Process {
 		return nil
 	}
 	var out []Process
-	for _, s := range everything() {
+	for _, s := range listAll() {
 		if s.session == pid {
 			out = append(out, s.process())
 		}
@@ -123,37 +123,37 @@ func LeadsSession(pid int) bool {
 // environment says so, and what they have started. A person's shell that has taken over
 // the environment of one is none: its parent is a stranger.
 func Payloads(slots map[string]update.Slot) []Process {
-	all, above := everything(), ancestors()
+	all, above := listAll(), ancestors()
 	marked := map[int]Process{}
 	for _, s := range all {
 		if above[s.pid] {
 			continue
 		}
-		if slot, main, ok := marks(s.pid, slots); ok {
+		if slot, main, ok := readMarkers(s.pid, slots); ok {
 			p := s.process()
 			p.Slot, p.Main = slot, main
 			marked[s.pid] = p
 		}
 	}
-	family := map[int]Process{}
+	tree := map[int]Process{}
 	for more := true; more; {
 		more = false
 		for _, s := range all {
-			if _, known := family[s.pid]; known || above[s.pid] {
+			if _, known := tree[s.pid]; known || above[s.pid] {
 				continue
 			}
 			p, own := marked[s.pid]
-			parent, child := family[s.parent]
+			parent, child := tree[s.parent]
 			if child && !own {
 				p = s.process()
 				p.Slot, p.Main = parent.Slot, parent.Main
 			}
 			if child || own && (p.Main == s.pid || s.parent <= 1 || above[s.parent]) {
-				family[s.pid], more = p, true
+				tree[s.pid], more = p, true
 			}
 		}
 	}
-	return slices.Collect(maps.Values(family))
+	return slices.Collect(maps.Values(tree))
 }
 
 // ancestors are this process and those above it, who take in whom a dead daemon left.
@@ -172,7 +172,7 @@ func ancestors() map[int]bool {
 
 // marks reads in the environment of a process from which slot it was started, and by which
 // payload (0: by one that an older daemon started). Hooks and driver scripts have marks of their own.
-func marks(pid int, slots map[string]update.Slot) (slot update.Slot, main int, ok bool) {
+func readMarkers(pid int, slots map[string]update.Slot) (slot update.Slot, main int, ok bool) {
 	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
 	if err != nil {
 		return slot, 0, false // another user's, or gone

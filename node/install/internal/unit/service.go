@@ -82,7 +82,7 @@ func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 	if err != nil {
 		return nil, outcome.Refuse(err.Error(), outcome.ErrUnable)
 	}
-	said, refused := systemdTool(ctx, "systemd-run", args...).CombinedOutput()
+	output, refused := systemdTool(ctx, "systemd-run", args...).CombinedOutput()
 	s, err := serviceState(ctx, name)
 	if err != nil {
 		return nil, outcome.Refuse(err.Error(), outcome.ErrUnable)
@@ -92,7 +92,7 @@ func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 	}
 	// A program that ends at once may do so before systemd has seen it start.
 	if status := s.Number("ExecMainStatus"); refused != nil && (s.Number("ExecMainPID") == 0 || firstOfSystemd <= status && status <= lastOfSystemd) {
-		text := outcome.Printable(outcome.FirstLine(said)) + " (systemd-run: " + refused.Error() + ")"
+		text := outcome.Printable(outcome.FirstLine(output)) + " (systemd-run: " + refused.Error() + ")"
 		if status != 0 {
 			text = fmt.Sprintf("systemd says %d: journalctl -u %s", status, name)
 		}
@@ -119,20 +119,20 @@ func serviceState(ctx context.Context, name string) (State, error) {
 }
 
 // serviceEvery is how often systemd is asked about a service that is ending.
-const serviceEvery = 200 * time.Millisecond
+const servicePollInterval = 200 * time.Millisecond
 
 // settled is the state that p's service comes to after p's end: it has ended, or runs anew. It is nil if
 // systemd does not say, or nobody cares.
 func AwaitSettled(ctx context.Context, name string, pid int, abandoned func() bool) State {
-	tick := time.NewTicker(serviceEvery)
+	tick := time.NewTicker(servicePollInterval)
 	defer tick.Stop()
 	for !abandoned() {
 		s, err := serviceState(ctx, name)
 		if err != nil {
 			return nil
 		}
-		anew := s.sub() == subRunning && s.Number("MainPID") != int64(pid)
-		if s.Number("Job") == 0 && (s.down() || s.sub() == subExited || anew) {
+		restarted := s.sub() == subRunning && s.Number("MainPID") != int64(pid)
+		if s.Number("Job") == 0 && (s.down() || s.sub() == subExited || restarted) {
 			return s
 		}
 		select { // it ends what the payload has started, or has not seen the end yet

@@ -24,7 +24,7 @@ const sinceBoot = "InactiveExitTimestampMonotonic"
 // somebody asked the unit to stop, and nobody has started it since.
 type State map[string]string
 
-const forbidden = "forbidden"
+const stopRequested = "forbidden"
 
 // An activeState is a value of the property ActiveState.
 type activeState string
@@ -66,8 +66,8 @@ func (u *Supervisor) State(ctx context.Context) (State, error) {
 	}
 	unit, allowed, _ := strings.Cut(string(out), "\n\n")
 	s, a := ParseState(unit), ParseState(allowed)
-	if a.active() == inactive && a.Number(sinceBoot) > 0 && !u.noted(runEnded, s) {
-		s[forbidden] = "yes"
+	if a.active() == inactive && a.Number(sinceBoot) > 0 && !u.isRecorded(runEnded, s) {
+		s[stopRequested] = "yes"
 	}
 	return s, nil
 }
@@ -98,7 +98,7 @@ func (s State) runs() bool {
 }
 
 // ends counts how often the unit has ended by itself since somebody started it.
-func (s State) ends() int64 {
+func (s State) exitCount() int64 {
 	if s.restarts() {
 		return s.Number("NRestarts") + 1
 	}
@@ -112,7 +112,7 @@ func (s State) down() bool {
 
 // asked reports whether somebody asked the unit to stop: a person, or the system that shuts
 // down.
-func (s State) asked() bool { return s[forbidden] != "" && !s.runs() && !s.restarts() }
+func (s State) manuallyStopped() bool { return s[stopRequested] != "" && !s.runs() && !s.restarts() }
 
 // broken is why systemd cannot start the unit, in its own words; empty if it can.
 func (s State) LoadError() string {

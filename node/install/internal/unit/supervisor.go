@@ -20,7 +20,7 @@ import (
 
 // unitEvery is how often a systemd that does not tell is asked about a unit that has no main process
 // whose end could be waited for.
-const unitEvery = 2 * time.Second
+const pollInterval = 2 * time.Second
 
 // Config describes the unit that a Supervisor controls.
 type Config struct {
@@ -41,25 +41,25 @@ type Config struct {
 // stops from manual stops and from crashes, also across restarts of this process.
 type Supervisor struct {
 	Config
-	exited chan outcome.Exit // sent by Run, unbuffered
-	turns  chan outcome.Turn // likewise
-	comes  chan struct{}     // sent by each start and stop of ours, one deep, merging
-	news   chan struct{}     // sent by listen, likewise; nil where Systemctl is somebody's own
-	told   atomic.Bool       // systemd tells of each change just now
+	exited       chan outcome.Exit // sent by Run, unbuffered
+	turns        chan outcome.Turn // likewise
+	epochChanged chan struct{}     // sent by each start and stop of ours, one deep, merging
+	signalled    chan struct{}     // sent by listen, likewise; nil where Systemctl is somebody's own
+	subscribed   atomic.Bool       // systemd tells of each change just now
 
 	mu    sync.Mutex // guards what is below
 	epoch uint64     // rises with each start and stop of ours
-	seen  sight
+	seen  observation
 }
 
 // NewSupervisor returns a Supervisor. It does not contact systemd.
 func NewSupervisor(cfg Config) *Supervisor {
-	u := &Supervisor{Config: cfg, exited: make(chan outcome.Exit), turns: make(chan outcome.Turn), comes: make(chan struct{}, 1)}
+	u := &Supervisor{Config: cfg, exited: make(chan outcome.Exit), turns: make(chan outcome.Turn), epochChanged: make(chan struct{}, 1)}
 	if u.Every <= 0 {
-		u.Every = unitEvery
+		u.Every = pollInterval
 	}
 	if u.Systemctl == nil {
-		u.Systemctl, u.news = Systemctl, make(chan struct{}, 1)
+		u.Systemctl, u.signalled = Systemctl, make(chan struct{}, 1)
 	}
 	if u.UnitDirs == nil {
 		u.UnitDirs = unitDirs
@@ -71,21 +71,21 @@ func NewSupervisor(cfg Config) *Supervisor {
 // other than a Supervisor started it, and the reason for a manual stop. A running unit is monitored
 // only if its slot is known.
 func (u *Supervisor) Adopt(ctx context.Context, s State, slotKnown bool) (running, foreign bool, stopped string) {
-	if s.asked() {
-		u.expect(sight{watched: true, off: true})
+	if s.manuallyStopped() {
+		u.expect(observation{watched: true, stopped: true})
 		return false, false, u.StopReason()
 	}
 	if running = s.runs() || s.restarts(); running {
-		foreign = !u.noted(runStarted, s)
-		u.expect(sight{watched: slotKnown, up: true, ends: s.ends(), invocation: s["InvocationID"]})
+		foreign = !u.isRecorded(runStarted, s)
+		u.expect(observation{watched: slotKnown, up: true, exitCount: s.exitCount(), invocation: s["InvocationID"]})
 	}
-	u.mayRun(ctx)
+	u.armStopDetection(ctx)
 	return running, foreign, ""
 }
 
 // Start suspends monitoring, calls prepare and restarts the unit. It logs the start with logAttrs.
 func (u *Supervisor) Start(ctx context.Context, prepare func() error, logAttrs ...any) error {
-	u.expect(sight{})
+	u.expect(observation{})
 	if err := prepare(); err != nil {
 		return err
 	}
@@ -93,22 +93,22 @@ func (u *Supervisor) Start(ctx context.Context, prepare func() error, logAttrs .
 	if _, err := u.Systemctl(ctx, "reset-failed", u.Name); err != nil {
 		u.Log.Debug("start limit not reset", "err", err)
 	}
-	if s, err := u.State(ctx); err == nil && s.asked() {
-		return u.leave()
+	if s, err := u.State(ctx); err == nil && s.manuallyStopped() {
+		return u.stoppedDuringStart()
 	}
 	if _, err := u.Systemctl(ctx, "restart", u.Name); err != nil {
 		switch s, e := u.State(ctx); {
 		case e != nil || s.LoadError() != "":
 			return outcome.Refuse(err.Error(), outcome.ErrUnable)
-		case s.asked():
-			return u.leave()
+		case s.manuallyStopped():
+			return u.stoppedDuringStart()
 		}
 		return err
 	}
-	u.expect(sight{watched: true, up: true})
+	u.expect(observation{watched: true, up: true})
 	s, err := u.State(ctx)
 	if err == nil {
-		err = u.note(runStarted, s)
+		err = u.recordInvocation(runStarted, s)
 	}
 	if err != nil {
 		u.Log.Warn("the next daemon takes this start for somebody else's", "err", err)
@@ -127,9 +127,9 @@ func (u *Supervisor) CheckStart(ctx context.Context) (State, error) {
 	if err != nil {
 		return nil, outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
 	}
-	if s.asked() {
-		if _, was := u.sight(); !was.watched { // our last start has failed
-			u.expect(sight{watched: true})
+	if s.manuallyStopped() {
+		if _, was := u.observation(); !was.watched { // our last start has failed
+			u.expect(observation{watched: true})
 		}
 		return nil, outcome.Refuse(u.StopReason(), outcome.ErrStopped)
 	}
@@ -137,7 +137,7 @@ func (u *Supervisor) CheckStart(ctx context.Context) (State, error) {
 }
 
 // mayRun has systemd tell us of the next stop by somebody else.
-func (u *Supervisor) mayRun(ctx context.Context) {
+func (u *Supervisor) armStopDetection(ctx context.Context) {
 	if err := u.Allow(ctx); err != nil {
 		u.Log.Warn("whoever stops the unit by hand must use starling program stop: systemd cannot tell us", "err", err)
 	}
@@ -150,9 +150,9 @@ func (u *Supervisor) StopReason() string {
 
 // leave ends a start that somebody stopped on its way. To the machine the unit was started,
 // and then stopped: Run tells the latter.
-func (u *Supervisor) leave() error {
+func (u *Supervisor) stoppedDuringStart() error {
 	u.Log.Info("somebody has stopped the unit while it was being started")
-	u.expect(sight{watched: true, up: true})
+	u.expect(observation{watched: true, up: true})
 	return nil
 }
 
@@ -160,34 +160,34 @@ func (u *Supervisor) leave() error {
 // systemd that cannot stop it, or does not answer, is no release's fault: Run goes on
 // where it was, and sees what has become of the unit.
 func (u *Supervisor) Stop(ctx context.Context) error {
-	_, was := u.sight()
-	u.expect(sight{})
-	if err := u.end(ctx); err != nil {
+	_, was := u.observation()
+	u.expect(observation{})
+	if err := u.stop(ctx); err != nil {
 		u.expect(was)
 		return outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
 	}
-	u.expect(sight{watched: true}) // somebody may start it
+	u.expect(observation{watched: true}) // somebody may start it
 	return nil
 }
 
 // end stops the unit if it runs, and waits until nothing of it does.
-func (u *Supervisor) end(ctx context.Context) error {
+func (u *Supervisor) stop(ctx context.Context) error {
 	s, err := u.State(ctx)
 	if err != nil || s.down() {
 		return err
 	}
-	if err := u.note(runEnded, s); err != nil {
+	if err := u.recordInvocation(runEnded, s); err != nil {
 		u.Log.Warn("the next daemon may take this stop for somebody else's", "err", err)
 	}
 	if _, err := u.Systemctl(ctx, "stop", "--no-block", u.Name); err != nil {
 		return err
 	}
-	u.mayRun(ctx)
-	return u.gone(ctx, s["InvocationID"])
+	u.armStopDetection(ctx)
+	return u.awaitStopped(ctx, s["InvocationID"])
 }
 
 // gone waits until nothing of a run that is being stopped runs any more.
-func (u *Supervisor) gone(ctx context.Context, invocation string) error {
+func (u *Supervisor) awaitStopped(ctx context.Context, invocation string) error {
 	tick := time.NewTicker(min(settleTime, u.Every))
 	defer tick.Stop()
 	for {
@@ -217,12 +217,12 @@ const (
 )
 
 // note makes a run ours.
-func (u *Supervisor) note(file string, s State) error {
+func (u *Supervisor) recordInvocation(file string, s State) error {
 	return os.WriteFile(filepath.Join(u.Dir, file), []byte(s["InvocationID"]), 0o644)
 }
 
 // noted reports whether the last run of the unit is the one that the file names.
-func (u *Supervisor) noted(file string, s State) bool {
+func (u *Supervisor) isRecorded(file string, s State) bool {
 	id, err := os.ReadFile(filepath.Join(u.Dir, file))
 	return err == nil && string(id) == s["InvocationID"]
 }

@@ -22,9 +22,9 @@ func TestSystemctlSays(t *testing.T) {
 
 // Between the two halves of systemctl restart a unit is down, and has not ended by itself.
 func TestUnitAmidARestart(t *testing.T) {
-	was := sight{watched: true, up: true, invocation: "1"}
-	now, news := was.next(State{"ActiveState": "failed", "InvocationID": "1", "Job": "77"})
-	require.Zero(t, news)
-	_, news = now.next(State{"ActiveState": "active", "InvocationID": "2"})
-	require.Equal(t, &outcome.Turn{On: true}, news.turn)
+	was := observation{watched: true, up: true, invocation: "1"}
+	now, change := was.next(State{"ActiveState": "failed", "InvocationID": "1", "Job": "77"})
+	require.Zero(t, change)
+	_, change = now.next(State{"ActiveState": "active", "InvocationID": "2"})
+	require.Equal(t, &outcome.Turn{On: true}, change.turn)
 }

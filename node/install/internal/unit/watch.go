@@ -19,24 +19,24 @@ import (
 const settleTime = 100 * time.Millisecond
 
 // A sight is what Run knows of the unit since our last start or stop.
-type sight struct {
+type observation struct {
 	watched    bool   // else we are switching, or nothing should run
 	up         bool   // it runs, as far as the machine was told
-	off        bool   // somebody has stopped it, likewise
-	ends       int64  // how often it has ended by itself, as far as the machine was told
+	stopped    bool   // somebody has stopped it, likewise
+	exitCount  int64  // how often it has ended by itself, as far as the machine was told
 	invocation string // which run it is; empty: not known yet
 }
 
 // A turnOrExit is what the machine must hear of the difference between two sights; zero is
 // nothing.
-type turnOrExit struct {
+type transition struct {
 	exit *outcome.Exit
 	turn *outcome.Turn
 }
 
 // next compares what was seen last with how the unit is now.
-func (was sight) next(s State) (now sight, news turnOrExit) {
-	now = sight{watched: true, ends: s.ends(), invocation: s["InvocationID"]}
+func (was observation) next(s State) (now observation, change transition) {
+	now = observation{watched: true, exitCount: s.exitCount(), invocation: s["InvocationID"]}
 	if s.restarts() {
 		now.invocation = "" // the next one is systemd's doing
 	}
@@ -44,48 +44,48 @@ func (was sight) next(s State) (now sight, news turnOrExit) {
 	case s.runs() || s.restarts():
 		now.up = true
 		switch {
-		case now.ends > was.ends:
+		case now.exitCount > was.exitCount:
 			e := s.Exit()
 			e.Again = true
-			news.exit = &e
+			change.exit = &e
 		case !was.up, was.invocation != "" && now.invocation != "" && was.invocation != now.invocation:
-			news.turn = &outcome.Turn{On: true}
+			change.turn = &outcome.Turn{On: true}
 		}
-	case s.asked():
-		if now.off = true; !was.off {
-			news.turn = &outcome.Turn{}
+	case s.manuallyStopped():
+		if now.stopped = true; !was.stopped {
+			change.turn = &outcome.Turn{}
 		}
 	case s.active() == deactivating, s.Number("Job") != 0: // it is told when it has ended, or runs anew
 		now = was
 	default:
 		if was.up {
 			e := s.Exit()
-			news.exit = &e
+			change.exit = &e
 		}
 	}
-	return now, news
+	return now, change
 }
 
 // expect says what Run is to go by from now on.
-func (u *Supervisor) expect(s sight) {
+func (u *Supervisor) expect(s observation) {
 	u.mu.Lock()
 	u.epoch++
 	u.seen = s
 	u.mu.Unlock()
 	select {
-	case u.comes <- struct{}{}:
+	case u.epochChanged <- struct{}{}:
 	default:
 	}
 }
 
-func (u *Supervisor) sight() (uint64, sight) {
+func (u *Supervisor) observation() (uint64, observation) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.epoch, u.seen
 }
 
 // saw keeps what the machine was told, unless we have started or stopped the unit since.
-func (u *Supervisor) saw(epoch uint64, s sight) {
+func (u *Supervisor) saveObservation(epoch uint64, s observation) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.epoch == epoch {
@@ -102,7 +102,7 @@ func (u *Supervisor) Turns() <-chan outcome.Turn { return u.turns }
 // Stopping asks systemd whether somebody is stopping the unit, or has.
 func (u *Supervisor) Stopping(ctx context.Context) bool {
 	s, err := u.State(ctx)
-	return err == nil && s.asked()
+	return err == nil && s.manuallyStopped()
 }
 
 // Allow makes as if nobody had stopped the unit.
@@ -115,10 +115,10 @@ func (u *Supervisor) Allow(ctx context.Context) error {
 
 // listen has systemd tell of each change of the unit, until ctx ends.
 func (u *Supervisor) listen(ctx context.Context) {
-	wake := func(told bool) {
-		u.told.Store(told)
+	wake := func(subscribed bool) {
+		u.subscribed.Store(subscribed)
 		select {
-		case u.news <- struct{}{}:
+		case u.signalled <- struct{}{}:
 		default:
 		}
 	}
@@ -131,7 +131,7 @@ func (u *Supervisor) listen(ctx context.Context) {
 		wake(false)
 		select {
 		case <-ctx.Done():
-		case <-time.After(unitEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -141,28 +141,28 @@ func (u *Supervisor) listen(ctx context.Context) {
 func (u *Supervisor) Run(ctx context.Context) error {
 	var listener sync.WaitGroup
 	defer listener.Wait()
-	if u.news != nil && os.Getuid() == 0 {
+	if u.signalled != nil && os.Getuid() == 0 {
 		listener.Go(func() { u.listen(ctx) })
 	}
-	pid, ended, unanswered := 0, 0, false
-	for u.wait(ctx, pid, unanswered) {
+	pid, ended, retry := 0, 0, false
+	for u.wait(ctx, pid, retry) {
 		ended, pid = pid, 0
-		epoch, was := u.sight()
+		epoch, was := u.observation()
 		if !was.watched {
 			continue
 		}
 		s, err := u.State(ctx)
-		if unanswered = err != nil; unanswered {
+		if retry = err != nil; retry {
 			continue // a systemd that cannot say is not a payload that ended
 		}
-		now, news := was.next(s)
-		if news.turn != nil && news.turn.On && s[forbidden] != "" {
-			u.mayRun(ctx) // systemctl revert has taken away what does it with each start
+		now, change := was.next(s)
+		if change.turn != nil && change.turn.On && s[stopRequested] != "" {
+			u.armStopDetection(ctx) // systemctl revert has taken away what does it with each start
 		}
-		if u.tell(ctx, epoch, news) {
-			u.saw(epoch, now)
+		if u.report(ctx, epoch, change) {
+			u.saveObservation(epoch, now)
 		} else {
-			unanswered = true
+			retry = true
 		}
 		if p := int(s.Number("MainPID")); s.runs() && p != ended {
 			pid = p
@@ -179,7 +179,7 @@ func (u *Supervisor) wait(ctx context.Context, pid int, again bool) bool {
 	ended := make(chan struct{}, 1)
 	after := u.Every
 	const never = time.Duration(1<<63 - 1)
-	if u.told.Load() && !again {
+	if u.subscribed.Load() && !again {
 		after = never
 	}
 	if started, running := proc.Lookup(pid); pid > 0 && running {
@@ -195,12 +195,12 @@ func (u *Supervisor) wait(ctx context.Context, pid int, again bool) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-u.comes:
+	case <-u.epochChanged:
 		return ctx.Err() == nil
 	case <-timer.C:
 		return ctx.Err() == nil
 	case <-ended:
-	case <-u.news:
+	case <-u.signalled:
 	}
 	select {
 	case <-ctx.Done():
@@ -211,7 +211,7 @@ func (u *Supervisor) wait(ctx context.Context, pid int, again bool) bool {
 
 // tell hands the news to the machine. It reports whether that has it: when we start or stop
 // the unit, nobody cares any more.
-func (u *Supervisor) tell(ctx context.Context, epoch uint64, news turnOrExit) bool {
+func (u *Supervisor) report(ctx context.Context, epoch uint64, change transition) bool {
 	slot, ok := u.RunningSlot()
 	if !ok {
 		slot = update.A
@@ -221,11 +221,11 @@ func (u *Supervisor) tell(ctx context.Context, epoch uint64, news turnOrExit) bo
 	var exit outcome.Exit
 	var turn outcome.Turn
 	switch {
-	case news.exit != nil:
-		exits, exit = u.exited, *news.exit
+	case change.exit != nil:
+		exits, exit = u.exited, *change.exit
 		exit.Slot, exit.Log = slot, "journalctl -u "+human.ShellQuote(u.Name)
-	case news.turn != nil:
-		turns, turn = u.turns, *news.turn
+	case change.turn != nil:
+		turns, turn = u.turns, *change.turn
 		turn.Slot = slot
 		if !turn.On {
 			turn.Reason = u.StopReason()
@@ -239,8 +239,8 @@ func (u *Supervisor) tell(ctx context.Context, epoch uint64, news turnOrExit) bo
 			return true
 		case turns <- turn:
 			return true
-		case <-u.comes:
-			if now, _ := u.sight(); now != epoch {
+		case <-u.epochChanged:
+			if now, _ := u.observation(); now != epoch {
 				return false
 			}
 		case <-ctx.Done():

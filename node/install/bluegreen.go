@@ -12,13 +12,13 @@ import (
 // nothing else.
 
 // overlaps reports whether l may start beside what runs. Data cannot be copied while it is written.
-func (d *DirSlot) overlaps(l *launch) bool {
+func (d *DirSlot) canOverlap(l *launch) bool {
 	p := d.payload()
 	return l.settings.Beside && l.image != nil && !d.cfg.RestoreData && p != nil && p.container != "" && p.Slot != l.Slot && p.Alive()
 }
 
 // startBeside makes l the payload, and lets the one before run on unwatched.
-func (d *DirSlot) startBeside(ctx context.Context, l *launch) error {
+func (d *DirSlot) startBlueGreen(ctx context.Context, l *launch) error {
 	if err := d.containers.Stop(ctx, l.Slot); err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (d *DirSlot) startBeside(ctx context.Context, l *launch) error {
 }
 
 // returnTo makes a container the payload again that has run on.
-func (d *DirSlot) returnTo(ctx context.Context, before *process) error {
+func (d *DirSlot) rollBackTo(ctx context.Context, before *process) error {
 	if p := d.payload(); p != nil {
 		p.drop()
 	}
@@ -43,13 +43,13 @@ func (d *DirSlot) returnTo(ctx context.Context, before *process) error {
 	if err := d.Switch(before.Slot); err != nil {
 		return err
 	}
-	d.notePid(before)
-	d.took(before)
+	d.recordPid(before)
+	d.setCurrent(before)
 	return nil
 }
 
 // endBeside ends what runs beside the slot that is committed.
-func (d *DirSlot) endBeside(ctx context.Context, s update.Slot) error {
+func (d *DirSlot) stopPrevious(ctx context.Context, s update.Slot) error {
 	if at, ok := d.read(linkCurrent); !ok || at != s || container.ImageIn(d.SlotDir(s)) == nil {
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 // else gets a signal, and nothing of it outlives the payload.
 
 // places are the folders of the slots, as a payload's environment has them.
-func (d *DirSlot) places() map[string]update.Slot {
+func (d *DirSlot) slotDirs() map[string]update.Slot {
 	out := map[string]update.Slot{}
 	for _, s := range []update.Slot{update.A, update.B} {
 		if dir, err := filepath.EvalSymlinks(d.SlotDir(s)); err == nil {
@@ -26,16 +26,16 @@ func (d *DirSlot) places() map[string]update.Slot {
 }
 
 // all is what runs of this component's payloads: of p, which may be nil, and of any other.
-func (d *DirSlot) all(p *process) []proc.Process {
-	return proc.Union(proc.Payloads(d.places()), p.sessionMembers())
+func (d *DirSlot) allProcesses(p *process) []proc.Process {
+	return proc.Union(proc.Payloads(d.slotDirs()), p.sessionMembers())
 }
 
 // family is what runs of p alone.
-func (d *DirSlot) family(p *process) []proc.Process {
+func (d *DirSlot) processTree(p *process) []proc.Process {
 	if p.PID <= 1 { // it names nobody
 		return nil
 	}
-	return proc.Union(slices.DeleteFunc(proc.Payloads(d.places()), func(x proc.Process) bool { return x.Main != p.PID }), p.sessionMembers())
+	return proc.Union(slices.DeleteFunc(proc.Payloads(d.slotDirs()), func(x proc.Process) bool { return x.Main != p.PID }), p.sessionMembers())
 }
 
 // session is what runs in p's session. The number is p's for as long as p is in the process
@@ -55,10 +55,10 @@ func (p *process) sessionMembers() []proc.Process {
 }
 
 // terminate stops the processes that list returns for p, and then reaps p, which may be nil.
-func (d *DirSlot) end(ctx context.Context, p *process, grace time.Duration, list func(*process) []proc.Process) error {
+func (d *DirSlot) terminate(ctx context.Context, p *process, grace time.Duration, list func(*process) []proc.Process) error {
 	err := proc.Terminate(ctx, grace, func() []proc.Process { return list(p) })
 	if err == nil && p != nil {
-		p.collect()
+		p.reap()
 	}
 	return err
 }

@@ -15,7 +15,7 @@ import (
 // told runs a log for a while and returns its lines.
 func told(f func(say func(at time.Duration, l slog.Level, msg string, args ...any))) []string {
 	var out bytes.Buffer
-	h := newFold(newJournal(&out, slog.LevelInfo))
+	h := newDedupHandler(newJournal(&out, slog.LevelInfo))
 	began := time.Date(2026, 5, 1, 6, 0, 0, 0, time.UTC)
 	f(func(at time.Duration, l slog.Level, msg string, args ...any) {
 		r := slog.NewRecord(began.Add(at), l, msg, 0)
@@ -82,7 +82,7 @@ func TestWhatComesBackAfterHoursIsNew(t *testing.T) {
 
 func TestComponentsAreToldApart(t *testing.T) {
 	var out bytes.Buffer
-	log := slog.New(newFold(newJournal(&out, slog.LevelInfo)))
+	log := slog.New(newDedupHandler(newJournal(&out, slog.LevelInfo)))
 	for range 3 {
 		log.With("component", "nav").Warn("payload ended", "err", "exit status 3")
 		log.With("component", "arm").Warn("payload ended", "err", "exit status 3")

@@ -106,7 +106,7 @@ func TestASecondPayloadIsEnded(t *testing.T) {
 	require.Equal(t, update.A, found.Slot)
 	require.True(t, running(first))
 	require.False(t, running(second))
-	spawned.collect()
+	spawned.reap()
 }
 
 // What a payload has started ends with it, also in a session of its own, and is named.
@@ -123,7 +123,7 @@ func TestWhatAPayloadStartedEndsWithIt(t *testing.T) {
 	require.NoError(t, d.Start(bounded(t), r.write(update.A, "trap 'sleep 600 & exit 0' TERM; "+ready)))
 	r.up()
 	require.NoError(t, d.Stop(bounded(t)))
-	require.Empty(t, d.all(nil), "what it starts when it is told to end")
+	require.Empty(t, d.allProcesses(nil), "what it starts when it is told to end")
 
 	for code, why := range map[int]string{0: "went to the background; it must stay in the foreground", 3: ""} {
 		require.NoError(t, os.RemoveAll(filepath.Join(r.root, "app", "data", "go")))
@@ -254,7 +254,7 @@ func TestAReadOnlyDiskStartsAPayload(t *testing.T) {
 	next := r.driver()
 	require.NoError(t, next.Start(bounded(t), p))
 	for ctx := bounded(t); ; { // it cannot write that it is up
-		if slices.ContainsFunc(proc.Payloads(next.places()), func(p proc.Process) bool { return p.PID == next.current.PID && p.Main == p.PID }) {
+		if slices.ContainsFunc(proc.Payloads(next.slotDirs()), func(p proc.Process) bool { return p.PID == next.current.PID && p.Main == p.PID }) {
 			break
 		}
 		require.NoError(t, ctx.Err())

@@ -17,13 +17,13 @@ import (
 )
 
 // telling is what tells people of a node without their asking. Nothing that goes wrong with it ends the node.
-type telling struct {
+type monitoring struct {
 	alerts *alerting.Service
 	page   *exposition.Server // nil unless it is switched on
 }
 
-func newTelling(c *config.Config, operator bool, log *slog.Logger) *telling {
-	t := &telling{alerts: alerting.New(alerting.Config{
+func newMonitoring(c *config.Config, operator bool, log *slog.Logger) *monitoring {
+	t := &monitoring{alerts: alerting.New(alerting.Config{
 		Alerts: c.Alerts, Dir: c.Dir, Profile: c.Profile, Swarm: operator || c.Base, Log: log,
 		Launcher: sync.OnceValue(func() install.Launcher { return launcher("alerts", c.Dir, log) }),
 	})}
@@ -33,7 +33,7 @@ func newTelling(c *config.Config, operator bool, log *slog.Logger) *telling {
 	return t
 }
 
-func (t *telling) amend(s *node.Status) {
+func (t *monitoring) amend(s *node.Status) {
 	t.alerts.Amend(s)
 	if t.page != nil {
 		t.page.Amend(s)
@@ -41,7 +41,7 @@ func (t *telling) amend(s *node.Status) {
 }
 
 // run returns nil when ctx has ended.
-func (t *telling) run(ctx context.Context, n *node.Node) error {
+func (t *monitoring) run(ctx context.Context, n *node.Node) error {
 	var g errgroup.Group
 	g.Go(func() error { return t.alerts.Run(ctx, n) })
 	if t.page != nil {
@@ -51,7 +51,7 @@ func (t *telling) run(ctx context.Context, n *node.Node) error {
 }
 
 // unheard are the oversights by which nobody would hear of an alert.
-func unheard(c *config.Config) (all []string) {
+func alertWarnings(c *config.Config) (all []string) {
 	if argv := c.Alerts.Command; len(argv) > 0 {
 		if _, err := exec.LookPath(argv[0]); err != nil {
 			all = append(all, fmt.Sprintf("alerts.command cannot be run: %v", err))

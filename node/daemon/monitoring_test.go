@@ -35,5 +35,5 @@ func TestANodeRunsWithoutItsPortForPrometheus(t *testing.T) {
 
 func TestACommandForAlertsThatIsNotThere(t *testing.T) {
 	c := &config.Config{Alerts: config.Alerts{Command: []string{"no-such-pager"}}}
-	require.Contains(t, oversights(c)[0], `alerts.command cannot be run: exec: "no-such-pager"`)
+	require.Contains(t, configWarnings(c)[0], `alerts.command cannot be run: exec: "no-such-pager"`)
 }

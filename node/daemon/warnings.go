@@ -10,7 +10,7 @@ import (
 )
 
 // oversights are what a configuration may have, and will not do what its author means.
-func oversights(c *config.Config) (all []string) {
+func configWarnings(c *config.Config) (all []string) {
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
 		comp := c.Components[name]
 		for _, fault := range (install.Hooks{Dir: comp.Hooks}).Check() {
@@ -22,5 +22,5 @@ func oversights(c *config.Config) (all []string) {
 			}
 		}
 	}
-	return append(all, unheard(c)...)
+	return append(all, alertWarnings(c)...)
 }
