@@ -21,7 +21,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// damages are what a disk, or a person, does to a file.
+// damages lists the ways in which a disk or a user can damage a file.
 var damages = []struct {
 	name string
 	do   func(path string) error
@@ -31,7 +31,7 @@ var damages = []struct {
 	{"deleted", os.Remove},
 }
 
-// rot overwrites a file, as long as it is, with bytes that make no sense.
+// rot overwrites a file with garbage of the same length.
 func rot(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {
@@ -50,14 +50,14 @@ func rot(path string) error {
 	return errors.Join(err, f.Close())
 }
 
-// inShort are the files of the short table, each with the kind of damage that is worst.
+// inShort maps the files that are tested with -short to their worst kind of damage.
 var inShort = map[string]string{
 	"membership": "emptied", "key": "overwritten", "trust": "overwritten", "history": "overwritten", "halt": "overwritten", "slots/app/pid": "deleted", "slots/app/a/run": "emptied",
 }
 
-// A robot loses its power, and the disk one of its files. When it is switched on the program
-// that it had runs, once, and then the swarm has the robot back, or its status says what is to
-// be done. The table says what came of each file; all of it is printed, and tried, by:
+// A robot loses power and one of its files is damaged. After the restart, exactly one instance of
+// its program must run. The robot must either rejoin the swarm or name a remedy in its status. This
+// command tests every file and prints a table of the outcomes:
 //
 //	go test -v -run TestOneFileIsDamaged ./cmd/starlingd
 func TestOneFileIsDamaged(t *testing.T) {
@@ -81,8 +81,8 @@ func TestOneFileIsDamaged(t *testing.T) {
 	}
 }
 
-// files lists those of the robot's directory: all but its socket and what the program writes. Of
-// documents there is one of each kind, and of the image in the slot the program.
+// files lists the files in the robot's directory, except its socket and the program's output. It
+// includes one document of each kind, and only the program from the slot's image.
 func (r *robot) files() (out []string) {
 	kinds := map[string]bool{}
 	root := r.file("state")
@@ -113,8 +113,8 @@ func (r *robot) isLink(file string) bool {
 	return err == nil && info.Mode().Type() == fs.ModeSymlink
 }
 
-// damaged cuts the robot's power, damages a file, switches it on, and says what came of that.
-// Afterwards the robot is as before.
+// damaged cuts the robot's power, damages a file, restarts the robot and returns the outcome. It
+// then restores the robot.
 func (s *swarm) damaged(r *robot, file string, do func(string) error) string {
 	r.kill()
 	r.killPayloads()
@@ -124,7 +124,7 @@ func (s *swarm) damaged(r *robot, file string, do func(string) error) string {
 		require.NoError(s.t, errors.Join(os.Chmod(in, 0o755), os.Chmod(r.file("state", file), 0o755)))
 	}
 	if err := do(r.file("state", file)); err != nil {
-		require.ErrorIs(s.t, err, fs.ErrNotExist, file) // it is there only now and then
+		require.ErrorIs(s.t, err, fs.ErrNotExist, file) // the file does not always exist
 	}
 	began := time.Now()
 	r.start("")
@@ -145,8 +145,8 @@ func (s *swarm) damaged(r *robot, file string, do func(string) error) string {
 	return fmt.Sprintf("after %.1f s | %s | %s", took.Seconds(), then, cmp.Or(r.cell(said), r.complaint()))
 }
 
-// outcome is "back" when the swarm has the robot as before, "waits" when its status names what a
-// person can do, and "" while neither is so.
+// outcome returns "back" when the robot has rejoined the swarm, "waits" when its status names a
+// remedy, and "" otherwise.
 func (s *swarm) outcome(r *robot) (then, said string) {
 	if r.ended() {
 		require.Contains(s.t, r.log(r.from), "starling", "its daemon has ended without a word")
@@ -165,11 +165,11 @@ func (s *swarm) outcome(r *robot) (then, said string) {
 	return "", ""
 }
 
-// urgent are the warnings that do not pass by themselves.
+// urgent lists the warnings that do not clear on their own.
 var urgent = map[string]bool{"halted": true, "alarm": true, "revoked": true, "disk_refuses": true}
 
-// complaint is the first warning of the daemon's log since its start, but for what the others'
-// gossip says of a robot that was away.
+// complaint returns the first warning in the daemon's log since its start. It skips gossip warnings
+// about the robot having been offline.
 func (r *robot) complaint() string {
 	for _, m := range regexp.MustCompile(`level=(?:WARN|ERROR) (msg=.*)`).FindAllStringSubmatch(r.log(r.from), -1) {
 		if !strings.HasPrefix(m[1], `msg="memberlist`) {
@@ -179,18 +179,18 @@ func (r *robot) complaint() string {
 	return ""
 }
 
-// digest is one in a file's name.
+// digest matches a digest in a file name.
 var digest = regexp.MustCompile(`[0-9a-f]{64}`)
 
-// cell is text as a cell of the table.
+// cell formats text as a table cell.
 func (r *robot) cell(text string) string {
 	return digest.ReplaceAllString(strings.NewReplacer(r.dir+"/", "", "|", "/").Replace(text), "…")
 }
 
-// copyTree puts a copy of one directory in the place of another.
+// copyTree replaces the directory to with a copy of from.
 func copyTree(from, to string) error {
 	if err := exec.Command("chmod", "-R", "u+w", to).Run(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		var exit *exec.ExitError // it is not there yet
+		var exit *exec.ExitError // the directory does not exist yet
 		if !errors.As(err, &exit) {
 			return err
 		}

@@ -12,19 +12,18 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
-// fault is a robot that is killed at a named step of an update.
+// A fault kills a robot at a named step of an update.
 type fault struct {
 	robot string
 	step  string // the fail point, without the component
-	power bool   // the payload is killed too, as by a loss of power
-	runs  string // version that runs at that moment: until trial the old one
+	power bool   // also kill the payload, as a power cut does
+	runs  string // the version running at that step: the old one until the trial
 	done  bool
 }
 
-// TestKilledAtEachStep is the promise: SIGKILL of any robot at each of the updater's
-// phases, and of starlingd alone while the payload runs, leaves exactly one whole
-// release running after the restart, and the rollout goes to its end. Each step is
-// reached for certain: the robot stops itself there.
+// TestKilledAtEachStep sends SIGKILL to a robot at each phase of the updater, and to starlingd
+// alone while the payload runs. After the restart exactly one intact release must run, and the
+// rollout must complete. Fail points make the robot stop at each step, so none is missed.
 func TestKilledAtEachStep(t *testing.T) {
 	needProc(t)
 	if testing.Short() {
@@ -59,7 +58,7 @@ func TestKilledAtEachStep(t *testing.T) {
 	s.noBugs()
 }
 
-// shipThrough rolls a good release out while robots are killed.
+// shipThrough rolls out a good release while robots are killed.
 func (s *swarm) shipThrough(from, to string, faults []*fault) {
 	rel := s.publish(to, "exec sleep 600")
 	s.arrange(faults)
@@ -75,13 +74,13 @@ func (s *swarm) shipThrough(from, to string, faults []*fault) {
 	s.fired(faults)
 }
 
-// throwBack ships a release that falls ill after it has begun well, and kills its
-// canaries on their way back. One may fail, so that there is a second one to kill.
+// rollBack rolls out a release that becomes unhealthy after a good start, and kills its canaries
+// during the rollback. The plan tolerates one failure, so that there is a second canary to kill.
 func (s *swarm) rollBack(from, to string) {
 	rel := s.publish(to, "sleep 0.3\necho 'navigation lost its heartbeat' > \"$STARLING_DATA/health\"\nexec sleep 600")
 	plan := s.plan(rel)
 	plan.CanaryMin, plan.CanaryGate.MaxFailures = 2, 1
-	plan.MinHealthySeconds = 30 // a payload that is slow to fall ill must not be committed before
+	plan.MinHealthySeconds = 30 // the release must not be committed before it becomes unhealthy
 	canaries := s.canaries(plan, rel)
 	require.Len(s.t, canaries, 2)
 	faults := []*fault{
@@ -103,7 +102,7 @@ func (s *swarm) rollBack(from, to string) {
 	s.fired(faults)
 }
 
-// arrange restarts the robots so that they stop at their faults.
+// arrange restarts the robots with their fail points set.
 func (s *swarm) arrange(faults []*fault) {
 	points := map[string]string{}
 	for _, f := range faults {
@@ -112,15 +111,15 @@ func (s *swarm) arrange(faults []*fault) {
 	s.restart(points)
 }
 
-// fired fails the test if a fault never struck: then nothing was tested.
+// fired fails the test if a fault was never triggered.
 func (s *swarm) fired(faults []*fault) {
 	for _, f := range faults {
 		require.True(s.t, f.done, "%s never came to %s", f.robot, f.step)
 	}
 }
 
-// strike kills the robots that stand still at their step, and sees to it that each
-// comes back with one whole release.
+// strike kills the robots that have stopped at their fail points, and checks that each comes back
+// with one intact release.
 func (s *swarm) strike(faults []*fault, from, to string) {
 	for _, f := range faults {
 		r := s.robot(f.robot)
@@ -145,8 +144,8 @@ func (s *swarm) strike(faults []*fault, from, to string) {
 	}
 }
 
-// comesBack waits until the robot runs one whole release again. What the daemon
-// finds running it must have taken over, even if it goes on with the update at once.
+// comesBack waits until the robot runs one intact release again. The daemon must adopt a payload
+// that it finds running, even if it continues the update immediately.
 func (s *swarm) comesBack(r *robot, f *fault, was payload, from, to string) {
 	var now payload
 	s.until(r.name+" is back after "+f.step, func() bool {
@@ -169,9 +168,9 @@ func (s *swarm) robot(name string) *robot {
 	return nil
 }
 
-// losesRecord damages both copies of the record while the daemon is down, and with
-// power the payload is down too: what was committed runs on, or runs again. A moment
-// later the robot may install the release anew, into the other slot.
+// losesRecord damages both copies of the record while the daemon is down. With power, the payload
+// is killed too. The committed release must keep running or start again. The robot may then
+// reinstall the release into the other slot.
 func (s *swarm) losesRecord(r *robot, version string, power bool) {
 	r.kill()
 	was, ok := r.payload()

@@ -24,8 +24,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// tempDir is a folder with a name short enough for unix sockets, and without links
-// in its path. Slots are read-only, so removing it takes two steps.
+// tempDir returns a directory without symlinks whose path is short enough for Unix sockets. Slots
+// are read-only, so removing it takes two steps.
 func tempDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("", "starlingd")
 	require.NoError(t, err)
@@ -43,15 +43,15 @@ func tempDir(t *testing.T) string {
 	return dir
 }
 
-// needProc skips where processes cannot be looked at.
+// needProc skips the test on systems without /proc.
 func needProc(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("looks at processes in /proc, which only linux has")
 	}
 }
 
-// robot is a starlingd process in a directory of its own, started and killed again
-// and again, and the payload that it supervises.
+// robot is a starlingd process with its own directory and payload. Tests start and kill it
+// repeatedly.
 type robot struct {
 	*api.Client
 	t    *testing.T
@@ -59,12 +59,12 @@ type robot struct {
 	dir  string
 
 	cmd  *exec.Cmd     // of the last start; nil before the first
-	done chan struct{} // closed when it has ended
-	from int64         // where the last start's part of the log begins
+	done chan struct{} // closed when the process has exited
+	from int64         // offset in the log of the last start
 }
 
-// robotConfig is the whole configuration of a robot. A loaded machine needs time
-// until a payload's first word.
+// robotConfig is the complete configuration of a robot. It allows for a slow payload start on a
+// loaded machine.
 const robotConfig = `dir: state
 name: %[1]s
 join: %[2]s
@@ -100,7 +100,7 @@ func (r *robot) file(parts ...string) string {
 	return filepath.Join(append([]string{r.dir}, parts...)...)
 }
 
-// log is what the daemon has said from a byte of its log on.
+// log returns the daemon's log from the given offset.
 func (r *robot) log(from int64) string {
 	data, err := os.ReadFile(r.file("log"))
 	if err != nil {
@@ -109,7 +109,7 @@ func (r *robot) log(from int64) string {
 	return string(data[min(from, int64(len(data))):])
 }
 
-// said reports whether the daemon has said this since its last start.
+// said reports whether the daemon has logged text since its last start.
 func (r *robot) said(text string) bool { return strings.Contains(r.log(r.from), text) }
 
 func lastLines(text string, n int) string {
@@ -117,7 +117,7 @@ func lastLines(text string, n int) string {
 	return strings.Join(lines[max(len(lines)-n, 0):], "")
 }
 
-// start starts the daemon; it stops itself at the fail point, if one is named.
+// start starts the daemon. It stops itself at failPoint, unless that is empty.
 func (r *robot) start(failPoint string) {
 	out, err := os.OpenFile(r.file("log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	require.NoError(r.t, err)
@@ -132,13 +132,13 @@ func (r *robot) start(failPoint string) {
 	done := make(chan struct{})
 	r.done = done
 	go func(c *exec.Cmd) {
-		_ = c.Wait() // how it ended is in its log
+		_ = c.Wait() // the log shows how it exited
 		close(done)
 	}(r.cmd)
 }
 
-// starlingd is the program with these arguments: this test binary, so that a race or a
-// panic in it is seen as in any other test.
+// starlingd returns a command that runs this test binary as starlingd, so that races and panics are
+// detected as in any other test.
 func starlingd(args ...string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0], args...)
 	cmd.Env = append(os.Environ(), "STARLINGD_TEST_MAIN=1")
@@ -150,7 +150,7 @@ func (r *robot) kill() {
 	if r.cmd == nil {
 		return
 	}
-	_ = r.cmd.Process.Kill() // ended already is as good
+	_ = r.cmd.Process.Kill() // it may have exited already
 	<-r.done
 }
 
@@ -163,7 +163,7 @@ func (r *robot) ended() bool {
 	}
 }
 
-// stopped reports whether the daemon stands still, every thread of it.
+// stopped reports whether all threads of the daemon are stopped.
 func (r *robot) stopped() bool {
 	tasks, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", r.cmd.Process.Pid))
 	if err != nil {
@@ -176,8 +176,7 @@ func (r *robot) stopped() bool {
 	})
 }
 
-// status is what the daemon says of itself; nil if it does not answer, as when it
-// has stopped at its fail point.
+// status returns the daemon's status, or nil if it does not respond, as at a fail point.
 func (r *robot) status(ctx context.Context) *node.Status {
 	if r.ended() {
 		return nil
@@ -191,7 +190,7 @@ func (r *robot) status(ctx context.Context) *node.Status {
 	return s
 }
 
-// stat is what /proc says of a process (proc_pid_stat(5)).
+// stat holds fields of /proc/PID/stat (proc_pid_stat(5)).
 type stat struct {
 	state   string
 	session int
@@ -212,12 +211,12 @@ func readStat(pid int) (stat, bool) {
 
 // payload is a session of processes that was started from a slot.
 type payload struct {
-	pid     int    // of the session
-	slot    string // folder
+	pid     int    // session ID
+	slot    string // directory
 	version string
 }
 
-// payloads are all that run from the robot's slots: one, if all is well.
+// payloads returns all payloads that run from the robot's slots. Normally there is one.
 func (r *robot) payloads() []payload {
 	if runtime.GOOS != "linux" {
 		return nil
@@ -230,7 +229,7 @@ func (r *robot) payloads() []payload {
 		if err != nil {
 			continue
 		}
-		dir, err := os.Readlink(filepath.Join("/proc", e.Name(), "cwd")) // fails for those that have ended
+		dir, err := os.Readlink(filepath.Join("/proc", e.Name(), "cwd")) // fails for processes that have exited
 		if err != nil || filepath.Dir(dir) != r.file("state", "slots", "app") {
 			continue
 		}
@@ -249,8 +248,8 @@ func (r *robot) payloads() []payload {
 	return out
 }
 
-// environ is the environment of a process. It is empty for the moment in which a
-// process becomes another program, so an empty one is read again.
+// environ returns the environment of a process. It retries if that is empty, as it briefly is
+// during exec.
 func environ(pid int) []string {
 	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); runtime.Gosched() {
 		data, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
@@ -258,13 +257,13 @@ func environ(pid int) []string {
 			return strings.Split(string(data), "\x00")
 		}
 		if s, ok := readStat(pid); err != nil || !ok || s.state == "Z" {
-			break // it has ended
+			break // the process has exited
 		}
 	}
 	return nil
 }
 
-// payload is the only one there is. A second one fails the test, whenever.
+// payload returns the robot's only payload. It fails the test if there are two.
 func (r *robot) payload() (payload, bool) {
 	all := r.payloads()
 	require.LessOrEqual(r.t, len(all), 1, "%s: two payloads at once: %v", r.name, all)
@@ -274,10 +273,10 @@ func (r *robot) payload() (payload, bool) {
 	return all[0], true
 }
 
-// killPayloads ends what runs from the robot's slots, as a loss of power would.
+// killPayloads kills everything that runs from the robot's slots, as a power cut would.
 func (r *robot) killPayloads() {
 	for _, p := range r.payloads() {
-		_ = syscall.Kill(-p.pid, syscall.SIGKILL) // gone already is as good
+		_ = syscall.Kill(-p.pid, syscall.SIGKILL) // it may have exited already
 	}
 	deadline := time.Now().Add(testTimeout)
 	for len(r.payloads()) > 0 && time.Now().Before(deadline) {

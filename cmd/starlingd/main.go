@@ -1,15 +1,15 @@
-// Starlingd is the robot's daemon: one member of a swarm, without a command-line
-// framework, a screen or a web page. It is told what to do by its configuration file
-// and asked how it does over a unix socket; see the command starling.
+// Starlingd is the robot's daemon. It runs one member of a swarm, and links no command-line
+// framework, terminal UI or web page. It reads a configuration file and serves its status on a Unix
+// socket; see the command starling.
 //
 //	starlingd --config /etc/starling/agent.yaml
 //	starlingd --config FILE --check [--print]
 //	starlingd --config FILE --freeze-service
 //	starlingd --version
 //
-// Every scalar key of the file can be overridden by the environment:
-// STARLING_LISTEN_GOSSIP=:7950. SIGTERM and SIGINT make it say goodbye and end; the
-// payload goes on. A second signal ends it at once.
+// The environment can override every scalar key of the file, as in STARLING_LISTEN_GOSSIP=:7950. On
+// SIGTERM or SIGINT, starlingd leaves the swarm gracefully and exits, while the robot's programs
+// keep running. A second signal ends it immediately.
 package main
 
 import (
@@ -39,7 +39,7 @@ const failPointEnv = "STARLING_FAILPOINT"
 
 func main() { os.Exit(run(os.Args[1:], os.Environ(), os.Stdout, os.Stderr)) }
 
-// run is main with what it touches; it returns the exit code.
+// run is main with explicit inputs and outputs. It returns the exit code.
 func run(args, env []string, stdout, stderr io.Writer) int {
 	err := start(args, env, stdout, stderr)
 	switch {
@@ -56,7 +56,7 @@ func run(args, env []string, stdout, stderr io.Writer) int {
 	return p.Code.Info().Exit
 }
 
-// errFlags says that package flag has printed what is wrong.
+// errFlags means that a usage error has already been printed.
 var errFlags = errors.New("starlingd: bad flags")
 
 func start(args, env []string, stdout, stderr io.Writer) error {
@@ -102,7 +102,8 @@ func start(args, env []string, stdout, stderr io.Writer) error {
 	return hintConfigFlag(file, runDaemon(file, *startedBy, env, stderr))
 }
 
-// unnamed tells who named no configuration file to name one, rather than to correct it.
+// hintConfigFlag changes the hint of a configuration error to suggest --config, if no file was
+// named.
 func hintConfigFlag(file string, err error) error {
 	if file != "" || !errors.Is(err, config.ErrConfig) {
 		return err
@@ -135,7 +136,7 @@ func checkConfig(file string, env []string, selfUpdate, show bool, stdout, stder
 	return report(c, notes, stdout)
 }
 
-// report says what a configuration would do, and notes.
+// report checks a configuration with daemon.Check, and prints all notes and the verdict.
 func report(c *config.Config, notes []string, stdout io.Writer) error {
 	more, err := daemon.Check(c)
 	if err != nil {
@@ -152,7 +153,7 @@ func report(c *config.Config, notes []string, stdout io.Writer) error {
 func runDaemon(file, startedBy string, env []string, stderr io.Writer) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
-	context.AfterFunc(ctx, stop) // the second signal finds nobody who catches it
+	context.AfterFunc(ctx, stop) // restores the default handler for a second signal
 	end := func() {}
 	err := daemon.KeepAgent(ctx, file, startedBy, env, stderr, func(c *config.Config, log *slog.Logger) (daemon.Options, error) {
 		log.Info("starling starts", "version", describe(), "dir", c.Dir)
@@ -174,10 +175,10 @@ func usage(w io.Writer, flags *flag.FlagSet) {
 	}
 }
 
-// packageVersion is set by the build of a package.
+// packageVersion is set at link time by package builds.
 var packageVersion string
 
-// describe is "starlingd v1.2.3 (abcdef012345) go1.26 linux/arm64".
+// describe returns a line such as "starlingd v1.2.3 (abcdef012345) go1.26 linux/arm64".
 func describe() string {
 	version, commit := "(devel)", ""
 	if info, ok := debug.ReadBuildInfo(); ok {

@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// The test program is starlingd itself when it is asked to be.
+// TestMain runs starlingd instead of the tests if STARLINGD_TEST_MAIN is set.
 func TestMain(m *testing.M) {
 	if os.Getenv("STARLINGD_TEST_MAIN") != "" {
 		main()
@@ -69,7 +69,7 @@ func TestWhatItSaysAndReturns(t *testing.T) {
 	}
 }
 
-// A daemon that waits for the operator holds its directory, and ends when asked to.
+// A daemon that is waiting for the operator holds the lock on its directory, and exits on SIGTERM.
 func TestItHoldsItsDirectoryAndEndsOnATerm(t *testing.T) {
 	dir := t.TempDir()
 	file := write(t, filepath.Join(dir, "agent.yaml"), "dir: state\njoin: invite.json\nbase: true\nprofile: local\nlisten: {gossip: \"127.0.0.1:0\", bulk: \"127.0.0.1:0\", control: \"127.0.0.1:0\"}\nlog: {format: json}\n")

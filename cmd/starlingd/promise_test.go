@@ -13,10 +13,10 @@ import (
 
 var update = flag.Bool("update", false, "add what is new to the lists in testdata/since")
 
-// flagLine is a flag as --help shows it; the rest of the line names its value.
+// flagLine matches a flag in the output of --help, and the name of its value.
 var flagLine = regexp.MustCompile(`(?m)^  -(\S+)( \S+)?`)
 
-// Units and scripts say these flags.
+// Users' units and scripts depend on these flags.
 func TestFlags(t *testing.T) {
 	var help bytes.Buffer
 	require.Zero(t, run([]string{"--help"}, nil, &help, &help))

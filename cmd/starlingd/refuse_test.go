@@ -15,8 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// A port that another process has is named, with what to do, before anything else
-// is opened.
+// A port that is in use is reported with a remedy, before anything else is opened.
 func TestAPortThatIsTaken(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -31,12 +31,11 @@ import (
 
 const (
 	swarmName = "orchard-3"
-	// patience bounds each wait. Everything takes seconds; a loaded machine is slow.
+	// testTimeout limits each wait. Steps take seconds, but a loaded machine is slow.
 	testTimeout = 5 * time.Minute
 )
 
-// swarm is an operator's node in this process and robots in processes of their own,
-// on loopback.
+// swarm is an operator's node in this process and robots in separate processes, on loopback.
 type swarm struct {
 	t               *testing.T
 	ctx             context.Context
@@ -47,7 +46,7 @@ type swarm struct {
 	releases        map[string]*released // by version
 }
 
-// released is a release and the image that is in it.
+// released is a release with its image.
 type released struct {
 	*manifest.Release
 	image *manifest.Manifest
@@ -123,8 +122,8 @@ func (s *swarm) startOperator(b *trust.Bundle) {
 	}
 }
 
-// build makes a release of a script and some bulk. The script says that it is well,
-// then does what then says.
+// build makes a release from a script and some filler data. The script reports that it is healthy,
+// and then runs the command then.
 func (s *swarm) build(version, then string) *released {
 	dir := filepath.Join(s.dir, "src-"+version)
 	require.NoError(s.t, os.MkdirAll(dir, 0o755))
@@ -153,8 +152,8 @@ func (s *swarm) build(version, then string) *released {
 	return out
 }
 
-// publish signs and imports a new release. What happens after its payload has said
-// that it is well is the line then.
+// publish signs and imports a new release. Its payload runs the command then after reporting that
+// it is healthy.
 func (s *swarm) publish(version, then string) *released {
 	rel := s.build(version, then)
 	_, err := s.op.Import(s.ctx, rel.star)
@@ -169,7 +168,7 @@ func (s *swarm) publish(version, then string) *released {
 	return rel
 }
 
-// plan is quick: a second of trial, and every robot fetches from the start.
+// plan returns a fast plan, with a trial of one second and prefetching on all robots.
 func (s *swarm) plan(rel *released) *rollout.Plan {
 	p := rollout.DefaultPlan()
 	p.Swarm, p.Release, p.From = swarmName, rel.Ref(), s.op.View().Order.Component("app").Active
@@ -183,7 +182,7 @@ func (s *swarm) plan(rel *released) *rollout.Plan {
 	return &p
 }
 
-// extract is what a start carries of the roster.
+// extract returns the part of the roster that a rollout's start includes.
 func (s *swarm) extract(p *rollout.Plan, rel *released) rollout.Extract {
 	v := s.op.View()
 	x, err := rollout.NewExtract(p, rel.Release, v.Roster, v.RosterRef, v.Order.Trust.Digest)
@@ -191,7 +190,7 @@ func (s *swarm) extract(p *rollout.Plan, rel *released) rollout.Extract {
 	return x
 }
 
-// canaries are who will meet the release first.
+// canaries returns the robots that get the release first.
 func (s *swarm) canaries(p *rollout.Plan, rel *released) (names []string) {
 	v := s.op.View()
 	preview, err := rollout.NewPreview(p, s.extract(p, rel), *v.Electorate)
@@ -199,7 +198,7 @@ func (s *swarm) canaries(p *rollout.Plan, rel *released) (names []string) {
 	return v.Roster.Names(preview.Canaries)
 }
 
-// start signs the plan and brings it to the swarm.
+// start signs the plan and proposes it to the swarm.
 func (s *swarm) start(p *rollout.Plan, rel *released) {
 	sealed, x := p.Seal().Sign(s.operator), s.extract(p, rel)
 	in := rollout.Intent{
@@ -221,12 +220,12 @@ func (s *swarm) over(rel *released) (order.Status, bool) {
 	return o.Rollout.Status, o.Rollout.Status.Final()
 }
 
-// until looks at the swarm again and again, and at every payload, until done.
+// until polls the swarm and checks all payloads until done returns true.
 func (s *swarm) until(what string, done func() bool) {
 	s.t.Helper()
 	limit := time.NewTimer(testTimeout)
 	defer limit.Stop()
-	tick := time.NewTicker(20 * time.Millisecond) // processes change without telling us
+	tick := time.NewTicker(20 * time.Millisecond) // process changes cause no notification
 	defer tick.Stop()
 	for {
 		for _, r := range s.robots {
@@ -244,7 +243,7 @@ func (s *swarm) until(what string, done func() bool) {
 	}
 }
 
-// describe logs how everybody stands.
+// describe logs the state of all members.
 func (s *swarm) describe() {
 	if o := s.op.View().Order; o != nil {
 		s.t.Log(rollout.Named(rollout.Explain(o), s.op.View().Roster))
@@ -257,8 +256,8 @@ func (s *swarm) describe() {
 	}
 }
 
-// whole says why what the robot runs is not one whole release of these versions,
-// the daemon of which takes part.
+// whole returns an error unless the robot runs one intact release of the given versions and its
+// daemon is an active member.
 func (s *swarm) whole(r *robot, versions ...string) error {
 	p, ok := r.payload()
 	if !ok {
@@ -270,8 +269,7 @@ func (s *swarm) whole(r *robot, versions ...string) error {
 	return store.Verify(s.ctx, p.slot, s.releases[p.version].image)
 }
 
-// settled reports whether every robot has committed version, runs it whole, and
-// says so.
+// settled reports whether every robot has committed version, runs it intact, and reports so.
 func (s *swarm) settled(version string) bool {
 	return !slices.ContainsFunc(s.robots, func(r *robot) bool {
 		st := r.status(s.ctx)
@@ -284,8 +282,8 @@ func (s *swarm) settled(version string) bool {
 	})
 }
 
-// restart kills all daemons at once and starts them again, each with the fail point
-// that points gives it by name. The payloads do not notice.
+// restart kills all daemons at once and starts them again, each with its fail point from points.
+// The payloads keep running.
 func (s *swarm) restart(points map[string]string) {
 	before := map[string]payload{}
 	for _, r := range s.robots {
@@ -307,24 +305,23 @@ func (s *swarm) restart(points map[string]string) {
 	}
 }
 
-// back reports whether the robot's daemon takes part again. One that has ended fails
-// the test.
+// back reports whether the robot's daemon has rejoined. It fails the test if the daemon has exited.
 func (s *swarm) back(r *robot) bool {
 	require.False(s.t, r.ended(), "the daemon of %s has ended", r.name)
 	st := r.status(s.ctx)
 	return st != nil && st.Joined
 }
 
-// adopted reports whether the daemon has said that it looks after p again.
+// adopted reports whether the daemon has logged that it adopted p.
 func (r *robot) adopted(p payload) bool {
 	return r.said(fmt.Sprintf("msg=\"payload adopted\" component=app pid=%d ", p.pid))
 }
 
-// looksAfter is what the daemon says of a payload that it starts or takes over.
+// supervisesLine matches the log line for a payload that was started or adopted.
 var supervisesLine = regexp.MustCompile(`msg="payload (?:started|adopted)" component=app pid=\d+ slot=(\w)`)
 
-// firstSlot is the slot of the first payload that the daemon has looked after since its
-// last start; "" if there was none yet.
+// firstSlot returns the slot of the first payload that the daemon has started or adopted since its
+// last start, or "".
 func (r *robot) firstSlot() string {
 	if m := supervisesLine.FindStringSubmatch(r.log(r.from)); m != nil {
 		return m[1]
@@ -332,7 +329,7 @@ func (r *robot) firstSlot() string {
 	return ""
 }
 
-// noBugs fails the test if a daemon has panicked, or raced.
+// noBugs fails the test if a daemon has panicked or reported a data race.
 func (s *swarm) noBugs() {
 	for _, r := range s.robots {
 		for _, bad := range []string{"panic:", "fatal error:", "DATA RACE"} {

@@ -20,14 +20,17 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// errRestart ends a node whose successor is there in a moment. It says no goodbye: its batch would go on without it.
+// errRestart stops a node that is about to be replaced by another agent version. The node does not
+// announce that it leaves, because its batch would then continue without it.
 var errRestart = errors.New("daemon: restarts as another agent")
 
-// KeepAgent is Keep for starlingd, which under systemd is updated as component "agent", unless the configuration has
-// one of that name. startedBy is its flag --started-by: without it this is the program that was installed, and it
-// first becomes the agent that is to run.
+// KeepAgent is Keep with self-update. Under systemd, starlingd is updated as the component "agent",
+// unless the configuration defines a component of that name.
+//
+// startedBy is the value of --started-by. If it is empty, this process is the installed starlingd,
+// and it first executes the agent version that should run.
 func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr io.Writer, prepare func(*config.Config, *slog.Logger) (Options, error)) error {
-	if !underSystemd(env) || file == "" { // nobody would start another
+	if !underSystemd(env) || file == "" { // nothing would restart this process
 		return Keep(ctx, file, env, stderr, prepare)
 	}
 	log, err := Logger(config.Log{Level: "info", Format: "text"}, stderr)
@@ -54,7 +57,7 @@ func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr
 		return o, err
 	})
 	switch {
-	case ctx.Err() != nil && err == nil && self.Dir != "": // also what was passed over gets new tries
+	case ctx.Err() != nil && err == nil && self.Dir != "": // a clean shutdown also gives skipped versions new attempts
 		if err := self.Forgive(update.A, update.B); err != nil {
 			log.Warn("this start still counts as one that went badly", "err", err)
 		}
@@ -69,14 +72,14 @@ func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr
 
 var dirLine = regexp.MustCompile(`(?m)^dir:.*`)
 
-// agentsDir is the state directory of a configuration; empty if it is not known, or has no agents. The file may have
-// keys that only a newer agent knows.
+// agentsDir returns the state directory of a configuration, or "" if it is unknown or self-update
+// is disabled. It tolerates keys that only a newer agent understands.
 func agentsDir(file string, env []string) statedir.Dir {
 	c, err := loadGood(file, env)
 	if err != nil {
 		text, unread := config.ReadFile(file)
 		if c, err = config.Parse(dirLine.Find(human.YAML(text))); unread != nil || err != nil || !filepath.IsAbs(c.Dir) {
-			return "" // Keep says what is wrong
+			return "" // Keep reports the error
 		}
 	}
 	if _, theirs := c.Components[manifest.AgentComponent]; theirs {
@@ -85,7 +88,7 @@ func agentsDir(file string, env []string) statedir.Dir {
 	return statedir.Dir(config.StateDir(c.Dir))
 }
 
-// withAgent adds the component that this process is.
+// withAgent adds the component that represents this process.
 func withAgent(all []node.Component, self *agent.Config, c *config.Config, log *slog.Logger) []node.Component {
 	if _, theirs := c.Components[manifest.AgentComponent]; self == nil || theirs {
 		return all

@@ -1,8 +1,7 @@
-// Package daemon runs a node as a process of its own: it makes a node.Config of a
-// configuration file, serves the local API beside the node, talks to systemd, and
-// says goodbye when it is asked to stop.
+// Package daemon runs a node as its own process. It converts a configuration file to a node.Config,
+// serves the local API, reports to systemd, and leaves the swarm gracefully on shutdown.
 //
-// The programs starlingd and starling agent are this package and some flags.
+// The commands starlingd and "starling agent" are thin wrappers around it.
 package daemon
 
 import (
@@ -28,11 +27,13 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Config makes a node.Config of a loaded configuration: it reads the invite if the
-// directory belongs to no swarm yet, and makes drivers, probes, gates and hooks.
-// Drivers make their folders. With an error come the components that are good, for what is
-// installed runs all the same: see node.StartPrograms. Errors wrap config.ErrConfig, join.ErrInvite, or are
-// those of the file system.
+// Config converts a loaded configuration to a node.Config. It reads the invite if the directory has
+// not joined a swarm yet. It creates the probes, gates, hooks and drivers, and the drivers create
+// their directories.
+//
+// After an error, the result still has the valid components, so that installed programs can run
+// (see node.StartPrograms). Errors wrap config.ErrConfig or join.ErrInvite, or come from the file
+// system.
 func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -51,7 +52,7 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 	}
 	invite, err := Invite(c)
 	if err != nil && !exists(filepath.Join(c.Dir, "state")) {
-		return out, err // nothing is installed here
+		return out, err // no program is installed
 	}
 	out.Invite = invite
 	if c.Base {
@@ -69,9 +70,9 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 	return out, errors.Join(errs...)
 }
 
-// Invite reads the invite that the configuration names; nil if the directory belongs
-// to a swarm already, or none is named. It must be for the swarm that the
-// configuration names, if it names one.
+// Invite reads the invite that the configuration names. It returns nil if there is none, or if the
+// directory has already joined a swarm. If the configuration names a swarm, the invite must match
+// it.
 func Invite(c *config.Config) (*join.Invite, error) {
 	swarm, err := node.SwarmOf(c.Dir)
 	switch {
@@ -80,9 +81,9 @@ func Invite(c *config.Config) (*join.Invite, error) {
 	case err == nil:
 		return nil, nil
 	case !errors.Is(err, node.ErrNotJoined):
-		return nil, nil // node.New says it, once the components run
+		return nil, nil // node.New reports the error after starting the components
 	case c.Join == "":
-		return nil, nil // node.New says what to do
+		return nil, nil // node.New reports how to join
 	}
 	in, err := os.Open(c.Join)
 	if err != nil {
@@ -103,7 +104,7 @@ func Invite(c *config.Config) (*join.Invite, error) {
 	return i, checkSwarm(c, i)
 }
 
-// fits is an error if the configuration names another swarm than the invite.
+// checkSwarm returns an error if the configuration and the invite name different swarms.
 func checkSwarm(c *config.Config, i *join.Invite) error {
 	if c.Swarm == "" || i.Swarm == c.Swarm {
 		return nil
@@ -111,8 +112,8 @@ func checkSwarm(c *config.Config, i *join.Invite) error {
 	return fmt.Errorf("%w: the invite %s is for swarm %q, and the configuration says %q", config.ErrConfig, cmp.Or(c.Join, i.ID), i.Swarm, c.Swarm)
 }
 
-// name is what the robot wishes to be called: what the configuration says, else the
-// host name as far as it can be one.
+// name returns the name that the robot requests: the configured one, else the host name if it is
+// valid, else "robot".
 func name(c *config.Config) string {
 	if c.Name != "" {
 		return c.Name
@@ -131,16 +132,16 @@ func name(c *config.Config) string {
 	return host
 }
 
-// place is where a component's files lie.
+// place holds the directories of a component.
 type place struct {
 	root    string // holds <component>/{a,b,current,…}
-	current string // what runs
+	current string // the current slot
 	data    string // $STARLING_DATA
 	cache   string // $STARLING_CACHE
 }
 
-// placeOf says where the slots of a component are: in <dir>/<component>, unless dir
-// is called like the component already, as by default.
+// placeOf returns the directories of a component. Its slots are in <dir>/<component>, or in dir
+// itself if that is named after the component, as it is by default.
 func placeOf(name, dir string) place {
 	root := dir
 	if filepath.Base(dir) == name {
@@ -160,12 +161,12 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 	var err error
 	switch {
 	case cc.Driver == "exec":
-		// The script keeps its own current slot; the folders a and b are all there is.
+		// The script tracks the current slot itself, so there is no link "current".
 		p = place{root: cc.Dir, current: cc.Dir, data: filepath.Join(cc.Dir, "data"), cache: filepath.Join(cc.Dir, "cache")}
 		can := install.Capabilities{Atomic: slices.Contains(cc.Can, "atomic"), AB: slices.Contains(cc.Can, "ab"), Reboot: slices.Contains(cc.Can, "reboot")}
 		out.Installer, err = install.NewScript(install.ScriptConfig{Path: cc.Script, Root: cc.Dir, Component: name, Can: can, Launcher: by, Settings: new(cc.Settings())})
 	case cc.Driver == "data":
-		out.MinHealthy = cmp.Or(cc.MinHealthy, time.Second) // nothing runs that could prove itself
+		out.MinHealthy = cmp.Or(cc.MinHealthy, time.Second) // there is no program to observe for longer
 		out.Installer, err = install.NewData(install.DataConfig{Root: p.root, Component: name, Reload: cc.Reload, Env: cc.Env, Launcher: by, Logger: log})
 	case cc.Unit != "":
 		out.Installer, err = install.NewUnit(install.UnitConfig{Root: p.root, Component: name, Unit: cc.Unit, Env: cc.Env, Launcher: by, Logger: log})
@@ -186,16 +187,16 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 	return out, nil
 }
 
-// systemdWithin bounds what systemd is asked before programs start.
+// systemdTimeout limits the requests to systemd that precede starting programs.
 const systemdTimeout = 10 * time.Second
 
-// launcher is systemd where that runs this node. One that does not answer now is asked again at each start: a
-// child of this process would be in its sandbox.
+// launcher returns the systemd launcher if systemd runs this node. It does so even if systemd is
+// not responding, because a child process would inherit the node's sandbox.
 func launcher(component, dir string, log *slog.Logger) install.Launcher {
 	if !underSystemd(os.Environ()) || os.Getuid() != 0 || !exists("/run/systemd/system") { // sd_booted(3)
 		return install.Launcher{}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), systemdTimeout) // Config has none
+	ctx, cancel := context.WithTimeout(context.Background(), systemdTimeout) // Config takes no context
 	defer cancel()
 	if err := install.CheckSystemd(ctx); errors.Is(err, install.ErrOldSystemd) {
 		log.Info("programs run as processes of the node", "err", err)
@@ -208,20 +209,20 @@ func launcher(component, dir string, log *slog.Logger) install.Launcher {
 	return l
 }
 
-// gate is the interlock; a hold is kept beside the updater's record.
+// gate returns a component's update lock. Holds are stored next to the update record.
 func gate(c *config.Config, name, mode string, log *slog.Logger) (*install.Gate, error) {
 	path := filepath.Join(c.Dir, "state", name, "gate")
 	if install.GateMode(mode) == install.GateHold {
-		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil { // what is installed runs all the same
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil { // the installed release must run regardless
 			log.Warn("a hold will not survive a restart", "component", name, "err", err)
 		}
 	}
 	return install.NewGate(install.GateMode(mode), path)
 }
 
-// Logger logs to w as the configuration says, and for people if w is systemd's journal. A
-// warning that repeats is told once, then rarely; at level debug nothing is left out. What
-// cannot be is an error wrapping config.ErrConfig.
+// Logger returns a logger that writes to w as configured, in a more readable format if w is the
+// systemd journal. Repeated warnings are rate-limited, except at level debug. An invalid
+// configuration yields an error that wraps config.ErrConfig.
 func Logger(c config.Log, w io.Writer) (*slog.Logger, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(c.Level)); err != nil {

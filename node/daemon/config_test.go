@@ -113,7 +113,7 @@ components:
 		}}, Every: 2 * time.Second, Timeout: 5 * time.Second, FailAfter: 3},
 	}, n.Components[0].Watches)
 
-	// A probe that comes with the release is found there.
+	// A relative probe command is found in the current slot.
 	slot := filepath.Join(home, "a")
 	require.NoError(t, os.WriteFile(filepath.Join(slot, "check"), []byte("#!/bin/sh\n[ \"$1\" = --fast ] && [ -d \"$STARLING_DATA\" ]\n"), 0o755))
 	require.NoError(t, os.Symlink("a", filepath.Join(home, "current")))
@@ -143,7 +143,7 @@ func TestInvites(t *testing.T) {
 	_, err = Config(c, nil)
 	require.ErrorContains(t, err, `is for swarm "orchard-3"`)
 
-	// Once the directory belongs to a swarm the invite is not even read.
+	// Once the directory has joined a swarm, the invite is not read.
 	c.Swarm, c.Join = "", filepath.Join(dir, "gone.json")
 	require.NoError(t, os.MkdirAll(c.Dir, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(c.Dir, "membership"), []byte(`{"format":1,"swarm":"orchard-3","id":"r01","trust_root":"`+manyZeros+`","operator":"`+manyZeros+`"}`), 0o600))

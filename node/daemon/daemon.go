@@ -18,33 +18,34 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// goodbyeTime is how long saying goodbye may take: whoever switches a robot off
-// does not wait longer.
+// leaveTimeout limits the graceful leave. It is short because users who switch a robot off do not
+// wait.
 const leaveTimeout = 2 * time.Second
 
-// Options are what a configuration file does not hold; the zero value is good.
+// Options holds settings that are not part of the configuration file. The zero value is valid.
 type Options struct {
 	// OperatorKey makes this an operator's node; see node.Config.
 	OperatorKey ed25519.PrivateKey
-	// Invite lets the node join, whichever the configuration names; nil is that one.
+	// Invite overrides the invite that the configuration names, unless it is nil.
 	Invite *join.Invite
 	// FailPoint is for tests; see node.Config.
 	FailPoint func(step string)
-	// Env is os.Environ's, for what systemd says; nil is none.
+	// Env is the environment, as from os.Environ. systemd's variables are read from it. It may be
+	// nil.
 	Env []string
-	// Started is called when the node is open and the API listens, before the node
-	// has joined; nil is nobody.
+	// Started, if not nil, is called when the node is open and the API is listening, before the
+	// node has joined.
 	Started func(n *node.Node)
 
-	retry      bool // not the first try of this process; see Keep
+	retry      bool // this process has made an earlier attempt; see Keep
 	warnings   []node.Warning
 	agent      *agent.Config // nil unless this process updates itself
 	monitoring *monitoring
 }
 
-// Run opens a node and its API and runs both until ctx ends; then the node says
-// goodbye, for two seconds at most. It returns nil if ctx ended it. The payload
-// goes on. Errors are those of Config, node.New, api.Listen and Node.Run.
+// Run runs a node and its API until ctx is cancelled. The node then leaves the swarm, which takes
+// at most two seconds, and Run returns nil. Payloads keep running. Errors are those of Config,
+// node.New, api.Listen and Node.Run.
 func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) error {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -87,7 +88,8 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	return nil
 }
 
-// nodeless is why no node runs of cfg, whose programs do.
+// startError is the reason why no node is running. It includes the configuration, so that the
+// programs can still be supervised.
 type startError struct {
 	error
 	cfg node.Config
@@ -95,7 +97,8 @@ type startError struct {
 
 func (n *startError) Unwrap() error { return n.error }
 
-// serve runs the node, the API and the word to systemd. They end after the goodbye.
+// serve runs the node, the API and the notifications to systemd. They stop after the node has left
+// the swarm.
 func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger, opts Options) error {
 	l, err := listen(ctx, c, log)
 	if err != nil {
@@ -105,7 +108,7 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
-	inner, stop := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx for the goodbye
+	inner, stop := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx, for the graceful leave
 	defer stop()
 	g, inner := errgroup.WithContext(inner)
 	g.Go(func() error { return n.Run(inner) })
@@ -134,20 +137,19 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 	return errors.Join(g.Wait(), systemd.close())
 }
 
-// goodbye says that this node is being switched off. Nobody is waited for longer
-// than goodbyeTime, and it is no error if nobody heard it.
+// leave announces that this node is shutting down. It waits at most leaveTimeout, and only logs a
+// failure.
 func leave(n *node.Node, systemd *notifier, log *slog.Logger) {
 	systemd.send(log, "STOPPING=1\nSTATUS=says goodbye")
-	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout) // the caller's context is over
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout) // the caller's context is already cancelled
 	defer cancel()
 	if err := n.Leave(ctx); err != nil {
 		log.Warn("goodbye not heard by everybody", "err", err)
 	}
 }
 
-// Check reads everything that Run would read before it opens anything, so that a
-// configuration can be tried without touching what runs. It returns what a person
-// should know though it is no fault.
+// Check validates everything that Run reads before it opens the node, without affecting a running
+// node. It returns notes and warnings for the user.
 func Check(c *config.Config) (notes []string, err error) {
 	if _, err := Logger(c.Log, io.Discard); err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-// operator founds a swarm in dir/state and returns a configuration for it.
+// operator bootstraps a swarm in dir/state and returns a configuration for it.
 func operator(t *testing.T, dir string) (*config.Config, ed25519.PrivateKey) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	require.NoError(t, err)

@@ -9,26 +9,28 @@ import (
 	"time"
 )
 
-// toldAgain is how long a fault has lasted when it is told again, the last one also how
-// often from then on: a robot may be without a network for weeks, and its log must still
-// hold what came before.
+// repeatAfter lists the ages at which a persistent fault is logged again. The last entry is also
+// the interval from then on. A robot may be offline for weeks, and its log must still hold earlier
+// events.
 var repeatAfter = []time.Duration{10 * time.Minute, time.Hour, 6 * time.Hour, 24 * time.Hour}
 
 const (
-	// forgotten is how long a fault must stay away to be news when it comes again. It is
-	// above the hour after which the rarest of a node's own tries come again.
+	// forgetAfter is how long a fault must be absent to count as new. It exceeds the node's longest
+	// retry interval of one hour.
 	forgetAfter = 2 * time.Hour
-	// maxFaults bounds the faults that are remembered; the one unheard for the longest goes.
+	// maxFaults limits the remembered faults. The least recently seen one is evicted.
 	maxFaults = 200
 )
 
-// A fold tells a warning once, then rarely, with how long it has lasted and how often it
-// came. Two warnings are one if they differ in numbers alone, such as ports, addresses and
-// process ids, unless they are about two members. What is no warning passes, unless it is a
-// library's words or names an error: a revoked machine that is still on is refused each second.
+// A dedupHandler logs a warning once and then rarely, with its duration and count. Two warnings are
+// the same if they differ only in numbers, such as ports, addresses and PIDs, unless they concern
+// different members.
+//
+// Records below level Warn pass through, unless they hold an error or a library's message. For
+// example, a revoked machine that is still running is rejected every second.
 type dedupHandler struct {
 	next  slog.Handler
-	with  string // the attributes that next was given, as text
+	with  string // the attributes passed to next, as text
 	known *faults
 }
 
@@ -39,28 +41,28 @@ type faults struct {
 
 type fault struct {
 	first, last, logged time.Time
-	times               int // since it was told
-	again               int // index in toldAgain
+	times               int // occurrences since it was last logged
+	again               int // index in repeatAfter
 }
 
 func newDedupHandler(next slog.Handler) *dedupHandler {
 	return &dedupHandler{next: next, known: &faults{of: map[string]*fault{}}}
 }
 
-// Enabled is next's.
+// Enabled implements slog.Handler.
 func (f *dedupHandler) Enabled(ctx context.Context, l slog.Level) bool { return f.next.Enabled(ctx, l) }
 
-// WithAttrs keeps the memory of faults.
+// WithAttrs implements slog.Handler. The result shares the remembered faults.
 func (f *dedupHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &dedupHandler{f.next.WithAttrs(attrs), f.with + fmt.Sprint(attrs), f.known}
 }
 
-// WithGroup keeps it as well.
+// WithGroup implements slog.Handler. The result shares the remembered faults.
 func (f *dedupHandler) WithGroup(name string) slog.Handler {
 	return &dedupHandler{f.next.WithGroup(name), f.with + "." + name, f.known}
 }
 
-// Handle passes r on if it is news, or its time has come.
+// Handle passes r on if it is new or due to be repeated.
 func (f *dedupHandler) Handle(ctx context.Context, r slog.Record) error {
 	key, dedup := f.with+r.Message, r.Level >= slog.LevelWarn
 	r.Attrs(func(a slog.Attr) bool {
@@ -82,7 +84,7 @@ func (f *dedupHandler) Handle(ctx context.Context, r slog.Record) error {
 	return f.next.Handle(ctx, r)
 }
 
-// sameOf is what stays of an attribute from one try to the next.
+// dedupKey returns the part of an attribute that stays the same between retries.
 func dedupKey(a slog.Attr) string {
 	switch a.Key {
 	case "err", "text", "reason", "said", "addr", "addresses":
@@ -99,8 +101,8 @@ func dedupKey(a slog.Attr) string {
 	}, a.Value.String())
 }
 
-// seen counts one more of a fault and says whether to tell it: how long it has lasted, and
-// how often it came since it was last told; zero for the first.
+// seen counts an occurrence of a fault and reports whether to log it. It also returns the fault's
+// age and its count since it was last logged. Both are zero for a new fault.
 func (k *faults) seen(key string, now time.Time) (lasted time.Duration, times int, emit bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// told runs a log for a while and returns its lines.
+// told calls f with a log function and returns the lines that were written.
 func told(f func(say func(at time.Duration, l slog.Level, msg string, args ...any))) []string {
 	var out bytes.Buffer
 	h := newDedupHandler(newJournal(&out, slog.LevelInfo))

@@ -4,5 +4,5 @@ package daemon
 
 import "io"
 
-// FailPoint is nothing where a process cannot stop itself.
+// FailPoint returns nil on systems where a process cannot stop itself.
 func FailPoint(string, io.Writer) func(string) { return nil }

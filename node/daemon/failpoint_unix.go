@@ -9,10 +9,10 @@ import (
 	"syscall"
 )
 
-// FailPoint returns a function that, at the named step of an update ("app/armed"),
-// writes "failpoint app/armed" to w and stops the whole process with SIGSTOP, so
-// that a test can kill it at just that point: it does not return, for the signal
-// may take a moment. An empty step is no fail point.
+// FailPoint returns a hook for crash tests, or nil if step is empty. At the named step of an
+// update, such as "app/armed", the hook writes "failpoint app/armed" to w and stops the process
+// with SIGSTOP. A test can then kill the process at exactly that point. The hook does not return,
+// because the signal may be delayed.
 func FailPoint(step string, w io.Writer) func(string) {
 	if step == "" {
 		return nil

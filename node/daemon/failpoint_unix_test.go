@@ -13,8 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// In the child, the fail point stops the whole process: what comes after it is
-// never said.
+// The fail point stops the whole child process, so the code after it never runs.
 func TestFailPointStopsTheProcessAtItsStep(t *testing.T) {
 	if os.Getenv("STARLING_TEST_CHILD") != "" {
 		stop := FailPoint("app/armed", os.Stderr)

@@ -17,12 +17,13 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// freezeAgain is the pause of a freeze service that cannot listen.
+// freezeRetry is the delay before the freeze service tries to listen again.
 const freezeRetry = time.Second
 
-// ServeFreeze runs the freeze service of a configuration file until ctx ends: a process beside the node that
-// hears halts, keeps them, passes them on and runs the hooks "halt", whatever state the node is in. It waits for
-// a node that has not joined yet. env is os.Environ's.
+// ServeFreeze runs the freeze service for a configuration file until ctx is cancelled. The service
+// is a separate process that receives, stores and forwards freeze tokens and runs the "halt" hooks,
+// whatever state the node is in. If the node has not joined yet, it waits. env is the environment,
+// as from os.Environ.
 func ServeFreeze(ctx context.Context, file string, env []string, stderr io.Writer) error {
 	c, err := loadGood(file, env)
 	if err != nil {
@@ -53,7 +54,7 @@ func ServeFreeze(ctx context.Context, file string, env []string, stderr io.Write
 	return f.systemd.close()
 }
 
-// loadGood loads a configuration file or, if that has a mistake, the last good one.
+// loadGood loads a configuration file or, if that is invalid, the last good one.
 func loadGood(file string, env []string) (*config.Config, error) {
 	c, err := config.Load(file, env)
 	if err != nil && exists(file) {
@@ -74,7 +75,7 @@ type freezeService struct {
 	hooks         sync.WaitGroup
 }
 
-// reload reads the configuration anew: nobody thinks of restarting this service.
+// reload rereads the configuration, because users rarely remember to restart this service.
 func (f *freezeService) reload() {
 	c, err := loadGood(f.file, f.env)
 	if err != nil {
@@ -85,7 +86,7 @@ func (f *freezeService) reload() {
 }
 
 func controlHost(c *config.Config) string {
-	host, _, _ := net.SplitHostPort(c.Listen.Control) // Load has checked it
+	host, _, _ := net.SplitHostPort(c.Listen.Control) // Load has validated it
 	return host
 }
 
@@ -108,7 +109,7 @@ func (f *freezeService) alive() {
 	}
 }
 
-// changed tells of a token, and runs the hooks of all components side by side.
+// changed reports a new token. For a freeze, it runs the hooks of all components concurrently.
 func (f *freezeService) changed(ctx context.Context, t halt.Token) {
 	if !t.Halted {
 		f.log.Info("updates go on")

@@ -16,16 +16,16 @@ import (
 	"github.com/starling-swarm/starling/node/internal/statedir"
 )
 
-// haltWithin is how long freeze services are told. If one has answered, the node is waited for no longer: it
-// may hang, or wait for nodes that do.
+// haltTimeout limits sending a token to the freeze services. If any has responded by then, Halt
+// stops waiting for the node, which may hang or be waiting for nodes that hang.
 const haltTimeout = 3 * time.Second
 
-// haltGrace is how long the one way is waited for when the other has reached everybody.
+// haltGrace is how long Halt waits for one path after the other has reached all members.
 const haltGrace = 700 * time.Millisecond
 
-// Halt gives out a token as node.Node.Halt does, by two ways at once: through the node of a configuration, and
-// straight to the freeze services of all members. Either is enough. Who may not read the node's directory has
-// only the first. Errors are those of api.Client.Halt.
+// Halt distributes a token like node.Node.Halt, over two paths at once: through the local node, and
+// directly to the freeze services of all members. Either is sufficient. The second path requires
+// read access to the node's directory. Errors are those of api.Client.Halt.
 func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, error) {
 	cl := api.Dial(c.API)
 	defer cl.Close()
@@ -86,7 +86,8 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 	return out, nil
 }
 
-// outdated reports whether a token was refused for its counter; over the API that comes in words.
+// outdated reports whether a token was rejected because its counter is too old. It compares text,
+// because the error may have come over the API.
 func outdated(err error) bool {
 	return err != nil && strings.Contains(err.Error(), halt.ErrOld.Error())
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// isJournal reports whether w is systemd's journal (JOURNAL_STREAM in systemd.exec(5)).
+// isJournal reports whether w is the systemd journal (JOURNAL_STREAM in systemd.exec(5)).
 func isJournal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	if !ok {
@@ -28,15 +28,15 @@ func isJournal(w io.Writer) bool {
 	return ok && os.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", st.Dev, st.Ino)
 }
 
-// A journal writes for people who read systemd's journal: the priority (sd-daemon(3)),
-// what happened, why, and then the rest. The journal knows the time.
+// A journal is a slog.Handler that writes readable lines for the systemd journal: the priority
+// (sd-daemon(3)), the message, the cause and the remaining attributes. The journal adds the time.
 type journal struct {
-	text slog.Handler // writes what is left of a record to line
+	text slog.Handler // formats the remaining attributes into line
 	to   *journalTo
 }
 
 type journalTo struct {
-	mu   sync.Mutex // guards line, and the order of what is written
+	mu   sync.Mutex // guards line and serializes writes
 	line bytes.Buffer
 	w    io.Writer
 }
@@ -52,18 +52,18 @@ func newJournal(w io.Writer, level slog.Leveler) *journal {
 	}})}
 }
 
-// cause reports whether an attribute says why, in a sentence.
+// cause reports whether an attribute holds the cause as a sentence.
 func cause(key string) bool { return key == "err" || key == "text" }
 
-// Enabled is as configured.
+// Enabled implements slog.Handler.
 func (j *journal) Enabled(ctx context.Context, l slog.Level) bool { return j.text.Enabled(ctx, l) }
 
-// WithAttrs adds to the rest.
+// WithAttrs implements slog.Handler.
 func (j *journal) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return &journal{j.text.WithAttrs(attrs), j.to}
 }
 
-// WithGroup names the rest.
+// WithGroup implements slog.Handler.
 func (j *journal) WithGroup(name string) slog.Handler { return &journal{j.text.WithGroup(name), j.to} }
 
 // Handle writes one line.
@@ -89,7 +89,7 @@ func (j *journal) Handle(ctx context.Context, r slog.Record) error {
 	return err
 }
 
-// priority is syslog's number for a level.
+// priority returns the syslog priority for a level.
 func priority(l slog.Level) int {
 	switch {
 	case l >= slog.LevelError:

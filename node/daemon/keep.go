@@ -17,23 +17,24 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-// A service that has no node tries again after firstPause, then after twice as long, up to
+// If the node cannot start, the service retries with exponential backoff from firstPause to
 // longestPause.
 const (
 	firstPause   = 5 * time.Second
 	longestPause = time.Minute
 )
 
-// Keep runs the node of a configuration file until ctx ends. prepare is called once, when the
-// file could be read, and returns what else Run needs.
+// Keep runs the node of a configuration file until ctx is cancelled. prepare is called once, after
+// the file has been loaded, and returns the options for Run.
 //
-// Under systemd (env has NOTIFY_SOCKET) a fault that somebody mends elsewhere does not end
-// it: a port that is taken, a directory that another process holds, an invite that is used
-// up, a mistake in the first file. It reads the file and tries again, and meanwhile "systemctl
-// status" says what is wrong and what to do; a process that ends and is started again would
-// fill the journal for weeks. A mistake in a later file leaves the one before it in force: the
-// robot runs, and its status names the mistake. Any other error is returned, and without systemd all are.
-// It adapts runtime.GOMAXPROCS to what the node does, unless env has it.
+// Under systemd (env has NOTIFY_SOCKET), Keep retries after faults that are fixed outside the
+// process, such as a port in use, a locked directory, a used-up invite or an invalid first
+// configuration. Meanwhile "systemctl status" shows the fault and what to do. Exiting and being
+// restarted instead could fill the journal for weeks. If a later configuration is invalid, the last
+// good one stays in effect and the status names the mistake. All other errors are returned. Without
+// systemd, every error is returned.
+//
+// Keep adapts runtime.GOMAXPROCS to the node's load, unless env sets it.
 func Keep(ctx context.Context, file string, env []string, stderr io.Writer, prepare func(*config.Config, *slog.Logger) (Options, error)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -64,9 +65,9 @@ func keep(ctx context.Context, run func(context.Context) error, env []string, st
 	}
 }
 
-// once returns what loads the file and runs its node; where the file has a mistake and systemd
-// runs this, that of the last one that was good. The log and what prepare returned stay the
-// same from try to try.
+// newAttempt returns a function that loads the file and runs its node. Under systemd, it falls back
+// to the last good configuration if the file is invalid. The logger and the result of prepare are
+// reused between attempts.
 func newAttempt(file string, env []string, stderr io.Writer, prepare func(*config.Config, *slog.Logger) (Options, error)) func(context.Context) error {
 	var log *slog.Logger
 	var opts Options
@@ -84,7 +85,7 @@ func newAttempt(file string, env []string, stderr io.Writer, prepare func(*confi
 				return err
 			}
 			log, opts.Env = l, env
-			if _, _, err := config.CheckRunnable(file, env); err != nil { // what is installed runs all the same
+			if _, _, err := config.CheckRunnable(file, env); err != nil { // the installed release must run regardless
 				log.Warn("no release can be kept here", "err", reason(err))
 			}
 			if all := configWarnings(c); all != nil {
@@ -141,9 +142,9 @@ func exists(file string) bool {
 	return err == nil
 }
 
-// LastGood is the file with the last configuration with which systemd ran a node: a robot must
-// run its program also after a boot that finds a mistake in the newest. Who changes what drives
-// the robot removes it first, or the program from before might run beside the one of now.
+// LastGood returns the path of the last configuration with which systemd ran a node. It lets a
+// robot run its programs even if it boots with an invalid configuration. Remove it before changing
+// how a program is run, or the old and the new instance might run at the same time.
 func LastGood(file string) string { return file + ".last" }
 
 func saveLastGood(file string) error {
@@ -152,7 +153,7 @@ func saveLastGood(file string) error {
 		return err
 	}
 	if _, err := config.Parse(text); err != nil {
-		return err // somebody is editing it
+		return err // the file is being edited
 	}
 	if old, err := config.ReadFile(LastGood(file)); err == nil && bytes.Equal(old, text) {
 		return nil
@@ -164,13 +165,13 @@ func saveLastGood(file string) error {
 	return durable.WriteFile(LastGood(file), text, info.Mode().Perm())
 }
 
-// mendable reports whether the fault lies outside of this process. What has no code of its
-// own may lie in it, and a new process is the better try.
+// retryable reports whether the fault lies outside this process. An error without its own problem
+// code may be internal, so a new process is more likely to help.
 func retryable(err error) bool {
 	return api.ProblemOf(err).Code != api.Failed || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EROFS)
 }
 
-// advice is what is wrong, how the components stand, and what to do, on one line.
+// advice returns one line with the fault, the state of the components and the next step.
 func advice(err error, here []node.ComponentView) string {
 	text := reason(err)
 	for i := range here {
@@ -182,8 +183,7 @@ func advice(err error, here []node.ComponentView) string {
 	return text
 }
 
-// reason is what is wrong on one line, without the lines of the file that a complaint about
-// YAML shows below it.
+// reason returns an error's text on one line, without the source excerpt of a YAML error.
 func reason(err error) string {
 	p := api.ProblemOf(err)
 	var words []string
@@ -195,8 +195,8 @@ func reason(err error) string {
 	return strings.Join(words, " ")
 }
 
-// without keeps for as long as d what is installed running where no node does, and says how it
-// fares. Systemd hears signs of life meanwhile.
+// superviseWithoutNode keeps the installed programs running for the duration d while there is no
+// node. It sends their status and watchdog notifications to systemd.
 func (s *notifier) superviseWithoutNode(ctx context.Context, log *slog.Logger, d time.Duration, why error) {
 	ctx, stop := context.WithTimeout(ctx, d)
 	defer stop()
@@ -204,7 +204,7 @@ func (s *notifier) superviseWithoutNode(ctx context.Context, log *slog.Logger, d
 	go func() {
 		defer close(kept)
 		var n *startError
-		if !errors.As(why, &n) || errors.Is(why, node.ErrLocked) { // nothing is known, or another process sees to it
+		if !errors.As(why, &n) || errors.Is(why, node.ErrLocked) { // there is no configuration, or another process supervises them
 			return
 		}
 		sent := ""

@@ -24,7 +24,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// ear is systemd's end of NOTIFY_SOCKET.
+// fakeNotifySocket listens as systemd's end of NOTIFY_SOCKET.
 func fakeNotifySocket(t *testing.T) (env []string, heard func(want string) string) {
 	path := filepath.Join(t.TempDir(), "notify")
 	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
@@ -43,7 +43,7 @@ func fakeNotifySocket(t *testing.T) (env []string, heard func(want string) strin
 	}
 }
 
-// A service whose port is taken says so until the port is free, and then runs.
+// A service whose port is in use reports this until the port is free, and then runs.
 func TestAServiceWaitsForWhatOthersMend(t *testing.T) {
 	dir := t.TempDir()
 	_, key := operator(t, dir)
@@ -74,7 +74,7 @@ func TestAServiceWaitsForWhatOthersMend(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-// A robot that is booted with a mistake in its file goes on by the last good one, and says so.
+// A robot that boots with an invalid configuration uses the last good one, and reports this.
 func TestAMistakeInTheFileLeavesTheLastOneInForce(t *testing.T) {
 	dir := t.TempDir()
 	_, key := operator(t, dir)
@@ -111,7 +111,7 @@ func TestAMistakeInTheFileLeavesTheLastOneInForce(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, append(good, "---\nprofile: mush\n"...), 0o600))
 	boot("the node runs despite a mistake in its configuration")
 	require.NoError(t, os.Remove(file))
-	boot("no such file") // somebody has taken it away
+	boot("no such file") // a deleted file has no fallback
 }
 
 func TestWhichFaultsAreMendedElsewhere(t *testing.T) {
@@ -130,8 +130,8 @@ func TestAdviceIsOneLine(t *testing.T) {
 	require.Equal(t, `config: 2:1: unknown field "naem"; did you mean name? → correct the configuration`, advice(err, nil))
 }
 
-// While no node can be opened, what is installed runs, and is started again when it ends, however
-// long the next try takes. Systemd hears of both.
+// While the node cannot be opened, the installed program runs and is restarted after an exit, even
+// during a long backoff. systemd's status shows both the fault and the program.
 func TestAProgramIsKeptRunningWithoutANode(t *testing.T) {
 	dir := t.TempDir()
 	operator(t, dir)

@@ -14,19 +14,19 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-// listenAgain is how often a socket is tried that the disk has not taken.
+// listenRetry is the interval between attempts to create the socket on a full or read-only disk.
 const listenRetry = 10 * time.Second
 
-// A socket is where the local API listens. On a disk that is full or read-only there is none
-// yet: the robot needs its node all the same, and starling's commands find it at the spare one.
+// A socket is the listener of the local API. On a full or read-only disk it cannot be created. The
+// node runs anyway, and the starling command reaches it at a spare path.
 type socket struct {
-	net.Listener // nil while there is none
+	net.Listener // nil until the socket exists
 	spare        net.Listener
 	c            *config.Config
 	log          *slog.Logger
 }
 
-// listen opens the socket of the configuration, and lets its group in.
+// listen opens the configured socket and grants its group access.
 func listen(ctx context.Context, c *config.Config, log *slog.Logger) (*socket, error) {
 	s := &socket{c: c, log: log}
 	var err error
@@ -45,14 +45,14 @@ func listen(ctx context.Context, c *config.Config, log *slog.Logger) (*socket, e
 func (s *socket) open(ctx context.Context, path string) (net.Listener, error) {
 	l, err := api.Listen(ctx, path)
 	if err == nil && s.c.APIGroup != "" {
-		if err := api.Share(path, s.c.APIGroup); err != nil { // the owner can still ask, and the robot needs its node
+		if err := api.Share(path, s.c.APIGroup); err != nil { // the owner still has access, and the node must run
 			s.log.Error("only the owner may use the local API", "err", err)
 		}
 	}
 	return l, err
 }
 
-// Close is no error if there is no socket.
+// Close closes the listeners that exist.
 func (s *socket) Close() error {
 	var errs []error
 	for _, l := range []net.Listener{s.Listener, s.spare} {
@@ -63,7 +63,7 @@ func (s *socket) Close() error {
 	return errors.Join(errs...)
 }
 
-// serve answers until ctx ends, once there is a socket.
+// serve serves the API until ctx is cancelled. It retries creating a missing socket.
 func (s *socket) serve(ctx context.Context, a *api.Server) error {
 	g, ctx := errgroup.WithContext(ctx)
 	if s.spare != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// On a disk that is read-only the node runs, and starling's commands find it where they always look.
+// On a read-only disk the node runs, and clients reach it with the configured socket path.
 func TestANodeOnAReadOnlyDiskAnswers(t *testing.T) {
 	dir := t.TempDir()
 	c, key := operator(t, dir)

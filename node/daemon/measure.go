@@ -11,11 +11,11 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// measure has the machine measure itself, and read the sources of its configuration. Their commands are started
-// as probes are, and so outside the node's sandbox.
+// measure configures the machine's built-in metrics and its configured sources. Their commands are
+// started like probes, outside the node's sandbox.
 func measure(c *config.Config, log *slog.Logger) node.Measure {
 	m := c.Measure.Manifest()
-	if m.Every == 0 && c.Profile == "local" { // for tries, whose watch times are seconds
+	if m.Every == 0 && c.Profile == "local" { // local experiments have soak times of seconds
 		m.Every = time.Second
 	}
 	var by install.Launcher

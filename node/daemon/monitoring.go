@@ -16,10 +16,10 @@ import (
 	"github.com/starling-swarm/starling/node/internal/exposition"
 )
 
-// telling is what tells people of a node without their asking. Nothing that goes wrong with it ends the node.
+// monitoring runs a node's alerts and its Prometheus endpoint. Their failures never stop the node.
 type monitoring struct {
 	alerts *alerting.Service
-	page   *exposition.Server // nil unless it is switched on
+	page   *exposition.Server // nil unless enabled
 }
 
 func newMonitoring(c *config.Config, operator bool, log *slog.Logger) *monitoring {
@@ -40,7 +40,7 @@ func (t *monitoring) amend(s *node.Status) {
 	}
 }
 
-// run returns nil when ctx has ended.
+// run runs until ctx is cancelled, and then returns nil.
 func (t *monitoring) run(ctx context.Context, n *node.Node) error {
 	var g errgroup.Group
 	g.Go(func() error { return t.alerts.Run(ctx, n) })
@@ -50,7 +50,7 @@ func (t *monitoring) run(ctx context.Context, n *node.Node) error {
 	return g.Wait()
 }
 
-// unheard are the oversights by which nobody would hear of an alert.
+// alertWarnings describes settings that would prevent the delivery of alerts.
 func alertWarnings(c *config.Config) (all []string) {
 	if argv := c.Alerts.Command; len(argv) > 0 {
 		if _, err := exec.LookPath(argv[0]); err != nil {

@@ -14,17 +14,19 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// statusEvery is the least time between two status lines to systemd.
+// statusInterval is the minimum time between status lines sent to systemd.
 const statusInterval = time.Second
 
-// notifier tells systemd how the service does (sd_notify(3)). Outside systemd it
-// does nothing.
+// A notifier sends the service's state to systemd (sd_notify(3)). Outside systemd it does nothing.
+//
+// It does not use go-systemd's daemon package, which reads only the process environment. Callers of
+// this package pass the environment explicitly.
 type notifier struct {
 	conn     net.Conn      // nil outside systemd
-	watchdog time.Duration // how often systemd wants a sign of life; zero is never
+	watchdog time.Duration // the watchdog timeout; zero if disabled
 }
 
-// underSystemd reports whether systemd waits for word of this process.
+// underSystemd reports whether systemd expects notifications from this process.
 func underSystemd(env []string) bool {
 	return slices.ContainsFunc(env, func(kv string) bool { return strings.HasPrefix(kv, "NOTIFY_SOCKET=") })
 }
@@ -41,7 +43,7 @@ func newNotifier(env []string) (*notifier, error) {
 	if path == "" {
 		return &notifier{}, nil
 	}
-	conn, err := net.Dial("unixgram", path) // a leading @ is an abstract address here too
+	conn, err := net.Dial("unixgram", path) // package net also treats a leading @ as an abstract address
 	if err != nil {
 		return nil, fmt.Errorf("reach systemd at NOTIFY_SOCKET: %w", err)
 	}
@@ -54,8 +56,8 @@ func newNotifier(env []string) (*notifier, error) {
 	return n, nil
 }
 
-// run says that the service is ready, then its status as it changes, and a sign of
-// life for as long as the node's goroutines answer.
+// run reports readiness and then each status change. It feeds the watchdog as long as the node's
+// goroutines respond.
 func (s *notifier) run(ctx context.Context, n *node.Node, log *slog.Logger) error {
 	if s.conn == nil {
 		return nil
@@ -89,7 +91,8 @@ func (s *notifier) run(ctx context.Context, n *node.Node, log *slog.Logger) erro
 	}
 }
 
-// dog ticks when a sign of life is due; never, if systemd wants none.
+// watchdogTicks returns a channel that ticks when the watchdog must be fed. It is nil if the
+// watchdog is disabled.
 func (s *notifier) watchdogTicks() (due <-chan time.Time, stop func()) {
 	if s.watchdog == 0 {
 		return nil, func() {}
@@ -98,8 +101,8 @@ func (s *notifier) watchdogTicks() (due <-chan time.Time, stop func()) {
 	return t.C, t.Stop
 }
 
-// statusLine is what a person reads at "systemctl status": the swarm, what this robot runs,
-// and the first thing that somebody should do something about.
+// statusLine returns the line that "systemctl status" shows: the swarm's summary, this robot's
+// components and the first warning.
 func statusLine(s *node.Status) string {
 	parts := []string{s.Summary}
 	for i := range s.Here {
@@ -124,7 +127,7 @@ func componentStatus(c *node.ComponentView) string {
 	return fmt.Sprintf("%s runs %s, phase %s", c.Name, c.Running, c.Phase)
 }
 
-// alive gives the sign of life if the node answers within a watchdog's half.
+// alive feeds the watchdog if the node responds within half of the watchdog timeout.
 func (s *notifier) alive(ctx context.Context, n *node.Node, log *slog.Logger) {
 	ctx, cancel := context.WithTimeout(ctx, s.watchdog/2)
 	defer cancel()

@@ -11,12 +11,12 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-// missingProbes are notes on commands of probes that come with a release, and did not come with the
-// one that is installed.
+// missingProbes returns a warning for each probe command that the installed release should contain
+// but does not.
 func missingProbes(c *config.Config) (notes []string) {
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
 		slot := placeOf(name, c.Components[name].Dir).current
-		if c.Base || c.Components[name].Driver == "exec" || !exists(slot) { // a script keeps its own slots
+		if c.Base || c.Components[name].Driver == "exec" || !exists(slot) { // a driver script has no link "current"
 			continue
 		}
 		for _, p := range c.Components[name].Probes {

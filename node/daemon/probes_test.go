@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-// A probe that comes with the release can only be missed once one is installed.
+// A missing probe command can be detected only once a release is installed.
 func TestProbesThatTheReleaseLacksAreNamed(t *testing.T) {
 	dir := t.TempDir()
 	invite(t, dir, "orchard-3")
@@ -39,7 +39,7 @@ func TestProbesThatTheReleaseLacksAreNamed(t *testing.T) {
 	require.ErrorContains(t, err, `log.level "loud"`)
 }
 
-// Who never asks whether the file is good finds it in the log.
+// Users who never run --check find the warning in the log.
 func TestANodeWarnsOfAProbeThatCanNeverSucceed(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "robot.yaml")
 	for probe, warns := range map[string]bool{"localhost:8080/ok": true, "http://localhost:8080/ok": false} {

@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// A node that fetches over a radio is busy for a tenth of a millisecond, several hundred times a
-// second. With several processors Go wakes others to look for work each time, and that costs more
-// than the work. So a process that is busy, and no busier than one processor can bear, uses one.
+// While downloading over a radio, a node is busy for about 0.1 ms several hundred times per second.
+// With several processors, the Go scheduler wakes idle ones each time, which costs more than the
+// work itself. The process therefore uses one processor while that is enough for its load.
 const (
-	// processorsEvery is how often it is looked at.
+	// processorsInterval is how often the load is measured.
 	processorsInterval = time.Second
-	// leastBusy, enoughForOne and tooMuchForOne are shares of one processor's time. A process that
-	// does next to nothing has all of them: what comes next may be large.
+	// leastBusy, enoughForOne and tooMuchForOne are fractions of one processor's time. A nearly
+	// idle process keeps all processors, because its next task may be large.
 	leastBusy     = 0.02
 	enoughForOne  = 0.5
 	tooMuchForOne = 0.75
 )
 
-// spareProcessors adapts how many processors this process uses, until ctx ends. A person who has
-// set GOMAXPROCS knows better.
+// adaptGOMAXPROCS adjusts GOMAXPROCS to the load until ctx is cancelled. It does nothing if the
+// user has set GOMAXPROCS.
 func adaptGOMAXPROCS(ctx context.Context, env []string) {
 	if slices.ContainsFunc(env, func(kv string) bool { return strings.HasPrefix(kv, "GOMAXPROCS=") }) || runtime.GOMAXPROCS(0) == 1 {
 		return
@@ -52,7 +52,8 @@ func adaptGOMAXPROCS(ctx context.Context, env []string) {
 	}
 }
 
-// oneIsEnough decides by the processor time that was used each second, and by whether there was one.
+// oneIsEnough reports whether to use one processor. used is the CPU time per second, and one is the
+// previous decision.
 func oneIsEnough(one bool, used float64) bool {
 	switch {
 	case used < leastBusy:
@@ -63,7 +64,7 @@ func oneIsEnough(one bool, used float64) bool {
 	return used < enoughForOne
 }
 
-// processorTime is what this process has used, without its children.
+// processorTime returns the CPU time of this process, without its children.
 func processorTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {

@@ -27,7 +27,7 @@ func TestProcessorTimeIsMeasured(t *testing.T) {
 	}
 }
 
-// Who has set GOMAXPROCS is not overruled.
+// An explicit GOMAXPROCS is respected.
 func TestProcessorsThatSomebodyHasSet(t *testing.T) {
 	before := runtime.GOMAXPROCS(0)
 	adaptGOMAXPROCS(context.Background(), []string{"GOMAXPROCS=3"})

@@ -7,7 +7,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/logs"
 )
 
-// ringLines takes what a journal handler writes, a line at a time, and has a word for its priority.
+// ringLines writes the lines of a journal handler to a ring buffer. It replaces their priority
+// prefix by a word.
 type ringLines struct{ ring *logs.Ring }
 
 func (w ringLines) Write(p []byte) (int, error) {
@@ -22,7 +23,7 @@ func (w ringLines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// withRing has the last lines kept in memory too, for starling logs.
+// withRing returns a handler that also keeps the latest lines in memory, for "starling logs".
 func withRing(to slog.Handler, level slog.Level) (slog.Handler, *logs.Ring) {
 	ring := logs.NewRing()
 	return slog.NewMultiHandler(to, newJournal(ringLines{ring}, level)), ring

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 )
 
-// oversights are what a configuration may have, and will not do what its author means.
+// configWarnings describes settings that are valid but will not do what their author intends.
 func configWarnings(c *config.Config) (all []string) {
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
 		comp := c.Components[name]

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Each step that a driver or a gate has taken stands after a loss of power right behind it.
+// Each completed step of a driver or a gate survives an immediate power cut.
 func TestWhatIsDoneSurvivesALossOfPower(t *testing.T) {
 	dir, cut := durabletest.Battery(t)
 	found := func() (*DirSlot, Found) {

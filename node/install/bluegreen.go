@@ -7,17 +7,18 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A container whose release says "beside" starts while the one before still runs, and that ends with the commit.
-// The way back ends only the newer one. Every other start and stop ends both, so a cut costs the overlap and
-// nothing else.
+// Blue-green switching: if a container release sets "beside", it starts while the previous
+// container is still running. The commit stops the previous container, and a rollback stops only
+// the new one. Every other start or stop ends both, so an interruption loses only the overlap.
 
-// overlaps reports whether l may start beside what runs. Data cannot be copied while it is written.
+// canOverlap reports whether l may start while the current payload keeps running. RestoreData rules
+// this out, because data cannot be copied while it is being written.
 func (d *DirSlot) canOverlap(l *launch) bool {
 	p := d.payload()
 	return l.settings.Beside && l.image != nil && !d.cfg.RestoreData && p != nil && p.container != "" && p.Slot != l.Slot && p.Alive()
 }
 
-// startBeside makes l the payload, and lets the one before run on unwatched.
+// startBlueGreen starts l as the payload. The previous container keeps running unmonitored.
 func (d *DirSlot) startBlueGreen(ctx context.Context, l *launch) error {
 	if err := d.containers.Stop(ctx, l.Slot); err != nil {
 		return err
@@ -32,7 +33,7 @@ func (d *DirSlot) startBlueGreen(ctx context.Context, l *launch) error {
 	return d.start(ctx, l)
 }
 
-// returnTo makes a container the payload again that has run on.
+// rollBackTo makes a container that has kept running the payload again.
 func (d *DirSlot) rollBackTo(ctx context.Context, before *process) error {
 	if p := d.payload(); p != nil {
 		p.drop()
@@ -48,7 +49,7 @@ func (d *DirSlot) rollBackTo(ctx context.Context, before *process) error {
 	return nil
 }
 
-// endBeside ends what runs beside the slot that is committed.
+// stopPrevious stops the container that runs alongside the committed slot s.
 func (d *DirSlot) stopPrevious(ctx context.Context, s update.Slot) error {
 	if at, ok := d.read(linkCurrent); !ok || at != s || container.ImageIn(d.SlotDir(s)) == nil {
 		return nil

@@ -13,19 +13,19 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// maxCommittedFile bounds what is written down of a committed slot, in bytes.
+// maxCommittedFile is the size limit of a committedFile, in bytes.
 const maxCommittedFile = 16 << 10
 
-// committedFile is the JSON form of what a slot runs. A slot is no use without it
-// when all records are lost: nobody else on the robot knows the command.
+// committedFile records the version and command of a committed slot. If all update records are
+// lost, it is the only place on the robot that has the command.
 type committedFile struct {
 	Version string   `json:"version"`
 	Run     []string `json:"run"`
 }
 
-// Commit writes down what the slot runs, then marks it.
+// Commit records the slot's command and then marks the slot as committed.
 func (d *DirSlot) Commit(ctx context.Context, p Payload) error {
-	if len(p.Run) > 0 || !p.Release.IsZero() { // else the record was lost already
+	if len(p.Run) > 0 || !p.Release.IsZero() { // otherwise the update record is lost; keep the existing file
 		data, err := json.Marshal(committedFile{p.Release.Version, p.Run})
 		if err == nil {
 			err = durable.WriteVital(d.committedPath(p.Slot), append(data, '\n'), 0o600)
@@ -34,7 +34,7 @@ func (d *DirSlot) Commit(ctx context.Context, p Payload) error {
 			return fmt.Errorf("commit slot %s: %w", p.Slot, err)
 		}
 	}
-	if err := d.stopPrevious(ctx, p.Slot); err != nil { // before the mark: until that stands, Commit is called again
+	if err := d.stopPrevious(ctx, p.Slot); err != nil { // must precede the mark, because Commit is retried only until the mark is set
 		return err
 	}
 	if err := d.slots.Commit(ctx, p); err != nil {
@@ -47,8 +47,8 @@ func (d *DirSlot) Commit(ctx context.Context, p Payload) error {
 	return nil
 }
 
-// known fills in what a lost record no longer says of p. A file that makes no sense
-// says nothing.
+// withCommitted completes p from the slot's committedFile if the update record is lost. A corrupt
+// file is ignored.
 func (d *DirSlot) withCommitted(p Payload) Payload {
 	if len(p.Run) > 0 || !p.Release.IsZero() {
 		return p
@@ -62,7 +62,7 @@ func (d *DirSlot) withCommitted(p Payload) Payload {
 	return p
 }
 
-// committedPath is the file that says what a slot ran when it was committed.
+// committedPath returns the path of a slot's committedFile.
 func (d *DirSlot) committedPath(s update.Slot) string {
 	return filepath.Join(d.dir, "committed-"+s.String()+".json")
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A robot that has lost its records starts the committed slot without being told
-// how, and one whose note of it is damaged says that it cannot.
+// A robot that has lost its update records can still start the committed slot. If the committedFile
+// is damaged too, it reports an error.
 func TestACommittedSlotRunsWithoutARecord(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()

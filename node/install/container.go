@@ -10,8 +10,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A payload may be a container: then podman or docker runs it, from an image that lies in the slot as
-// any other does. Its first process stands in the pid file, and its end is waited for like a program's.
+// A payload may be a container, which podman or Docker runs from the image in the slot. The pid
+// file then names the container's init process, which is monitored like a program.
 
 // Capabilities returns the capabilities of A/B slots, plus those of the installed container engines.
 func (d *DirSlot) Capabilities() Capabilities {
@@ -71,7 +71,8 @@ func (d *DirSlot) runningContainer(ctx context.Context, s update.Slot) *process 
 	return nil
 }
 
-// findContainer adopts a container that no pid file names, rather that of the current slot.
+// findContainer adopts a running container that the pid file does not name. It prefers the current
+// slot.
 func (d *DirSlot) findContainer(ctx context.Context, current update.Slot) *process {
 	for _, s := range []update.Slot{current, current.Other()} {
 		if p := d.runningContainer(ctx, s); p != nil {

@@ -22,7 +22,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// needEngine has podman keep all that it has in a folder of the test.
+// needEngine skips the test unless podman is usable, and keeps podman's state in a temporary
+// directory.
 func needEngine(t *testing.T) {
 	t.Helper()
 	if os.Getenv("STARLING_CONTAINERS") == "" {
@@ -36,7 +37,7 @@ func needEngine(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root: containers of others hide their processes")
 	}
-	dir, err := os.MkdirTemp("", "podman") // it takes no long path
+	dir, err := os.MkdirTemp("", "podman") // podman rejects long paths
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
 	write := func(variable, name, text string) {
@@ -44,7 +45,7 @@ func needEngine(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 		t.Setenv(variable, path)
 	}
-	// Limits and cgroups as they are where nobody may raise them, as in a container.
+	// These limits and cgroup settings also work inside a container, where they cannot be raised.
 	engine := "[engine]\ncgroup_manager = \"cgroupfs\"\nevents_logger = \"file\"\n"
 	if _, err := exec.LookPath("runc"); err == nil {
 		engine += "runtime = \"runc\"\n"
@@ -58,7 +59,8 @@ func needEngine(t *testing.T) {
 	})
 }
 
-// writeContainer puts a container image into a slot, as a build makes it, that runs a script.
+// writeContainer writes a container image that runs script into a slot, in the layout of a real
+// build.
 func (r robot) writeContainer(slot update.Slot, script string) Payload {
 	dir := filepath.Join(r.root, "app", slot.String())
 	require.NoError(r.t, os.RemoveAll(dir))
@@ -109,14 +111,14 @@ func (r robot) writeCompose(slot update.Slot, script string) Payload {
 	return p
 }
 
-// needDocker has docker's command line talk to a podman of the test's own.
+// needDocker connects Docker's command line to a podman service that the test starts.
 func needDocker(t *testing.T) {
 	t.Helper()
 	needEngine(t)
 	if _, err := exec.LookPath("docker"); err != nil {
 		t.Skip("needs docker's command line")
 	}
-	dir, err := os.MkdirTemp("", "engine") // a socket's path is short
+	dir, err := os.MkdirTemp("", "engine") // a socket's path must be short
 	require.NoError(t, err)
 	socket := "unix://" + dir + "/socket"
 	t.Setenv("DOCKER_HOST", socket)
@@ -130,7 +132,7 @@ func needDocker(t *testing.T) {
 	require.Eventually(t, func() bool { return exec.Command("docker", "ps").Run() == nil }, testTimeout, 100*time.Millisecond)
 }
 
-// toolsLayer is the layer of a container with a shell and little else.
+// toolsLayer returns an image layer with a shell and a few tools.
 func toolsLayer(t *testing.T) []byte {
 	busybox, err := exec.LookPath("busybox")
 	require.NoError(t, err)
@@ -151,7 +153,7 @@ func toolsLayer(t *testing.T) []byte {
 	return b.Bytes()
 }
 
-// A container lives as a program does: it is started, adopted, told of when it ends, and stopped.
+// Like a program, a container is started, adopted, reported when it exits, and stopped.
 func TestContainer(t *testing.T) {
 	needEngine(t)
 	r := robot{t: t, root: t.TempDir(), contained: true}
@@ -195,7 +197,7 @@ func TestContainer(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(log), "no such camera\n", "its output would go with the container")
 
-	// What lies in no slot any more is taken from the engine.
+	// Images that no slot holds are removed from the engine.
 	require.NoError(t, d.Commit(bounded(t), r.write(update.B, "exec sleep 60")))
 	tags, err := exec.Command("podman", "images", "--format", "{{.Repository}}:{{.Tag}}").Output()
 	require.NoError(t, err)
@@ -206,7 +208,7 @@ func TestContainer(t *testing.T) {
 	require.Empty(t, string(names))
 }
 
-// What an image says of its own health is asked.
+// An image's HEALTHCHECK runs as a probe.
 func TestAHealthcheckIsAProbe(t *testing.T) {
 	needEngine(t)
 	r := robot{t: t, root: t.TempDir(), contained: true}
@@ -229,7 +231,7 @@ func TestAHealthcheckIsAProbe(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-// A container takes the place of a program, and the other way round.
+// A container can replace a program, and the reverse.
 func TestAContainerFollowsAProgram(t *testing.T) {
 	needEngine(t)
 	r := robot{t: t, root: t.TempDir()}
@@ -246,7 +248,7 @@ func TestAContainerFollowsAProgram(t *testing.T) {
 	require.False(t, running(container))
 }
 
-// Two run at once only where the release says so, and only while it is on trial.
+// Two containers run at once only if the release requests it, and only during its trial.
 func TestAContainerBesideTheOneBefore(t *testing.T) {
 	needEngine(t)
 	r := robot{t: t, root: t.TempDir(), contained: true}
@@ -273,7 +275,7 @@ func TestAContainerBesideTheOneBefore(t *testing.T) {
 	}
 }
 
-// docker's daemon may start after ours, or never.
+// Docker's daemon may start after starlingd, or never.
 func TestAnEngineThatDoesNotAnswer(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	r.engine = writeExecutable(t, filepath.Join(r.root, "docker"), `echo "docker: Cannot connect to the Docker daemon" >&2; echo "See 'docker ps --help'." >&2; exit 1`)

@@ -23,21 +23,21 @@ import (
 type kind struct {
 	robot
 	make  func(robot) (Driver, error)
-	still bool // nothing runs
+	still bool // the driver runs nothing
 }
 
-// A rig is a robot of a kind, and the payloads that have come up on it.
+// A rig is a robot of one kind, with the PIDs of the payloads that have started on it.
 type rig struct {
 	kind
 	last Driver
 	pids []int
 }
 
-// wheels is a payload that tells if another one runs as it starts.
+// wheels is a payload that records whether another payload is running when it starts.
 const wheels = `cd "$STARLING_CACHE"; for p in [0-9]*; do grep -qs '^State:.[RSD]' "/proc/$p/status" && echo "$p" >two; done; : >$$; cd /; ` +
 	`echo "$RATE" >"$STARLING_DATA/rate"; ` + ready
 
-// rig is a robot that runs its first release, from slot a.
+// rig returns a robot that runs its first release from slot a.
 func (k kind) rig(t *testing.T) *rig {
 	k.t, k.root = t, t.TempDir()
 	r := &rig{kind: k}
@@ -63,7 +63,7 @@ func (r *rig) read(name string) string {
 	return string(data)
 }
 
-// open is the driver of a new daemon.
+// open creates a new driver, as a restarted daemon does.
 func (r *rig) open() Driver {
 	var err error
 	r.last, err = r.make(r.robot)
@@ -83,7 +83,7 @@ func (r *rig) started() {
 	}
 }
 
-// kill ends the payload as a loss of power does, and waits until whoever runs it knows.
+// kill ends the payload as a power cut does, and waits until the driver notices.
 func (r *rig) kill() {
 	if r.still {
 		return
@@ -92,9 +92,9 @@ func (r *rig) kill() {
 	require.Eventually(r.t, func() bool { _, f := r.find(); return !f.Running }, testTimeout, 50*time.Millisecond)
 }
 
-// keepsContract is what node/update relies on. An update is played whole, and then cut before each of its steps:
-// by the daemon's death, and by the payload's too. With -short only the first cuts a good update, and only the
-// second a bad one.
+// keepsContract checks the behaviour that node/update relies on. It runs a complete update, and
+// then interrupts one before each step. An interruption kills either the daemon alone or the
+// payload too. With -short, good updates get only the first kind and bad updates only the second.
 func (k kind) keepsContract(t *testing.T) {
 	run := func(name string, f func(*testing.T)) {
 		t.Run(name, func(t *testing.T) {
@@ -123,7 +123,8 @@ func (k kind) keepsContract(t *testing.T) {
 	}
 }
 
-// lives has a driver declare what it can, heed a release's settings, adopt its payload, and tell of its end.
+// lives checks that a driver declares its capabilities, applies a release's settings, adopts its
+// payload and reports its exit.
 func (k kind) lives(t *testing.T) {
 	r := k.rig(t)
 	d, f := r.find()
@@ -155,8 +156,8 @@ func (k kind) lives(t *testing.T) {
 	require.False(t, slices.ContainsFunc(d.(Watching).Watches(), func(w Watch) bool { return w.Name == "fix" }))
 }
 
-// survives plays a good or a bad update through a cut. The payload lives on, or the next daemon starts the right
-// one; what it keeps is that of the release that runs in the end.
+// survives runs a good or a bad update through an interruption. The payload must keep running, or
+// the next daemon must start the right one. The data must match the release that runs in the end.
 func (l *life) survives(healthy bool) {
 	t, old := l.t, manifest.Sum([]byte("v1"))
 	l.file = recordfile.New(filepath.Join(l.root, "app.record"), "app")

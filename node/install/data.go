@@ -11,31 +11,31 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/command"
 )
 
-// DataConfig says where a component lies that holds no program, and who uses it.
+// DataConfig configures a Data driver.
 type DataConfig struct {
-	// Root holds a folder for each component.
+	// Root contains one directory per component.
 	Root      string
 	Component string
-	// Reload is a command that is run when another release is there: it tells those who use the
-	// data. Exit code 0 is done, 21 later, 22 unsafe now; anything else and the release goes back.
+	// Reload is a command that notifies the users of the data after a switch. Exit code 0 means
+	// success, 21 retry later and 22 unsafe now. Any other code rolls the release back.
 	Reload []string
-	// Launcher starts that command.
+	// Launcher starts the Reload command.
 	Launcher Launcher
-	// Env are the robot's variables, which count more than the release's.
+	// Env holds the robot's variables, which override the release's.
 	Env map[string]string
-	// Logger hears what the driver does; nil discards.
+	// Logger receives the driver's log; nil discards it.
 	Logger *slog.Logger
 }
 
-// Data keeps two directories and a link, and runs nothing: models, maps, sounds. Others read it
-// at the link current, and are told when it points elsewhere.
+// Data is the driver for components without a program, such as models, maps or sounds. It keeps two
+// slots. Other programs read the files through the link "current" and are notified when it changes.
 type Data struct {
 	slots
 	cfg DataConfig
 	log *slog.Logger
 }
 
-// NewData checks cfg and makes the component's folders.
+// NewData validates cfg and creates the component's directories.
 func NewData(cfg DataConfig) (*Data, error) {
 	s, err := newSlots(cfg.Root, cfg.Component)
 	if err != nil {
@@ -45,15 +45,15 @@ func NewData(cfg DataConfig) (*Data, error) {
 	return &Data{s, cfg, cfg.Logger.With("component", cfg.Component)}, nil
 }
 
-// Find reads the links. What is current is in use.
+// Find reads the links. It reports the current slot as running.
 func (d *Data) Find(context.Context) (Found, error) {
 	f := d.links(d.log)
 	f.Running, f.Slot = f.Linked, f.Link
 	return f, nil
 }
 
-// Activate moves the link, and tells those who use the data. If they refuse, the link points to
-// where it was, and they are told that too.
+// Activate moves the link and runs the reload command. If that fails, it restores the link and runs
+// the command again.
 func (d *Data) Activate(ctx context.Context, p Payload, back bool) error {
 	before, linked := d.read(linkCurrent)
 	if err := d.Switch(p.Slot); err != nil {
@@ -69,7 +69,7 @@ func (d *Data) Activate(ctx context.Context, p Payload, back bool) error {
 	return err
 }
 
-// Start tells those who use the data, which lies where it is.
+// Start runs the reload command without moving the link.
 func (d *Data) Start(ctx context.Context, p Payload) error { return d.reload(ctx, p) }
 
 func (d *Data) reload(ctx context.Context, p Payload) error {
@@ -84,20 +84,20 @@ func (d *Data) reload(ctx context.Context, p Payload) error {
 		Name: "reload " + filepath.Base(d.cfg.Reload[0]), Argv: d.cfg.Reload, Dir: d.dir, Launcher: d.cfg.Launcher,
 		Env: variables(s, []string{
 			"STARLING_SLOT=" + d.SlotDir(p.Slot), "STARLING_COMPONENT=" + d.component, "STARLING_VERSION=" + p.Release.Version,
-			"STARLING_VERB=reload", // else it would be taken for a payload
+			"STARLING_VERB=reload", // so that the process is not mistaken for a payload
 		}),
 	}
 	_, err = c.Run(ctx)
 	return err
 }
 
-// Stop has nothing to do: nothing runs.
+// Stop does nothing, because nothing runs.
 func (d *Data) Stop(context.Context) error { return nil }
 
-// Exited never tells anything.
+// Exited returns a nil channel, because nothing runs.
 func (d *Data) Exited() <-chan Exit { return nil }
 
-// Run waits until ctx ends.
+// Run blocks until ctx is cancelled.
 func (d *Data) Run(ctx context.Context) error {
 	<-ctx.Done()
 	return nil

@@ -20,30 +20,30 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// What a payload keeps in $STARLING_DATA is copied before a newer release may change it, while no
-// payload runs. These lie beside the folder:
+// With RestoreData, $STARLING_DATA is backed up before a newer release can modify it, while no
+// payload runs. The copies are stored next to the directory:
 //
-//	data.of-a     as the release in slot a left it
-//	data.new      a copy that is being made
+//	data.of-a     the data as the release in slot a left it
+//	data.new      a copy in progress
 //
-// While a slot's payload runs, nothing is aside for that slot. So whatever starts a payload gives it
-// first what its slot has aside: after a failure, when an older release is wanted again, and after a
-// cut anywhere in between. What the other release had made of the data is kept aside in turn.
+// A running slot never has a backup. Every start therefore first restores the slot's backup, if
+// there is one. This covers rollbacks, deliberate downgrades and a power cut at any step. The data
+// of the other release becomes that slot's backup in turn.
 const (
 	dataOf  = ".of-"
 	dataNew = ".new"
 
-	// shareBlocks has cp fail unless the disk lets two files share their blocks.
+	// reflinkOption makes cp fail unless the file system can share blocks between files.
 	reflinkOption = "--reflink=always"
 )
 
-// copyData keeps the payload's data as the release in the slot has left it.
+// copyData makes a backup of the data for the given slot.
 func (d *DirSlot) copyData(ctx context.Context, of update.Slot) error {
 	data, tmp := d.cfg.Data, d.cfg.Data+dataNew
 	if err := os.RemoveAll(tmp); err != nil {
 		return err
 	}
-	// Blocks that both share cost neither time nor room.
+	// Try a reflink copy first, which takes neither time nor disk space.
 	err := d.copyTree(ctx, data, tmp, reflinkOption)
 	if err != nil {
 		err = errors.Join(os.RemoveAll(tmp), d.copyTree(ctx, data, tmp))
@@ -69,13 +69,13 @@ func (d *DirSlot) dropCopies() error {
 
 func (d *DirSlot) dataOf(s update.Slot) string { return d.cfg.Data + dataOf + s.String() }
 
-// takeData gives the payload in a slot what it had left, if that is aside. Nothing runs meanwhile. It
-// may be cut off and called again, for this slot or the other.
+// restoreData restores a slot's backup, if there is one. No payload may be running. After an
+// interruption it can be called again for either slot.
 func (d *DirSlot) restoreData(s update.Slot) error {
 	if fsutil.Missing(d.dataOf(s)) {
 		return nil
 	}
-	if !fsutil.Missing(d.cfg.Data) { // else it was cut off here
+	if !fsutil.Missing(d.cfg.Data) { // otherwise an earlier call was interrupted after this step
 		other := d.dataOf(s.Other())
 		if err := os.RemoveAll(other); err != nil {
 			return err
@@ -91,7 +91,7 @@ func (d *DirSlot) restoreData(s update.Slot) error {
 	return durable.SyncDir(filepath.Dir(d.cfg.Data))
 }
 
-// copyTree has cp do it: it knows about owners, links, holes and extended attributes.
+// copyTree copies with cp, which preserves owners, links, holes and extended attributes.
 func (d *DirSlot) copyTree(ctx context.Context, from, to string, options ...string) error {
 	out := &command.Tail{Max: MaxStderr}
 	if err := command.Run(ctx, d.cfg.Launcher, command.Job{Argv: append(append([]string{"cp", "-a"}, options...), from, to), Quiet: true, Stdout: out, Stderr: out}); err != nil {
@@ -100,7 +100,8 @@ func (d *DirSlot) copyTree(ctx context.Context, from, to string, options ...stri
 	return nil
 }
 
-// roomToCopy reports whether the disk has room for another copy of the folder, and half as much again.
+// checkCopySpace returns an error unless the disk has 1.5 times the size of dir free, or supports
+// reflinks.
 func (d *DirSlot) checkCopySpace(ctx context.Context, dir string) error {
 	var size int64
 	largest, most := "", int64(-1)
@@ -130,13 +131,13 @@ func (d *DirSlot) checkCopySpace(ctx context.Context, dir string) error {
 		return nil
 	}
 	probe := dir + dataNew
-	if d.copyTree(ctx, largest, probe, reflinkOption) == nil { // copies take no room here
+	if d.copyTree(ctx, largest, probe, reflinkOption) == nil { // reflink copies need no space
 		return os.Remove(probe)
 	}
 	return errors.Join(fmt.Errorf("it has %d MiB, and %d are free", size>>20, free>>20), os.RemoveAll(probe))
 }
 
-// syncDisk has all that was written near path on the disk, on Linux.
+// syncDisk flushes the file system that contains path. It has an effect only on Linux.
 func syncDisk(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -149,14 +150,15 @@ func syncDisk(path string) error {
 	return nil
 }
 
-// copies reports whether a switch is preceded by a copy of the data: one to a newer release, or to an
-// older one that has left none.
+// needsBackup reports whether the data must be backed up before switching to p. This applies to a
+// newer release, and to an older release that has no backup of its own.
 func (d *DirSlot) needsBackup(from update.Slot, p Payload, back bool) bool {
 	older := p.Release.Counter < d.installed(from).Counter && !fsutil.Missing(d.dataOf(p.Slot))
 	return d.cfg.RestoreData && !back && !older
 }
 
-// mayKeepData is asked while the payload still runs: it need not stop for a copy that has no room.
+// checkBackup checks the disk space for a backup. It runs before the payload is stopped, to avoid a
+// needless stop.
 func (d *DirSlot) checkBackup(ctx context.Context, p Payload, back bool) error {
 	if from, linked := d.read(linkCurrent); !linked || from == p.Slot || !d.needsBackup(from, p, back) {
 		return nil
@@ -167,14 +169,15 @@ func (d *DirSlot) checkBackup(ctx context.Context, p Payload, back bool) error {
 	return nil
 }
 
-// keepData is called between the stop of one payload and the start of another.
+// backUpData runs between stopping one payload and starting the next. If the backup fails, it
+// restarts the old payload.
 func (d *DirSlot) backUpData(ctx context.Context, p Payload, back bool) error {
 	from, linked := d.read(linkCurrent)
 	switch {
 	case !linked || from == p.Slot:
 		return nil
 	case !d.cfg.RestoreData:
-		return d.dropCopies() // of when it was on: they are not for what comes now
+		return d.dropCopies() // backups from when RestoreData was enabled are stale
 	case !d.needsBackup(from, p, back):
 		return nil
 	}
@@ -188,7 +191,8 @@ func (d *DirSlot) backUpData(ctx context.Context, p Payload, back bool) error {
 	return outcome.Refuse("the program's data was not copied: "+strings.ReplaceAll(err.Error(), "\n", "; "), ErrLater)
 }
 
-// An installedFile says which release lies in a slot: data that another one left there is not for it.
+// An installedFile identifies the release in a slot, so that it never gets the backup of another
+// release.
 type installedFile struct {
 	Manifest manifest.Digest `json:"manifest"`
 	Counter  uint64          `json:"counter"`
@@ -198,7 +202,7 @@ func (d *DirSlot) installedPath(s update.Slot) string {
 	return filepath.Join(d.dir, "installed-"+s.String()+".json")
 }
 
-// installed is zero if nobody has said it.
+// installed returns a slot's installedFile, or the zero value if it has none.
 func (d *DirSlot) installed(s update.Slot) (f installedFile) {
 	data, err := os.ReadFile(d.installedPath(s))
 	if err == nil {
@@ -211,8 +215,8 @@ func (d *DirSlot) installed(s update.Slot) (f installedFile) {
 	return f
 }
 
-// noteInstalled says which release is in a slot now. Without its file no data is put back into the
-// slot but after a failure.
+// recordInstalled records the release in a slot and deletes the backup of the slot's previous
+// release. Without the record, the slot's data is restored only in a rollback.
 func (d *DirSlot) recordInstalled(p Payload) error {
 	is := installedFile{p.Manifest, p.Release.Counter}
 	if d.installed(p.Slot) == is {

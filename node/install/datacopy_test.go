@@ -64,8 +64,8 @@ func TestDataIsRestored(t *testing.T) {
 
 }
 
-// An older release is wanted again, and the power goes at each step on the way there. Whichever release
-// is started then finds its own data, and the other still does afterwards.
+// A downgrade loses power at each step of restoring the data. Whichever release starts next finds
+// its own data, and so does the other one afterwards.
 func TestDataAfterACut(t *testing.T) {
 	for cut, steps := range []func(d *DirSlot) error{
 		func(*DirSlot) error { return nil },
@@ -92,7 +92,7 @@ func TestDataAfterACut(t *testing.T) {
 	}
 }
 
-// A release whose data cannot be copied does not get control, and the one before goes on.
+// If the data cannot be backed up, the new release does not start and the old one keeps running.
 func TestDataThatCannotBeCopied(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -116,7 +116,7 @@ func TestDataThatCannotBeCopied(t *testing.T) {
 	require.Equal(t, update.A, f.Slot)
 }
 
-// On a disk where files share blocks, data larger than what is free is copied.
+// With reflinks, data larger than the free space can be backed up.
 func TestDataThatShares(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -128,7 +128,7 @@ func TestDataThatShares(t *testing.T) {
 	require.NoError(t, os.Remove(large+".copy"))
 	var disk unix.Statfs_t
 	require.NoError(t, unix.Statfs(d.cfg.Data, &disk))
-	require.NoError(t, os.Truncate(large, 2*int64(disk.Bavail)*int64(disk.Bsize))) // a hole, and so no room of its own
+	require.NoError(t, os.Truncate(large, 2*int64(disk.Bavail)*int64(disk.Bsize))) // a sparse file, which takes no space
 	require.NoError(t, d.checkCopySpace(t.Context(), d.cfg.Data))
 	require.NoError(t, d.copyData(t.Context(), update.A))
 	info, err := os.Stat(filepath.Join(d.cfg.Data+dataOf+"a", "map"))

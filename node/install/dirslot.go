@@ -25,70 +25,73 @@ import (
 )
 
 const (
-	// DefaultGrace is how long a payload has to stop before it is killed.
+	// DefaultGrace is how long a payload may take to stop before it is killed.
 	DefaultGrace = 10 * time.Second
-	// DefaultLogBytes bounds a payload's log; as much again is kept of what was before.
+	// DefaultLogBytes is the size at which a payload's log is rotated. One rotated file of that
+	// size is kept.
 	DefaultLogBytes = 8 << 20
 )
 
-// DirSlotConfig says where a component lives and how its payload runs.
+// DirSlotConfig configures a DirSlot driver.
 type DirSlotConfig struct {
-	// Root holds a folder for each component.
+	// Root contains one directory per component.
 	Root      string
 	Component string
-	// Run is the command, relative to the slot; it overrides what the release says.
+	// Run is the command, relative to the slot. It overrides the release's command.
 	Run []string
-	// Data is $STARLING_DATA, for what the payload keeps over releases; Cache is
-	// $STARLING_CACHE, for what it can derive again. Empty is data and cache in the
-	// component's folder. Both are made.
+	// Data is $STARLING_DATA, for state that persists across releases. Cache is $STARLING_CACHE,
+	// for files that the payload can recreate. They default to "data" and "cache" in the
+	// component's directory, and are created if missing.
 	Data, Cache string
-	// RestoreData has Data copied before another release runs, and put back on the way back: an
-	// old release seldom reads what a new one has made of its database.
+	// RestoreData backs up Data before another release runs, and restores it in a rollback. An old
+	// release often cannot read a database that a newer release has migrated.
 	RestoreData bool
-	// Log is the file that the payload's output is appended to; empty is log in the
-	// component's folder. LogBytes bounds it where no settings do; zero means DefaultLogBytes.
+	// Log is the file that receives the payload's output. It defaults to "log" in the component's
+	// directory. LogBytes limits its size unless the settings do; zero means DefaultLogBytes.
 	Log      string
 	LogBytes int64
-	// Grace is from SIGTERM to SIGKILL; zero means DefaultGrace.
+	// Grace is the time from SIGTERM to SIGKILL; zero means DefaultGrace.
 	Grace time.Duration
-	// Engine runs releases that are containers: "podman", "docker", or the path of such a program. Empty
-	// is the first of them that is here. ContainerOptions are added to its command run.
+	// Engine runs container releases: "podman", "docker", or the path of such a program. Empty
+	// selects an installed one. ContainerOptions are added to its "run" command.
 	Engine           string
 	ContainerOptions []string
-	// Launcher starts the payload, and the engine's commands.
+	// Launcher starts the payload and the engine's commands.
 	Launcher Launcher
-	// Service are properties beside ours, where the payload is a service of systemd's: "Nice": "-5".
+	// Service holds extra properties for a payload that runs as a systemd service, such as "Nice":
+	// "-5".
 	Service map[string]string
-	// Settings are the robot's own, which narrow those of each release. Their probes are not asked.
+	// Settings are the robot's settings, which restrict those of each release. The driver does not
+	// run their probes.
 	Settings manifest.Settings
 	// Env is added to the payload's environment.
 	Env []string
-	// Logger hears what the supervisor does; nil discards.
+	// Logger receives the driver's log; nil discards it.
 	Logger *slog.Logger
 }
 
-// DirSlot keeps two directories and a link, and runs the payload as a process in a
-// session of its own. It writes down the process's id and start time, so that the
-// next DirSlot for the same folder adopts just that process and no other that got
-// its number. Under systemd, the unit of this program needs KillMode=process.
+// DirSlot is the driver that keeps two slots and runs the payload itself, in a separate session. It
+// records the PID and start time, so that the next DirSlot for the same directory adopts that
+// process and never one that has reused the PID. Under systemd, the unit of the calling program
+// needs KillMode=process.
 type DirSlot struct {
 	slots
 	cfg     DirSlotConfig
 	log     *slog.Logger
-	exited  chan Exit     // sent by watch, unbuffered: a payload that was stopped meanwhile is not told
-	turns   chan Turn     // likewise
-	toWatch chan *process // sent by Start and Find, read by Run; one deep, newest replaces older
+	exited  chan Exit     // unbuffered, so that watch can withdraw the exit of a payload that was stopped meanwhile
+	turns   chan Turn     // also unbuffered
+	toWatch chan *process // from Start and Find to Run; holds only the latest value
 
 	containers *container.Runtime
 	service    unit.Service // runs the payload if systemd is the launcher
 
-	logLimit atomic.Int64 // what the payload's settings say, in bytes; 0 is nothing
+	logLimit atomic.Int64 // the log limit from the payload's settings, in bytes; 0 if unset
 
 	mu      sync.Mutex
 	current *process // guarded by mu: the payload, or nil
 }
 
-// NewDirSlot checks cfg and makes the component's folders.
+// NewDirSlot validates cfg and creates the component's directories.
 func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	s, err := newSlots(cfg.Root, cfg.Component)
 	if err != nil {
@@ -117,23 +120,23 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	}
 	folders := []string{cfg.Cache, cfg.Data}
 	if fsutil.Missing(cfg.Data) && !(fsutil.Missing(d.dataOf(update.A)) && fsutil.Missing(d.dataOf(update.B))) {
-		folders = folders[:1] // Start gives it back
+		folders = folders[:1] // Start restores the data from a backup
 	}
 	for _, dir := range folders {
-		if err := os.MkdirAll(dir, 0o755); err != nil { // a full disk, or one that is read-only: what is installed may do without
+		if err := os.MkdirAll(dir, 0o755); err != nil { // on a full or read-only disk, the installed release may still run
 			cfg.Logger.Warn("no folder for the payload", "component", cfg.Component, "err", err)
 		}
 	}
 	return d, nil
 }
 
-// Folders are $STARLING_DATA and $STARLING_CACHE.
+// Folders returns $STARLING_DATA and $STARLING_CACHE.
 func (d *DirSlot) Folders() (data, cache string) { return d.cfg.Data, d.cfg.Cache }
 
-// Exited tells of payloads that ended by themselves.
+// Exited reports payloads that exit on their own.
 func (d *DirSlot) Exited() <-chan Exit { return d.exited }
 
-// Output is the file that the program's output goes to, or the command that shows it.
+// Output returns the path of the payload's log, or the command that shows its output.
 func (d *DirSlot) Output() string {
 	if p := d.payload(); p != nil && p.container != "" {
 		if engine, err := d.containers.EnginePath(); err == nil {
@@ -143,15 +146,16 @@ func (d *DirSlot) Output() string {
 	return d.cfg.Log
 }
 
-// payload is nil if there is none.
+// payload returns the current payload, or nil.
 func (d *DirSlot) payload() *process {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.current
 }
 
-// Find reads the links, and adopts the payload that runs: the one that the pid file names if it
-// still is that process, else the one whose environment says so. A second one is ended.
+// Find reads the links and adopts a running payload. It uses the pid file if that process is still
+// alive, and otherwise searches the environments of all processes. Any second payload is
+// terminated.
 func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	f := d.links(d.log)
 	p, err := d.readPid()
@@ -170,7 +174,7 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 		}
 		return f, nil
 	}
-	if s, err := settingsIn(d.SlotDir(p.Slot), d.cfg.Settings); err == nil { // else a probe says it
+	if s, err := settingsIn(d.SlotDir(p.Slot), d.cfg.Settings); err == nil { // otherwise a probe reports the error
 		d.logLimit.Store(s.Limits.LogBytes)
 	}
 	d.setCurrent(p)
@@ -188,8 +192,8 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	return f, nil
 }
 
-// search finds a payload that no pid file names, the one in the current slot if there are
-// several, and writes the file.
+// findByEnvironment finds a payload that the pid file does not name, and rewrites the file. It
+// prefers the current slot.
 func (d *DirSlot) findByEnvironment(f Found) *process {
 	var found *proc.Process
 	for _, x := range proc.Payloads(d.slotDirs()) {
@@ -213,7 +217,7 @@ func (d *DirSlot) findByEnvironment(f Found) *process {
 	return p
 }
 
-// took makes p the payload and hands it to Run.
+// setCurrent makes p the payload and passes it to Run.
 func (d *DirSlot) setCurrent(p *process) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -236,8 +240,8 @@ func sendLatest[T any](c chan T, v T) {
 	}
 }
 
-// Install looks whether this robot can heed the settings, loads containers, and prepares what Python needs.
-// An image lies in its slot as it is run.
+// Install checks that this robot can apply the release's settings, loads container images and
+// prepares Python's bytecode cache. The files in the slot need no further installation.
 func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 	if err := d.slots.Install(ctx, p); err != nil {
 		return err
@@ -250,17 +254,17 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
 	}
 	err = d.containers.Install(ctx, d.containerSpec(l), p.Rollback)
-	d.containers.PruneImages(ctx, p.Slot) // of what was in the slot: releases that fail in a row come to no commit
+	d.containers.PruneImages(ctx, p.Slot) // also here, because a series of failing releases never reaches Commit
 	if err != nil {
 		return err
 	}
-	if err := d.preparePython(ctx, p); err != nil { // Python compiles its modules at each start then
+	if err := d.preparePython(ctx, p); err != nil { // Python then compiles its modules at each start
 		d.log.Warn("bytecode of Python not prepared", "slot", p.Slot, "err", err)
 	}
 	return ctx.Err()
 }
 
-// Run watches each payload until it ends, and keeps its log within bounds.
+// Run monitors each payload until it exits, and rotates the log.
 func (d *DirSlot) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
@@ -277,10 +281,10 @@ func (d *DirSlot) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// watch tells of p's end, unless p is stopped first.
+// watch waits for p to exit and reports it, unless the driver has stopped p.
 func (d *DirSlot) watch(ctx context.Context, p *process) error {
 	if p.Wait(ctx) != nil {
-		return nil // ctx ended; the payload goes on
+		return nil // ctx was cancelled; the payload keeps running
 	}
 	p.snapshotSession()
 	if p.container != "" && p.isDropped() {
@@ -312,14 +316,14 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 	if e.Said, err = outcome.SummarizeLog(d.cfg.Log, p.logAt, d.SlotDir(p.Slot)); err != nil {
 		d.log.Warn("payload log not read", "err", err)
 	}
-	if container.ComposeFile(d.SlotDir(p.Slot)) != "" && e.Code == 0 { // so it ends whatever has become of them
+	if container.ComposeFile(d.SlotDir(p.Slot)) != "" && e.Code == 0 { // the tool exits with 0 even if services have failed
 		e.Reason, e.Why = "all services have ended", ""
 	}
 	e.Log = d.cfg.Log
 	return d.reportExit(ctx, p, e)
 }
 
-// tell hands on how p has ended, unless it was stopped.
+// reportExit sends e on the Exited channel, unless the driver has stopped p.
 func (d *DirSlot) reportExit(ctx context.Context, p *process, e Exit) error {
 	if p.isDropped() {
 		return nil
@@ -337,5 +341,5 @@ var _ Driver = (*DirSlot)(nil)
 var _ Driver = (*Script)(nil)
 var _ Driver = (*Unit)(nil)
 
-// pidPath is the file that names the payload's process.
+// pidPath returns the path of the payload's pid file.
 func (s *slots) pidPath() string { return filepath.Join(s.dir, "pid") }

@@ -21,7 +21,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// patience bounds every wait for something that must come.
+// testTimeout limits every wait for an expected event.
 const testTimeout = time.Minute
 
 func bounded(t *testing.T) context.Context {
@@ -30,14 +30,15 @@ func bounded(t *testing.T) context.Context {
 	return ctx
 }
 
-// robot is a folder with slots; payloads are shell scripts in them, or in containers.
+// robot is a directory with slots. Its payloads are shell scripts, which run directly or in
+// containers.
 type robot struct {
 	t         *testing.T
 	root      string
 	contained bool
 	composed  bool
 	engine    string
-	service   map[string]string // not nil: systemd starts everything
+	service   map[string]string // if not nil, systemd starts everything
 	own       manifest.Settings
 }
 
@@ -56,7 +57,7 @@ func (r robot) launcher() Launcher {
 	return SystemdLauncher("app", r.root)
 }
 
-// run lets a driver watch, as a daemon does, until the test or stop ends it.
+// run calls the driver's Run until stop is called or the test ends.
 func (r robot) run(d Driver) (stop func()) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	done := make(chan error, 1)
@@ -80,10 +81,10 @@ func (r robot) write(slot update.Slot, script string) Payload {
 	return Payload{Slot: slot, Run: []string{"run", "arg"}, Release: manifest.Ref{Version: "1.2.3"}}
 }
 
-// ready is the end of a payload that says it has come up and then waits.
+// ready is the end of a payload script. It writes its PID and then waits.
 const ready = `echo "$STARLING_VERSION" >> "$STARLING_DATA/db"; echo "$$" > "$STARLING_DATA/up.tmp"; mv "$STARLING_DATA/up.tmp" "$STARLING_DATA/up"; while :; do sleep 0.05; done`
 
-// up waits for a payload's word and returns its process.
+// up waits until a payload is ready and returns its PID.
 func (r robot) up() int {
 	r.t.Helper()
 	path := filepath.Join(r.root, "app", "data", "up")
@@ -148,7 +149,7 @@ func TestSwitchRunsOnlyOne(t *testing.T) {
 	second := r.up()
 	require.False(t, running(first))
 	require.True(t, running(second))
-	// A driver that has not looked yet stops what the pid file names.
+	// A driver that has not called Find still stops the process in the pid file.
 	other := r.driver()
 	require.NoError(t, other.Start(bounded(t), r.write(update.A, ready)))
 	third := r.up()
@@ -156,7 +157,7 @@ func TestSwitchRunsOnlyOne(t *testing.T) {
 	require.True(t, running(third))
 }
 
-// TestAdopt lets the daemon end while the payload runs, and a new one take it over.
+// TestAdopt stops the daemon while the payload runs, and has a new daemon adopt it.
 func TestAdopt(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -174,10 +175,10 @@ func TestAdopt(t *testing.T) {
 	stop = r.run(next)
 	defer stop()
 	require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
-	// The first driver is its parent, as the test is one process, and must reap it.
+	// The test is one process, so the first driver is still the payload's parent.
 	select {
 	case e := <-next.Exited():
-		e.Left = "" // it may have been in the midst of a sleep
+		e.Left = "" // a sleep may have been running
 		require.Equal(t, Exit{Slot: update.A, Code: -1, Reason: "gone", Said: "ready now", Log: next.cfg.Log}, e)
 	case <-bounded(t).Done():
 		t.Fatal("the end of an adopted payload was not told")
@@ -220,7 +221,7 @@ func TestPidReuse(t *testing.T) {
 	require.True(t, ok)
 	require.NoError(t, os.WriteFile(d.pidPath(), []byte(`{"pid":1,"started":"`+started+`","slot":"a"}`), 0o644))
 	p, err := d.readPid()
-	require.NoError(t, os.Remove(d.pidPath())) // before anybody believes it
+	require.NoError(t, os.Remove(d.pidPath())) // so that the cleanup cannot signal PID 1
 	require.Nil(t, p, "init is no payload")
 	require.Error(t, err)
 }
@@ -244,7 +245,7 @@ func TestExit(t *testing.T) {
 			t.Fatalf("%s: its end was not told", script)
 		}
 	}
-	// One that is stopped is not told of.
+	// A payload that the driver stops is not reported.
 	require.NoError(t, d.Start(bounded(t), r.write(update.A, ready)))
 	r.up()
 	require.NoError(t, d.Stop(bounded(t)))
@@ -273,7 +274,7 @@ func TestGroupDies(t *testing.T) {
 	require.Empty(t, proc.Session(leader))
 }
 
-// TestGateScript cuts the supervisor between fork and pid file: no payload runs.
+// TestGateScript simulates a supervisor that dies before writing the pid file. No payload may run.
 func TestGateScript(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "out")
 	cmd := exec.CommandContext(bounded(t), "/bin/sh", "-c", gateScript, "payload", "touch", out)
@@ -295,7 +296,7 @@ func TestStartRefuses(t *testing.T) {
 	require.ErrorIs(t, d.Start(bounded(t), Payload{Slot: update.B}), ErrNoCommand)
 }
 
-// TestLinkFlip cuts a flip between the temporary link and the rename.
+// TestLinkFlip interrupts a switch between creating the temporary link and renaming it.
 func TestLinkFlip(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -309,7 +310,7 @@ func TestLinkFlip(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, update.B, f.Link)
 
-	// A link to anywhere else, or no link, is no link.
+	// A link with an invalid target counts as missing.
 	require.NoError(t, os.Remove(filepath.Join(d.dir, "current")))
 	require.NoError(t, os.Symlink("../../etc", filepath.Join(d.dir, "current")))
 	f, err = d.Find(bounded(t))
@@ -317,7 +318,7 @@ func TestLinkFlip(t *testing.T) {
 	require.False(t, f.Linked)
 	require.NoError(t, d.Switch(update.A))
 
-	// A link that cannot be moved leaves what is, and says so.
+	// If the link cannot be moved, it stays unchanged and Switch fails.
 	require.NoError(t, os.Mkdir(filepath.Join(d.dir, "current.tmp"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(d.dir, "current.tmp", "x"), nil, 0o644))
 	require.Error(t, d.Switch(update.B))
@@ -326,7 +327,7 @@ func TestLinkFlip(t *testing.T) {
 	require.Equal(t, update.A, f.Link)
 }
 
-// TestLinkIsNeverMissing reads the link while it is flipped again and again.
+// TestLinkIsNeverMissing reads the link while it is switched repeatedly.
 func TestLinkIsNeverMissing(t *testing.T) {
 	d := robot{t: t, root: t.TempDir()}.driver()
 	require.NoError(t, d.Switch(update.A))
@@ -364,7 +365,7 @@ func TestTrimLog(t *testing.T) {
 	require.Zero(t, st.Size())
 }
 
-// A payload that talks all the time does not fill the disk.
+// A payload that writes output continuously does not fill the disk.
 func TestTheLogIsTrimmedWhileThePayloadRuns(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -390,7 +391,7 @@ func TestCapabilities(t *testing.T) {
 }
 
 func TestAReusedPidIsNoSessionMember(t *testing.T) {
-	// Who was left of a session counts as long as it is still the same one.
+	// A remembered session member counts only until its PID is reused.
 	p := newProcess(1<<30, "ended", update.A, nil)
 	p.left.Store(&[]proc.Process{{PID: os.Getpid(), Started: "somebody before"}})
 	require.Empty(t, p.sessionMembers())

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 )
 
-// Every driver keeps one contract, which contract_test.go states. Here is how each is set up.
+// All drivers must pass the contract in contract_test.go. This file sets up each of them.
 
 func TestContract(t *testing.T) {
 	t.Run("process", kind{make: dirSlot}.keepsContract)
@@ -71,7 +71,8 @@ func scriptDriver(r robot) (Driver, error) {
 	}
 	script, err := filepath.Abs(filepath.Join(r.root, "drive"))
 	require.NoError(r.t, err)
-	// Written by another process: a file that one of ours has open while it forks cannot be executed.
+	// Another process writes the script. If this one forked while it had the file open, executing
+	// it would fail with ETXTBSY.
 	require.NoError(r.t, exec.Command("sh", "-c", `[ -e "$0" ] || { printf %s "$1" >"$0" && chmod +x "$0"; }`, script, driveScript).Run())
 	return NewScript(ScriptConfig{
 		Path: script, Root: filepath.Join(r.root, "app"), Component: "app", Every: 50 * time.Millisecond, Launcher: r.launcher(),

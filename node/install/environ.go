@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/container"
 )
 
-// environ is the payload's environment: ours, what programs expect of a service where that says
-// nothing, and the words that tell a payload where it is.
+// environ returns the payload's environment. It consists of this process's environment, the
+// payload's variables, and defaults for unset variables that programs expect.
 func (d *DirSlot) environ(l *launch) []string {
 	if l.compose != nil {
 		return l.compose.Env()
@@ -25,7 +25,7 @@ func (d *DirSlot) environ(l *launch) []string {
 			return value != "" && slices.Contains(names, name)
 		})
 	}
-	if !isSet("HOME") { // systemd gives the system's services none
+	if !isSet("HOME") { // systemd sets none for system services
 		env = append(env, "HOME="+d.cfg.Data)
 	}
 	if !isSet("PATH") {
@@ -37,13 +37,13 @@ func (d *DirSlot) environ(l *launch) []string {
 	if cache := d.pythonCache(l.Slot); cache != "" && !isSet("PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE") {
 		env = append(env, "PYTHONPYCACHEPREFIX="+cache)
 	}
-	if container.ComposeFile(l.dir) != "" { // else podman-compose says what it did long after what came of it
+	if container.ComposeFile(l.dir) != "" { // otherwise podman-compose's messages appear late in the log
 		env = append(env, "PYTHONUNBUFFERED=1")
 	}
 	return append(env, "PWD="+l.dir)
 }
 
-// variables are those that were set for the payload, and those that tell it where it is, and what.
+// variables returns the variables configured for the payload, followed by Starling's own.
 func (d *DirSlot) variables(l *launch) []string {
 	return slices.Concat(d.cfg.Env, variables(l.settings, d.ownVariables(l.dir, d.cfg.Data, d.cfg.Cache, l.Release.Version)))
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// The link that says what runs after a reboot moves when the old application has ended, not
-// before: what it does as it ends it does in its own release, and a loss of power meanwhile
-// leads back to it.
+// The link "current" moves only after the old payload has exited. The payload's shutdown code
+// therefore sees its own release, and a power cut meanwhile boots the old slot.
 func TestTheOldApplicationEndsBeforeTheLinkMoves(t *testing.T) {
 	t.Run("a process", func(t *testing.T) {
 		r := robot{t: t, root: t.TempDir()}
@@ -30,7 +29,7 @@ func TestTheOldApplicationEndsBeforeTheLinkMoves(t *testing.T) {
 	})
 	t.Run("a unit", func(t *testing.T) {
 		s, root := newSystemd(t), t.TempDir()
-		var at []string // the link, each time that somebody looks while the unit ends
+		var at []string // the link's target at each query while the unit stops
 		ctl := func(ctx context.Context, args ...string) ([]byte, error) {
 			out, err := s.ctl(ctx, args...)
 			if args[0] == "stop" {

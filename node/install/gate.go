@@ -17,52 +17,50 @@ import (
 )
 
 var (
-	// ErrGateMode is returned for a lease that the gate's mode does not know: a
-	// permit of a gate in mode hold, or the other way round. Look at State.
+	// ErrGateMode is returned for a lease that does not match the gate's mode: a permit in mode
+	// hold, or a hold in mode permit. State reports the mode.
 	ErrGateMode = errors.New("install: the update lock has another mode")
-	// ErrLease is returned for a lease without an owner's name or with an impossible
-	// duration.
+	// ErrLease is returned for a lease with an invalid owner or duration.
 	ErrLease = errors.New("install: impossible lease")
 )
 
 const (
-	// MaxLease bounds a lease: an application that is gone must not hold a robot
-	// for ever.
+	// MaxLease is the longest lease, so that a dead application cannot block updates for ever.
 	MaxLease = 24 * time.Hour
-	// MaxLeases bounds the owners that hold a lease at once.
+	// MaxLeases is the maximum number of owners that hold a lease at once.
 	MaxLeases = 16
-	// maxLeaseFile bounds the file of hold leases, in bytes.
+	// maxLeaseFile is the size limit of the lease file, in bytes.
 	maxLeaseFile = 16 << 10
 )
 
-// A GateMode says what the absence of a lease means.
+// A GateMode defines whether the gate is open when there is no lease.
 type GateMode string
 
-// The modes.
+// The gate modes.
 const (
 	GateNone   GateMode = ""       // always open
 	GatePermit GateMode = "permit" // closed, unless the application has granted a lease
 	GateHold   GateMode = "hold"   // open, unless the application holds it
 )
 
-// A Lease is an application's word, until it expires.
+// A Lease is an application's time-limited permit or hold.
 type Lease struct {
 	Owner  string
 	Reason string
 	Left   time.Duration // until it expires
 }
 
-// GateState is how the gate stands.
+// GateState is a snapshot of a gate.
 type GateState struct {
 	Mode   GateMode
 	Open   bool
 	Reason string  // why it is closed
-	Leases []Lease // that count, in the order of Grant and Hold
-	// Next is when the answer changes though nothing happens; zero is never.
+	Leases []Lease // unexpired, in the order of Grant and Hold
+	// Next is when expiry will open or close the gate; zero means never.
 	Next time.Time
 }
 
-// Event is what the machine wants to hear of s.
+// Event converts s to an event for the update state machine.
 func (s GateState) Event() update.Event {
 	if s.Open {
 		return update.GateOpen{}
@@ -70,29 +68,31 @@ func (s GateState) Event() update.Event {
 	return update.GateClosed{Hold: s.Mode == GateHold, Reason: s.Reason}
 }
 
-// lease is one entry; until is on the monotonic clock.
+// A lease is a stored Lease. Its expiry uses the monotonic clock.
 type lease struct {
 	owner, reason string
 	until         time.Time
 }
 
-// Gate is the interlock with the application. It may be used by several goroutines.
-// A permit never survives a restart of this process; a hold does, for the time it
-// had left when it was last renewed: nobody knows how long the robot was off.
+// Gate is the update lock, with which the application controls when the robot may switch. It is
+// safe for concurrent use.
+//
+// A permit does not survive a restart of this process. A hold does, with the time that it had left
+// when it was last stored, because the length of the downtime is unknown.
 type Gate struct {
 	mode GateMode
-	path string // of the hold leases
+	path string // the lease file, in mode hold
 
 	mu     sync.Mutex
 	leases []lease // guarded by mu; one per owner
 
-	writing chan struct{} // holds a value while somebody writes the file
+	writing chan struct{} // semaphore that serializes writes of the file
 
-	changed chan struct{} // sent by every change, one deep; a full one merges
+	changed chan struct{} // signalled on every change; capacity 1
 }
 
-// NewGate makes a gate. path is the file in which mode hold keeps its leases; other
-// modes need none. A file that makes no sense closes the gate for five minutes.
+// NewGate returns a gate. path is the lease file, which only mode hold needs. A corrupt file closes
+// the gate for five minutes.
 func NewGate(mode GateMode, path string) (*Gate, error) {
 	g := &Gate{mode: mode, path: path, changed: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
 	switch mode {
@@ -108,11 +108,11 @@ func NewGate(mode GateMode, path string) (*Gate, error) {
 	return nil, fmt.Errorf(`install: update lock in mode %q: want "permit", "hold" or none`, mode)
 }
 
-// Changed has a value after every change of the leases, but not when one expires:
-// see GateState.Next.
+// Changed returns a channel that is signalled after every change of the leases. Expiry is not
+// signalled; see GateState.Next.
 func (g *Gate) Changed() <-chan struct{} { return g.changed }
 
-// Grant opens a gate in mode permit for ttl, or renews that.
+// Grant opens a gate in mode permit for ttl, or renews the owner's permit.
 func (g *Gate) Grant(owner string, ttl time.Duration) error {
 	if g.mode != GatePermit {
 		return fmt.Errorf("%w: a permit needs mode permit, this one has %q", ErrGateMode, g.mode)
@@ -120,8 +120,8 @@ func (g *Gate) Grant(owner string, ttl time.Duration) error {
 	return g.put(owner, ttl, "")
 }
 
-// Hold closes a gate in mode hold for ttl, or renews that. It returns once the lease
-// would survive a restart.
+// Hold closes a gate in mode hold for ttl, or renews the owner's hold. It returns once the lease is
+// on disk.
 func (g *Gate) Hold(owner string, ttl time.Duration, reason string) error {
 	if g.mode != GateHold {
 		return fmt.Errorf("%w: a hold needs mode hold, this one has %q", ErrGateMode, g.mode)
@@ -155,7 +155,7 @@ func (g *Gate) put(owner string, ttl time.Duration, reason string) error {
 	return nil
 }
 
-// add puts l in, or in the place of its owner's last one, unless there are too many.
+// add adds l or replaces its owner's lease. It returns false if there are too many leases.
 func (g *Gate) add(l lease) bool {
 	now := time.Now()
 	g.mu.Lock()
@@ -175,7 +175,7 @@ func (g *Gate) notify() {
 	}
 }
 
-// State is how the gate stands now.
+// State returns the gate's current state.
 func (g *Gate) State() GateState {
 	s := GateState{Mode: g.mode, Open: g.mode != GatePermit}
 	now := time.Now()
@@ -188,7 +188,7 @@ func (g *Gate) State() GateState {
 		}
 		s.Leases = append(s.Leases, Lease{Owner: l.owner, Reason: l.reason, Left: l.until.Sub(now)})
 		if l.until.After(s.Next) {
-			s.Next = l.until // the last one decides
+			s.Next = l.until // the state changes when the last lease expires
 		}
 		if g.mode == GateHold {
 			s.Open, s.Reason = false, "held by "+l.owner
@@ -215,10 +215,11 @@ type leaseFile struct {
 type leaseLine struct {
 	Owner   string `json:"owner"`
 	Reason  string `json:"reason,omitempty"`
-	Seconds int64  `json:"seconds"` // that were left when it was written, rounded up
+	Seconds int64  `json:"seconds"` // time left when the file was written, rounded up
 }
 
-// store writes what State says; a later store has what an earlier one had.
+// store writes the current leases. Writes are serialized, so an older state never replaces a newer
+// one.
 func (g *Gate) store() error {
 	g.writing <- struct{}{}
 	defer func() { <-g.writing }()
@@ -236,8 +237,8 @@ func (g *Gate) store() error {
 	return nil
 }
 
-// lostHold is how long a gate whose leases cannot be read stays closed: somebody
-// may have held it, and renews if it still does.
+// corruptLeaseHold is how long the gate stays closed if its lease file is unreadable. An
+// application that held a lease has this long to renew it.
 const corruptLeaseHold = 5 * time.Minute
 
 func (g *Gate) load() {
@@ -265,7 +266,7 @@ func readLeases(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(in, maxLeaseFile+1))
 }
 
-// parseLeases reads the file of leases, and reports whether it is one.
+// parseLeases parses a lease file and reports whether it is valid.
 func parseLeases(data []byte) (leaseFile, bool) {
 	var f leaseFile
 	if len(data) > maxLeaseFile || json.Unmarshal(data, &f) != nil || f.Format != 1 || len(f.Leases) > MaxLeases {

@@ -23,7 +23,7 @@ func TestGatePermit(t *testing.T) {
 		require.True(t, g.State().Open)
 		require.Equal(t, time.Now().Add(time.Minute), g.State().Next)
 		require.Equal(t, update.GateOpen{}, g.State().Event())
-		time.Sleep(59 * time.Second) // virtual
+		time.Sleep(59 * time.Second) // virtual time
 		require.NoError(t, g.Grant("nav", time.Minute))
 		time.Sleep(59 * time.Second)
 		require.True(t, g.State().Open)
@@ -60,7 +60,7 @@ func TestGateHold(t *testing.T) {
 		again, err := NewGate(GateHold, path)
 		require.NoError(t, err)
 		require.False(t, again.State().Open, "a hold survives a restart")
-		time.Sleep(time.Minute) // virtual
+		time.Sleep(time.Minute) // virtual time
 		require.True(t, again.State().Open, "expiry opens")
 
 		require.NoError(t, g.Hold("pilot", time.Minute, ""))
@@ -88,7 +88,7 @@ func TestGateHold(t *testing.T) {
 func FuzzLeases(f *testing.F) {
 	f.Add([]byte(`{"format":1,"leases":[{"owner":"pilot","seconds":60}]}`))
 	f.Add([]byte(`{"format":1,"leases":[{"owner":"","seconds":-1}]}`))
-	f.Add([]byte(`{"format":1,"leases":[{"owner":"pilot","seconds":86401}]}`)) // nobody holds a robot for ever
+	f.Add([]byte(`{"format":1,"leases":[{"owner":"pilot","seconds":86401}]}`)) // longer than MaxLease
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if l, ok := parseLeases(data); ok {
 			require.LessOrEqual(t, len(l.Leases), MaxLeases)

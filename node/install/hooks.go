@@ -19,22 +19,22 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/probe"
 )
 
-// A Point is a moment at which hooks run.
+// A Point is a step of an update at which hooks run.
 type Point string
 
-// The points, in the order of an update, then those of going back and stopping.
+// The hook points, in the order of an update, followed by those for rollback and freeze.
 const (
-	PreCheck    Point = "precheck"     // before a fetch: may refuse
-	Quiesce     Point = "quiesce"      // bring the robot into a state in which it can switch
-	PreActivate Point = "pre-activate" // the last word before the payload stops
-	Healthy     Point = "health"       // again and again during a trial
+	PreCheck    Point = "precheck"     // before the download; may refuse it
+	Quiesce     Point = "quiesce"      // brings the robot into a state in which it can switch
+	PreActivate Point = "pre-activate" // the last check before the payload is stopped
+	Healthy     Point = "health"       // repeatedly during a trial
 	Committed   Point = "commit"       // after the commit
-	PreRevert   Point = "pre-revert"   // before going back
-	PostRevert  Point = "post-revert"  // after; also ends a quiesce
-	Halted      Point = "halt"         // the swarm was halted
+	PreRevert   Point = "pre-revert"   // before a rollback
+	PostRevert  Point = "post-revert"  // after a rollback; also ends a quiesce
+	Halted      Point = "halt"         // updates were frozen
 )
 
-// hookName is what a hook is called: two digits that order it, a dash, a name.
+// hookName matches the file name of a hook: two digits for ordering, a dash and a name.
 var hookName = regexp.MustCompile(`^[0-9]{2}-[A-Za-z0-9._-]{1,64}$`)
 
 // A HookInput is the JSON object on a hook's stdin.
@@ -44,39 +44,37 @@ type HookInput struct {
 	Component string          `json:"component"`
 	Version   string          `json:"version,omitempty"`
 	Release   manifest.Digest `json:"release"`
-	// Plan is the digest of the rollout's plan; zero if no rollout brings the release.
+	// Plan is the digest of the rollout's plan; zero outside a rollout.
 	Plan manifest.Digest `json:"plan"`
-	// To is the slot that the release is in or goes to, From the other one if it holds
-	// anything.
+	// To is the release's slot. From is the other slot, unless that is empty.
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
-	// Attempts is how often control may still be given to the release before it
-	// commits; 0 after the commit.
+	// Attempts is how many more times the release may be started before it is committed; 0 after
+	// the commit.
 	Attempts int `json:"attempts"`
-	// Data and Cache are the payload's $STARLING_DATA and $STARLING_CACHE, if the
-	// driver makes any.
+	// Data and Cache are the payload's $STARLING_DATA and $STARLING_CACHE, if the driver provides
+	// them.
 	Data    string `json:"data,omitempty"`
 	Cache   string `json:"cache,omitempty"`
 	SlotDir string `json:"slot_dir,omitempty"`
-	// Reason is that of a halt, which is about no release.
+	// Reason is the reason for a freeze, which concerns no particular release.
 	Reason string `json:"reason,omitempty"`
 }
 
-// Hooks runs the user's scripts in <Dir>/<point>/NN-name, in order. Exit 0 goes on,
-// 21 is ErrLater, 22 ErrUnsafe, anything else fails; the first that does not go on
-// ends the run. They must not mind being run twice.
+// Hooks runs the user's scripts <Dir>/<point>/NN-name in order, and stops at the first that does
+// not exit with 0. Exit code 21 means ErrLater, 22 ErrUnsafe, and any other a failure. Hooks must
+// be idempotent.
 type Hooks struct {
-	// Dir is the hooks.d directory; empty, or without the point, means no hooks.
+	// Dir is the hooks.d directory. If it is empty or has no directory for a point, no hooks run.
 	Dir string
-	// Timeout is for each script; zero means DefaultScriptTimeout.
+	// Timeout applies to each script; zero means DefaultScriptTimeout.
 	Timeout time.Duration
-	// Launcher starts them.
+	// Launcher starts the scripts.
 	Launcher Launcher
 }
 
-// Run runs the hooks of in.Point. A *ScriptError names the one that did not go on.
-// A directory that cannot be read is an error: a robot that cannot ask must not
-// assume consent.
+// Run runs the hooks of in.Point. A *ScriptError names the hook that stopped the run. An unreadable
+// directory is an error, because a hook in it might have refused the update.
 func (h Hooks) Run(ctx context.Context, in HookInput) error {
 	if h.Dir == "" {
 		return nil
@@ -107,7 +105,7 @@ func (h Hooks) Run(ctx context.Context, in HookInput) error {
 	return nil
 }
 
-// Check names what looks like a hook and would never run, or always fail.
+// Check describes the files that look like hooks but would never run or would always fail.
 func (h Hooks) Check() (faults []string) {
 	if h.Dir == "" {
 		return nil
@@ -140,8 +138,8 @@ func (h Hooks) Check() (faults []string) {
 	return faults
 }
 
-// HealthWatches has the hooks of point Healthy count as a probe, if there is their folder. run runs them; "later"
-// and "unsafe now" are neither well nor failed.
+// HealthWatches returns a probe for the hooks of point Healthy, if their directory exists. The
+// function run executes the hooks. ErrLater and ErrUnsafe count as neither success nor failure.
 func (h Hooks) HealthWatches(run func(context.Context) error) []Watch {
 	if h.Dir == "" || fsutil.Missing(filepath.Join(h.Dir, string(Healthy))) {
 		return nil

@@ -1,28 +1,30 @@
-// Package install carries out what the machine in package update decides: it
-// switches slots, starts and watches payloads, runs scripts, and asks probes and
-// gates.
+// Package install carries out the decisions of the state machine in package update. It switches
+// slots, starts and monitors payloads, and runs hooks and probes. A payload is whatever a release
+// runs.
 //
-// A Driver knows one way to install a component. DirSlot keeps two directories and a
-// link, and runs what lies there: a program, as a process or a service of systemd's; a
-// container image, or a compose file with its images, by podman or docker. Unit has a
-// systemd unit of the user's run it. Data runs nothing: others use what lies there.
-// Script hands everything to a program of the user's. Whatever the driver, the payload
-// outlives this process: its death is not the payload's, and the next process adopts it.
-// What a person has stopped stays stopped until they start it, or switch the robot on
-// anew (Attended).
+// A Driver implements one way to install a component:
 //
-// A release may bring settings (manifest.Settings), which drivers read in its slot. A
-// Launcher starts whatever runs, under systemd as a service of PID 1.
+//   - DirSlot keeps two slots and runs their contents: a program (as a process or a systemd
+//     service), a container image, or a compose file with its images.
+//   - Unit keeps two slots and lets the user's systemd unit run the payload.
+//   - Data keeps two slots and runs nothing. Other programs read the files.
+//   - Script delegates everything to the user's script.
+//
+// With every driver the payload outlives this process, and the next process adopts it. A payload
+// that was stopped manually stays stopped until it is started manually or the robot reboots (see
+// Attended).
+//
+// A release may include settings (manifest.Settings), which drivers read from its slot. A Launcher
+// starts all processes, under systemd as transient services.
 //
 //	d, err := install.NewDirSlot(install.DirSlotConfig{Root: root, Component: "app"})
-//	go d.Run(ctx)                       // watches what Start starts
+//	go d.Run(ctx)                       // monitors the payload
 //	p := install.Payload{Slot: update.B, Run: []string{"bin/nav"}}
-//	err = d.Activate(ctx, p, false)     // stops, flips the link, starts
-//	exit := <-d.Exited()                // it ended, and nobody had stopped it
+//	err = d.Activate(ctx, p, false)     // stops, moves the link, starts
+//	exit := <-d.Exited()                // the payload exited on its own
 //
-// Hooks, Probes and Gate are what surrounds a switch: scripts that may say later
-// or unsafe, questions that say whether the payload is well, and the interlock
-// with the application.
+// Hooks are scripts that can defer a switch. Probes check the payload's health. Gate is the update
+// lock that the application controls.
 package install
 
 import (
@@ -34,46 +36,47 @@ import (
 )
 
 var (
-	// ErrLater is wrapped when a script asks to be called again: defer, and blame
-	// nobody.
+	// ErrLater is wrapped when an operation should be retried later. The update is deferred and
+	// does not count as failed.
 	ErrLater = outcome.ErrLater
-	// ErrUnsafe is wrapped when a script says that the robot is in no state for
-	// this: defer, and say so to a person.
+	// ErrUnsafe is wrapped when a script reports that the robot is not in a safe state. The update
+	// is deferred and the operator is informed.
 	ErrUnsafe = outcome.ErrUnsafe
-	// ErrStopped is wrapped when somebody has stopped the payload by hand. Nothing was
-	// started, and nothing is before they start it.
+	// ErrStopped is wrapped when the payload was stopped manually. The driver starts nothing until
+	// it is started manually.
 	ErrStopped = outcome.ErrStopped
-	// ErrUnable is wrapped when this robot cannot start the payload, whatever the release:
-	// its unit is missing, or masked. Blame nobody, and tell a person.
+	// ErrUnable is wrapped when this robot cannot start any release, for example because the unit
+	// is missing or masked. The release is not at fault, and an operator must act.
 	ErrUnable = outcome.ErrUnable
-	// ErrNoCommand is returned by Start when neither the release nor the
-	// configuration says what to run.
+	// ErrNoCommand is returned by Start when neither the release nor the configuration has a
+	// command.
 	ErrNoCommand = outcome.ErrNoCommand
 )
 
-// Capabilities are what a driver can do. A plan may demand some of them, and a
-// variant may require them by name.
+// Capabilities describes what a driver supports. Plans and variants may require capabilities by
+// name.
 type Capabilities struct {
-	Atomic bool // a switch happens whole or not at all, through any loss of power
-	AB     bool // the old release stays whole beside the new one
-	Revert bool // it can go back
-	Reboot bool // a switch takes a reboot
-	// Container says that it runs container images.
+	Atomic bool // a switch is all-or-nothing, even across a power cut
+	AB     bool // the old release stays intact next to the new one
+	Revert bool // the driver can roll back
+	Reboot bool // a switch requires a reboot
+	// Container is set if the driver runs container images.
 	Container bool
-	// Compose says that it runs compose files.
+	// Compose is set if the driver runs compose files.
 	Compose bool
-	// Agent says that it runs releases of Starling itself, and no others.
+	// Agent is set if the driver runs only releases of Starling itself.
 	Agent bool
-	// Settings says that it heeds the settings of a release; Limits, that it has the kernel enforce their limits.
+	// Settings is set if the driver applies a release's settings. Limits is set if the kernel
+	// enforces their resource limits.
 	Settings, Limits bool
-	// SpaceFactor is how many copies of an image lie on disk while it is installed,
-	// beside the one that runs.
+	// SpaceFactor is how many copies of an image are on disk during installation, not counting the
+	// running release.
 	SpaceFactor int
 }
 
-// Missing returns the first of the names that c cannot do ("atomic", "ab",
-// "revert", "no-reboot", "limits", "container", "compose"), or empty. An unknown name cannot be done. What a release requires of
-// starling itself every driver can.
+// Missing returns the first of names that c does not support, or "". Names include "atomic", "ab",
+// "revert", "no-reboot", "limits", "container" and "compose". Unknown names are unsupported.
+// Requirements that concern only the version of Starling are met by every driver.
 func (c Capabilities) Missing(names []string) string {
 	can := map[string]bool{
 		"atomic": c.Atomic, "ab": c.AB, "revert": c.Revert, "no-reboot": !c.Reboot, "limits": c.Limits,
@@ -88,55 +91,54 @@ func (c Capabilities) Missing(names []string) string {
 	return ""
 }
 
-// A Payload says what to run, from which slot.
+// A Payload describes what to run, and from which slot.
 type Payload struct {
 	Slot      update.Slot
 	Release   manifest.Ref
 	Manifest  manifest.Digest
 	Component string
-	Run       []string // relative to the slot; empty: what the configuration says
+	Run       []string // relative to the slot; empty uses the configured command
 	// Rollback tells Install that the release is not newer than the committed one. A driver
 	// should then install it if at all possible.
 	Rollback bool
 }
 
-// An Attended driver has a payload that others stop and start too. What they have stopped
-// stays stopped: Start and Activate return ErrStopped until they have started it. Who stops it
-// while either is at work is told by Turns, after it.
+// An Attended driver has a payload that operators can also stop and start. After a manual stop,
+// Start and Activate return ErrStopped until the payload is started manually. A manual stop during
+// Start or Activate is reported on Turns afterwards.
 type Attended interface {
 	Driver
-	// Turns tells what others did, while Run runs. It is never closed.
+	// Turns reports manual starts and stops while Run is active. The channel is never closed.
 	Turns() <-chan Turn
-	// Stopping reports whether somebody is stopping the payload just now, or has: then a
-	// probe that fails says nothing of the release.
+	// Stopping reports whether a manual stop is in progress or in effect. If so, a failing probe is
+	// not the release's fault.
 	Stopping(ctx context.Context) bool
-	// Allow lets Start and Activate start what somebody else has stopped: a person at the
-	// robot has said so.
+	// Allow clears a manual stop at an operator's request, so that Start and Activate work again.
 	Allow(ctx context.Context) error
 }
 
-// A Mover is a driver that can go back to a slot and start nothing.
+// A Mover is a driver that can switch to a slot without starting it.
 type Mover interface {
-	// Move makes p.Slot current. Nothing runs before and after.
+	// Move makes p.Slot current. The payload is stopped before and after.
 	Move(ctx context.Context, p Payload) error
 }
 
-// A Found is what a driver sees when it looks.
+// Found is the state of the links and the payload, as returned by Driver.Find.
 type Found struct {
 	Linked  bool
-	Link    update.Slot // what the link points to
+	Link    update.Slot // the current slot, if Linked
 	Marked  bool
-	Mark    update.Slot // what the last Commit marked
+	Mark    update.Slot // the slot of the last Commit, if Marked
 	Running bool
-	Slot    update.Slot // where the payload was started from
-	// Anew says that somebody else has started it since the driver did: systemd, when the
-	// machine was booted.
+	Slot    update.Slot // the slot that the payload was started from, if Running
+	// Anew is set if something other than the driver started the running payload, such as systemd
+	// at boot.
 	Anew bool
-	// Stopped is the Reason of a Turn that nobody has taken back in this boot.
+	// Stopped is the Turn.Reason of a manual stop that is still in effect in this boot.
 	Stopped string
 }
 
-// Event is what the machine wants to hear of f first.
+// Event converts f to the first event for the update state machine.
 func (f Found) Event(lost bool) update.Restarted {
 	return update.Restarted{
 		Linked: f.Linked, Link: f.Link, Marked: f.Marked, Mark: f.Mark,
@@ -144,35 +146,33 @@ func (f Found) Event(lost bool) update.Restarted {
 	}
 }
 
-// A Driver switches the slots of one component and supervises its payload. It
-// does not write images: the store does, into SlotDir. Its methods are called by
-// one goroutine, Run and Exited by others. Errors may wrap ErrLater or ErrUnsafe.
+// A Driver switches the slots of one component and supervises its payload. It does not write
+// images; the store writes them into SlotDir. One goroutine calls its methods, except that Run and
+// Exited may be called from others. Errors may wrap ErrLater or ErrUnsafe.
 type Driver interface {
 	Capabilities() Capabilities
-	// SlotDir is where the image of a slot is written.
+	// SlotDir returns the directory that a slot's image is written to.
 	SlotDir(s update.Slot) string
-	// Find looks at the links, and adopts a payload that runs already. It is called
-	// once, before everything else.
+	// Find reads the links and adopts a payload that is already running. It is called once, before
+	// all other methods.
 	Find(ctx context.Context) (Found, error)
-	// Install makes an image that was verified in SlotDir ready to run.
+	// Install prepares the verified image in SlotDir to run.
 	Install(ctx context.Context, p Payload) error
-	// Activate stops the payload, makes p.Slot current and starts what is there. back
-	// says that it is the way back. It returns once the process exists; whether it is
-	// well is for probes to say. After an error, what runs is unknown: Start again.
+	// Activate stops the payload, makes p.Slot current and starts it. back is set for a rollback.
+	// Activate returns once the process exists; probes decide whether it is healthy. After an error
+	// it is unknown what runs, so call Start.
 	Activate(ctx context.Context, p Payload, back bool) error
-	// Start starts the payload in p.Slot, after stopping one that still runs, and
-	// moves no link.
+	// Start stops any running payload and starts the one in p.Slot. It does not move a link.
 	Start(ctx context.Context, p Payload) error
-	// Stop returns when nothing of the payload runs any more; it is no error if
-	// nothing ran. Its end is not told on Exited.
+	// Stop returns when no process of the payload is left. It succeeds if nothing was running. The
+	// stop is not reported on Exited.
 	Stop(ctx context.Context) error
-	// Commit marks the slot as the one to trust when all records are lost. It is
-	// idempotent.
+	// Commit marks the slot as the one to run if all update records are lost. It is idempotent.
 	Commit(ctx context.Context, p Payload) error
-	// Exited tells of payloads that ended by themselves, while Run runs. It holds
-	// one Exit; it is never closed.
+	// Exited reports payloads that exit on their own while Run is active. The channel holds one
+	// Exit and is never closed.
 	Exited() <-chan Exit
-	// Run watches the payload until ctx ends. The payload goes on.
+	// Run monitors the payload until ctx is cancelled. The payload keeps running afterwards.
 	Run(ctx context.Context) error
 }
 

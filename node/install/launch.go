@@ -21,19 +21,20 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A launch is all that the start of a payload takes. It is made before anything is stopped.
+// A launch holds everything needed to start a payload. It is prepared before the old payload is
+// stopped.
 type launch struct {
 	Payload
-	dir      string             // of the slot, behind its links
-	image    *container.Image   // nil unless it is a container
-	compose  *container.Compose // nil unless it is a compose file
-	engine   *container.Engine  // nil unless it is one of these two
-	argv     []string           // of a container: what that is given to run, if anything
+	dir      string             // the slot's directory, with symlinks resolved
+	image    *container.Image   // nil unless the payload is a container
+	compose  *container.Compose // nil unless the payload is a compose file
+	engine   *container.Engine  // nil unless image or compose is set
+	argv     []string           // may be empty for a container
 	settings manifest.Settings
 	as       command.Account
 }
 
-// name is what people call the payload.
+// name returns the payload's name for error messages.
 func (l *launch) name() string {
 	if l.image != nil {
 		return "the container"
@@ -44,7 +45,7 @@ func (l *launch) name() string {
 	return l.argv[0]
 }
 
-// prepare makes the launch of p, or says why it cannot be started.
+// prepare returns the launch for p, or the reason why p cannot be started.
 func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 	if d.Stopping(ctx) {
 		return nil, outcome.Refuse(d.stopReason(), ErrStopped)
@@ -69,7 +70,7 @@ func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 	return l, l.compose.SelectTool(ctx, l.engine)
 }
 
-// settle is a launch without its command.
+// resolve returns a launch with its directory, settings and account, but without a command.
 func (d *DirSlot) resolve(p Payload) (l *launch, err error) {
 	l = &launch{Payload: p}
 	if l.dir, err = filepath.EvalSymlinks(d.SlotDir(p.Slot)); err != nil {
@@ -79,7 +80,7 @@ func (d *DirSlot) resolve(p Payload) (l *launch, err error) {
 	if l.settings, err = settingsIn(l.dir, d.cfg.Settings); err != nil {
 		return nil, err
 	}
-	if container.ComposeFile(l.dir) != "" && l.settings.Confines() { // they would confine compose, and no service
+	if container.ComposeFile(l.dir) != "" && l.settings.Confines() { // limits would apply to the compose tool and not to the services
 		return nil, outcome.Refuse("robot.yaml has limits or a user, which a compose file cannot heed", ErrUnable, ErrLater)
 	}
 	for _, o := range d.cfg.ContainerOptions {
@@ -87,13 +88,13 @@ func (d *DirSlot) resolve(p Payload) (l *launch, err error) {
 			return nil, outcome.Refuse("its devices are listed: take "+name+" out of robot.yaml", ErrUnable, ErrLater)
 		}
 	}
-	if os.Getuid() == 0 || l.image != nil { // else it runs as this user, who is no more than another
+	if os.Getuid() == 0 || l.image != nil { // only root can switch users; otherwise the payload runs as the current user
 		l.as, err = command.LookupAccount(l.settings)
 	}
 	return l, err
 }
 
-// command is what runs the payload.
+// command returns the payload's command line.
 func (d *DirSlot) command(l *launch) (argv []string, err error) {
 	argv = slices.Clone(l.Run)
 	if len(d.cfg.Run) > 0 {
@@ -103,7 +104,7 @@ func (d *DirSlot) command(l *launch) (argv []string, err error) {
 		return argv, nil
 	}
 	if container.ComposeFile(l.dir) != "" {
-		return nil, nil // see prepareCompose
+		return nil, nil // set later by PrepareCompose
 	}
 	if len(argv) == 0 || argv[0] == "" {
 		return nil, fmt.Errorf("%w: give the release's variant a run, or the component in the configuration", ErrNoCommand)
@@ -123,8 +124,8 @@ func (d *DirSlot) command(l *launch) (argv []string, err error) {
 	return argv, nil
 }
 
-// furnish gives the payload its folders, and bounds its log. It runs whatever becomes of that: the disk may be
-// read-only.
+// prepareDirs sets the log limit and gives the payload's user its directories. Failures do not
+// block the start, because the disk may be read-only.
 func (d *DirSlot) prepareDirs(l *launch) {
 	d.logLimit.Store(l.settings.Limits.LogBytes)
 	owner := l.as
@@ -136,11 +137,12 @@ func (d *DirSlot) prepareDirs(l *launch) {
 	}
 }
 
-// givenFile is there, and empty, while no payload has run as root since its folders were given to a user. So
-// they are walked once, and not at each start.
+// chownedFile is an empty marker file. It exists if no payload has run as root since the
+// directories were given to a user, so that they need not be walked at each start.
 const chownedFile = "given"
 
-// give gives the payload's user its folders, and the log, which it opens anew as /dev/stderr.
+// chownDirs gives the payload's user its directories and its log. The user must own the log to
+// reopen it as /dev/stderr.
 func (d *DirSlot) chownDirs(to command.Account, slot update.Slot) error {
 	given := filepath.Join(d.dir, chownedFile)
 	again := fsutil.Missing(given)
@@ -154,11 +156,11 @@ func (d *DirSlot) chownDirs(to command.Account, slot update.Slot) error {
 	if err == nil && again {
 		err = durable.WriteFile(given, nil, 0o644)
 	}
-	if python := d.pythonCache(slot); python != "" { // Install has made it, as root
+	if python := d.pythonCache(slot); python != "" { // Install created it as root
 		err = errors.Join(err, to.Chown(d.cfg.Cache, pythonFolder, false), to.Chown(d.cfg.Cache, filepath.Join(pythonFolder, filepath.Base(python)), false))
 	}
 	return errors.Join(err, to.ChownLog(d.cfg.Log))
 }
 
-// logBytes bounds the payload's log.
+// logBytes returns the size limit of the payload's log.
 func (d *DirSlot) logBytes() int64 { return cmp.Or(d.logLimit.Load(), d.cfg.LogBytes) }

@@ -9,13 +9,14 @@ import (
 	"github.com/starling-swarm/starling/node/internal/systemd"
 )
 
-// oldestSystemd is the first that has Type=exec, and appends output to a file.
+// oldestSystemd is the first version that supports Type=exec and appending output to a file.
 const oldestSystemd = 240
 
-// ErrOldSystemd is wrapped by CheckSystemd: use the zero Launcher.
+// ErrOldSystemd is wrapped by CheckSystemd if systemd is too old. Use the zero Launcher then.
 var ErrOldSystemd = errors.New("this systemd is too old to run programs as services")
 
-// CheckSystemd says why the systemd of this machine cannot be a Launcher. Only root may ask.
+// CheckSystemd returns an error if this machine's systemd cannot be used by SystemdLauncher. It
+// requires root.
 func CheckSystemd(ctx context.Context) error {
 	v, err := systemd.Version(ctx)
 	if err == nil && v < oldestSystemd {

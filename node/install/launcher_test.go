@@ -26,7 +26,7 @@ func shell(t *testing.T, by Launcher, script string, args ...string) (string, er
 	return strings.TrimSpace(string(out)), err
 }
 
-// calls is what a script may rely on, whoever starts it.
+// calls checks the behaviour that scripts can rely on with any Launcher.
 func calls(t *testing.T, by Launcher) {
 	out, err := shell(t, by, `cat; pwd; printf '%s|' "$ODD" "$@"`, "$HOME", "${HOME}", "100%i", "", "';")
 	require.NoError(t, err)
@@ -47,7 +47,7 @@ func calls(t *testing.T, by Launcher) {
 	require.NoError(t, err)
 	ends(number(out))
 
-	if _, err := exec.LookPath("setsid"); err == nil { // as a driver script starts its program
+	if _, err := exec.LookPath("setsid"); err == nil { // a driver script starts its program this way
 		out, err = shell(t, by, `echo $(setsid sh -c 'echo $$; exec sleep 600 >/dev/null 2>&1' &)`)
 		require.NoError(t, err)
 		require.True(t, running(number(out)))
@@ -85,7 +85,7 @@ func TestSystemdCalls(t *testing.T) {
 	_, err = shell(t, by, `systemctl stop "$1*"`, prefix)
 	require.ErrorIs(t, err, ErrLater, "a hook that somebody stops has not consented")
 
-	// One whose caller has died; no process has this number.
+	// Start a command whose caller has died. No process has this PID.
 	require.NoError(t, exec.Command("systemd-run", "--unit="+prefix+"99999999-x", "sleep", "600").Run())
 	require.NoError(t, by.Sweep(bounded(t)))
 	require.Eventually(t, func() bool {
@@ -97,7 +97,7 @@ func TestSystemdCalls(t *testing.T) {
 	require.Empty(t, files)
 }
 
-// What one question of a probe costs.
+// BenchmarkCall measures one check of a command probe.
 func BenchmarkCall(b *testing.B) {
 	for name, by := range map[string]Launcher{"child": {}, "service": SystemdLauncher("app", b.TempDir())} {
 		b.Run(name, func(b *testing.B) {

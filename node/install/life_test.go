@@ -12,20 +12,20 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A life is the smallest daemon: the machine, the record on disk, and real
-// processes in real slots. It can die before any action.
+// A life is a minimal daemon: the state machine, the record on disk, and real processes in real
+// slots. It can die before any action.
 type life struct {
 	*rig
 	u     *update.Updater
 	d     Driver
 	file  *recordfile.File
 	now   time.Time
-	left  int      // actions until the daemon dies; negative is never
+	left  int      // actions until the daemon dies; negative means never
 	power bool     // the payload dies with it
 	steps []string // the actions so far
 }
 
-// born starts a daemon on what the last one left behind.
+// born starts a daemon on the state that the previous one left.
 func (l *life) born() []update.Event {
 	l.d = l.open()
 	rec, err := l.file.Load()
@@ -41,9 +41,9 @@ func (l *life) born() []update.Event {
 	}}
 }
 
-// do executes one action; false is the daemon's death.
+// do executes one action. It returns false if the daemon dies instead.
 func (l *life) do(a update.Action) (answer update.Event, alive bool) {
-	switch a := a.(type) { // a cut before these is one before the next
+	switch a := a.(type) { // an interruption before these is equivalent to one before the next action
 	case update.Report:
 		return nil, true
 	case update.Arm:
@@ -90,7 +90,7 @@ func (l *life) do(a update.Action) (answer update.Event, alive bool) {
 	return nil, true
 }
 
-// live runs until the update has ended, through the deaths of the daemon.
+// live runs until the update has ended, and restarts the daemon when it dies.
 func (l *life) live(healthy bool) {
 	events := l.born()
 	for round := 0; round < 200; round++ {

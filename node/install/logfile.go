@@ -11,18 +11,18 @@ import (
 )
 
 const (
-	// keptOnFull is how much of a log that has filled the disk is kept, in bytes.
+	// keptOnFull is how many bytes of the log are kept when the disk is full.
 	keptOnFull = 64 << 10
-	// betweenLooks is the least time from one look at a running payload's log to the next: a
-	// program can write a gigabyte in a second.
+	// minLogInterval is the minimum time between size checks of the log. It is short because a
+	// program can write a gigabyte per second.
 	minLogInterval = 50 * time.Millisecond
-	// lookAtLog is how often one looks where the system does not tell who writes; lookAnyway is
-	// how often where it does.
+	// logPollInterval is the time between size checks without inotify. logFallbackInterval is the
+	// maximum time between checks with it.
 	logPollInterval     = time.Second
 	logFallbackInterval = time.Minute
 )
 
-// trim keeps the payload's log within bounds while it is written.
+// trim rotates the payload's log whenever it reaches its limit, until ctx is cancelled.
 func (d *DirSlot) trim(ctx context.Context) error {
 	watch, err := newLogWatch()
 	if err != nil {
@@ -31,7 +31,7 @@ func (d *DirSlot) trim(ctx context.Context) error {
 		defer watch.close() //nolint:errcheck // nothing was written to it
 	}
 	for {
-		told := watch != nil && watch.arm(d.cfg.Log) == nil // not before there is a log
+		told := watch != nil && watch.arm(d.cfg.Log) == nil // fails until the log exists
 		if err := trimLog(d.cfg.Log, d.logBytes()); err != nil {
 			d.log.Warn("payload log not trimmed", "err", err)
 		}
@@ -48,8 +48,8 @@ func (d *DirSlot) trim(ctx context.Context) error {
 	}
 }
 
-// openLog opens the file for the payload's output, and says how long it is. A payload runs
-// whatever becomes of its log: what it says is lost if there is no file to put it in.
+// openLog opens the payload's log for appending and returns its size. If that fails it opens
+// /dev/null, because the payload must run even without a log.
 func (d *DirSlot) openLog() (out *os.File, at int64, err error) {
 	if err := trimLog(d.cfg.Log, d.logBytes()); err != nil {
 		d.log.Warn("payload log not trimmed", "err", err)
@@ -76,9 +76,9 @@ func (d *DirSlot) appendToLog(text string) error {
 	return errors.Join(err, log.Close())
 }
 
-// trimLog bounds a log that another process appends to: at max bytes what is there
-// goes to path.1 and the file begins anew. Lines written in between are lost. On a full disk,
-// which the log may have filled, only the last lines are kept.
+// trimLog rotates a log that another process appends to. At max bytes it copies the contents to
+// path.1 and truncates the file. Lines written between these steps are lost. If the disk is full,
+// only the last keptOnFull bytes are kept.
 func trimLog(path string, max int64) error {
 	in, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -7,31 +7,33 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/command"
 )
 
-// A Logging driver says where its payload's output is kept, so that people can read it from afar.
+// A Logging driver reports where its payload's output is stored, so that it can be read remotely.
 type Logging interface {
-	// Logs are the places, the one that is written now first. Any goroutine may call it.
+	// Logs returns the locations, starting with the one being written. It is safe for concurrent
+	// use.
 	Logs() []Log
 }
 
-// A Log is a place that keeps output. One of File, Unit and Container is set.
+// A Log is a location of output. Exactly one of File, Unit and Container is set.
 type Log struct {
-	// File is appended to. When it is full its end is copied to File.1, and it begins anew.
+	// File is a log file. When it is full, its end is copied to File.1 and it is truncated.
 	File string
-	// Unit prints to systemd's journal.
+	// Unit is a systemd unit whose output is in the journal.
 	Unit string
-	// Container prints to its engine.
+	// Container is a container whose output the engine stores.
 	Container string
-	// Program is journalctl, or the engine; Launcher starts it.
+	// Program is journalctl or the engine. Launcher starts it.
 	Program  string
 	Launcher Launcher
 }
 
-// Run calls the log's Program, and returns when that or ctx has ended.
+// Run runs the log's Program until it exits or ctx is cancelled.
 func (l Log) Run(ctx context.Context, stdout, stderr io.Writer, args ...string) error {
 	return command.Run(ctx, l.Launcher, command.Job{Argv: append([]string{l.Program}, args...), Quiet: true, Stdout: stdout, Stderr: stderr})
 }
 
-// Logs are the container that runs, if one does, and the file: that has the last words of containers too.
+// Logs returns the running container, if any, and the log file. The file also has the last output
+// of removed containers.
 func (d *DirSlot) Logs() []Log {
 	file := Log{File: d.cfg.Log}
 	if p := d.payload(); p != nil && p.container != "" {
@@ -42,7 +44,7 @@ func (d *DirSlot) Logs() []Log {
 	return []Log{file}
 }
 
-// Logs is the unit's journal.
+// Logs returns the unit's journal.
 func (d *Unit) Logs() []Log {
 	return []Log{{Unit: d.cfg.Unit, Program: "journalctl", Launcher: d.cfg.Launcher}}
 }

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A logWatch tells when a file is written to.
+// A logWatch detects writes to a file with inotify.
 type logWatch struct{ events *os.File }
 
 func newLogWatch() (*logWatch, error) {
@@ -19,7 +19,7 @@ func newLogWatch() (*logWatch, error) {
 	return &logWatch{os.NewFile(uintptr(fd), "inotify")}, nil
 }
 
-// ask has the next written notice whoever writes to the file from now on.
+// arm makes the next call of wait return on any write to the file from this point on.
 func (w *logWatch) arm(path string) error {
 	conn, err := w.events.SyscallConn()
 	if err != nil {
@@ -35,7 +35,7 @@ func (w *logWatch) arm(path string) error {
 	return asked
 }
 
-// written returns when somebody writes to the file, or after so long, or when ctx ends.
+// wait returns after a write to the file, after atMost, or when ctx is cancelled.
 func (w *logWatch) wait(ctx context.Context, atMost time.Duration) {
 	if w.events.SetReadDeadline(time.Now().Add(atMost)) != nil {
 		return
@@ -43,7 +43,7 @@ func (w *logWatch) wait(ctx context.Context, atMost time.Duration) {
 	stop := context.AfterFunc(ctx, func() { _ = w.events.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
 	var event [unix.SizeofInotifyEvent * 8]byte
-	_, _ = w.events.Read(event[:]) // why it returns does not matter: the file is looked at
+	_, _ = w.events.Read(event[:]) // the caller checks the file whatever the result
 }
 
 func (w *logWatch) close() error { return w.events.Close() }

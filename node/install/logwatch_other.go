@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A logWatch tells when a file is written to, on Linux.
+// A logWatch detects writes to a file. Only Linux supports it.
 type logWatch struct{}
 
 func newLogWatch() (*logWatch, error) { return nil, errors.ErrUnsupported }

@@ -10,18 +10,19 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A ProbePlace is where the probes of a component ask.
+// A ProbePlace holds the directories in which a component's probes run.
 type ProbePlace struct {
 	Component string
-	// Slot is the folder of the release: a command runs there, so that a relative one comes with it.
+	// Slot is the release's directory. Commands run there, so a relative path refers to a file of
+	// the release.
 	Slot string
-	// Data and Cache are the payload's folders; a relative file lies under Data.
+	// Data and Cache are the payload's directories. A relative file path is resolved against Data.
 	Data, Cache string
 	// Launcher starts commands.
 	Launcher Launcher
 }
 
-// Watches are the probes of s. Commands get its variables.
+// Watches returns the probes defined in s. Commands get the variables of s.
 func (at ProbePlace) Watches(s manifest.Settings) (out []Watch) {
 	env := variables(s, []string{
 		"STARLING_COMPONENT=" + at.Component, "STARLING_SLOT=" + at.Slot, "STARLING_DATA=" + at.Data, "STARLING_CACHE=" + at.Cache,
@@ -43,7 +44,7 @@ func (at ProbePlace) Watches(s manifest.Settings) (out []Watch) {
 	return out
 }
 
-// released are the probes that came with the release in Slot, on a robot with these variables.
+// releaseWatches returns the probes of the release in Slot. env holds the robot's variables.
 func (at ProbePlace) releaseWatches(env map[string]string) []Watch {
 	s, err := settingsIn(at.Slot, manifest.Settings{Env: env})
 	if err != nil {
@@ -52,8 +53,8 @@ func (at ProbePlace) releaseWatches(env map[string]string) []Watch {
 	return at.Watches(s)
 }
 
-// Watches are the probes of the release, which run as its program does: as its user, or in its container. What
-// an image or a compose file says of its health is asked too.
+// Watches returns the release's probes, which run as the payload's user or in its container. It
+// includes the health checks of an image or a compose file.
 func (d *DirSlot) Watches() []Watch {
 	p := d.payload()
 	if p == nil {
@@ -65,7 +66,8 @@ func (d *DirSlot) Watches() []Watch {
 	}
 	all := d.payloadWatches(p, l, l.settings)
 	if p.container != "" {
-		// An engine may take long to say how it has ended. Meanwhile it must not count as well.
+		// The engine may be slow to report an exit. The container must not count as healthy
+		// meanwhile.
 		return append(all, Watch{Name: "container", Prober: probe.Func(func(context.Context) error {
 			if !p.Alive() {
 				return ErrNotYet
@@ -76,7 +78,7 @@ func (d *DirSlot) Watches() []Watch {
 	return append(all, d.containers.ComposeWatches(p.Slot)...)
 }
 
-// asProgram are the probes of s, whose commands run as p does.
+// payloadWatches returns the probes of s, with commands that run as p's user or in its container.
 func (d *DirSlot) payloadWatches(p *process, l *launch, s manifest.Settings) []Watch {
 	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.Watches(s)
 	if p.container != "" {
@@ -84,7 +86,7 @@ func (d *DirSlot) payloadWatches(p *process, l *launch, s manifest.Settings) []W
 	}
 	for i := range all {
 		if check, is := all[i].Prober.(ExecProbe); is {
-			check.Env = append(slices.Clone(check.Env), "STARLING_VERB=probe") // else it would be taken for a payload
+			check.Env = append(slices.Clone(check.Env), "STARLING_VERB=probe") // so that the process is not mistaken for a payload
 			if cache := d.pythonCache(p.Slot); cache != "" {
 				check.Env = append(check.Env, "PYTHONPYCACHEPREFIX="+cache)
 			}
@@ -94,7 +96,7 @@ func (d *DirSlot) payloadWatches(p *process, l *launch, s manifest.Settings) []W
 	return all
 }
 
-// Watches are the probes of the release.
+// Watches returns the release's probes.
 func (d *Unit) Watches() []Watch { return d.probePlace().releaseWatches(d.cfg.Env) }
 
 func (d *Unit) probePlace() ProbePlace {
@@ -102,7 +104,7 @@ func (d *Unit) probePlace() ProbePlace {
 	return ProbePlace{d.component, filepath.Join(d.dir, linkCurrent), data, cache, d.cfg.Launcher}
 }
 
-// Watches are the probes of the release.
+// Watches returns the release's probes.
 func (d *Data) Watches() []Watch { return d.probePlace().releaseWatches(d.cfg.Env) }
 
 func (d *Data) probePlace() ProbePlace {
@@ -110,7 +112,7 @@ func (d *Data) probePlace() ProbePlace {
 	return ProbePlace{d.component, in(linkCurrent), in("data"), in("cache"), d.cfg.Launcher}
 }
 
-// Watches are the probes of the release.
+// Watches returns the release's probes.
 func (d *Script) Watches() []Watch { return d.probePlace().releaseWatches(d.cfg.Settings.Env) }
 
 func (d *Script) probePlace() ProbePlace {

@@ -44,17 +44,16 @@ func NewProbes(watches []Watch) (*Probes, error) {
 	return &Probes{monitor: m}, err
 }
 
-// A Watching driver knows of more questions to put to what it has started, besides those that the
-// configuration has.
+// A Watching driver provides probes for the running release, in addition to the configured ones.
 type Watching interface {
 	Watches() []Watch
 }
 
-// Also has the probes ask what the driver adds, if it is Watching, at each start. Call it before Run.
+// Also adds the probes of d at each start, if d implements Watching. Call it before Run.
 func (p *Probes) Also(d Driver) { p.more, _ = d.(Watching) }
 
-// Run asks until ctx ends. Call it anew for each start of the payload: the time to
-// come up counts from here.
+// Run runs the probes until ctx is cancelled. Call it again for each start of the payload, because
+// the start period begins with the call.
 func (p *Probes) Run(ctx context.Context) error { return p.RunWith(ctx, nil) }
 
 // RunWith is Run with additional watches for this start of the payload.

@@ -18,39 +18,39 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// maxPidFile bounds the pid file, in bytes.
+// maxPidFile is the size limit of the pid file, in bytes.
 const maxPidFile = 4 << 10
 
-// gateScript is what a payload's process runs first: it waits for a line on stdin, and
-// becomes the payload when it has come. So the pid file names the process before
-// the payload runs, and a supervisor that dies in between leaves none.
+// gateScript waits for a line on stdin and then executes the payload. This lets the supervisor
+// write the pid file before the payload runs. If the supervisor dies in between, no payload starts.
 const gateScript = `read -r go && export ` + proc.PayloadPIDVar + `=$$ && exec "$@" </dev/null`
 
-// A process is a payload: a child of ours, or one that was adopted.
+// A process is the main process of a payload, which this driver has started or adopted.
 type process struct {
 	proc.Process
 	cmd     *exec.Cmd // nil if adopted
-	logAt   int64     // size of the log when it was started
-	program string    // what was started; empty if adopted
-	// container is the name of the container whose first process it is; empty if it is none.
+	logAt   int64     // size of the log when the payload started
+	program string    // path of the executable; empty if adopted
+	// container is the container's name, if this is a container's init process.
 	container string
-	// unit is the systemd service whose main process it is, and invocation which run of it; empty if it is none.
+	// unit and invocation identify the systemd service and its run, if this is a service's main
+	// process.
 	unit, invocation string
 
-	left atomic.Pointer[[]proc.Process] // what ran in its session when it had ended; nil before
+	left atomic.Pointer[[]proc.Process] // the session's members when the process exited; nil before
 
-	reapOnce sync.Once // cmd.Wait, once the process has ended
+	reapOnce sync.Once // guards the call of cmd.Wait
 	waitErr  error     // set by reap
 
 	dropOnce sync.Once
-	dropped  chan struct{} // closes when the process is stopped on purpose
+	dropped  chan struct{} // closed when the driver stops the process
 }
 
 func newProcess(pid int, started string, slot update.Slot, cmd *exec.Cmd) *process {
 	return &process{Process: proc.Process{PID: pid, Started: started, Slot: slot}, cmd: cmd, dropped: make(chan struct{})}
 }
 
-// drop says that the end of p is nobody's news.
+// drop marks p's exit as intended, so that it is not reported.
 func (p *process) drop() { p.dropOnce.Do(func() { close(p.dropped) }) }
 
 func (p *process) isDropped() bool {
@@ -62,14 +62,14 @@ func (p *process) isDropped() bool {
 	}
 }
 
-// remember notes who is left in p's session; call it after wait, and before exit: who is there
-// keeps the number from being given away.
+// snapshotSession records the remaining members of p's session. Call it after Wait and before exit,
+// because the PID may be reused once p is reaped.
 func (p *process) snapshotSession() {
 	all := proc.Session(p.PID)
 	p.left.Store(&all)
 }
 
-// exit says how p ended; call it after wait.
+// exit describes how p exited. Call it after Wait.
 func (p *process) exit() Exit {
 	e := Exit{Slot: p.Slot, Code: -1, Reason: "gone"}
 	if p.cmd == nil {
@@ -84,14 +84,14 @@ func (p *process) exit() Exit {
 	return e
 }
 
-// collect takes the ended child off the kernel's hands.
+// reap collects the exit status of a child process.
 func (p *process) reap() {
 	if p.cmd != nil {
 		p.reapOnce.Do(func() { p.waitErr = p.cmd.Wait() })
 	}
 }
 
-// spawn starts the payload behind its gate, writes the pid file, opens the gate.
+// spawn starts gateScript, writes the pid file, and then lets the payload run.
 func (d *DirSlot) spawn(l *launch) (*process, error) {
 	if s := l.settings; len(unit.LimitProperties(s.Limits)) > 0 || s.Devices != nil || s.Confines() && l.as.Credential() == nil {
 		d.log.Warn("the program is less confined than its settings say: limits and devices need systemd, another user needs root")
@@ -101,7 +101,7 @@ func (d *DirSlot) spawn(l *launch) (*process, error) {
 		return nil, err
 	}
 	defer out.Close()
-	// No context: a payload outlives whoever started it.
+	// There is no context, because the payload outlives this process.
 	cmd := exec.Command("/bin/sh", append([]string{"-c", gateScript, "payload"}, l.argv...)...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = l.dir, d.environ(l), out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: l.as.Credential()}
@@ -117,7 +117,7 @@ func (d *DirSlot) spawn(l *launch) (*process, error) {
 	p.logAt, p.program = logAt, l.argv[0]
 	if !running {
 		err = errors.New("it ended before it began")
-	} else if err = d.writePid(p); err != nil && proc.FindsByEnvironment { // a hint: its environment names it as well
+	} else if err = d.writePid(p); err != nil && proc.FindsByEnvironment { // the payload can also be found by its environment
 		d.log.Warn("pid file not written; the payload runs, and is found without it", "err", err)
 		err = nil
 	}
@@ -137,8 +137,8 @@ type pidFile struct {
 	Pid     int    `json:"pid"`
 	Started string `json:"started"`
 	Slot    string `json:"slot"`
-	LogAt   int64  `json:"log_at"` // size of the log when it was started
-	// As in process.
+	LogAt   int64  `json:"log_at"` // size of the log when the payload started
+	// See the fields of process.
 	Container  string `json:"container,omitempty"`
 	Unit       string `json:"unit,omitempty"`
 	Invocation string `json:"invocation,omitempty"`
@@ -153,10 +153,11 @@ func (d *DirSlot) writePid(p *process) error {
 	if err := os.WriteFile(tmp, append(data, '\n'), 0o644); err != nil {
 		return err
 	}
-	return os.Rename(tmp, d.pidPath()) // not synced: after a loss of power it names nobody
+	return os.Rename(tmp, d.pidPath()) // no fsync: the file is stale after a power cut anyway
 }
 
-// notePid writes down a payload that systemd or the engine knows as well, unless it has ended.
+// recordPid writes the pid file if p is still running. A failure is only logged, because systemd or
+// the engine also tracks p.
 func (d *DirSlot) recordPid(p *process) {
 	if !p.Alive() {
 		return
@@ -166,7 +167,7 @@ func (d *DirSlot) recordPid(p *process) {
 	}
 }
 
-// readPid is the process that the pid file names, or nil if there is none.
+// readPid returns the process in the pid file, or nil if there is no file.
 func (d *DirSlot) readPid() (*process, error) {
 	in, err := os.Open(d.pidPath())
 	if errors.Is(err, fs.ErrNotExist) {

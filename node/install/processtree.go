@@ -10,11 +10,11 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A pid file is a hint. What a payload is, and what it has started, is told by the session of
-// its process, by the environment that it was started with, and by who started whom. Nothing
-// else gets a signal, and nothing of it outlives the payload.
+// The pid file is only a hint. A payload and its descendants are identified by their session, their
+// environment and their parent processes. No other process is signalled, and no descendant outlives
+// the payload.
 
-// places are the folders of the slots, as a payload's environment has them.
+// slotDirs maps each slot's directory, as it appears in a payload's environment, to the slot.
 func (d *DirSlot) slotDirs() map[string]update.Slot {
 	out := map[string]update.Slot{}
 	for _, s := range []update.Slot{update.A, update.B} {
@@ -25,23 +25,24 @@ func (d *DirSlot) slotDirs() map[string]update.Slot {
 	return out
 }
 
-// all is what runs of this component's payloads: of p, which may be nil, and of any other.
+// allProcesses returns the processes of all of this component's payloads, including p, which may be
+// nil.
 func (d *DirSlot) allProcesses(p *process) []proc.Process {
 	return proc.Union(proc.Payloads(d.slotDirs()), p.sessionMembers())
 }
 
-// family is what runs of p alone.
+// processTree returns the running processes that belong to p.
 func (d *DirSlot) processTree(p *process) []proc.Process {
-	if p.PID <= 1 { // it names nobody
+	if p.PID <= 1 { // not a valid payload PID
 		return nil
 	}
 	return proc.Union(slices.DeleteFunc(proc.Payloads(d.slotDirs()), func(x proc.Process) bool { return x.Main != p.PID }), p.sessionMembers())
 }
 
-// session is what runs in p's session. The number is p's for as long as p is in the process
-// table; after that it may be a stranger's, and only those count who were seen there.
+// sessionMembers returns the processes in p's session. Once p has left the process table, its
+// session ID may be reused. From then on, only the processes seen by snapshotSession count.
 func (p *process) sessionMembers() []proc.Process {
-	if p == nil || p.PID <= 1 { // it names nobody
+	if p == nil || p.PID <= 1 { // not a valid payload PID
 		return nil
 	}
 	if started, _ := proc.Lookup(p.PID); started == p.Started {

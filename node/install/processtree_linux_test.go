@@ -26,8 +26,8 @@ func (r robot) ended(pid int) {
 	}
 }
 
-// A pid file is left from another boot, and its number is that of a session of somebody
-// else by now, whose leader has ended as a daemon's does.
+// A stale pid file names the ID of an unrelated session whose leader has exited, as a daemon's
+// does.
 func TestAStrangersSessionIsLeftAlone(t *testing.T) {
 	out, err := exec.CommandContext(bounded(t), "setsid", "-f", "-w", "sh", "-c", "sleep 300 >/dev/null 2>&1 </dev/null & echo $$ $!").Output()
 	require.NoError(t, err)
@@ -52,7 +52,7 @@ func TestAStrangersSessionIsLeftAlone(t *testing.T) {
 	}
 }
 
-// Whatever has become of the pid file, the payload that runs is found, and stays the only one.
+// Whatever happens to the pid file, the running payload is found and no second one starts.
 func TestThePayloadIsFoundWithoutItsPidFile(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -78,7 +78,7 @@ func TestThePayloadIsFoundWithoutItsPidFile(t *testing.T) {
 		require.NoError(t, err, name)
 		require.Equal(t, pid, p.PID, "the file names it again")
 	}
-	// A driver that has not looked ends it before it starts another.
+	// A driver that has not called Find stops it before starting another.
 	require.NoError(t, os.Remove(d.pidPath()))
 	other := r.driver()
 	require.NoError(t, other.Start(bounded(t), r.write(update.A, ready)))
@@ -87,8 +87,7 @@ func TestThePayloadIsFoundWithoutItsPidFile(t *testing.T) {
 	require.True(t, running(second))
 }
 
-// Two payloads of one component, as a daemon that had lost the pid file once left them: the
-// current one stays.
+// If two payloads of one component are running, the one in the current slot is kept.
 func TestASecondPayloadIsEnded(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -109,7 +108,7 @@ func TestASecondPayloadIsEnded(t *testing.T) {
 	spawned.reap()
 }
 
-// What a payload has started ends with it, also in a session of its own, and is named.
+// A payload's descendants are terminated with it and reported, even in a separate session.
 func TestWhatAPayloadStartedEndsWithIt(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -142,8 +141,8 @@ func TestWhatAPayloadStartedEndsWithIt(t *testing.T) {
 	}
 }
 
-// A payload that an older daemon has started does not say which process it is. It is the one that
-// leads the session, and is adopted with all that it has started.
+// A payload started by an older daemon has no STARLING_PID. The session leader is adopted, with its
+// descendants.
 func TestAnOlderDaemonsPayloadIsAdopted(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -160,7 +159,7 @@ func TestAnOlderDaemonsPayloadIsAdopted(t *testing.T) {
 	require.Empty(t, proc.Session(pid))
 }
 
-// A hook knows the slot as a payload does, and is none: it is neither adopted nor ended.
+// A hook has STARLING_SLOT like a payload, but is neither adopted nor terminated.
 func TestAHookIsNoPayload(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -174,8 +173,8 @@ func TestAHookIsNoPayload(t *testing.T) {
 	}
 }
 
-// markedProcess runs a script that says when it is up, in a session of its own and with the mark of
-// a payload in slot a, until the test ends.
+// markedProcess runs script in its own session with the environment of a payload in slot a, until
+// the test ends. The script must print "up" when it is ready.
 func markedProcess(t *testing.T, d *DirSlot, script string, env ...string) (pid int) {
 	slot, err := filepath.EvalSymlinks(d.SlotDir(update.A))
 	require.NoError(t, err)
@@ -186,7 +185,7 @@ func markedProcess(t *testing.T, d *DirSlot, script string, env ...string) (pid 
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // ended already is as good
+		_ = cmd.Process.Kill() // it may have exited already
 		_ = cmd.Wait()
 	})
 	_, err = out.Read(make([]byte, 3))
@@ -194,7 +193,8 @@ func markedProcess(t *testing.T, d *DirSlot, script string, env ...string) (pid 
 	return cmd.Process.Pid
 }
 
-// A person who looks at what the payload sees has its environment in a shell of their own.
+// A user may copy the payload's environment into a shell for debugging. That shell is not a
+// payload.
 func TestAPersonsShellIsNoPayload(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -202,7 +202,7 @@ func TestAPersonsShellIsNoPayload(t *testing.T) {
 	pid := r.up()
 	env, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
 	require.NoError(t, err)
-	// The shell's parent is neither this process nor one above it.
+	// The shell's parent is neither this process nor one of its ancestors.
 	login := exec.CommandContext(bounded(t), "sh", "-c", `env -i "$@" sh -c 'echo $$; exec sleep 300' & wait`, "login")
 	login.Args = append(login.Args, strings.Split(strings.Trim(string(env), "\x00"), "\x00")...)
 	login.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -221,7 +221,7 @@ func TestAPersonsShellIsNoPayload(t *testing.T) {
 	require.NoError(t, login.Wait())
 }
 
-// A payload that has filled the disk with its log does not keep the next from starting.
+// A log that has filled the disk does not prevent the next start.
 func TestAFullDiskStartsAPayload(t *testing.T) {
 	dir, fill := durabletest.Disk(t, "8m")
 	r := robot{t: t, root: dir}
@@ -239,7 +239,7 @@ func TestAFullDiskStartsAPayload(t *testing.T) {
 	require.True(t, strings.HasSuffix(string(old), "no play\n"))
 }
 
-// On a disk that has turned read-only the committed payload runs, and is found again.
+// On a disk that has become read-only, the committed payload starts and is found again.
 func TestAReadOnlyDiskStartsAPayload(t *testing.T) {
 	dir, _ := durabletest.Disk(t, "8m")
 	r := robot{t: t, root: dir}
@@ -253,7 +253,7 @@ func TestAReadOnlyDiskStartsAPayload(t *testing.T) {
 
 	next := r.driver()
 	require.NoError(t, next.Start(bounded(t), p))
-	for ctx := bounded(t); ; { // it cannot write that it is up
+	for ctx := bounded(t); ; { // the payload cannot write its ready file
 		if slices.ContainsFunc(proc.Payloads(next.slotDirs()), func(p proc.Process) bool { return p.PID == next.current.PID && p.Main == p.PID }) {
 			break
 		}

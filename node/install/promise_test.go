@@ -10,7 +10,7 @@ import (
 
 var update = flag.Bool("update", false, "add what is new to the lists in testdata/since")
 
-// People's hooks and driver scripts read these keys, and write those of a status.
+// Users' hooks and driver scripts read these keys, and write the status keys.
 func TestKeysOfScripts(t *testing.T) {
 	lines := promise.Keys("json", "hook", install.HookInput{})
 	lines = append(lines, promise.Keys("json", "script", install.ScriptInput{})...)

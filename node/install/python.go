@@ -15,20 +15,20 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Python keeps what it has compiled (bytecode) beside each source, in __pycache__, and believes it
-// while the source has the time and length that stand in it. Two things follow for a slot:
+// Python caches bytecode in __pycache__ next to each source file. It trusts the bytecode as long as
+// the source has the recorded modification time and size. This affects slots in two ways:
 //
-//   - Images hold no times. What was compiled before the release was built would be stale, so each
-//     source gets the time that its bytecode knows.
-//   - What is compiled on the robot must not go into the slot, where it changes files that others
-//     fetch. It goes to a folder of the release's own in $STARLING_CACHE, which begins with links to
-//     what came with the release, for Python looks there only. Of what lies outside of the slot,
-//     such as Python's own library, all releases share one.
+//   - Images store no modification times, so bytecode shipped with a release would be stale. Each
+//     source file therefore gets the time recorded in its bytecode.
+//   - Bytecode compiled on the robot must not go into the slot, because peers download the slot's
+//     files. It goes to a per-release directory in $STARLING_CACHE. Python then looks only there,
+//     so the directory starts with symlinks to the shipped bytecode. All releases share one
+//     directory for modules outside the slot, such as the standard library.
 const (
-	pythonFolder = "python" // in the cache; below it are a-DIGEST, b-DIGEST and shared
+	pythonFolder = "python" // in the cache; contains a-DIGEST, b-DIGEST and shared
 	sharedFolder = "shared"
 	pycache      = "__pycache__"
-	// bytecodeHead is how long the head of a compiled file is (PEP 552).
+	// bytecodeHead is the size of a .pyc header (PEP 552).
 	bytecodeHead = 16
 )
 
@@ -38,8 +38,8 @@ type bytecode struct {
 	source string
 }
 
-// datePython gives the Python sources in a slot the times that their bytecode knows, and returns
-// that. python says whether there are sources at all.
+// restorePythonTimes gives the Python sources in a slot the times recorded in their bytecode. It
+// returns the valid bytecode files, and whether the slot has any Python sources.
 func restorePythonTimes(ctx context.Context, slot string) (compiled []bytecode, python bool, err error) {
 	err = filepath.WalkDir(slot, func(p string, d fs.DirEntry, err error) error {
 		if err != nil || ctx.Err() != nil {
@@ -60,7 +60,7 @@ func restorePythonTimes(ctx context.Context, slot string) (compiled []bytecode, 
 	return compiled, python, err
 }
 
-// date gives b's source the time that b knows. It reports whether b was made of that source.
+// restoreTime gives b's source the time recorded in b. It reports whether b matches the source.
 func (b bytecode) restoreTime() (bool, error) {
 	f, err := os.Open(b.path)
 	if err != nil {
@@ -76,7 +76,7 @@ func (b bytecode) restoreTime() (bool, error) {
 		return false, nil //nolint:nilerr // a module without its source
 	}
 	if flags := binary.LittleEndian.Uint32(head[4:]); flags != 0 {
-		return true, nil // it knows a hash of the source, and no time
+		return true, nil // hash-based bytecode records no time
 	}
 	if uint32(source.Size()) != binary.LittleEndian.Uint32(head[12:]) {
 		return false, nil
@@ -88,8 +88,8 @@ func (b bytecode) restoreTime() (bool, error) {
 	return true, os.Chtimes(b.source, at, at)
 }
 
-// preparePython makes the folder where Python keeps what it compiles of a release, and removes
-// that of the one which was in the slot before.
+// preparePython creates the bytecode directory for a release, and removes that of the slot's
+// previous release.
 func (d *DirSlot) preparePython(ctx context.Context, p Payload) error {
 	slot, err := filepath.EvalSymlinks(d.SlotDir(p.Slot))
 	if err != nil {
@@ -99,7 +99,7 @@ func (d *DirSlot) preparePython(ctx context.Context, p Payload) error {
 	if err != nil {
 		return fmt.Errorf("give Python sources their times: %w", err)
 	}
-	cache, err := os.OpenRoot(d.cfg.Cache) // the payload's user may have put links there
+	cache, err := os.OpenRoot(d.cfg.Cache) // the payload's user may have created symlinks there
 	if err != nil {
 		return err
 	}
@@ -132,8 +132,8 @@ func (d *DirSlot) preparePython(ctx context.Context, p Payload) error {
 	return nil
 }
 
-// sharePython has bytecode of what lies outside of the slot go to one folder for all releases:
-// Python's own library would be compiled anew for each.
+// sharePython links the bytecode of modules outside the slot to a directory that all releases
+// share. Otherwise the standard library would be recompiled for each release.
 func sharePython(cache *os.Root, into, slot string) error {
 	if err := cache.MkdirAll(into, 0o755); err != nil {
 		return err
@@ -153,12 +153,12 @@ func sharePython(cache *os.Root, into, slot string) error {
 	return nil
 }
 
-// pythonCache is the folder of what Python compiles of the release in a slot; empty if there is none.
+// pythonCache returns the bytecode directory of the release in a slot, or "" if there is none.
 func (d *DirSlot) pythonCache(slot update.Slot) string {
 	dir := filepath.Join(d.cfg.Cache, pythonFolder)
 	all, err := os.ReadDir(dir)
 	if err != nil {
-		return "" // most payloads are no Python
+		return "" // most payloads do not use Python
 	}
 	for _, e := range all {
 		if strings.HasPrefix(e.Name(), slot.String()+"-") {

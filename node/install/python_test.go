@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// pythonSlot writes a release into slot A whose module old was compiled before, and new was not, and
-// gives all files the time of the installation, as a robot does.
+// pythonSlot writes a release into slot A with a precompiled module "old" and an uncompiled module
+// "new". As on a robot, all files get the time of installation.
 func (r robot) pythonSlot(python, says string) Payload {
 	p := r.write(update.A, `exec `+python+` -v -c 'import old, new; print(old.x + new.x)' > "$STARLING_DATA/out" 2>&1`)
 	p.Manifest = manifest.Sum([]byte(says))
@@ -65,7 +65,7 @@ func TestPythonFindsItsBytecode(t *testing.T) {
 	require.Equal(t, before, files(t, d.SlotDir(update.A)), "nothing is written into the slot")
 	require.Regexp(t, `matches .*/new\.py`, imported(one), "at the next start too")
 
-	// The next release but one lies in the same slot. Its modules are as long, and as old.
+	// The release after next uses the same slot. Its modules have the same size and time.
 	require.NoError(t, os.RemoveAll(d.SlotDir(update.A)))
 	three := r.pythonSlot(python, "3")
 	st, err := os.Stat(filepath.Join(d.SlotDir(update.A), "new.py"))
@@ -80,7 +80,7 @@ func TestPythonFindsItsBytecode(t *testing.T) {
 	require.Len(t, all, 2, "its own folder, and the shared one")
 }
 
-// files are the names in a tree, and what is in them.
+// files returns the contents of all files in a tree, by path.
 func files(t *testing.T, dir string) map[string]string {
 	out := map[string]string{}
 	require.NoError(t, filepath.WalkDir(dir, func(p string, e os.DirEntry, err error) error {
@@ -101,7 +101,7 @@ func TestServicesHaveAnEnvironment(t *testing.T) {
 		out := ""
 		for _, kv := range d.environ(&launch{dir: "/slot", Payload: Payload{}}) {
 			if n, v, _ := strings.Cut(kv, "="); n == name {
-				out = v // the last one counts
+				out = v // the last assignment wins
 			}
 		}
 		return out

@@ -17,25 +17,25 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Protocol is the number of the script protocol, in every JSON object.
+// Protocol is the version of the script protocol. Every JSON input includes it.
 const Protocol = 1
 
-// statusEvery is how often a Script driver asks whether the payload still runs.
+// statusInterval is how often a Script driver checks that the payload is running.
 const statusInterval = 10 * time.Second
 
-// noSlot is the slot of a call that is about none.
+// noSlot marks a call that concerns no slot.
 const noSlot = update.Slot(0xff)
 
-// A Verb is what a driver script is asked to do; it is its only argument.
+// A Verb is an operation of a driver script, and is its only argument.
 type Verb string
 
-// The verbs. All but status may be repeated after a crash and must not mind.
+// The verbs. They must be idempotent, because they may be repeated after a crash.
 const (
-	VerbInstall  Verb = "install"  // make what lies in slot_dir ready
-	VerbActivate Verb = "activate" // stop what runs, run the slot
-	VerbVerify   Verb = "verify"   // exit 0 if it is this slot that runs
-	VerbCommit   Verb = "commit"   // the slot is to be trusted from now on
-	VerbRevert   Verb = "revert"   // run the slot, on the way back; with no slot: run nothing
+	VerbInstall  Verb = "install"  // prepare the files in slot_dir
+	VerbActivate Verb = "activate" // stop the payload and start the slot
+	VerbVerify   Verb = "verify"   // exit 0 if this slot is running
+	VerbCommit   Verb = "commit"   // mark the slot as good
+	VerbRevert   Verb = "revert"   // roll back to the slot; without a slot, stop the payload
 	VerbStatus   Verb = "status"   // print a ScriptStatus
 )
 
@@ -51,51 +51,51 @@ type ScriptInput struct {
 	Run       []string        `json:"run,omitempty"`
 }
 
-// A ScriptStatus is what verb status prints: the slot that would run after a
-// reboot, the one committed last, and the one that runs now; empty is none.
+// A ScriptStatus is the output of the verb status. It names the slot that would run after a reboot,
+// the slot committed last, and the running slot. Empty means none.
 type ScriptStatus struct {
 	Slot      string `json:"slot"`
 	Committed string `json:"committed"`
 	Running   string `json:"running"`
-	// Stopped says that nothing runs because somebody has stopped it on purpose, and what
-	// starts it again, in a few words: "press the green button". Until it runs again nothing
-	// is activated; a verb that is on its way already exits with 22.
+	// Stopped is set after a manual stop. It briefly describes how to start the payload again, such
+	// as "press the green button". Nothing is activated until the payload runs again. A verb that
+	// is already in progress should exit with 22.
 	Stopped string `json:"stopped,omitempty"`
 }
 
-// ScriptConfig says which script drives a component.
+// ScriptConfig configures a Script driver.
 type ScriptConfig struct {
-	// Path is the script. It is executable, and belongs to no slot.
+	// Path is the executable script. It must be outside the slots.
 	Path string
-	// Root holds the folders a and b that images are written to.
+	// Root contains the slot directories a and b.
 	Root      string
 	Component string
-	// Timeout is for each verb; zero means DefaultScriptTimeout.
+	// Timeout applies to each verb; zero means DefaultScriptTimeout.
 	Timeout time.Duration
-	// Every is how often the status is asked for; zero is every 10 s.
+	// Every is the interval between status calls; zero means 10 s.
 	Every time.Duration
-	// Can is what the script promises beyond going back.
+	// Can lists the script's capabilities. Rollback is always assumed.
 	Can Capabilities
 	// Launcher starts the script.
 	Launcher Launcher
-	// Settings are the robot's own, of which the variables count; nil is none.
+	// Settings are the robot's settings, of which only the variables are used. It may be nil.
 	Settings *manifest.Settings
 }
 
-// Script is the driver "exec": a program of the user's does everything, with the
-// verbs above as argument and a ScriptInput on stdin. Exit 0 is done, 21 later, 22
-// unsafe now, anything else failed.
+// Script is the driver "exec". It delegates everything to the user's script, which gets a Verb as
+// its argument and a ScriptInput on stdin. Exit code 0 means success, 21 retry later, 22 unsafe
+// now, and any other a failure.
 type Script struct {
 	cfg     ScriptConfig
 	turns   chan Turn     // sent by Run, unbuffered
 	exited  chan Exit     // sent by Run, unbuffered
-	watch   chan bool     // sent by the driver's methods: whether a payload should run
-	stopped bool          // set by Find, before Run: somebody has stopped the payload
-	allowed atomic.Bool   // set by Allow: the next start does not ask whether somebody has
-	slot    atomic.Uint32 // the update.Slot that was last seen to run
+	watch   chan bool     // to Run: whether a payload should be running
+	stopped bool          // set by Find, before Run: the payload was stopped manually
+	allowed atomic.Bool   // set by Allow: the next start skips the check for a manual stop
+	slot    atomic.Uint32 // the update.Slot that was last seen running
 }
 
-// NewScript checks cfg and makes the slots' folders.
+// NewScript validates cfg and creates the slot directories.
 func NewScript(cfg ScriptConfig) (*Script, error) {
 	if !manifest.ValidName(cfg.Component) {
 		return nil, fmt.Errorf("install: component %q", cfg.Component)
@@ -122,13 +122,13 @@ func NewScript(cfg ScriptConfig) (*Script, error) {
 	return d, nil
 }
 
-// Capabilities is what the configuration says the script can do.
+// Capabilities returns the configured capabilities of the script.
 func (d *Script) Capabilities() Capabilities { return d.cfg.Can }
 
-// SlotDir is the folder of the slot under Root.
+// SlotDir returns the slot's directory under Root.
 func (d *Script) SlotDir(s update.Slot) string { return filepath.Join(d.cfg.Root, s.String()) }
 
-// Find asks the script for its status.
+// Find calls the verb status.
 func (d *Script) Find(ctx context.Context) (Found, error) {
 	st, err := d.status(ctx)
 	if err != nil {
@@ -151,7 +151,7 @@ func (d *Script) Find(ctx context.Context) (Found, error) {
 	return f, nil
 }
 
-// stopped is the reason of a Turn; empty if the payload runs, or ended otherwise.
+// stopped returns the Turn.Reason of a manual stop, or "" if there is none.
 func (s ScriptStatus) stopped() string {
 	if s.Running != "" || s.Stopped == "" {
 		return ""
@@ -179,22 +179,22 @@ func (d *Script) status(ctx context.Context) (ScriptStatus, error) {
 	return st, nil
 }
 
-// Install is verb install.
+// Install calls the verb install.
 func (d *Script) Install(ctx context.Context, p Payload) error {
 	_, err := d.Call(ctx, VerbInstall, p)
 	return err
 }
 
-// Activate is verb activate, or revert on the way back, then verify: the script
-// says whether it is this slot that runs.
+// Activate calls the verb activate, or revert for a rollback. It then calls verify to confirm that
+// the slot is running.
 func (d *Script) Activate(ctx context.Context, p Payload, back bool) error {
 	v := VerbActivate
 	if back {
 		v = VerbRevert
 	}
-	if !d.allowed.Swap(false) { // Run may not have seen it yet
+	if !d.allowed.Swap(false) { // Run may not have noticed a manual stop yet
 		if st, err := d.status(ctx); err == nil && st.stopped() != "" {
-			d.expect(true) // Run tells the rest
+			d.expect(true) // Run will report the stop
 			return outcome.Refuse(st.stopped(), ErrStopped)
 		}
 	}
@@ -209,49 +209,49 @@ func (d *Script) Activate(ctx context.Context, p Payload, back bool) error {
 	return nil
 }
 
-// Start is verb activate, then verify.
+// Start calls the verbs activate and verify.
 func (d *Script) Start(ctx context.Context, p Payload) error { return d.Activate(ctx, p, false) }
 
-// Stop is verb revert without a slot.
+// Stop calls the verb revert without a slot.
 func (d *Script) Stop(ctx context.Context) error {
 	d.expect(false)
 	_, err := d.Call(ctx, VerbRevert, Payload{Slot: noSlot})
 	return err
 }
 
-// Commit is verb commit.
+// Commit calls the verb commit.
 func (d *Script) Commit(ctx context.Context, p Payload) error {
 	_, err := d.Call(ctx, VerbCommit, p)
 	return err
 }
 
-// Exited tells of a payload that the status no longer has.
+// Exited reports when the status stops showing a running payload.
 func (d *Script) Exited() <-chan Exit { return d.exited }
 
-// Turns tells of a payload that the status calls stopped, and when it runs again.
+// Turns reports when the status shows a manual stop, and when the payload runs again.
 func (d *Script) Turns() <-chan Turn { return d.turns }
 
-// Stopping asks the script whether somebody has stopped the payload.
+// Stopping reports whether the status shows a manual stop.
 func (d *Script) Stopping(ctx context.Context) bool {
 	st, err := d.status(ctx)
 	return err == nil && st.stopped() != ""
 }
 
-// expect tells Run whether a payload should run; the newest word counts.
+// expect informs Run whether a payload should be running.
 func (d *Script) expect(running bool) { sendLatest(d.watch, running) }
 
-// Allow leaves it to the script to refuse what would be unsafe.
+// Allow makes the next start ignore a manual stop. The script can still refuse an unsafe start.
 func (d *Script) Allow(context.Context) error {
 	d.allowed.Store(true)
 	return nil
 }
 
-// Run asks for the status now and then, while a payload should run.
+// Run polls the status while a payload should be running.
 func (d *Script) Run(ctx context.Context) error {
 	tick := time.NewTicker(d.cfg.Every)
 	defer tick.Stop()
 	last := update.A
-	stopped := d.stopped // somebody has stopped it, and the machine knows
+	stopped := d.stopped // a manual stop has been reported
 	for expected := stopped; ; {
 		select {
 		case <-ctx.Done():
@@ -266,7 +266,7 @@ func (d *Script) Run(ctx context.Context) error {
 		}
 		st, err := d.status(ctx)
 		if err != nil {
-			continue // a script that cannot say is not a payload that ended; probes tell
+			continue // a failing script does not mean that the payload exited; probes decide
 		}
 		s, running, err := optionalSlot(st.Running)
 		if running = running && err == nil; running {
@@ -275,7 +275,7 @@ func (d *Script) Run(ctx context.Context) error {
 				d.slot.Store(uint32(s))
 			}
 		}
-		var turns chan Turn // nil: there is none to tell
+		var turns chan Turn // stays nil if there is nothing to send
 		var exits chan Exit
 		switch by := st.stopped() != ""; {
 		case stopped && running, !stopped && by:
@@ -288,7 +288,7 @@ func (d *Script) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case expected = <-d.watch: // stopped, or started again, while we asked
+		case expected = <-d.watch: // the driver stopped or restarted the payload during the status call
 			stopped = false
 		case turns <- Turn{On: running, Slot: last, Reason: st.stopped()}:
 			stopped = !running
@@ -298,8 +298,8 @@ func (d *Script) Run(ctx context.Context) error {
 	}
 }
 
-// Call calls the script with one verb about a slot, and returns what it printed. The methods
-// above are made of such calls; it is for those who try a script.
+// Call runs the script with one verb and returns its standard output. The other methods are built
+// on it. It is exported for testing scripts.
 func (d *Script) Call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 	in := ScriptInput{API: Protocol, Verb: v, Component: d.cfg.Component}
 	s := *d.cfg.Settings

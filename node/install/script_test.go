@@ -56,7 +56,7 @@ exit 0`)
 	require.EqualError(t, d.Start(bounded(t), p), "drive activate: exit status 1: no such bay")
 	require.NoError(t, os.Remove(path+".fail"))
 
-	// What the status no longer has is an exit.
+	// A payload that disappears from the status is reported as an exit.
 	require.NoError(t, d.Start(bounded(t), p))
 	ctx, cancel := context.WithCancel(bounded(t))
 	done := make(chan error, 1)
@@ -75,8 +75,7 @@ exit 0`)
 	require.ErrorContains(t, err, "chmod +x")
 }
 
-// TestScriptStoppedByHand: a script that knows why nothing runs says so, and nobody takes it for
-// a crash, nor does the next process.
+// A manual stop that the script reports is not treated as a crash, not even by the next daemon.
 func TestScriptStoppedByHand(t *testing.T) {
 	path := writeExecutable(t, filepath.Join(t.TempDir(), "drive"), `test $1 != status || cat "$0.status"`)
 	says := func(status string) {
@@ -111,7 +110,7 @@ func TestScriptStoppedByHand(t *testing.T) {
 	says(`{"slot":"a"}`)
 	require.Equal(t, "the driver script says nothing runs", (<-d.Exited()).Reason)
 
-	// It is asked before each start: Run looks now and then only.
+	// The status is also checked before each start, because Run only polls.
 	says(`{"slot":"a","stopped":"press the green button"}`)
 	require.ErrorIs(t, d.Start(bounded(t), Payload{}), ErrStopped)
 	require.False(t, (<-d.Turns()).On)

@@ -33,7 +33,8 @@ func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error)
 	return p, nil
 }
 
-// serviceProcess is the main process of the payload's service, which may have ended. It is written down.
+// serviceProcess returns the main process of the payload's service and writes the pid file. The
+// process may have exited already.
 func (d *DirSlot) serviceProcess(s unit.State, slot update.Slot, logAt int64) *process {
 	pid := int(s.Number("ExecMainPID"))
 	started, _ := proc.Lookup(pid)
@@ -43,20 +44,21 @@ func (d *DirSlot) serviceProcess(s unit.State, slot update.Slot, logAt int64) *p
 	return p
 }
 
-// byHand says what has happened, and what a person does about it: systemd has forgotten the service.
+// stopReason describes a manual stop and how to undo it. "systemctl start" would not work, because
+// the transient service is gone.
 func (d *DirSlot) stopReason() string { return ByHand + ": starling program start " + d.component }
 
-// Turns tells of a service that somebody has stopped or restarted with systemctl.
+// Turns reports stops and restarts of the service through systemctl.
 func (d *DirSlot) Turns() <-chan Turn { return d.turns }
 
-// Stopping reports whether somebody is stopping the payload's service, or has.
+// Stopping reports whether a manual stop of the service is in progress or in effect.
 func (d *DirSlot) Stopping(context.Context) bool { return d.service.Stopping() }
 
-// Allow makes as if nobody had stopped the service.
+// Allow clears a manual stop of the service.
 func (d *DirSlot) Allow(context.Context) error { return d.service.Allow() }
 
-// turned tells what a person has done to p's service, which is in state s since p has ended. It reports
-// whether there was such a thing.
+// handleManualAction reports whether p's service was stopped or restarted manually, and if so sends
+// a Turn. s is the service's state after p exited.
 func (d *DirSlot) handleManualAction(ctx context.Context, p *process, s unit.State) bool {
 	t := Turn{Slot: p.Slot, On: s.RestartedSince(p.invocation)}
 	if p.isDropped() || !t.On && !d.Stopping(ctx) {
@@ -64,7 +66,7 @@ func (d *DirSlot) handleManualAction(ctx context.Context, p *process, s unit.Sta
 	}
 	if !t.On {
 		t.Reason = d.stopReason()
-		d.service.ResetFailed(ctx) // or systemctl start would run it, and nobody watch
+		d.service.ResetFailed(ctx) // otherwise "systemctl start" would run it unmonitored
 		if err := d.containers.StopCompose(ctx); err != nil {
 			d.log.Error("containers still run, though their service was stopped", "err", err)
 		}

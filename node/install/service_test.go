@@ -20,7 +20,7 @@ func needSystemd(t testing.TB) {
 	}
 }
 
-// What becomes of a payload that systemd runs: it is told as of any other.
+// Exits of a payload that systemd runs are reported like those of a child process.
 func TestSystemdService(t *testing.T) {
 	needSystemd(t)
 	const odd = `"two words" $HOME \ 100% ` + "`x`\nanother line"
@@ -49,7 +49,7 @@ func TestSystemdService(t *testing.T) {
 		}
 	}
 
-	// The daemon's end is nothing to it, nor is a lost pid file.
+	// The service survives the daemon's exit and the loss of the pid file.
 	require.NoError(t, d.Activate(bounded(t), r.write(update.B, `printf %s "$ODD" > "$STARLING_DATA/odd"; echo "$HOME" '$HOME' "$1" 100% > "$STARLING_DATA/words"; `+ready), false))
 	pid := r.up()
 	words, err := os.ReadFile(filepath.Join(d.cfg.Data, "words"))
@@ -77,7 +77,7 @@ func TestSystemdService(t *testing.T) {
 	require.False(t, running(second))
 }
 
-// A mistake in the robot's configuration is no release's fault.
+// A mistake in the robot's configuration is not the release's fault.
 func TestSystemdRefuses(t *testing.T) {
 	needSystemd(t)
 	r := robot{t: t, root: t.TempDir(), service: map[string]string{"Niceness": "5"}}
@@ -86,7 +86,7 @@ func TestSystemdRefuses(t *testing.T) {
 	require.ErrorIs(t, err, ErrUnable)
 }
 
-// A technician who has stopped the service may have an arm in the machine.
+// A manually stopped service must stay stopped, because a technician may be working on the machine.
 func TestSystemdServiceByHand(t *testing.T) {
 	needSystemd(t)
 	for _, script := range []string{ready, "trap 'exit 1' TERM; " + ready} {
@@ -142,7 +142,7 @@ func next[T any](t *testing.T, c <-chan T) (v T) {
 	return v
 }
 
-// The configuration gains a unit while the payload runs, and loses it again.
+// A unit is added to the configuration while the payload runs, and then removed again.
 func TestSystemdHandover(t *testing.T) {
 	needSystemd(t)
 	r := kind{robot: robot{service: map[string]string{}}, make: dirSlot}.rig(t)
@@ -164,7 +164,8 @@ func TestSystemdHandover(t *testing.T) {
 	r.started()
 }
 
-// A service that has not gone, as with a process that cannot be killed, is not taken for the next.
+// A service that has not stopped, such as one with an unkillable process, is not mistaken for the
+// new one.
 func TestSystemdStillHasTheService(t *testing.T) {
 	needSystemd(t)
 	r := robot{t: t, root: t.TempDir(), service: map[string]string{}}

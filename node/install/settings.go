@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// settingsIn are those of the release in a slot's folder, as the robot's own narrow them.
+// settingsIn returns the settings of the release in dir, restricted by the robot's settings.
 func settingsIn(dir string, robot manifest.Settings) (manifest.Settings, error) {
 	f, err := os.Open(filepath.Join(dir, manifest.SettingsFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -33,13 +33,15 @@ func settingsIn(dir string, robot manifest.Settings) (manifest.Settings, error) 
 	return s.Narrow(robot), err
 }
 
-// ownVariable is what a value may refer to: where a slot lies, no release knows.
+// ownVariable matches the references that are expanded in values. A release needs them because it
+// cannot know its slot's path.
 var ownVariable = regexp.MustCompile(`\$(STARLING_[A-Z]+\b|\{STARLING_[A-Z]+\})`)
 
-// anyVariable is what people take for one.
+// anyVariable matches text that looks like a variable reference.
 var anyVariable = regexp.MustCompile(`\$\{?([A-Z][A-Z0-9_]+)\b\}?`)
 
-// Unexpanded is the first variable in a value of env that no driver puts in, such as "$PATH"; empty is none.
+// Unexpanded returns the first variable reference in value that drivers do not expand, such as
+// "$PATH", or "".
 func Unexpanded(value string) string {
 	for _, m := range anyVariable.FindAllStringSubmatch(value, -1) {
 		if !slices.Contains([]string{"STARLING_SLOT", "STARLING_DATA", "STARLING_CACHE", "STARLING_COMPONENT", "STARLING_VERSION"}, m[1]) {
@@ -49,7 +51,8 @@ func Unexpanded(value string) string {
 	return ""
 }
 
-// variables is the environment of s, followed by the facts that tell a payload where it is.
+// variables returns the environment of s followed by facts, which are NAME=value pairs. References
+// to facts are expanded.
 func variables(s manifest.Settings, facts []string) (env []string) {
 	fact := func(ref string) string {
 		for _, kv := range facts {
@@ -65,10 +68,10 @@ func variables(s manifest.Settings, facts []string) (env []string) {
 	return append(env, facts...)
 }
 
-// devicesOf are those that s names and that are plugged in now.
+// devicesOf returns the devices in s that are currently present.
 func devicesOf(s manifest.Settings) (out []string) {
 	for _, pattern := range s.Devices {
-		found, _ := filepath.Glob(pattern) // Settings.Check has seen that it is one
+		found, _ := filepath.Glob(pattern) // Settings.Check has validated the pattern
 		out = append(out, found...)
 	}
 	return out

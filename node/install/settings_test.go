@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// settle gives the release in a slot settings.
+// writeSettings writes the settings of the release in a slot.
 func (r robot) writeSettings(slot update.Slot, s manifest.Settings) {
 	data, err := s.Encode()
 	require.NoError(r.t, err)
@@ -63,11 +63,12 @@ func TestContainerUser(t *testing.T) {
 	runsAsUser(t, robot{contained: true})
 }
 
-// runsAsUser has a release with a user follow one that ran as root, on a robot that would rather have root.
+// runsAsUser switches from a release that runs as root to one with its own user, on a robot whose
+// settings name root.
 func runsAsUser(t *testing.T, r robot) {
 	var err error
 	r.t, r.own = t, manifest.Settings{User: "root"}
-	r.root, err = os.MkdirTemp("/tmp", "starling-user") // where anybody gets through
+	r.root, err = os.MkdirTemp("/tmp", "starling-user") // accessible to all users
 	require.NoError(t, errors.Join(err, os.Chmod(r.root, 0o755)))
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(r.root)) })
 	d := r.driver()
@@ -90,7 +91,7 @@ func runsAsUser(t *testing.T, r robot) {
 	require.NoError(t, d.Watches()[0].Prober.Probe(bounded(t)))
 	require.Contains(t, r.read(d, update.B, manifest.Source{Exec: []string{"grep", "^Uid", "/proc/self/status"}}), "Uid:\t65534", "a source has a probe's rights")
 
-	// And on the way back from one that has made its files anew, as root.
+	// The same holds in a rollback from a release that has recreated the files as root.
 	require.NoError(t, d.Activate(bounded(t), r.write(update.A, `mv "$STARLING_DATA/db" "$STARLING_DATA/old"; `+ready), false))
 	r.up()
 	require.NoError(t, d.Activate(bounded(t), p, true))
@@ -105,7 +106,8 @@ func runsAsUser(t *testing.T, r robot) {
 	require.Zero(t, info.Sys().(*syscall.Stat_t).Uid, "a further start does not walk the data")
 }
 
-// The lower limit counts, for a service of ours and for a unit of the robot's; each goes back with its release.
+// The lower limit applies, both to a transient service and to a user's unit. Limits are rolled back
+// with their release.
 func TestSystemdLimits(t *testing.T) {
 	needSystemd(t)
 	r := robot{t: t, root: t.TempDir(), service: map[string]string{}, own: manifest.Settings{Limits: manifest.Limits{MemoryBytes: 1 << 30, CPUPercent: 150, Tasks: 100}}}

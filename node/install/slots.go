@@ -14,15 +14,14 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// The links beside the slots. Each points to "a" or "b".
+// The symlinks next to the slots. Each points to "a" or "b".
 const (
-	linkCurrent   = "current"   // what runs after a reboot
-	linkCommitted = "committed" // what was committed last: what runs if all records are lost
-	linkRunning   = "running"   // where a unit's payload was started from
+	linkCurrent   = "current"   // the slot that runs after a reboot
+	linkCommitted = "committed" // the slot committed last, which runs if all update records are lost
+	linkRunning   = "running"   // the slot that a unit's payload was started from
 )
 
-// slots are two directories and their links: <root>/<component>/{a,b,current,
-// committed}. All must lie in one file system.
+// slots manages <root>/<component>/{a,b,current,committed}. All must be on one file system.
 type slots struct {
 	dir       string
 	component string
@@ -38,21 +37,21 @@ func newSlots(root, component string) (slots, error) {
 	}
 	s := slots{dir: dir, component: component}
 	a, b := os.MkdirAll(s.SlotDir(update.A), 0o755), os.MkdirAll(s.SlotDir(update.B), 0o755)
-	if a != nil && b != nil { // one is enough to run what is in it: Install says it of the other
+	if a != nil && b != nil { // one slot is enough to run its release; Install reports a missing one
 		return slots{}, fmt.Errorf("install: make the slots: %w", errors.Join(a, b))
 	}
 	return s, nil
 }
 
-// Capabilities are those of two directories and a link.
+// Capabilities returns the capabilities of A/B slots.
 func (s *slots) Capabilities() Capabilities {
 	return Capabilities{Atomic: true, AB: true, Revert: true, Settings: true, SpaceFactor: 1}
 }
 
-// SlotDir is the folder of the slot.
+// SlotDir returns the slot's directory.
 func (s *slots) SlotDir(slot update.Slot) string { return filepath.Join(s.dir, slot.String()) }
 
-// Install looks whether the slot is there.
+// Install checks that the slot exists.
 func (s *slots) Install(_ context.Context, p Payload) error {
 	if _, err := os.Stat(s.SlotDir(p.Slot)); err != nil {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
@@ -60,20 +59,19 @@ func (s *slots) Install(_ context.Context, p Payload) error {
 	return nil
 }
 
-// Commit moves the link committed.
+// Commit points the link "committed" to the slot.
 func (s *slots) Commit(_ context.Context, p Payload) error {
 	return s.point(linkCommitted, p.Slot)
 }
 
-// Switch moves the link current. Whatever happens in between, the link points to
-// the one slot or the other.
+// Switch atomically points the link "current" to the slot.
 func (s *slots) Switch(slot update.Slot) error { return s.point(linkCurrent, slot) }
 
-// Move moves the link current, for a payload that does not run.
+// Move points the link "current" to the slot of a stopped payload.
 func (s *slots) Move(_ context.Context, p Payload) error { return s.Switch(p.Slot) }
 
-// point replaces a link by renaming another over it, and syncs the directory: a
-// rename is not on disk before that.
+// point replaces a link by renaming a new one over it. It then syncs the directory to make the
+// rename durable.
 func (s *slots) point(link string, slot update.Slot) error {
 	path := filepath.Join(s.dir, link)
 	tmp := path + ".tmp"
@@ -93,8 +91,7 @@ func (s *slots) point(link string, slot update.Slot) error {
 	return nil
 }
 
-// read is where a link points to; a link that is missing, or points elsewhere,
-// points to nothing.
+// read returns the slot that a link points to, or false if the link is missing or invalid.
 func (s *slots) read(link string) (update.Slot, bool) {
 	to, err := os.Readlink(filepath.Join(s.dir, link))
 	if err != nil {
@@ -104,7 +101,7 @@ func (s *slots) read(link string) (update.Slot, bool) {
 	return slot, err == nil
 }
 
-// links is what the links say.
+// links removes temporary files left by a power cut, and reads the links.
 func (s *slots) links(log *slog.Logger) Found {
 	if err := durable.Sweep(s.dir); err != nil {
 		log.Warn("leftovers of a power cut not removed", "err", err)

@@ -13,43 +13,44 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/probe"
 )
 
-// ErrNotYet is wrapped by a Prober that was asked too early: the payload is not well yet, and has not failed.
+// ErrNotYet is wrapped by a Prober when the payload is not healthy yet but has not failed.
 var ErrNotYet = outcome.ErrNotYet
 
-// A Source is one of metrics, and the way to it.
+// A Source is a metric source with the function that reads it.
 type Source struct {
 	manifest.Source
-	// Read returns what it says now, and when that was written; the zero time is just now.
+	// Read returns the source's output and when it was written. The zero time means now.
 	Read func(context.Context) (data []byte, written time.Time, err error)
 }
 
-// Measures are a manifest.Measure whose sources can be read.
+// Measures is a manifest.Measure with readable sources.
 type Measures struct {
 	Every      time.Duration
 	Sources    []Source
 	Thresholds []manifest.Threshold
 }
 
-// A Measuring driver knows what the release that it has started wants measured. Sources are reached as the
-// release's probes are, with their rights.
+// A Measuring driver provides the metric sources of the running release. They are read in the same
+// way and with the same privileges as the release's probes.
 type Measuring interface {
 	Measures() (Measures, error)
 }
 
-// MachineMeasures are those of a machine's own configuration: commands run in dir, started by a launcher.
+// MachineMeasures returns the sources in the machine's own configuration. The launcher by runs
+// their commands in dir.
 func MachineMeasures(m manifest.Measure, dir string, by Launcher) Measures {
 	all := ProbePlace{Slot: dir, Data: dir, Launcher: by}.Watches(asProbes(m, nil))
 	for i := range all {
 		if check, is := all[i].Prober.(ExecProbe); is {
-			check.Env = nil // it belongs to no component
+			check.Env = nil // the source belongs to no component
 			all[i].Prober = check
 		}
 	}
-	out, _ := measuresOf(m, all) // each of these can be read
+	out, _ := measuresOf(m, all) // cannot fail: all of these probes are readable
 	return out
 }
 
-// asProbes are settings with a probe in the place of each source.
+// asProbes returns settings that have one probe for each source of m.
 func asProbes(m manifest.Measure, env map[string]string) manifest.Settings {
 	s := manifest.Settings{Env: env}
 	for _, x := range m.Sources {
@@ -58,22 +59,23 @@ func asProbes(m manifest.Measure, env map[string]string) manifest.Settings {
 	return s
 }
 
-// measuresOf reads the sources of m by the first watches, which were made of asProbes.
+// measuresOf pairs the sources of m with the first watches in all, which were built from asProbes.
 func measuresOf(m manifest.Measure, all []Watch) (Measures, error) {
 	out := Measures{Every: m.Every, Thresholds: m.Thresholds}
 	for i, s := range m.Sources {
 		read := probe.Reader(all[i].Prober)
 		if read == nil {
-			return Measures{}, all[i].Prober.Probe(context.Background()) // unwatchable, which only says why
+			return Measures{}, all[i].Prober.Probe(context.Background()) // a probe.Failing watch, which only returns its error
 		}
 		out.Sources = append(out.Sources, Source{s, read})
 	}
 	return out, nil
 }
 
-// measureIn is that of the release in a slot's folder; zero if it has none.
+// measureIn reads the measure file of the release in dir. It returns the zero value if there is
+// none.
 func measureIn(dir string) (manifest.Measure, error) {
-	data, _, err := probe.Reader(FileProbe{Path: filepath.Join(dir, manifest.MeasureFile)})(context.Background()) // a file heeds none
+	data, _, err := probe.Reader(FileProbe{Path: filepath.Join(dir, manifest.MeasureFile)})(context.Background()) // reading a file ignores the context
 	if errors.Is(err, fs.ErrNotExist) {
 		return manifest.Measure{}, nil
 	}
@@ -83,7 +85,8 @@ func measureIn(dir string) (manifest.Measure, error) {
 	return manifest.ParseMeasure(data)
 }
 
-// measured is released for sources.
+// releaseMeasures returns the metric sources of the release in Slot. env holds the robot's
+// variables.
 func (at ProbePlace) releaseMeasures(env map[string]string) (Measures, error) {
 	m, err := measureIn(at.Slot)
 	if err != nil {
@@ -96,7 +99,8 @@ func (at ProbePlace) releaseMeasures(env map[string]string) (Measures, error) {
 	return measuresOf(m, at.Watches(asProbes(m, s.Env)))
 }
 
-// Measures are those of the release. Commands run as its program does: as its user, or in its container.
+// Measures returns the release's metric sources. Commands run as the payload's user or in its
+// container.
 func (d *DirSlot) Measures() (Measures, error) {
 	p := d.payload()
 	if p == nil {
@@ -113,13 +117,13 @@ func (d *DirSlot) Measures() (Measures, error) {
 	return measuresOf(m, d.payloadWatches(p, l, asProbes(m, l.settings.Env)))
 }
 
-// Measures are those of the release.
+// Measures returns the release's metric sources.
 func (d *Unit) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.cfg.Env) }
 
-// Measures are those of the release.
+// Measures returns the release's metric sources.
 func (d *Data) Measures() (Measures, error) { return d.probePlace().releaseMeasures(d.cfg.Env) }
 
-// Measures are those of the release.
+// Measures returns the release's metric sources.
 func (d *Script) Measures() (Measures, error) {
 	return d.probePlace().releaseMeasures(d.cfg.Settings.Env)
 }

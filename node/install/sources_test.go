@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// read gives the release that runs in a slot one source, and returns what that says, or its error.
+// read gives the running release one metric source, and returns its output or its error.
 func (r robot) read(d *DirSlot, slot update.Slot, s manifest.Source) string {
 	s.Name = "source"
 	data, err := (&manifest.Measure{Sources: []manifest.Source{s}}).Encode()

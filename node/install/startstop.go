@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Activate stops the payload, flips the link and starts what it points to.
+// Activate stops the payload, moves the link and starts the new slot.
 func (d *DirSlot) Activate(ctx context.Context, p Payload, back bool) error {
 	l, err := d.prepare(ctx, p)
 	if err != nil {
@@ -40,8 +40,8 @@ func (d *DirSlot) Activate(ctx context.Context, p Payload, back bool) error {
 	return d.start(ctx, l)
 }
 
-// Start stops what still runs and starts the payload from the slot's own path, so
-// that a later flip of the link does not pull it from under the process.
+// Start stops any running payload and starts p. It uses the slot's real path, so that moving the
+// link later does not affect the process.
 func (d *DirSlot) Start(ctx context.Context, p Payload) error {
 	l, err := d.prepare(ctx, p)
 	if err != nil {
@@ -53,9 +53,9 @@ func (d *DirSlot) Start(ctx context.Context, p Payload) error {
 	return d.start(ctx, l)
 }
 
-// start stops nothing.
+// start starts l without stopping anything.
 func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
-	if d.Stopping(ctx) { // since the launch was prepared: the link has moved, so this is no "later"
+	if d.Stopping(ctx) { // stopped since prepare; the link has moved, so the update cannot be deferred
 		return outcome.Refuse(d.stopReason(), ErrUnable)
 	}
 	if err := d.restoreData(l.Slot); err != nil {
@@ -86,15 +86,15 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 	return nil
 }
 
-// Stop ends the payload and everything that it has started: SIGTERM, then SIGKILL after
-// the grace. It ends payloads of this component that were not adopted, too.
+// Stop sends SIGTERM to the payload and its descendants, and SIGKILL after the grace period. It
+// also stops payloads of this component that were not adopted.
 func (d *DirSlot) Stop(ctx context.Context) error {
 	d.mu.Lock()
 	p := d.current
 	d.current = nil
 	d.mu.Unlock()
 	if p == nil {
-		p, _ = d.readPid() // unreadable names nobody; Find has said so
+		p, _ = d.readPid() // Find has already reported an unreadable file
 	}
 	if p != nil {
 		p.drop()
@@ -105,19 +105,20 @@ func (d *DirSlot) Stop(ctx context.Context) error {
 		d.mu.Unlock()
 		return fmt.Errorf("stop the payload: %w", err)
 	}
-	if err := fsutil.Remove(d.pidPath()); err != nil { // it names a process that has ended, and so nobody
+	if err := fsutil.Remove(d.pidPath()); err != nil { // a stale pid file is harmless
 		d.log.Debug("pid file not removed", "err", err)
 	}
 	return nil
 }
 
-// endAll ends what an engine or systemd runs for this component, and then all processes that are left.
+// endAll stops the component's containers and service, and then all remaining processes.
 func (d *DirSlot) endAll(ctx context.Context, p *process) error {
 	err := d.containers.StopCompose(ctx)
 	if p != nil && p.container != "" || d.containers.HasContainer() {
 		err = errors.Join(err, d.containers.Stop(ctx, update.A, update.B))
 	}
-	// Containers are removed before the link leaves them: the program that has followed needs no engine.
+	// Containers are removed before the link leaves their slot. An engine error therefore matters
+	// only if the current or running release uses an engine.
 	engaged := container.NeedsEngine(filepath.Join(d.dir, linkCurrent)) || p != nil && container.NeedsEngine(d.SlotDir(p.Slot))
 	if err != nil && engaged {
 		return err
@@ -133,5 +134,5 @@ func (d *DirSlot) endAll(ctx context.Context, p *process) error {
 	if err := d.terminate(ctx, p, d.cfg.Grace, d.allProcesses); err != nil || !engaged {
 		return err
 	}
-	return d.containers.StopCompose(ctx) // what compose was still starting
+	return d.containers.StopCompose(ctx) // containers that the compose tool was still starting
 }

@@ -17,9 +17,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// TestSystemd plays on the systemd of this machine what the other tests play on a small one.
-// It writes units, so it runs only where somebody says that the machine is for it, as
-// cmd/internal/machines does.
+// TestSystemd runs the scenarios of the fake systemd on the real one. It writes unit files, so it
+// runs only on disposable machines, such as those of cmd/internal/machines.
 func TestSystemd(t *testing.T) {
 	if os.Getenv("STARLING_TEST_SYSTEMD") == "" {
 		t.Skip("it writes systemd units: set STARLING_TEST_SYSTEMD=1 on a machine that may be thrown away")
@@ -32,7 +31,8 @@ func TestSystemd(t *testing.T) {
 		}
 	}
 	never := func(*testing.T, *Unit) {}
-	// stopWhile waits for a state of the unit, and for the driver to hear stops again after its own.
+	// stopWhile stops the unit manually once it is in the given state and the driver detects stops
+	// again.
 	stopWhile := func(state string) func(*testing.T, *Unit) {
 		return func(t *testing.T, d *Unit) {
 			require.Eventually(t, func() bool {
@@ -50,7 +50,7 @@ func TestSystemd(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		service, run string
-		first, then  func(*testing.T, *Unit) // before the start returns, and once the exit was heard or there is none
+		first, then  func(*testing.T, *Unit) // first runs during the start; then runs after the exit, if one is expected
 		exits        bool
 		stopped      bool
 	}{
@@ -107,11 +107,11 @@ func TestSystemd(t *testing.T) {
 	})
 }
 
-// realUnit is a unit of this machine, and its driver, which runs until the test ends. It learns nothing
-// by asking again and again.
+// realUnit creates a unit on this machine and runs its driver until the test ends. The polling
+// interval is so long that the driver must rely on signals.
 func realUnit(t *testing.T, service, run string) *Unit {
 	root := t.TempDir()
-	name := fmt.Sprintf("starling-test-%d.service", time.Now().UnixNano()) // systemd remembers what became of others
+	name := fmt.Sprintf("starling-test-%d.service", time.Now().UnixNano()) // unique, because systemd remembers the state of earlier units
 	path := filepath.Join("/run/systemd/system", name)
 	text := "[Service]\n" + service + "\nExecStart=/bin/sh " + filepath.Join(root, "run") + "\n"
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o644))

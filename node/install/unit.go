@@ -21,33 +21,31 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// UnitConfig says which systemd unit runs a component. Its WorkingDirectory or
-// ExecStart goes through <Root>/<Component>/current. It may restart itself.
+// UnitConfig configures a Unit driver. The unit's WorkingDirectory or ExecStart must go through
+// <Root>/<Component>/current. The unit may restart automatically.
 type UnitConfig struct {
 	Root      string
 	Component string
 	Unit      string // "nav.service"
-	// Every is how often the unit's state is asked for while it has no main process, where systemd does not
-	// tell over D-Bus: without root, or with a Systemctl of one's own. Zero is every 2 s.
+	// Every is the polling interval while the unit has no main process; zero means 2 s. It applies
+	// only without D-Bus signals, which require root and a nil Systemctl.
 	Every time.Duration
-	// Systemctl runs systemctl with these arguments and returns its output; nil
-	// executes it.
+	// Systemctl runs systemctl and returns its output; nil uses the real command.
 	Systemctl func(ctx context.Context, args ...string) ([]byte, error)
-	// UnitDirs are where files for systemd are kept, the first that can be written; nil is
-	// /etc/systemd/system, and /run/systemd/system for a root that is read-only.
+	// UnitDirs lists directories for unit files, of which the first writable one is used. nil means
+	// /etc/systemd/system, then /run/systemd/system.
 	UnitDirs []string
-	// Env are the robot's variables, which count more than the release's.
+	// Env holds the robot's variables, which override the release's.
 	Env map[string]string
 	// Launcher starts the commands of a release's probes.
 	Launcher Launcher
-	// Logger hears what the supervisor does; nil discards.
+	// Logger receives the driver's log; nil discards it.
 	Logger *slog.Logger
 }
 
-// Unit keeps two directories and a link, and has systemd run the payload. Others may
-// stop and start the unit too: what they have stopped stays stopped, until they start it
-// or the machine is booted. Then the robot goes to work again, as it does with a unit that is
-// enabled: who wants it to stay off for longer masks the unit.
+// Unit is the driver that keeps two slots and lets the user's systemd unit run the payload. A unit
+// that was stopped manually stays stopped until it is started manually or the machine reboots, like
+// any enabled unit. To keep it stopped across reboots, mask it.
 type Unit struct {
 	slots
 	cfg        UnitConfig
@@ -55,7 +53,7 @@ type Unit struct {
 	supervisor *unit.Supervisor
 }
 
-// NewUnit checks cfg and makes the component's folders.
+// NewUnit validates cfg and creates the component's directories.
 func NewUnit(cfg UnitConfig) (*Unit, error) {
 	s, err := newSlots(cfg.Root, cfg.Component)
 	if err != nil {
@@ -73,17 +71,17 @@ func NewUnit(cfg UnitConfig) (*Unit, error) {
 	return d, nil
 }
 
-// Capabilities are those of two directories and a link, and systemd's limits.
+// Capabilities returns the capabilities of A/B slots, plus resource limits.
 func (d *Unit) Capabilities() Capabilities {
 	c := d.slots.Capabilities()
 	c.Limits = true
 	return c
 }
 
-// Output is the command that shows the program's output.
+// Output returns the command that shows the payload's output.
 func (d *Unit) Output() string { return "journalctl -u " + human.ShellQuote(d.cfg.Unit) }
 
-// Find reads the links and asks systemd.
+// Find reads the links and queries systemd.
 func (d *Unit) Find(ctx context.Context) (Found, error) {
 	f := d.links(d.log)
 	if err := d.endFormerPayload(ctx); err != nil {
@@ -102,13 +100,12 @@ func (d *Unit) Find(ctx context.Context) (Found, error) {
 	f.Slot, known = d.read(linkRunning)
 	f.Running, f.Anew, f.Stopped = d.supervisor.Adopt(ctx, s, known)
 	if f.Running && !known {
-		f.Slot = f.Link.Other() // from somewhere else: it must be stopped
+		f.Slot = f.Link.Other() // the slot is unknown, so the payload must be restarted
 	}
 	return f, nil
 }
 
-// Install gives Python sources the times that their bytecode knows. An image lies in its slot as
-// it is run.
+// Install checks the release's settings and restores the modification times of Python sources.
 func (d *Unit) Install(ctx context.Context, p Payload) error {
 	if err := d.slots.Install(ctx, p); err != nil {
 		return err
@@ -126,8 +123,8 @@ func (d *Unit) Install(ctx context.Context, p Payload) error {
 	return ctx.Err()
 }
 
-// Activate stops the unit, flips the link and starts the unit. Before anything is stopped
-// it looks whether systemd could start the unit; on the way back that comes second.
+// Activate stops the unit, moves the link and starts the unit. Except in a rollback, it first
+// checks that systemd can load the unit.
 func (d *Unit) Activate(ctx context.Context, p Payload, back bool) error {
 	s, err := d.supervisor.CheckStart(ctx)
 	if err != nil {
@@ -145,8 +142,7 @@ func (d *Unit) Activate(ctx context.Context, p Payload, back bool) error {
 	return d.start(ctx, p)
 }
 
-// Start restarts the unit. A unit runs what the link points to: starting another
-// slot is an error.
+// Start restarts the unit. The unit runs the current slot, so any other p.Slot is an error.
 func (d *Unit) Start(ctx context.Context, p Payload) error {
 	if _, err := d.supervisor.CheckStart(ctx); err != nil {
 		return err
@@ -167,7 +163,7 @@ func (d *Unit) start(ctx context.Context, p Payload) error {
 	}, "slot", p.Slot, "release", p.Release.Version)
 }
 
-// Move moves the link, for a unit that does not run: whoever starts it starts that.
+// Move switches a stopped unit to p.Slot, so that a manual start runs that slot.
 func (d *Unit) Move(ctx context.Context, p Payload) error {
 	if err := d.slots.Move(ctx, p); err != nil {
 		return err
@@ -176,17 +172,17 @@ func (d *Unit) Move(ctx context.Context, p Payload) error {
 	return d.point(linkRunning, p.Slot)
 }
 
-// Adopt says that what the unit runs lies in the slot: the links point there, and the unit is
-// left alone. It is for a unit that ran before Starling knew it.
+// Adopt records that the unit is running the contents of slot. It points all links to the slot and
+// does not touch the unit. Use it for a unit that was running before Starling managed it.
 func (d *Unit) Adopt(slot update.Slot) error {
 	return errors.Join(d.Switch(slot), d.point(linkRunning, slot), d.point(linkCommitted, slot))
 }
 
-// UnitFiles are the files that the driver keeps for systemd about a unit, in the folder where
-// systemd has its own.
+// UnitFiles returns the files that the driver maintains for the named unit, relative to systemd's
+// unit directory.
 func UnitFiles(component, name string) []string { return unit.Files(component, name) }
 
-// endFormerPayload ends what a DirSlot has left running in the unit's folder.
+// endFormerPayload stops a payload that a DirSlot driver left running in the component's directory.
 func (d *Unit) endFormerPayload(ctx context.Context) error {
 	if fsutil.Missing(d.pidPath()) {
 		return nil
@@ -195,29 +191,29 @@ func (d *Unit) endFormerPayload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if p, err := former.readPid(); err != nil || p == nil || !p.Alive() { // a file that names nobody
+	if p, err := former.readPid(); err != nil || p == nil || !p.Alive() { // the pid file is stale
 		return nil
 	}
 	d.log.Info("the payload that ran without the unit is ended")
 	return former.Stop(ctx)
 }
 
-// furnish makes the files and folders that the unit's payload relies on. What cannot be
-// made is said, and no reason not to run: most payloads do without. p is what is about to
-// run; nil leaves that as it was.
+// configure creates the files and directories that the unit uses. Failures are only logged, because
+// most payloads run without them. p is the release that is about to run; nil leaves the environment
+// unchanged.
 func (d *Unit) configure(ctx context.Context, p *Payload) {
 	if err := errors.Join(d.environment(ctx, p), d.supervisor.WriteFiles(ctx)); err != nil {
 		d.log.Warn("the unit lacks what it should know; add to it: EnvironmentFile=-"+unit.EnvironmentFile(d.dir), "err", err)
 	}
 }
 
-// Folders are $STARLING_DATA and $STARLING_CACHE.
+// Folders returns $STARLING_DATA and $STARLING_CACHE.
 func (d *Unit) Folders() (data, cache string) {
 	return filepath.Join(d.dir, "data"), filepath.Join(d.dir, "cache")
 }
 
-// environment makes the folders, and writes down what a payload knows when we run it
-// ourselves, and its limits.
+// environment creates the data and cache directories. Unless p is nil, it also writes p's variables
+// and limits.
 func (d *Unit) environment(ctx context.Context, p *Payload) error {
 	data, cache := d.Folders()
 	for _, dir := range []string{data, cache} {
@@ -228,12 +224,12 @@ func (d *Unit) environment(ctx context.Context, p *Payload) error {
 	if p == nil {
 		return nil
 	}
-	s, unread := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env}) // a probe fails then
+	s, unread := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env}) // a probe also reports this error
 	env := variables(s, d.ownVariables(d.SlotDir(p.Slot), data, cache, p.Release.Version))
 	return errors.Join(unread, d.supervisor.WriteEnvironment(env), d.supervisor.SetLimits(ctx, s.Limits))
 }
 
-// lend gives folders to the user that a service runs as, unless they belong to somebody already.
+// chownIfRoot gives the directories that root still owns to the named user.
 func chownIfRoot(name string, folders ...string) error {
 	if name == "" || name == "root" || os.Getuid() != 0 {
 		return nil

@@ -18,23 +18,23 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A smallSystemd is as much of it as a driver sees of one unit.
+// A fakeSystemd simulates systemctl for one unit.
 type fakeSystemd struct {
 	t     *testing.T
 	mu    sync.Mutex
-	clock int64 // microseconds since it was booted
+	clock int64 // microseconds since boot
 	unit  map[string]string
-	flag  map[string]string // the target that is part of the unit
-	calls []string          // but show
-	fails string            // the verb that systemd does not answer
-	amid  func()            // what somebody does just before the next restart of ours; nil is nothing
+	flag  map[string]string // properties of the marker target
+	calls []string          // all calls except show
+	fails string            // the verb that times out
+	amid  func()            // if not nil, runs just before the driver's next restart
 }
 
 func newSystemd(t *testing.T) *fakeSystemd {
 	return &fakeSystemd{t: t, clock: 1000, unit: map[string]string{"LoadState": "loaded", "ActiveState": "inactive", "SubState": "dead", "Result": "success", "NRestarts": "0"}, flag: map[string]string{}}
 }
 
-// set changes the unit.
+// set sets properties of the unit.
 func (s *fakeSystemd) set(kv ...string) {
 	s.clock++
 	for i := 0; i < len(kv); i += 2 {
@@ -42,7 +42,7 @@ func (s *fakeSystemd) set(kv ...string) {
 	}
 }
 
-// begins is a start, by whomever.
+// begins starts the unit.
 func (s *fakeSystemd) begins() {
 	s.set("ActiveState", "active", "SubState", "running", "Result", "success", "InvocationID", fmt.Sprint("run-", s.clock))
 	s.allows()
@@ -54,7 +54,7 @@ func (s *fakeSystemd) allows() {
 
 func (s *fakeSystemd) runs() bool { return s.unit["ActiveState"] == "active" }
 
-// stop is systemctl stop, by whomever.
+// stop simulates "systemctl stop".
 func (s *fakeSystemd) stop() {
 	s.flag["ActiveState"] = "inactive"
 	if s.runs() {
@@ -64,14 +64,14 @@ func (s *fakeSystemd) stop() {
 	}
 }
 
-// by does what a person does.
+// by runs f with the lock held, to simulate a manual action.
 func (s *fakeSystemd) by(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f()
 }
 
-// dies ends the unit by itself; again is Restart=always.
+// dies makes the unit exit on its own. again simulates Restart=always.
 func (s *fakeSystemd) dies(status string, again bool) { s.by(func() { s.ends(status, again) }) }
 
 func (s *fakeSystemd) ends(status string, again bool) {
@@ -174,8 +174,8 @@ func TestUnit(t *testing.T) {
 	require.Error(t, err)
 }
 
-// TestUnitStoppedByHand: whoever stops the unit, it stays stopped, for this driver and for the
-// next one. What this driver stops itself is another matter.
+// A manually stopped unit stays stopped, for this driver and the next one. The driver's own stops
+// do not count as manual.
 func TestUnitStoppedByHand(t *testing.T) {
 	s, root := newSystemd(t), t.TempDir()
 	d := s.driver(root)
@@ -201,15 +201,14 @@ func TestUnitStoppedByHand(t *testing.T) {
 	s.by(func() { s.stop(); s.begins() })
 	require.Equal(t, Turn{On: true, Slot: update.A}, <-next.Turns(), "systemctl restart")
 
-	// Our own stop, after which this process dies.
+	// The driver stops the unit, and then the daemon dies.
 	require.NoError(t, next.Stop(bounded(t)))
 	f, err = s.driver(root).Find(bounded(t))
 	require.NoError(t, err)
 	require.Empty(t, f.Stopped)
 	require.False(t, f.Running)
 
-	// Somebody starts what we have stopped, and stops it: that is theirs again, until a
-	// person here says otherwise.
+	// A later manual start and stop count as manual again, until Allow is called.
 	s.by(s.begins)
 	require.Equal(t, Turn{On: true, Slot: update.A}, <-next.Turns())
 	s.by(s.stop)
@@ -220,8 +219,8 @@ func TestUnitStoppedByHand(t *testing.T) {
 	require.True(t, s.runs())
 }
 
-// TestUnitRestartsItself: with Restart=always systemd hides a crash by starting the unit
-// again. It is told all the same, and the unit is not started a second time.
+// With Restart=always, systemd hides a crash by restarting the unit. The crash is still reported,
+// and the driver does not start the unit a second time.
 func TestUnitRestartsItself(t *testing.T) {
 	s := newSystemd(t)
 	d := s.driver(t.TempDir())
@@ -240,8 +239,8 @@ func TestUnitRestartsItself(t *testing.T) {
 	}
 }
 
-// TestUnitUnable: what systemd cannot start is no release's fault, and is said in its words. The
-// payload that runs is left alone, but for the way back from a bad release.
+// A unit that systemd cannot start is not the release's fault, and the error has systemd's text.
+// The running payload is not stopped, except in a rollback.
 func TestUnitUnable(t *testing.T) {
 	s := newSystemd(t)
 	d := s.driver(t.TempDir())
@@ -262,7 +261,7 @@ func TestUnitUnable(t *testing.T) {
 	link, _ := d.read(linkCurrent)
 	require.Equal(t, update.B, link)
 
-	// A systemd that does not stop what runs has stopped nothing, and is heard of again.
+	// If systemd fails to stop the unit, nothing is switched and monitoring resumes.
 	s.by(func() { s.set("LoadState", "loaded") })
 	require.NoError(t, d.Activate(bounded(t), Payload{}, false))
 	s.by(func() { s.fails = "stop" })
@@ -276,8 +275,8 @@ func TestUnitUnable(t *testing.T) {
 	require.Equal(t, 3, (<-d.Exited()).Code)
 }
 
-// TestUnitStoppedWhateverItDoes: a technician's stop counts also while nothing runs, for the
-// unit has failed, or waits for its next start, or is just being switched.
+// A manual stop also counts while the unit is not running: after a failure, during the restart
+// delay, or during a switch.
 func TestUnitStoppedWhateverItDoes(t *testing.T) {
 	b := Payload{Slot: update.B}
 	for name, does := range map[string]func(s *fakeSystemd, d *Unit){
@@ -312,8 +311,8 @@ func TestUnitStoppedWhateverItDoes(t *testing.T) {
 	}
 }
 
-// TestUnitIsStoppedForGood: a stop reaches a unit that waits for its next start as well. One that
-// somebody starts meanwhile is theirs: nothing is switched, and nobody waits for its end.
+// Stop also cancels a pending automatic restart. If the unit is started manually during the stop,
+// the driver neither switches nor waits.
 func TestUnitIsStoppedForGood(t *testing.T) {
 	s := newSystemd(t)
 	d := s.driver(t.TempDir())
@@ -337,9 +336,8 @@ func TestUnitIsStoppedForGood(t *testing.T) {
 	require.Equal(t, update.A, link)
 }
 
-// TestUnitEndsByItself: that a program says goodbye to systemd before it ends makes it nobody's
-// doing. And a stop of ours that this process did not live to see is not taken for a technician's
-// by the next one, but a technician's later one is.
+// A program that notifies systemd before it exits was not stopped manually. Neither was a unit
+// whose daemon died while stopping it. A later manual stop is still detected.
 func TestUnitEndsByItself(t *testing.T) {
 	s := newSystemd(t)
 	d := s.driver(t.TempDir())
@@ -352,7 +350,7 @@ func TestUnitEndsByItself(t *testing.T) {
 
 	s.by(s.stop)
 	require.False(t, (<-d.Turns()).On)
-	s.by(func() { // somebody has taken our file away from the unit
+	s.by(func() { // the drop-in has been removed from the unit
 		s.begins()
 		s.flag["ActiveState"] = "inactive"
 	})
@@ -375,7 +373,7 @@ func TestUnitEndsByItself(t *testing.T) {
 	require.NotEmpty(t, f.Stopped)
 }
 
-// TestUnitWaitsForItsProcess: nobody asks systemd while the payload runs.
+// The driver waits for the main process to exit instead of polling systemd.
 func TestUnitWaitsForItsProcess(t *testing.T) {
 	s := newSystemd(t)
 	d := s.driver(t.TempDir())
@@ -385,7 +383,7 @@ func TestUnitWaitsForItsProcess(t *testing.T) {
 	require.NoError(t, d.Activate(bounded(t), Payload{}, false))
 	s.by(func() { s.set("MainPID", fmt.Sprint(payload.Process.Pid)) })
 	s.watch(d)
-	s.by(func() { // nobody sees the one without the other
+	s.by(func() { // the driver must see both changes at once
 		require.NoError(t, payload.Process.Kill())
 		require.Error(t, payload.Wait())
 		s.ends("1", false)
@@ -397,8 +395,7 @@ func TestUnitWaitsForItsProcess(t *testing.T) {
 	}
 }
 
-// TestUnitKnowsItsFolders: the same release runs under this driver as under the one that
-// starts it itself.
+// A release gets the same variables under this driver as under DirSlot.
 func TestUnitKnowsItsFolders(t *testing.T) {
 	s, root := newSystemd(t), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(root, "etc"), nil, 0o444), "a root that cannot be written")

@@ -1,5 +1,5 @@
-// Package installtest has a driver without disk or processes, for tests and the
-// simulator. It runs in a testing/synctest bubble.
+// Package installtest provides a fake driver without disk or processes, for tests and the
+// simulator. It works in a testing/synctest bubble.
 package installtest
 
 import (
@@ -15,49 +15,48 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// ErrFake is wrapped by the errors that a Behaviour asks for.
+// ErrFake is wrapped by the errors that a Behaviour causes.
 var ErrFake = errors.New("installtest: as scripted")
 
-// A Behaviour is what a release does when it runs. The zero value runs well.
+// A Behaviour describes how a release behaves. The zero value is a healthy release.
 type Behaviour struct {
 	// StartTakes is how long Start blocks.
 	StartTakes time.Duration
 	// FailStart makes Start fail with this text.
 	FailStart string
-	// ExitAfter ends the payload so long after each start; zero is never.
+	// ExitAfter makes the payload exit this long after each start; zero means never.
 	ExitAfter time.Duration
-	// UnwellAfter makes Probe fail so long after each start; zero is never, unless
-	// Unwell is set.
+	// UnwellAfter makes Probe fail this long after each start; zero means never. Unwell makes it
+	// fail always.
 	UnwellAfter time.Duration
 	Unwell      bool
-	// InstallTakes and FailInstall do the same for Install.
+	// InstallTakes and FailInstall are StartTakes and FailStart for Install.
 	InstallTakes time.Duration
 	FailInstall  string
 }
 
-// Driver is a robot's slots and payload in memory. What New returns outlives the
-// node that uses it, as a robot's disk and processes do; a new node calls Find.
-// It may be used by several goroutines.
+// Driver simulates a robot's slots and payload in memory. Like a real disk and processes, it
+// outlives the node that uses it, and a new node calls Find. It is safe for concurrent use.
 type Driver struct {
 	root string
-	// behaves says what a release does. It is called with no lock held.
+	// behaves returns a release's Behaviour. It is called with no lock held.
 	behaves func(manifest.Ref) Behaviour
 
 	mu      sync.Mutex
 	found   install.Found   // guarded by mu, like all below
-	payload install.Payload // that runs, if found.Running
-	at      time.Time       // since when
-	epoch   int             // of the payload, to tell a stale exit
+	payload install.Payload // the running payload, if found.Running
+	at      time.Time       // when the payload started
+	epoch   int             // identifies the payload, to discard stale exits
 	killed  string          // the reason of the last Kill
 	starts  []install.Payload
 
 	turns   chan install.Turn // sent by ByHand, unbuffered
 	exited  chan install.Exit // sent by Run, unbuffered
-	changed chan struct{}     // sent by each start and stop, one deep, merging
+	changed chan struct{}     // signalled by each start and stop; capacity 1
 }
 
-// New returns a driver whose slots are named root/a and root/b. behaves may be nil:
-// every release runs well.
+// New returns a driver whose slots are named root/a and root/b. If behaves is nil, every release is
+// healthy.
 func New(root string, behaves func(manifest.Ref) Behaviour) *Driver {
 	if behaves == nil {
 		behaves = func(manifest.Ref) Behaviour { return Behaviour{} }
@@ -70,22 +69,22 @@ func New(root string, behaves func(manifest.Ref) Behaviour) *Driver {
 var _ install.Attended = (*Driver)(nil)
 var _ install.Mover = (*Driver)(nil)
 
-// Capabilities are those of a dirslot.
+// Capabilities returns the capabilities of A/B slots.
 func (d *Driver) Capabilities() install.Capabilities {
 	return install.Capabilities{Atomic: true, AB: true, Revert: true, SpaceFactor: 1}
 }
 
-// SlotDir names a folder; the driver neither makes nor reads it.
+// SlotDir returns a slot's path. The driver neither creates nor reads it.
 func (d *Driver) SlotDir(s update.Slot) string { return filepath.Join(d.root, s.String()) }
 
-// Find says what links and payload there are.
+// Find returns the state of the links and the payload.
 func (d *Driver) Find(context.Context) (install.Found, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.found, nil
 }
 
-// Install takes as long as the release's Behaviour says.
+// Install blocks or fails according to the release's Behaviour.
 func (d *Driver) Install(ctx context.Context, p install.Payload) error {
 	b := d.behaves(p.Release)
 	if err := wait(ctx, b.InstallTakes); err != nil {
@@ -125,7 +124,7 @@ func (d *Driver) mayStart() error {
 	return nil
 }
 
-// Start runs the payload as its Behaviour says.
+// Start starts the payload according to its Behaviour.
 func (d *Driver) Start(ctx context.Context, p install.Payload) error {
 	b := d.behaves(p.Release)
 	if err := d.mayStart(); err != nil {
@@ -168,7 +167,7 @@ func (d *Driver) Commit(_ context.Context, p install.Payload) error {
 	return nil
 }
 
-// PowerOff ends the payload as a loss of power does: links stay, nobody is told.
+// PowerOff simulates a power cut. The payload ends without an Exit, and the links stay.
 func (d *Driver) PowerOff() {
 	_ = d.Stop(context.Background()) // it cannot fail
 	d.mu.Lock()
@@ -176,8 +175,9 @@ func (d *Driver) PowerOff() {
 	d.found.Stopped = ""
 }
 
-// ByHand is a technician who stops the payload, or starts it again from where the link
-// points to. It returns when the node has heard of it, or ctx has ended: nobody may be there.
+// ByHand simulates a manual stop, or a manual start of the current slot. It returns when the node
+// has received the Turn or ctx is cancelled. Use a context that ends, because no node may be
+// running.
 func (d *Driver) ByHand(ctx context.Context, on bool) {
 	t := install.Turn{On: on, Reason: install.ByHand + ": start it when you are out of the arm"}
 	d.mu.Lock()
@@ -195,10 +195,10 @@ func (d *Driver) ByHand(ctx context.Context, on bool) {
 	}
 }
 
-// Turns tells what ByHand does.
+// Turns reports the calls of ByHand.
 func (d *Driver) Turns() <-chan install.Turn { return d.turns }
 
-// Allow takes back that ByHand has stopped the payload.
+// Allow clears a stop by ByHand.
 func (d *Driver) Allow(context.Context) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -209,23 +209,23 @@ func (d *Driver) Allow(context.Context) error {
 // Stopping reports whether ByHand has stopped the payload.
 func (d *Driver) Stopping(context.Context) bool { return d.mayStart() != nil }
 
-// Crash ends the payload now, as an exit that Run tells of.
+// Crash makes the payload exit immediately. Run reports the exit.
 func (d *Driver) Crash() { d.Kill("") }
 
-// Kill is Crash by a signal, unless reason is empty.
+// Kill is like Crash, but the exit is a signal with the given reason, unless that is empty.
 func (d *Driver) Kill(reason string) {
 	d.mu.Lock()
 	d.killed = reason
-	d.at = time.Time{} // any ExitAfter has passed
+	d.at = time.Time{} // makes the exit due immediately
 	d.epoch++
 	d.mu.Unlock()
 	d.notify()
 }
 
-// Reconsider asks behaves again about what runs: it says something else now.
+// Reconsider makes the driver reread the running release's Behaviour after it has changed.
 func (d *Driver) Reconsider() { d.notify() }
 
-// Running is what runs, if anything does.
+// Running returns the running payload, if there is one.
 func (d *Driver) Running() (install.Payload, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -239,7 +239,7 @@ func (d *Driver) Starts() []install.Payload {
 	return append([]install.Payload(nil), d.starts...)
 }
 
-// Probe is well as long as the Behaviour of what runs says so.
+// Probe succeeds while the running release is healthy according to its Behaviour.
 func (d *Driver) Probe(context.Context) error {
 	d.mu.Lock()
 	p, at, running := d.payload, d.at, d.found.Running
@@ -254,10 +254,10 @@ func (d *Driver) Probe(context.Context) error {
 	return nil
 }
 
-// Exited tells of payloads that ended as their Behaviour or Crash had it.
+// Exited reports the exits that a Behaviour or Crash causes.
 func (d *Driver) Exited() <-chan install.Exit { return d.exited }
 
-// Run ends payloads when their time has come.
+// Run makes payloads exit when they are due.
 func (d *Driver) Run(ctx context.Context) error {
 	for {
 		due, epoch, ok := d.due()
@@ -284,7 +284,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	}
 }
 
-// due is when the payload that runs is to end, if it is.
+// due returns when the running payload will exit, its epoch, and whether it will exit at all.
 func (d *Driver) due() (time.Time, int, bool) {
 	d.mu.Lock()
 	p, at, epoch, running := d.payload, d.at, d.epoch, d.found.Running

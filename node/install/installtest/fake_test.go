@@ -35,7 +35,7 @@ func TestFake(t *testing.T) {
 
 		require.NoError(t, d.Activate(ctx, of(update.A, "sick"), false))
 		require.NoError(t, d.Probe(ctx))
-		time.Sleep(time.Second) // virtual
+		time.Sleep(time.Second) // virtual time
 		require.ErrorIs(t, d.Probe(ctx), ErrFake)
 		require.ErrorIs(t, d.Activate(ctx, of(update.B, "stuck"), false), ErrFake)
 		f, err := d.Find(ctx)

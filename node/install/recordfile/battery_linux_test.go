@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable/durabletest"
 )
 
-// What Save has said is saved is the record after a loss of power, and not the one before.
+// A record that Save has returned for survives a power cut.
 func TestASavedRecordSurvivesALossOfPower(t *testing.T) {
 	dir, cut := durabletest.Battery(t)
 	f := New(filepath.Join(dir, "app.rec"), "app")

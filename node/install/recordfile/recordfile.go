@@ -1,10 +1,9 @@
-// Package recordfile keeps the record of an update on disk, so that a loss of
-// power at any moment leaves the record as it was or as it was to be.
+// Package recordfile stores the record of an update on disk. A power cut at any moment leaves
+// either the old or the new record.
 //
-// A record is written to a temporary file, synced, and renamed over the old one,
-// which is kept as ".prev" first; then the directory is synced. What cannot be
-// read is never guessed at: Load falls back to the previous copy, and without one
-// to nothing, and says so.
+// Save writes and syncs a temporary file, renames the old record to ".prev", renames the new one
+// into place, and syncs the directory. Load never guesses at damaged data. It falls back to the
+// previous copy, or else to an empty record, and reports this.
 package recordfile
 
 import (
@@ -19,9 +18,9 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// ErrLost is returned by Load when there is a record and no copy of it can be
-// read. Bring the Updater a zero record with Restarted.Lost: it runs what the
-// driver has marked, or what the link points to.
+// ErrLost is returned by Load when a record exists but no copy of it is readable. Give the Updater
+// a zero record and set Restarted.Lost. It then runs the slot that the driver has marked, or else
+// the current slot.
 var ErrLost = errors.New("recordfile: no readable copy of the record")
 
 // A File is the record of one component. It is not safe for concurrent use.
@@ -30,13 +29,13 @@ type File struct {
 	component string
 }
 
-// New names the record of a component: the file at path, and path with ".prev"
-// and ".tmp". The directory must exist and lie outside both slots.
+// New returns the record of a component, stored at path with the siblings ".prev" and ".tmp". The
+// directory must exist and be outside both slots.
 func New(path, component string) *File { return &File{path: path, component: component} }
 
-// Load reads the record. With none there it returns a fresh one and no error. If the
-// newest copy is damaged it returns the previous one, and the error that says why;
-// if that is damaged too, a fresh one and an error that wraps ErrLost.
+// Load reads the record, or returns a new one if none exists. If the newest copy is damaged, it
+// returns the previous one together with an error. If both are damaged, it returns a new record and
+// an error that wraps ErrLost.
 func (f *File) Load() (update.Record, error) {
 	rec, err := f.read(f.path)
 	if err == nil {
@@ -45,7 +44,7 @@ func (f *File) Load() (update.Record, error) {
 	prev, prevErr := f.read(f.path + ".prev")
 	if prevErr == nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return prev, nil // cut between the two renames
+			return prev, nil // Save was interrupted between its two renames
 		}
 		return prev, fmt.Errorf("record of %s: %w; using the previous copy", f.component, err)
 	}
@@ -76,18 +75,17 @@ func (f *File) read(path string) (update.Record, error) {
 	return rec, nil
 }
 
-// Save writes rec and returns when it will survive a loss of power. After an error
-// either the old or the new record is there.
+// Save writes rec durably. After an error, the file holds either the old or the new record.
 func (f *File) Save(rec update.Record) error {
 	if err := rec.Check(); err != nil {
 		return err
 	}
 	tmp := f.path + ".tmp"
-	// A full disk must not keep a robot from writing down how far it is.
+	// A robot must be able to record its progress even on a full disk.
 	if err := durable.Retry(tmp, func() error { return writeSync(tmp, rec.Encode()) }); err != nil {
 		return fmt.Errorf("save record of %s: %w", f.component, err)
 	}
-	// A damaged newest copy must not push out a readable previous one.
+	// A damaged newest copy must not replace a readable previous one.
 	if _, err := f.read(f.path); err == nil {
 		if err := os.Rename(f.path, f.path+".prev"); err != nil {
 			return fmt.Errorf("save record of %s: %w", f.component, err)

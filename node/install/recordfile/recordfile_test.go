@@ -38,8 +38,8 @@ func TestSaveLoad(t *testing.T) {
 	require.Equal(t, "three", rec.Reason)
 }
 
-// TestDamage tears and flips the newest copy at every byte: the previous one is
-// read. With both damaged nothing is guessed.
+// TestDamage truncates and corrupts the newest copy at every byte, and expects the previous copy.
+// With both damaged, the record is lost.
 func TestDamage(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "app.rec")
 	f := New(path, "app")
@@ -59,7 +59,7 @@ func TestDamage(t *testing.T) {
 			require.Equal(t, "old", rec.Reason, "at byte %d", i)
 		}
 	}
-	// A damaged newest copy does not push out the readable previous one.
+	// A damaged newest copy does not replace the readable previous one.
 	require.NoError(t, f.Save(record("newer")))
 	require.NoError(t, os.WriteFile(path, []byte("rubbish"), 0o600))
 	rec, err := f.Load()
@@ -72,7 +72,7 @@ func TestDamage(t *testing.T) {
 	require.Equal(t, update.NewRecord("app"), rec)
 }
 
-// TestCuts leaves the files as a cut between the steps of Save does.
+// TestCuts loads the files that an interruption after each step of Save leaves.
 func TestCuts(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "app.rec")
 	f := New(path, "app")
@@ -92,7 +92,7 @@ func TestCuts(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "new", rec.Reason)
 
-	// Another component's record is not ours.
+	// Another component's record is rejected.
 	_, err = New(path, "nav").Load()
 	require.ErrorIs(t, err, ErrLost)
 }

@@ -24,7 +24,7 @@ import (
 
 var update = flag.Bool("update", false, "write testdata/page.txt")
 
-// full has something of everything, and names that Prometheus would not like for its own.
+// full returns a view that uses every family, with label values that need escaping.
 func full() *view {
 	release := &node.ReleaseName{Version: "1.5.0+\"a\\b\""}
 	v := &view{
@@ -106,7 +106,7 @@ func (s still) Metrics(context.Context, member.ID, bool) (*node.MetricsView, err
 	return s.metrics, nil
 }
 
-// It uses sockets on loopback.
+// TestServer uses real sockets on loopback.
 func TestServer(t *testing.T) {
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -10,13 +10,13 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// forgotten is the age in seconds from which on a metric's last value is left out.
+// maxMetricAge is the age in seconds at which a metric's last value is omitted.
 const maxMetricAge = 24 * 60 * 60
 
-// A view is what a page is made of.
+// A view holds the data for one page.
 type view struct {
 	status  *node.Status
-	nodes   []node.NodeView // only where the whole swarm is watched: else each robot would have a series for each other
+	nodes   []node.NodeView // set only on nodes that watch the whole swarm, to avoid a quadratic number of series
 	alerts  *api.Alerts
 	metrics *node.MetricsView
 }

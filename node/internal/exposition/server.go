@@ -1,7 +1,8 @@
-// Package exposition lets Prometheus scrape a node: /metrics over HTTP, in its text format.
+// Package exposition serves a node's metrics to Prometheus at /metrics, in the text format.
 //
-// A page has only what the node knows already: no scrape sends a packet to another member. The port needs no key,
-// so what it costs is bounded, and it has nothing but numbers and names.
+// A page contains only what the node already knows, so a scrape causes no traffic to other members.
+// The port is unauthenticated. Its resource use is therefore bounded, and it exposes only numbers
+// and names.
 package exposition
 
 import (
@@ -20,33 +21,34 @@ import (
 )
 
 const (
-	// listenAgain is how often an address is tried that cannot be had.
+	// listenRetry is the interval between attempts to listen on an unavailable address.
 	listenRetry = 10 * time.Second
-	// maxConnections bounds the connections; one more is closed at once.
+	// maxConnections limits open connections. Further ones are closed immediately.
 	maxConnections = 32
-	// exchangeTime bounds a request, and its answer.
+	// requestTimeout applies to reading a request and to writing its response.
 	requestTimeout = 15 * time.Second
-	// freshFor is how long a page is handed out again.
+	// cacheTTL is how long a page is served from the cache.
 	cacheTTL = 500 * time.Millisecond
 )
 
-// Node is what is needed of a *node.Node.
+// Node is the part of *node.Node that the server uses.
 type Node interface {
 	Status() *node.Status
 	Nodes() *node.Nodes
 	Metrics(ctx context.Context, id member.ID, day bool) (*node.MetricsView, error)
 }
 
-// A Server answers at one address. It is safe for concurrent use; Run runs once.
+// A Server serves metrics on one address. It is safe for concurrent use. Run may be called only
+// once.
 type Server struct {
 	address   string
 	retry     time.Duration
 	log       *slog.Logger
 	listening atomic.Pointer[listenState]
-	last      chan cachedPage // of depth 1; who has taken it makes the next
+	last      chan cachedPage // capacity 1; receiving the value locks the cache
 }
 
-// standing is where a Server answers, or why it does not.
+// listenState holds the server's URL, or the reason why it is not listening.
 type listenState struct{ url, fault string }
 
 type cachedPage struct {
@@ -54,7 +56,7 @@ type cachedPage struct {
 	at   time.Time
 }
 
-// NewServer opens nothing yet.
+// NewServer returns a server. It does not listen until Run is called.
 func NewServer(address string, log *slog.Logger) *Server {
 	s := &Server{address: address, retry: listenRetry, log: log, last: make(chan cachedPage, 1)}
 	s.listening.Store(&listenState{})
@@ -62,7 +64,7 @@ func NewServer(address string, log *slog.Logger) *Server {
 	return s
 }
 
-// Amend adds to a status where the page is, or why it is nowhere.
+// Amend adds the metrics URL to a status, or a warning if the server cannot listen.
 func (s *Server) Amend(to *node.Status) {
 	now := s.listening.Load()
 	if to.Prometheus = now.url; now.fault != "" {
@@ -73,7 +75,7 @@ func (s *Server) Amend(to *node.Status) {
 	}
 }
 
-// Run answers until ctx ends, and returns nil. While it cannot listen it tries again.
+// Run serves until ctx is cancelled, and then returns nil. It retries while it cannot listen.
 func (s *Server) Run(ctx context.Context, n Node, alerts api.Alerter) error {
 	tick := time.NewTicker(s.retry)
 	defer tick.Stop()
@@ -92,7 +94,7 @@ func (s *Server) Run(ctx context.Context, n Node, alerts api.Alerter) error {
 	}
 }
 
-// serve returns why it does not any more.
+// serve listens and serves, and returns the error that ended it.
 func (s *Server) serve(ctx context.Context, n Node, alerts api.Alerter) error {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", s.address)
 	if err != nil {
@@ -107,18 +109,18 @@ func (s *Server) serve(ctx context.Context, n Node, alerts api.Alerter) error {
 			if state == http.StateClosed {
 				open.Add(-1)
 			} else if state == http.StateNew && open.Add(1) > maxConnections {
-				_ = c.Close() // nobody is there to tell
+				_ = c.Close() // the error is irrelevant for a rejected connection
 			}
 		},
 	}
-	defer context.AfterFunc(ctx, func() { _ = srv.Close() })() // Serve returns, and that is all it is for
+	defer context.AfterFunc(ctx, func() { _ = srv.Close() })() // only needs to make Serve return
 	url := "http://" + l.Addr().String() + "/metrics"
 	s.listening.Store(&listenState{url: url})
 	s.log.Info("listening", "prometheus", url)
 	return errors.Join(srv.Serve(l), srv.Close())
 }
 
-// handler answers /metrics. On loopback it refuses names that a web page could have pointed here.
+// handler serves /metrics. On loopback it rejects other host names, to prevent DNS rebinding.
 func (s *Server) handler(n Node, alerts api.Alerter, loopback bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		host, _, err := net.SplitHostPort(r.Host)
@@ -147,7 +149,7 @@ func (s *Server) handler(n Node, alerts api.Alerter, loopback bool) http.Handler
 	})
 }
 
-// page is the last one, or a new one if that is old.
+// page returns the cached page, or renders a new one if that has expired.
 func (s *Server) page(ctx context.Context, n Node, alerts api.Alerter) ([]byte, error) {
 	last := <-s.last
 	defer func() { s.last <- last }()

@@ -57,7 +57,7 @@ func (p *page) encode() []byte {
 	return text.Bytes()
 }
 
-// one writes a family of one sample.
+// one adds a family with a single sample.
 func (p *page) one(name, help string, value float64, labels ...string) {
 	p.family(name, help)
 	p.add(value, labels...)

@@ -1,4 +1,5 @@
-// Package procgroup ends the process group of a command: a hook, a probe, a driver's script.
+// Package procgroup kills the process group of a command, such as a hook, a probe or a driver
+// script.
 package procgroup
 
 import (
@@ -11,14 +12,15 @@ import (
 )
 
 const (
-	// endWithin bounds the wait for a process that hangs in the kernel, on a dead disk for one.
+	// exitTimeout limits the wait for a process that hangs in the kernel, for example on a dead
+	// disk.
 	exitTimeout  = 2 * time.Second
 	pollInterval = 2 * time.Millisecond
 )
 
 // Kill sends SIGKILL to the group that pid leads or led. It returns os.ErrProcessDone if there is none.
 func Kill(pid int) error {
-	if pid <= 1 { // the kernel would take these for the caller's own group, or for everybody
+	if pid <= 1 { // kill(2) would treat these as the caller's own group, or as all processes
 		return os.ErrProcessDone
 	}
 	err := syscall.Kill(-pid, syscall.SIGKILL)
@@ -28,10 +30,10 @@ func Kill(pid int) error {
 	return err
 }
 
-// End kills the group and waits until it has ended. A killed process keeps its locks, ports and files
-// until the kernel has taken it apart, and the next command would find them taken.
+// End kills the group and waits until it has exited. A killed process holds its locks, ports and
+// files until the kernel has cleaned up, and the next command may need them.
 func End(pid int) {
-	if Kill(pid) != nil { // nothing is left, or nothing that we may kill
+	if Kill(pid) != nil { // the group is empty, or may not be signalled
 		return
 	}
 	for limit := time.Now().Add(exitTimeout); groupAlive(pid) && time.Now().Before(limit); {
@@ -39,8 +41,8 @@ func End(pid int) {
 	}
 }
 
-// lives says whether the group has a member that is more than an entry in the process table. In a container,
-// such entries may stay for ever.
+// groupAlive reports whether the group has a member that is not a zombie. In a container, zombies
+// may never be reaped.
 func groupAlive(group int) bool {
 	if syscall.Kill(-group, 0) != nil {
 		return false
@@ -54,7 +56,7 @@ func groupAlive(group int) bool {
 			continue
 		}
 		stat, err := os.ReadFile("/proc/" + e.Name() + "/stat")
-		if err != nil { // gone
+		if err != nil { // the process has exited
 			continue
 		}
 		// After the name come state, parent and group; the 18th is the number of threads (proc_pid_stat(5)).

@@ -14,38 +14,39 @@ import (
 )
 
 const (
-	// removeWithin bounds the end of a command whose caller has no time left.
+	// removeTimeout limits the cleanup of a command, which also runs after its context has expired.
 	removeTimeout = 10 * time.Second
-	// logErr is the level of syslog(3) below which systemd says nothing of a quiet command.
+	// logErr is LOG_ERR of syslog(3). systemd logs nothing less severe about a quiet command.
 	logErr = int32(3)
-	// exited is how waitid(2) says that no signal has ended a process.
+	// exited is CLD_EXITED of waitid(2), which means that no signal ended the process.
 	exited = 1
 )
 
-// A Command is a program that PID 1 runs to its end: it has nothing of this process's cgroup, limits or
-// sandbox. Its process group ends with it; what it starts in another lives on.
+// A Command is a program that systemd runs to completion as a transient service. It does not
+// inherit this process's cgroup, limits or sandbox. Its process group is killed when it exits;
+// other process groups survive.
 type Command struct {
-	Unit        string // name of the service, which nothing else has
+	Unit        string // unique name of the service
 	Description string
-	Argv        []string // the first is an absolute path
+	Argv        []string // Argv[0] is an absolute path
 	Dir         string   // absolute
 	Env         []string
-	User        string // empty is root
+	User        string // empty means root
 	Groups      []string
-	// Quiet keeps its start and end out of the journal: it runs every few seconds.
+	// Quiet keeps the start and exit of a frequent command out of the journal.
 	Quiet bool
-	// None of these is nil.
+	// The streams must not be nil.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 }
 
-// An ExitError is a command that has not ended well.
+// An ExitError describes a command that exited unsuccessfully.
 type ExitError struct {
-	Code   int // -1 if a signal has ended it
+	Code   int // -1 if a signal ended the command
 	Signal syscall.Signal
 }
 
-// Error is worded as package exec does it.
+// Error uses the same wording as os/exec.
 func (e *ExitError) Error() string {
 	if e.Code < 0 {
 		return "signal: " + e.Signal.String()
@@ -53,11 +54,11 @@ func (e *ExitError) Error() string {
 	return fmt.Sprintf("exit status %d", e.Code)
 }
 
-// ExitCode is Code.
+// ExitCode returns Code.
 func (e *ExitError) ExitCode() int { return e.Code }
 
-// Run returns nil only if the command was seen to end with 0. Else it returns an *ExitError, an error that
-// wraps ErrManager, or that of ctx, at whose end the command is killed.
+// Run returns nil only if the command was observed to exit with 0. Otherwise it returns an
+// *ExitError, an error that wraps ErrManager, or ctx's error. Cancelling ctx kills the command.
 func (c *Command) Run(ctx context.Context) error {
 	p, err := openPipes(c.Stdin, c.Stdout, c.Stderr)
 	if err != nil {
@@ -70,7 +71,7 @@ func (c *Command) Run(ctx context.Context) error {
 	}
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTimeout)
 	defer cancel()
-	if left := Remove(ending, c.Unit); left != nil && ctx.Err() != nil { // else only its name is left, which Units finds
+	if left := Remove(ending, c.Unit); left != nil && ctx.Err() != nil { // otherwise only an empty unit remains, which Units finds
 		return fmt.Errorf("%w, and it may still run: %v", ctx.Err(), left)
 	}
 	return err
@@ -99,7 +100,7 @@ func (c *Command) run(ctx context.Context, p *pipes) error {
 			return ctx.Err()
 		case <-time.After(redialDelay):
 		}
-		if again, err := dial(ctx, c.Unit); err == nil { // else the lost one leads here again
+		if again, err := dial(ctx, c.Unit); err == nil { // on failure, the lost connection triggers another attempt
 			m = again
 		}
 	}
@@ -110,8 +111,8 @@ type property struct {
 	Value any
 }
 
-// start makes the service. It remains when its command has ended, for else systemd forgets how, and it never
-// counts as failed: a probe that says no makes no system "degraded".
+// start creates the service. It remains after the command exits, so that systemd keeps the exit
+// status. It never enters the failed state, so a failing probe does not make the system "degraded".
 func (c *Command) start(ctx context.Context, m *manager, p *pipes) error {
 	files, err := WriteFiles(c.Unit, "", c.Argv, c.Env)
 	if err != nil {
@@ -131,12 +132,12 @@ func (c *Command) start(ctx context.Context, m *manager, p *pipes) error {
 		{"WorkingDirectory", c.Dir}, {"EnvironmentFiles", []file{{files.Environment, false}}},
 		{"RemainAfterExit", true}, {"CollectMode", "inactive-or-failed"}, {"IgnoreSIGPIPE", false},
 		{"KillMode", "process"}, {"KillSignal", int32(syscall.SIGKILL)},
-		{"DefaultDependencies", false}, // also while the machine shuts down
+		{"DefaultDependencies", false}, // allow it to run during shutdown
 		{"StandardInputFileDescriptor", dbus.UnixFD(p.theirs[0].Fd())},
 		{"StandardOutputFileDescriptor", dbus.UnixFD(p.theirs[1].Fd())},
 		{"StandardErrorFileDescriptor", dbus.UnixFD(p.theirs[2].Fd())},
 	}
-	if end, ok := ctx.Deadline(); ok { // should this process die
+	if end, ok := ctx.Deadline(); ok { // enforces the deadline even if this process dies
 		all = append(all, property{"RuntimeMaxUSec", uint64((max(time.Until(end), 0) + removeTimeout).Microseconds())})
 	}
 	if c.Quiet {
@@ -155,10 +156,11 @@ func (c *Command) start(ctx context.Context, m *manager, p *pipes) error {
 	return m.call("StartTransientUnit", c.Unit, "fail", all, noOthers).Err
 }
 
-// result says whether a command is over, and how. Its process group is killed then.
+// result reports whether a command has finished, and its error. It kills the process group of a
+// finished command.
 func (m *manager) result(unit string) (over bool, err error) {
 	var state string
-	var job []any // its number, 0 for none, and its object
+	var job []any // job ID (0 for none) and object path
 	var code, status int32
 	var pid uint32
 	err = errors.Join(m.get(unit, "Unit.Job", &job), m.get(unit, "Unit.SubState", &state))
@@ -170,7 +172,7 @@ func (m *manager) result(unit string) (over bool, err error) {
 	case errors.As(err, &refusal):
 		return true, fmt.Errorf("%w: %v", ErrManager, refusal)
 	case err != nil:
-		m.close() // another connection will tell
+		m.close() // the caller reconnects and queries again
 		return false, nil
 	case state == "dead" && job[0] == uint32(0) || state == "failed" || state == "exited" && code == 0:
 		return true, fmt.Errorf("%w has stopped %s", ErrManager, unit)
@@ -187,7 +189,7 @@ func (m *manager) result(unit string) (over bool, err error) {
 	return true, nil
 }
 
-// Remove kills a Command if it still runs, and has systemd forget it.
+// Remove kills a Command if it is still running, and unloads its service.
 func Remove(ctx context.Context, unit string) error {
 	if err := filesOf(unit).remove(); err != nil {
 		return err
@@ -209,7 +211,7 @@ func Remove(ctx context.Context, unit string) error {
 	return nil
 }
 
-// Units are the names of the active units that match a pattern, such as "starling-*".
+// Units returns the names of the active units that match a pattern, such as "starling-*".
 func Units(ctx context.Context, pattern string) (names []string, err error) {
 	m, err := dial(ctx)
 	if err != nil {

@@ -11,16 +11,17 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// RunDir holds files about services. It can be written whatever the disk does, and a boot empties it.
+// RunDir holds the files of transient services. It is writable even if the disk is full or
+// read-only, and is empty after a reboot.
 const RunDir = "/run/starling-services"
 
 var (
-	// variable begins with a name that systemd takes for one.
+	// variable matches an assignment to a name that systemd accepts.
 	variable = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
 	quoted   = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", "$", `\$`)
 )
 
-// Environment is env as an EnvironmentFile has it (systemd.exec(5)).
+// Environment formats env as an EnvironmentFile (systemd.exec(5)).
 func Environment(env []string) string {
 	var out strings.Builder
 	for _, kv := range env {
@@ -34,18 +35,20 @@ func Environment(env []string) string {
 // Shell runs the Script of a service.
 const Shell = "/bin/sh"
 
-// Files say what a service runs. Its properties do not serve for that: anybody may ask for them, systemd puts
-// variables into a command, and version 252 reads back another one than it wrote ($ ; < >) at each reload.
+// Files holds the paths of a service's command and environment. Unit properties are unsuitable for
+// these: any user can read them, and systemd expands variables in commands. Version 252 also
+// corrupts commands that contain $ ; < or > at each reload.
 type Files struct {
 	Script      string
-	Environment string // for root alone
+	Environment string // readable only by root
 }
 
 func filesOf(unit string) Files {
 	return Files{filepath.Join(RunDir, unit+".sh"), filepath.Join(RunDir, unit+".env")}
 }
 
-// WriteFiles writes those of a service whose shell runs the lines first, and then becomes argv.
+// WriteFiles writes the files of a service. Its script runs the lines in first and then executes
+// argv.
 func WriteFiles(unit, first string, argv, env []string) (Files, error) {
 	script := first + "exec"
 	for _, word := range argv {
@@ -54,7 +57,7 @@ func WriteFiles(unit, first string, argv, env []string) (Files, error) {
 	f := filesOf(unit)
 	return f, cmp.Or(
 		os.MkdirAll(RunDir, 0o711), os.WriteFile(f.Environment, []byte(Environment(env)), 0o600), os.WriteFile(f.Script, []byte(script+"\n"), 0o644),
-		os.Chmod(RunDir, 0o711), os.Chmod(f.Script, 0o644), // for the service's user, whatever the umask
+		os.Chmod(RunDir, 0o711), os.Chmod(f.Script, 0o644), // the service's user needs access, regardless of the umask
 	)
 }
 

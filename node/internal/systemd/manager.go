@@ -1,9 +1,12 @@
-// Package systemd talks to PID 1 over D-Bus (org.freedesktop.systemd1(5)): it has commands run as
-// transient services, and hears when units change.
+// Package systemd is a D-Bus client for systemd (org.freedesktop.systemd1(5)). It runs commands as
+// transient services and watches units for changes.
 //
-// It uses the socket that systemd keeps for root, as systemctl does, so that it works without a message
-// bus. Each use has a connection of its own: nothing is to be closed, and a systemd that is updated
-// meanwhile (daemon-reexec) is dialled again.
+// Like systemctl, it uses systemd's private socket for root, so it works without a message bus.
+// Each operation has its own connection. Callers have nothing to close, and a running command
+// survives daemon-reexec.
+//
+// It uses godbus directly. The Conn of go-systemd opens two connections, does not signal a lost
+// connection, and does not work around the handshake race described at awaitHandshake.
 package systemd
 
 import (
@@ -20,7 +23,8 @@ import (
 	"github.com/godbus/dbus/v5"
 )
 
-// ErrManager is wrapped when systemd does not answer, or refuses: no command is to blame.
+// ErrManager is wrapped when systemd does not respond or rejects a request. The command is not at
+// fault.
 var ErrManager = errors.New("systemd")
 
 const (
@@ -28,20 +32,22 @@ const (
 	destination = "org.freedesktop.systemd1"
 	managerPath = "/org/freedesktop/systemd1"
 
-	// knockEvery is how often a new connection is asked whether it hears.
+	// pingInterval is the initial interval between pings on a new connection.
 	pingInterval = 20 * time.Millisecond
-	// redialAfter is the pause before a lost connection is made again.
+	// redialDelay is the pause before reconnecting.
 	redialDelay = 200 * time.Millisecond
 )
 
-// A manager is one connection. systemd sends all its signals there, unasked.
+// A manager is one connection to systemd. On the private socket, systemd sends all signals without
+// a subscription.
 type manager struct {
 	conn    *dbus.Conn
-	units   []dbus.ObjectPath // whose signals count
-	changed chan struct{}     // sent by DeliverSignal; one deep, merging
+	units   []dbus.ObjectPath // the units whose signals are of interest
+	changed chan struct{}     // signalled by DeliverSignal; capacity 1
 }
 
-// dial connects, until ctx ends or close is called, and listens for news of units.
+// dial connects to systemd and watches the given units. The connection lasts until ctx is cancelled
+// or close is called.
 func dial(ctx context.Context, units ...string) (*manager, error) {
 	m := &manager{changed: make(chan struct{}, 1)}
 	for _, u := range units {
@@ -61,8 +67,9 @@ func dial(ctx context.Context, units ...string) (*manager, error) {
 	return m, nil
 }
 
-// knock waits until systemd has ended the handshake on its side. A message that it reads together with the
-// handshake's last line may carry no files, and may lie unanswered until another comes.
+// awaitHandshake pings systemd until it has completed the handshake on its side. A message that
+// systemd reads together with the last handshake line may lose its file descriptors, and may stay
+// unanswered until another message arrives.
 func (m *manager) awaitHandshake() error {
 	ping := func() *dbus.Call {
 		return m.conn.Object(destination, managerPath).Go("org.freedesktop.DBus.Peer.Ping", 0, nil)
@@ -90,10 +97,10 @@ func (m *manager) DeliverSignal(_, _ string, s *dbus.Signal) {
 	}
 }
 
-// lost closes when the connection has ended.
+// lost returns a channel that is closed when the connection ends.
 func (m *manager) lost() <-chan struct{} { return m.conn.Context().Done() }
 
-func (m *manager) close() { _ = m.conn.Close() } // every call has had its answer
+func (m *manager) close() { _ = m.conn.Close() } // no call is pending
 
 // call calls a method of the manager.
 func (m *manager) call(method string, args ...any) *dbus.Call {
@@ -105,12 +112,12 @@ func (m *manager) get(unit, property string, into any) error {
 	return m.conn.Object(destination, pathOf(unit)).StoreProperty(destination+"."+property, into)
 }
 
-// pathOf is the object of a unit (sd_bus_path_encode(3)).
+// pathOf returns the object path of a unit (sd_bus_path_encode(3)).
 func pathOf(unit string) dbus.ObjectPath {
 	return dbus.ObjectPath(managerPath + "/unit/" + sdbus.PathBusEscape(unit))
 }
 
-// Version is that of the systemd which runs this machine, such as 252.
+// Version returns the version of the running systemd, such as 252.
 func Version(ctx context.Context) (int, error) {
 	m, err := dial(ctx)
 	if err != nil {
@@ -133,8 +140,8 @@ func parseVersion(text string) (int, error) {
 	return strconv.Atoi(numbers[0])
 }
 
-// Watch calls changed once it listens, and then whenever one of the units may have changed. It returns when
-// ctx or the connection has ended.
+// Watch calls changed once it is connected, and then whenever one of the units may have changed. It
+// returns when ctx is cancelled or the connection is lost.
 func Watch(ctx context.Context, changed func(), units ...string) error {
 	m, err := dial(ctx, units...)
 	if err != nil {

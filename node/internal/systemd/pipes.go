@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// drainWithin is how long what a command has left running may keep its output open.
+// drainTimeout is how long processes that a command left behind may keep its output open.
 const drainTimeout = time.Second
 
 // pipes are the standard input, output and error of a command, in this order.
@@ -16,8 +16,9 @@ type pipes struct {
 	readers      sync.WaitGroup
 }
 
-// openPipes copies from in, and to the others, until close. A copy ends with an error when the command
-// does not read all, or leaves something running: how it has ended tells whether that matters.
+// openPipes copies in to the command, and its output to out and errOut, until close. Copy errors
+// are ignored. They occur when the command does not read all input or leaves processes behind, and
+// its exit status shows whether that matters.
 func openPipes(in io.Reader, out, errOut io.Writer) (*pipes, error) {
 	p := &pipes{}
 	for i := range p.ours {
@@ -28,11 +29,11 @@ func openPipes(in io.Reader, out, errOut io.Writer) (*pipes, error) {
 		}
 	}
 	p.ours[0], p.theirs[0] = p.theirs[0], p.ours[0]
-	go func() { // ends with in, or at its first write after close
+	go func() { // ends at EOF, or at the first write after close
 		_, _ = io.Copy(p.ours[0], in)
 		p.ours[0].Close()
 	}()
-	if out == errOut { // in the order in which it was written
+	if out == errOut { // share one pipe, to preserve the order of the output
 		p.theirs[2].Close()
 		p.theirs[2] = p.theirs[1]
 	}
@@ -41,11 +42,11 @@ func openPipes(in io.Reader, out, errOut io.Writer) (*pipes, error) {
 	return p, nil
 }
 
-// close returns when all output is copied.
+// close waits until all output is copied, and closes the pipes.
 func (p *pipes) close() {
 	for i := range p.ours {
 		p.theirs[i].Close()
-		_ = p.ours[i].SetDeadline(time.Now().Add(drainTimeout)) // fails for one that is closed
+		_ = p.ours[i].SetDeadline(time.Now().Add(drainTimeout)) // fails only for a closed pipe
 	}
 	p.readers.Wait()
 	for _, f := range p.ours {

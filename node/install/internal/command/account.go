@@ -14,14 +14,15 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 )
 
-// An account is who a payload runs as. The zero account is this process's own.
+// An Account is the user and groups that a command runs as. The zero value is this process's own.
 type Account struct {
-	User     string // empty if only groups are named
+	User     string // empty if only groups are set
 	UID, GID uint32
-	groups   []uint32 // those of the user too
+	groups   []uint32 // includes the user's own groups
 }
 
-// accountOf looks up the user and groups that settings name. What this robot lacks is no release's fault.
+// LookupAccount looks up the user and groups in s. A missing one is the robot's fault and not the
+// release's, so the error defers the update.
 func LookupAccount(s manifest.Settings) (a Account, err error) {
 	var gids []string
 	if a.User = s.User; a.User != "" {
@@ -51,7 +52,8 @@ func LookupAccount(s manifest.Settings) (a Account, err error) {
 	return a, nil
 }
 
-// lookupUser takes a number that the robot has no name for: an image may have one.
+// lookupUser also accepts a numeric ID that is unknown on the robot, because a container image may
+// define it.
 func lookupUser(name string) (*user.User, error) {
 	if _, is := ParseID(name); !is {
 		return user.Lookup(name)
@@ -75,7 +77,7 @@ func (a Account) GroupIDs() (out []string) {
 	return out
 }
 
-// credential is nil for the zero account.
+// Credential returns the credential for a child process, or nil for the zero Account.
 func (a Account) Credential() *syscall.Credential {
 	if a.User == "" && len(a.groups) == 0 {
 		return nil
@@ -83,10 +85,12 @@ func (a Account) Credential() *syscall.Credential {
 	return &syscall.Credential{Uid: a.UID, Gid: a.GID, Groups: a.groups}
 }
 
-// own gives a folder to the user with all that is in it, unless it is theirs: the release before may have run
-// as another. Meanwhile it is root's, so that after a cut whoever comes begins again.
-// below is the folder within dir, out of which no link of the user's leads. again says that root may have written
-// into a folder that is theirs.
+// Chown recursively gives the directory below, inside dir, to the user. Symlinks are not followed
+// out of it. The previous release may have run as another user.
+//
+// A directory that the user already owns is skipped, unless again is set because root may have
+// written to it. During the walk root owns the directory, so the next call repeats an interrupted
+// walk.
 func (a Account) Chown(dir, below string, again bool) error {
 	top, err := os.OpenRoot(dir)
 	if err != nil {
@@ -116,7 +120,7 @@ func (a Account) Chown(dir, below string, again bool) error {
 	return root.Lchown(".", int(a.UID), int(a.GID))
 }
 
-// ownLog gives a log to the user, unless it is a device or a link.
+// ChownLog gives a log file to the user, unless it is a device or a symlink.
 func (a Account) ChownLog(path string) error {
 	if fsutil.Missing(path) {
 		if err := os.WriteFile(path, nil, 0o640); err != nil {

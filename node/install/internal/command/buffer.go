@@ -1,6 +1,6 @@
 package command
 
-// A tail keeps the last max bytes written to it.
+// A Tail is a writer that keeps the last Max bytes.
 type Tail struct {
 	Max  int
 	Data []byte
@@ -14,7 +14,7 @@ func (t *Tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// A head keeps the first max bytes written to it.
+// A Head is a writer that keeps the first Max bytes.
 type Head struct {
 	Max  int
 	Data []byte

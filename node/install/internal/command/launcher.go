@@ -23,19 +23,22 @@ import (
 	"github.com/starling-swarm/starling/node/internal/systemd"
 )
 
-// A Launcher starts everything of a component: its payload, probes, hooks and scripts, and the commands of a
-// container engine. The zero Launcher starts them as children of this process, each in a process group.
+// A Launcher selects how commands are started. The zero value starts them as child processes, each
+// in its own process group.
+//
+// Package install exports this type, so internal operations on it are functions and not methods.
 type Launcher struct {
-	name string // after which services are called; empty without systemd
+	name string // part of the service names; empty without systemd
 }
 
-// SystemdLauncher has PID 1 start each as a transient service, which has nothing of this process's cgroup,
-// limits or sandbox. dir is the component's folder.
+// NewSystemdLauncher returns a Launcher that starts each command as a transient service. dir is the
+// component's directory.
 func NewSystemdLauncher(component, dir string) Launcher {
 	return Launcher{InstanceName(component, dir)}
 }
 
-// placeName is "nav-3fa9c1". Other nodes on this machine have others.
+// InstanceName returns a name such as "nav-3fa9c1", which is unique among the nodes on this
+// machine.
 func InstanceName(component, dir string) string {
 	sum := sha256.Sum256([]byte(dir))
 	return component + "-" + hex.EncodeToString(sum[:3])
@@ -44,10 +47,11 @@ func InstanceName(component, dir string) string {
 // UsesSystemd reports whether l starts processes as systemd services.
 func UsesSystemd(l Launcher) bool { return l.name != "" }
 
-// calls begins the name of each service that runs a job; the number of the process that waits for it follows.
+// calls returns the prefix of the names of job services. The PID of the waiting process follows it.
 func (l Launcher) calls() string { return "starling-call-" + l.name + "-" }
 
-// Sweep ends the commands of daemons that have died, so that no script runs beside its repetition.
+// Sweep kills commands left behind by daemons that have died, so that a script never runs
+// concurrently with its retry.
 func (l Launcher) Sweep(ctx context.Context) error {
 	if !UsesSystemd(l) {
 		return nil
@@ -63,19 +67,20 @@ func (l Launcher) Sweep(ctx context.Context) error {
 	return err
 }
 
-// A job is a command that runs to its end.
+// A Job is a command that runs to completion.
 type Job struct {
 	Argv           []string
-	Dir            string   // empty is ours
-	Env            []string // beside the environment of this process
+	Dir            string   // empty means the current directory
+	Env            []string // added to this process's environment
 	Account        Account
-	Quiet          bool      // it runs every few seconds: the journal is not told
+	Quiet          bool      // keeps a frequent command out of the journal
 	Stdin          io.Reader // may be nil
 	Stdout, Stderr io.Writer
 }
 
-// run returns when the job and its process group have ended: that is killed after it, or when ctx ends. An error of the
-// command's own has an exitCode; one of systemd's wraps systemd.ErrManager.
+// Run runs j and waits for its process group, which is killed when the command exits or ctx is
+// cancelled. The error has an ExitCode method if the command failed, and wraps systemd.ErrManager
+// if systemd did.
 func Run(ctx context.Context, l Launcher, j Job) error {
 	j.Env = append(Environ(SystemdVariables...), j.Env...)
 	if UsesSystemd(l) {
@@ -122,7 +127,7 @@ func (l Launcher) runService(ctx context.Context, j Job) error {
 	return c.Run(ctx)
 }
 
-// exitCode is what a job has ended with; -1 if err does not say.
+// exitCode returns the exit code in err, or -1 if it has none.
 func exitCode(err error) int {
 	var exit interface{ ExitCode() int }
 	if errors.As(err, &exit) {
@@ -131,8 +136,8 @@ func exitCode(err error) int {
 	return -1
 }
 
-// environ is the environment of this process without some variables, and without what opens an operator's
-// keys.
+// Environ returns this process's environment without the named variables and without the operator's
+// passphrase.
 func Environ(without ...string) []string {
 	return slices.DeleteFunc(os.Environ(), func(kv string) bool {
 		name, _, _ := strings.Cut(kv, "=")
@@ -140,6 +145,7 @@ func Environ(without ...string) []string {
 	})
 }
 
-// notForPayloads is what systemd says to this process alone.
+// SystemdVariables lists the variables that describe this process's own service. Child processes
+// must not inherit them.
 var SystemdVariables = []string{"NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "LISTEN_FDS", "LISTEN_PID", "LISTEN_FDNAMES", "PWD",
 	"INVOCATION_ID", "JOURNAL_STREAM", "SYSTEMD_EXEC_PID", "MEMORY_PRESSURE_WATCH", "MEMORY_PRESSURE_WRITE"}

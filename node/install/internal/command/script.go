@@ -13,28 +13,28 @@ import (
 )
 
 const (
-	// MaxStderr bounds what is kept of a script's complaints.
+	// MaxStderr is how many bytes at the end of a script's standard error are kept.
 	MaxStderr = 10 << 10
-	// MaxStdout bounds what is read of a script's answer.
+	// MaxStdout is how many bytes of a script's standard output are read.
 	MaxStdout = 64 << 10
-	// DefaultScriptTimeout is how long a script may take when nothing says otherwise.
+	// DefaultScriptTimeout is how long a script may run unless configured otherwise.
 	DefaultScriptTimeout = 5 * time.Minute
 
 	exitLater  = 21
 	exitUnsafe = 22
-	// waitDelay is how long a killed group's pipes may stay open.
+	// waitDelay is how long the pipes of a killed process group may stay open.
 	waitDelay = time.Second
 )
 
-// A ScriptError is a script that did not do its work.
+// A ScriptError describes a failed script.
 type ScriptError struct {
-	Name   string // of the script, with its verb or point
+	Name   string // the script, with its verb or hook point
 	Reason string // "exit status 1", "timed out after 5m0s"
-	Stderr string // its last words, at most MaxStderr
+	Stderr string // the end of its standard error, at most MaxStderr bytes
 	cause  error
 }
 
-// Error is "hooks.d/quiesce/10-land: exit status 1: the last line it wrote".
+// Error returns text such as "quiesce/10-land: exit status 1: <last line of stderr>".
 func (e *ScriptError) Error() string {
 	text := e.Name + ": " + e.Reason
 	if last := outcome.LastLine(e.Stderr); last != "" {
@@ -43,24 +43,24 @@ func (e *ScriptError) Error() string {
 	return text
 }
 
-// Unwrap is ErrLater, ErrUnsafe, the context's error, or nil.
+// Unwrap returns ErrLater, ErrUnsafe, the context's error, or nil.
 func (e *ScriptError) Unwrap() error { return e.cause }
 
-// A call is one run of a script.
+// A Script is one invocation of a user's script, with JSON input and a timeout.
 type Script struct {
-	Name     string // for errors
+	Name     string // used in errors
 	Argv     []string
 	Dir      string
-	Env      []string // beside the environment of this process
-	Input    any      // becomes one JSON object on stdin
+	Env      []string // added to this process's environment
+	Input    any      // written to stdin as JSON
 	Timeout  time.Duration
 	Launcher Launcher
 	Account  Account
-	Quiet    bool // as in job
+	Quiet    bool // see Job.Quiet
 }
 
-// run executes the call in a process group of its own, which is killed when the
-// time is up or ctx ends. It returns what the script wrote to stdout.
+// Run runs the script and returns its standard output. The script has its own process group, which
+// is killed on timeout or when ctx is cancelled.
 func (c *Script) Run(ctx context.Context) ([]byte, error) {
 	if c.Timeout <= 0 {
 		c.Timeout = DefaultScriptTimeout
@@ -81,7 +81,7 @@ func (c *Script) Run(ctx context.Context) ([]byte, error) {
 	return nil, c.explain(ctx, timed, err, string(stderr.Data))
 }
 
-// explain turns the end of a script into an error that says whose fault it was.
+// explain converts a script's failure to a ScriptError that wraps its cause.
 func (c *Script) explain(ctx, timed context.Context, err error, stderr string) error {
 	e := &ScriptError{Name: c.Name, Reason: err.Error(), Stderr: stderr}
 	switch {
@@ -89,7 +89,7 @@ func (c *Script) explain(ctx, timed context.Context, err error, stderr string) e
 		e.Reason, e.cause = "interrupted", ctx.Err()
 	case timed.Err() != nil:
 		e.Reason = fmt.Sprintf("timed out after %v", c.Timeout)
-	case errors.Is(err, systemd.ErrManager): // no fault of the script
+	case errors.Is(err, systemd.ErrManager): // not the script's fault
 		e.cause = errors.Join(outcome.ErrLater, outcome.ErrNotYet)
 	case exitCode(err) == exitLater:
 		e.Reason, e.cause = "later", outcome.ErrLater
@@ -99,8 +99,9 @@ func (c *Script) explain(ctx, timed context.Context, err error, stderr string) e
 	return e
 }
 
-// Tell runs a command in dir as hooks are run, with input as JSON on its standard input and env beside this
-// process's. The error is a *ScriptError; it wraps ErrLater if the command asks to be tried again.
+// Tell runs a command in dir like a hook. It writes input to stdin as JSON and adds env to this
+// process's environment. The error is a *ScriptError, which wraps ErrLater if the command requests
+// a retry.
 func (l Launcher) Tell(ctx context.Context, argv []string, dir string, env []string, input any, timeout time.Duration) error {
 	c := Script{Name: argv[0], Argv: argv, Dir: dir, Env: env, Input: input, Timeout: timeout, Launcher: l}
 	_, err := c.Run(ctx)

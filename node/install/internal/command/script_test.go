@@ -37,12 +37,12 @@ func TestScriptExitCodes(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-// TestScriptGroupDies has a script leave a child behind; it ends with the script.
+// TestScriptGroupDies checks that a script's children are killed with it.
 func TestScriptGroupDies(t *testing.T) {
 	dir := t.TempDir()
 	path := writeExecutable(t, filepath.Join(dir, "s"), `sleep 60 & echo $! > `+dir+`/pid; wait`)
 	var pid int
-	for timeout := 100 * time.Millisecond; pid == 0; timeout *= 2 { // until it comes so far in time
+	for timeout := 100 * time.Millisecond; pid == 0; timeout *= 2 { // until the script writes the PID before the timeout
 		c := Script{Name: "s", Argv: []string{path}, Timeout: timeout, Input: struct{}{}}
 		_, err := c.Run(t.Context())
 		require.ErrorContains(t, err, "timed out")
@@ -53,7 +53,7 @@ func TestScriptGroupDies(t *testing.T) {
 	}
 	require.Eventually(t, func() bool { return !running(pid) }, time.Minute, time.Millisecond)
 
-	// So does what a script leaves behind that has ended well.
+	// The children of a successful script are killed too.
 	path = writeExecutable(t, filepath.Join(dir, "s"), `sleep 60 >/dev/null 2>&1 & echo $! > `+dir+`/pid`)
 	c := Script{Name: "s", Argv: []string{path}, Input: struct{}{}}
 	_, err := c.Run(t.Context())

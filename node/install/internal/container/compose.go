@@ -21,7 +21,7 @@ import (
 // A payload may be a compose file with its images. The compose tool's "up" command then runs in the
 // foreground like any program, and the services' output is the payload's log. See DESIGN.md.
 
-// composeIn returns the name of the compose file in a slot, or "" for another kind of release.
+// ComposeFile returns the name of the compose file in a slot, or "" for another kind of release.
 func ComposeFile(dir string) string {
 	if _, err := os.Stat(filepath.Join(dir, manifest.ComposeImages, containerList)); err != nil {
 		return ""
@@ -34,7 +34,7 @@ func ComposeFile(dir string) string {
 	return ""
 }
 
-// project returns the compose project's name. It is the same for all releases, as are its volumes.
+// Project returns the compose project's name. It is the same for all releases, as are its volumes.
 func (r *Runtime) Project() string { return strings.ReplaceAll(r.Name, ".", "-") }
 
 // ofProject is the engine's filter for the objects of a project.
@@ -45,7 +45,7 @@ func (r *Runtime) composeEngine(ctx context.Context) (*Engine, error) {
 	return r.engineChoice(manifest.ComposeDriver).forCompose(ctx, r.Project(), inUse)
 }
 
-// A composeRelease is the compose release in one slot, with this robot's variables.
+// A Compose is the compose release in one slot, with this robot's variables.
 type Compose struct {
 	name     string // of the project
 	dir      string // the slot
@@ -56,7 +56,7 @@ type Compose struct {
 
 	project *composefile.Project // nil if it could not be loaded
 	loadErr error
-	tool    *composeTool // set by useEngine
+	tool    *composeTool // set by SelectTool
 }
 
 // Compose loads the compose release that l describes. Its methods report a failure to load it.
@@ -72,7 +72,7 @@ func (r *Runtime) Compose(spec Spec) *Compose {
 // Env returns the environment of the compose tool.
 func (c *Compose) Env() []string { return c.env }
 
-// composeReleaseIn is composeRelease for a slot that is not about to start.
+// composeReleaseIn is Compose for a slot that is not about to start.
 func (r *Runtime) composeReleaseIn(s update.Slot) *Compose {
 	spec, err := r.Describe(s)
 	if err != nil {

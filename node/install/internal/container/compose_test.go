@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/probe"
 )
 
-// Many programs have a compose file for their developers, and a list of images for their pages. They stay
-// programs.
+// An ordinary release may contain an unrelated compose.yaml or manifest.json. It is still a
+// program.
 func TestAProgramWithAComposeFile(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) {

@@ -19,13 +19,14 @@ import (
 )
 
 const (
-	// composeEvery is how often the services of a compose file are looked at.
+	// composeInterval is how often the services of a compose file are checked.
 	composeInterval = 5 * time.Second
-	// composeWithin is how long compose may take to make the next container, on a slow card.
+	// createTimeout is how long the compose tool may take to create the next container on slow
+	// storage.
 	createTimeout = 2 * time.Minute
 )
 
-// composeWatches ask how the services of a compose file are.
+// ComposeWatches returns the probe for the services in a slot, or nil if it has no compose release.
 func (r *Runtime) ComposeWatches(s update.Slot) []probe.Watch {
 	if ComposeFile(r.slotDir(s)) == "" {
 		return nil
@@ -44,7 +45,8 @@ func (r *Runtime) ComposeWatches(s update.Slot) []probe.Watch {
 	return []probe.Watch{{Name: "services", Prober: w, Every: composeInterval, Timeout: time.Minute}}
 }
 
-// A composeWatch asks how the services are: each is there, and runs and is healthy or has ended well.
+// A composeWatch checks that every service has a container that is either running and healthy, or
+// has exited successfully.
 type composeWatch struct {
 	engine    *Engine
 	restarter *restarter
@@ -53,12 +55,12 @@ type composeWatch struct {
 	services  []string
 	always    []string                   // the services that restart after exit status 0 too
 	stopping  func(context.Context) bool // reports a systemctl stop in progress
-	due       time.Time                  // from when on a service without a container has failed
-	restarts  map[string]int             // by container, when it was last asked
-	exits     int                        // how often a look has found that something had ended
+	due       time.Time                  // after this time, a service without a container has failed
+	restarts  map[string]int             // restart count at the last check, by container
+	exits     int                        // number of checks that found an exited container
 }
 
-// A serviceContainer is what an engine says of one.
+// A serviceContainer is the part of the engine's "inspect" output that is used here.
 type serviceContainer struct {
 	Name         string
 	RestartCount int
@@ -68,7 +70,7 @@ type serviceContainer struct {
 		Status   containerStatus
 		Error    string
 		ExitCode int
-		// Before version 4 podman has the second name.
+		// podman before version 4 uses the name Healthcheck.
 		Health, Healthcheck struct{ Status healthStatus }
 	}
 }
@@ -146,7 +148,8 @@ func (w *composeWatch) Probe(ctx context.Context) error {
 	return err
 }
 
-// judge names a service that is sick, or else one that is still starting.
+// evaluate returns an error for a service that has exited or is unhealthy, or else for one that is
+// still starting.
 func (w *composeWatch) evaluate(all []serviceContainer, now time.Time) error {
 	var ended, unhealthy, starting error
 	existing := map[string]bool{}
@@ -155,7 +158,7 @@ func (w *composeWatch) evaluate(all []serviceContainer, now time.Time) error {
 		name, health := c.service(), cmp.Or(c.State.Health.Status, c.State.Healthcheck.Status)
 		before, known := w.restarts[c.Name]
 		w.restarts[c.Name], existing[name] = c.RestartCount, true
-		if !known || health == healthStarting && c.State.Status == statusRunning { // others may wait for it
+		if !known || health == healthStarting && c.State.Status == statusRunning { // other services may be waiting for it
 			w.due = now.Add(createTimeout)
 		}
 		switch status := c.State.Status; {
@@ -184,7 +187,8 @@ func (w *composeWatch) evaluate(all []serviceContainer, now time.Time) error {
 	if ended == nil {
 		return cmp.Or(unhealthy, starting)
 	}
-	// One that waits for another may end once or twice. One that runs for a while each time is never sick in a row.
+	// A service that waits for a dependency may exit once or twice. Exits are counted in total,
+	// because a service that runs for a while between crashes never fails consecutive checks.
 	if w.exits++; w.exits >= probe.DefaultFailAfter {
 		return outcome.Refuse(ended.Error(), probe.ErrFailNow)
 	}

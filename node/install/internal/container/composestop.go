@@ -37,7 +37,7 @@ func (c *Compose) stopOrder(grace time.Duration) []composefile.StopGroup {
 	return groups
 }
 
-// stopTimeout returns the longest time that stopping all services can take.
+// StopTimeout returns the longest time that stopping all services can take.
 func (c *Compose) StopTimeout(grace time.Duration) (total time.Duration) {
 	for _, group := range c.stopOrder(grace) {
 		total += group.Grace
@@ -52,7 +52,7 @@ func (c *Compose) stopCommand() []string {
 	return append(c.command(filepath.Join(c.rendered, composefile.Rendered)), "stop")
 }
 
-// stopScript returns shell commands that stop the services in order. systemd runs them for
+// StopScript returns shell commands that stop the services in order. systemd runs them for
 // "systemctl stop" and at shutdown, before it signals all of the tool's processes at once.
 func (c *Compose) StopScript(grace time.Duration) string {
 	var script strings.Builder
@@ -78,7 +78,7 @@ func (c *Compose) StopScript(grace time.Duration) string {
 // podmanScopes is the drop-in directory for the scopes in which podman runs containers.
 const podmanScopes = "/run/systemd/system/libpod-.scope.d"
 
-// shutdownProperties returns the properties that let unit run its stopScript at shutdown, before
+// ShutdownProperties returns the properties that let unit run its StopScript at shutdown, before
 // systemd stops the engine or its containers. The names of podman's scopes are not known in
 // advance, so a drop-in orders all of them while the unit runs.
 func (c *Compose) ShutdownProperties(unit string) []string {
@@ -130,8 +130,8 @@ func (c *Compose) stopWithTool(ctx context.Context, e *Engine, grace time.Durati
 	return err
 }
 
-// stopComposed stops the payload's containers and removes them with their networks, because the
-// next release may need the same names. Named volumes stay.
+// StopCompose stops the project's containers and removes them with their networks, because the next
+// release may need the same names. Named volumes stay.
 func (r *Runtime) StopCompose(ctx context.Context) error {
 	slots := slices.DeleteFunc([]update.Slot{update.A, update.B}, func(s update.Slot) bool { return ComposeFile(r.slotDir(s)) == "" })
 	if len(slots) == 0 {

@@ -17,17 +17,16 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 )
 
-// engines are the programs that run containers, by their command line. Both understand all that is asked of
-// them here.
+// engines lists the supported container engines. Both accept all commands that this package uses.
 var engines = []string{"podman", "docker"}
 
 const (
-	// engineTimeout bounds what asks, starts or removes, and loadTimeout what copies an image.
+	// engineTimeout applies to queries, starts and removals. loadTimeout applies to loading images.
 	engineTimeout = 2 * time.Minute
 	loadTimeout   = time.Hour
 )
 
-// An engine is one of them.
+// An Engine is an installed podman or docker command.
 type Engine struct {
 	name     string // as configured
 	path     string
@@ -54,7 +53,7 @@ func findEngines(names []string, launcher command.Launcher) (found []*Engine) {
 	return found
 }
 
-// run returns what a command of the engine wrote.
+// run runs an engine command and returns its standard output.
 func (e *Engine) run(ctx context.Context, timeout time.Duration, in io.Reader, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -65,20 +64,21 @@ func (e *Engine) run(ctx context.Context, timeout time.Duration, in io.Reader, a
 		if strings.Contains(output, syscall.ENOSPC.Error()) {
 			err = syscall.ENOSPC
 		}
-		return "", fmt.Errorf("%s (%s %s: %w)", errorReason(output), filepath.Base(e.path), args[0], err) // a report has room for the first words
+		return "", fmt.Errorf("%s (%s %s: %w)", errorReason(output), filepath.Base(e.path), args[0], err) // the reason comes first, because reports truncate the text
 	}
 	return strings.TrimSpace(out.String()), nil
 }
 
-// preamble is what engines say around the reason.
+// preamble matches the boilerplate that engines print around an error message.
 var preamble = regexp.MustCompile(`(?m)^(Run|See) '.* --help'.*|^(docker: |Error: |Error response from daemon: )+`)
 
-// complaint is the reason in what an engine wrote.
+// errorReason extracts the reason from an engine's error output.
 func errorReason(output string) string {
 	return outcome.Printable(outcome.Shorten(outcome.LastLine(preamble.ReplaceAllString(output, ""))))
 }
 
-// answers says why the engine does not work: docker's daemon starts after this one, or not at all.
+// ping checks that the engine responds. Docker's daemon may start after this process, or not at
+// all.
 func (e *Engine) ping(ctx context.Context) error {
 	if _, err := e.query(ctx, "ps", "--quiet"); err != nil {
 		return outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
@@ -90,12 +90,12 @@ func (e *Engine) stream(ctx context.Context, in io.Reader, out, errOut io.Writer
 	return command.Run(ctx, e.launcher, command.Job{Argv: append([]string{e.path}, args...), Env: e.env, Quiet: true, Stdin: in, Stdout: out, Stderr: errOut})
 }
 
-// ask is a short command of the engine.
+// query runs a short engine command.
 func (e *Engine) query(ctx context.Context, args ...string) (string, error) {
 	return e.run(ctx, engineTimeout, nil, args...)
 }
 
-// output is what a container wrote last.
+// output returns the end of a container's output.
 func (e *Engine) output(ctx context.Context, container string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, engineTimeout)
 	defer cancel()
@@ -104,7 +104,7 @@ func (e *Engine) output(ctx context.Context, container string) (string, error) {
 	return string(out.Data), err
 }
 
-// knows reports whether the engine has an image of that name, or ID.
+// hasImage reports whether the engine has an image with the given name or ID.
 func (e *Engine) hasImage(ctx context.Context, image string) bool {
 	_, err := e.query(ctx, "image", "inspect", "--format", "{{.Id}}", image)
 	return err == nil

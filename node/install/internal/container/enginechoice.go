@@ -81,7 +81,7 @@ func (c engineChoice) previous(ctx context.Context, e *Engine) *Engine {
 	return e
 }
 
-// keep records that the component uses e. A failure must not block a start.
+// save records that the component uses e. A failure must not block a start.
 func (c engineChoice) save(e *Engine, log *slog.Logger) {
 	if name, err := c.recorded(); err == nil && name == e.name {
 		return

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// healthcheck is what an image says of its own check (moby, image/spec/v1.2.md). Times are in nanoseconds.
+// healthcheck is an image's HEALTHCHECK (moby, image/spec/v1.2.md). Times are in nanoseconds.
 type healthcheck struct {
 	Test                           []string
 	Interval, Timeout, StartPeriod time.Duration
@@ -21,7 +21,8 @@ type healthcheck struct {
 // healthcheckDefault is the interval and the timeout that engines use if the image sets none.
 const healthcheckDefault = 30 * time.Second
 
-// containerWatches have the commands among all run in p's container, and its HEALTHCHECK asked, as its image says.
+// Watches changes the command probes in all to run inside the named container, and appends the
+// image's HEALTHCHECK.
 func (r *Runtime) Watches(slot update.Slot, name string, all []probe.Watch) []probe.Watch {
 	e, err := r.engine()
 	if err != nil {
@@ -39,7 +40,7 @@ func (r *Runtime) Watches(slot update.Slot, name string, all []probe.Watch) []pr
 	var test []string
 	switch {
 	case len(h.Test) < 2:
-		return all // none, or "NONE"
+		return all // absent, or "NONE"
 	case h.Test[0] == "CMD-SHELL":
 		test = []string{"/bin/sh", "-c", h.Test[1]}
 	default:
@@ -52,14 +53,15 @@ func (r *Runtime) Watches(slot update.Slot, name string, all []probe.Watch) []pr
 	})
 }
 
-// imageConfig is what an image says of its containers.
+// imageConfig is the part of an image's configuration that is used here.
 type imageConfig struct {
 	User        string
 	Healthcheck healthcheck
 	Volumes     map[string]struct{}
 }
 
-// configIn reads that of the container image in a slot. If it cannot, the engine says what is wrong.
+// configIn reads the configuration of the image in a slot. On failure it returns the zero value and
+// leaves reporting the problem to the engine.
 func configIn(dir string) imageConfig {
 	var file struct{ Config imageConfig }
 	if i := ImageIn(dir); i == nil || !filepath.IsLocal(i.Config) || readDocument(filepath.Join(dir, i.Config), &file) != nil {
@@ -68,7 +70,7 @@ func configIn(dir string) imageConfig {
 	return file.Config
 }
 
-// imageAccount is the USER of the image in a slot, if that is a number.
+// ImageAccount returns the USER of the image in a slot. The IDs are set only if they are numeric.
 func ImageAccount(dir string) (a command.Account) {
 	user, group, _ := strings.Cut(configIn(dir).User, ":")
 	a.User = user

@@ -22,11 +22,12 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// loadedFile lists the images that this component has given to the engine: one that lies in no slot any
-// more is taken from it.
+// loadedFile lists the images that this component has loaded into the engine. They are removed from
+// the engine when no slot holds them.
 const loadedFile = "loaded"
 
-// installContainer gives the engine the image in a slot.
+// Install loads the images of a slot into the engine. Unless rollback is set, it first checks that
+// this robot supports a compose release.
 func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 	dir := r.slotDir(spec.Slot)
 	held, err := r.imagesOf(spec.Slot)
@@ -42,13 +43,13 @@ func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 			return outcome.Refuse(err.Error(), outcome.ErrLater)
 		}
 	}
-	// What the engine has without us is not ours to remove.
+	// Images that the engine already had are not recorded, so that they are never removed.
 	held = slices.DeleteFunc(held, func(i string) bool { return e.hasImage(ctx, i) })
 	all, err := r.loaded()
 	if err == nil && len(held) > 0 {
 		err = r.recordLoaded(append(all, held...))
 	}
-	if err != nil { // an image too many stays in the engine
+	if err != nil { // the only effect is an image that is never removed
 		r.Log.Warn("not written down which images were loaded", "err", err)
 	}
 	began := time.Now()
@@ -109,7 +110,7 @@ func (r *Runtime) loadComposeImages(ctx context.Context, e *Engine, dir string) 
 	return nil
 }
 
-// imagesOf are the images of a slot's release, by what takes them from the engine: a name, or an ID.
+// imagesOf returns the tags or IDs by which the engine removes the images of a slot.
 func (r *Runtime) imagesOf(s update.Slot) (out []string, err error) {
 	dir := r.slotDir(s)
 	if i := ImageIn(dir); i != nil {
@@ -125,7 +126,8 @@ func (r *Runtime) imagesOf(s update.Slot) (out []string, err error) {
 	return out, err
 }
 
-// engineOf is the engine for the release in a folder: compose may have another.
+// engineOf returns the engine for the release in dir. Compose releases may use a different engine
+// than single containers.
 func (r *Runtime) engineOf(ctx context.Context, dir string) (*Engine, error) {
 	if ComposeFile(dir) == "" {
 		return r.engine()
@@ -133,7 +135,7 @@ func (r *Runtime) engineOf(ctx context.Context, dir string) (*Engine, error) {
 	return r.composeEngine(ctx)
 }
 
-// dropImages takes from the engine of the slot's release what lies in no slot any more.
+// PruneImages removes the loaded images that no slot holds, from the engine of slot s.
 func (r *Runtime) PruneImages(ctx context.Context, s update.Slot) {
 	all, err := r.loaded()
 	if err != nil || len(all) == 0 {
@@ -153,10 +155,10 @@ func (r *Runtime) PruneImages(ctx context.Context, s update.Slot) {
 			return false
 		}
 		_, err := e.query(ctx, "rmi", tag)
-		if err != nil { // somebody else uses it
+		if err != nil { // probably in use by another container
 			r.Log.Info("container image not removed", "image", tag, "err", err)
 		}
-		return err == nil || !e.hasImage(ctx, tag) && e.ping(ctx) == nil // a cut may have come after its removal
+		return err == nil || !e.hasImage(ctx, tag) && e.ping(ctx) == nil // it may have been removed just before a power cut
 	})
 	if len(kept) == len(all) {
 		return
@@ -185,7 +187,8 @@ func (r *Runtime) recordLoaded(all []string) error {
 	return durable.WriteVital(filepath.Join(r.Dir, loadedFile), append(data, '\n'), 0o644)
 }
 
-// A containerImage is what lies in a slot whose release is a container: see bundle.ContainerDriver.
+// An Image is an entry of the manifest.json in a slot, in the format of "docker save". See
+// bundle.ContainerDriver.
 type Image struct {
 	Config   string
 	RepoTags []string
@@ -194,18 +197,19 @@ type Image struct {
 
 const containerList = "manifest.json"
 
-// maxDocument bounds the lists and configs of container images, as registries do: a program may have any
-// file of such a name.
+// maxDocument limits the size of image manifests and configs, as registries do. An ordinary release
+// may contain an unrelated file with the same name.
 const maxDocument = 4 << 20
 
 func readDocument(path string, into any) error { return fsutil.ReadJSON(path, maxDocument, into) }
 
-// imagesIn reads which container images lie in a folder.
+// imagesIn returns the container images in dir.
 func imagesIn(dir string) (all []Image, err error) {
 	return all, readDocument(filepath.Join(dir, containerList), &all)
 }
 
-// containerIn is the container that a slot holds; nil is none.
+// ImageIn returns the image of the single-container release in dir, or nil for another kind of
+// release.
 func ImageIn(dir string) *Image {
 	all, err := imagesIn(dir)
 	if err != nil || len(all) != 1 || len(all[0].RepoTags) != 1 || !strings.HasPrefix(all[0].RepoTags[0], "localhost/starling:") {
@@ -221,8 +225,9 @@ func (i *Image) Tag() string { return i.RepoTags[0] }
 // containerd store.
 func (i *Image) id() string { return strings.TrimSuffix(filepath.Base(i.Config), ".json") }
 
-// load gives the engine the images in a folder. podman copies them to a temporary file first, which a cut would
-// leave in /var/tmp: it gets a folder that the next load clears.
+// load loads the images in dir into the engine. podman first copies them to a temporary file, which
+// a power cut would leave in /var/tmp. TMPDIR therefore points to a directory that the next load
+// clears.
 func (r *Runtime) load(ctx context.Context, e Engine, dir string, all []Image) (err error) {
 	tmp := filepath.Join(r.Dir, "loading")
 	if err := errors.Join(os.RemoveAll(tmp), os.Mkdir(tmp, 0o700)); err != nil {
@@ -232,7 +237,7 @@ func (r *Runtime) load(ctx context.Context, e Engine, dir string, all []Image) (
 	e.env = []string{"TMPDIR=" + tmp}
 	archive, w := io.Pipe()
 	packed := make(chan error, 1)
-	go func() { // ends when the engine has read all, or has ended
+	go func() { // ends when the engine has read everything or has exited
 		err := pack(w, dir, all)
 		packed <- err
 		w.CloseWithError(err)
@@ -240,12 +245,12 @@ func (r *Runtime) load(ctx context.Context, e Engine, dir string, all []Image) (
 	_, err = e.run(ctx, loadTimeout, archive, "load")
 	archive.CloseWithError(io.ErrClosedPipe)
 	if bad := <-packed; bad != nil && !errors.Is(bad, io.ErrClosedPipe) {
-		return bad // the engine only saw its input end
+		return bad // the engine would only report truncated input
 	}
 	return err
 }
 
-// pack writes the images as podman load and docker load read them.
+// pack writes the images as an archive for "podman load" and "docker load".
 func pack(to io.Writer, dir string, all []Image) error {
 	w := tar.NewWriter(to)
 	names, done := []string{containerList}, map[string]bool{}

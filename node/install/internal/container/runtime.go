@@ -83,15 +83,17 @@ func (r *Runtime) ReadyEngine(ctx context.Context, dir string) (*Engine, error) 
 	return e, e.ping(ctx)
 }
 
-// containerName is that of a slot's container: "starling-nav-3fa9c1-a".
+// ContainerName returns the name of a slot's container, such as "starling-nav-3fa9c1-a".
 func (r *Runtime) ContainerName(s update.Slot) string { return r.Name + "-" + s.String() }
 
-// isEngines reports whether an engine runs the release in a folder.
+// NeedsEngine reports whether the release in dir is a container or a compose project.
 func NeedsEngine(dir string) bool { return ImageIn(dir) != nil || ComposeFile(dir) != "" }
 
-// containerArgs is the command that starts the payload: as people run containers on robots, with the
-// network of the machine, and the folders that every payload has.
-// Variables are its input, for anybody may read a command; engines take only those of one line that way.
+// containerArgs returns the engine's "run" arguments and standard input. As is usual on robots, the
+// container uses the host network by default.
+//
+// Variables are passed on standard input, because any user can read a command line. Multi-line
+// values are the exception, because engines accept them only as arguments.
 func (r *Runtime) containerArgs(image *Image, spec Spec) (args []string, input string) {
 	args = []string{"run", "--detach", "--pull=never", "--name", r.ContainerName(spec.Slot), "--label", "starling=" + r.Dir,
 		"--log-driver", "json-file", "--log-opt", "max-size=" + strconv.FormatInt(spec.LogBytes, 10)}
@@ -116,17 +118,17 @@ func (r *Runtime) containerArgs(image *Image, spec Spec) (args []string, input s
 	return slices.Concat(args, volumeOptions(r.Project(), configIn(spec.Dir).volumes(), args), spec.options(), []string{image.Tag()}, spec.Argv), input
 }
 
-// startContainer starts the payload from the image in its slot.
+// Start starts a container from the image in a slot and returns the PID of its init process.
 func (r *Runtime) Start(ctx context.Context, e *Engine, image *Image, spec Spec) (int, error) {
 	r.engineChoice(manifest.ContainerDriver).save(e, r.Log)
-	if !e.hasImage(ctx, image.Tag()) { // Install has given it the image, and it has lost it
+	if !e.hasImage(ctx, image.Tag()) { // the engine has lost the image since Install
 		if err := r.load(ctx, *e, spec.Dir, []Image{*image}); err != nil {
 			return 0, err
 		}
 	}
 	args, input := r.containerArgs(image, spec)
 	if _, err := e.run(ctx, engineTimeout, strings.NewReader(input), args...); err != nil {
-		// A cut may leave podman a name without a container, which no list shows.
+		// After a power cut, podman may still reserve the name although it lists no such container.
 		if _, unknown := e.query(ctx, "rm", "--force", r.ContainerName(spec.Slot)); unknown != nil {
 			return 0, err
 		}
@@ -137,11 +139,11 @@ func (r *Runtime) Start(ctx context.Context, e *Engine, image *Image, spec Spec)
 	return e.pid(ctx, r.ContainerName(spec.Slot))
 }
 
-// stopContainers ends the containers of slots, if there are any, and removes them.
+// Stop stops and removes the containers of the given slots, if they exist.
 func (r *Runtime) Stop(ctx context.Context, of ...update.Slot) error {
 	e, err := r.engine()
 	if err != nil {
-		return nil // none runs then
+		return nil // without an engine, no container runs
 	}
 	e = r.engineChoice(manifest.ContainerDriver).previous(ctx, e)
 	existing, err := e.query(ctx, "ps", "--all", "--format", "{{.Names}}", "--filter", "name="+r.Name)
@@ -164,7 +166,8 @@ func (r *Runtime) Stop(ctx context.Context, of ...update.Slot) error {
 	return nil
 }
 
-// stop gives containers their grace. One that a cut has left half made cannot stop, and can be removed.
+// stop stops containers with a grace period. A failure is only logged: a container that a power cut
+// left half created cannot be stopped, but can be removed.
 func (e *Engine) stop(ctx context.Context, log *slog.Logger, grace time.Duration, names ...string) {
 	seconds := strconv.Itoa(int((grace + time.Second - 1) / time.Second))
 	if _, err := e.run(ctx, grace+engineTimeout, nil, append([]string{"stop", "-t", seconds}, names...)...); err != nil {
@@ -172,7 +175,8 @@ func (e *Engine) stop(ctx context.Context, log *slog.Logger, grace time.Duration
 	}
 }
 
-// keepOutput appends what a container wrote last to the payload's log: it goes with the container.
+// saveOutput appends a container's last output to the payload's log, because removing the container
+// deletes it.
 func (r *Runtime) saveOutput(ctx context.Context, e *Engine, name string) error {
 	output, err := e.output(ctx, name)
 	if err != nil {
@@ -181,14 +185,14 @@ func (r *Runtime) saveOutput(ctx context.Context, e *Engine, name string) error 
 	return r.AppendLog(output)
 }
 
-// containerExit says how the payload's container has ended.
+// Exit describes how the named container exited.
 func (r *Runtime) Exit(ctx context.Context, slot update.Slot, name string) outcome.Exit {
 	exit := outcome.Exit{Slot: slot, Code: -1, Reason: "gone"}
 	e, err := r.engine()
 	if err != nil {
 		return exit
 	}
-	exit.Log = r.LogFile // where it is kept: see keepOutput
+	exit.Log = r.LogFile // saveOutput copies the output there
 	out, err := e.awaitExit(ctx, name)
 	if code, oom, ok := strings.Cut(out, " "); err == nil && ok {
 		if exit.Code, err = strconv.Atoi(code); err != nil {
@@ -197,7 +201,7 @@ func (r *Runtime) Exit(ctx context.Context, slot update.Slot, name string) outco
 		exit.Reason = "exit status " + code
 		if oom == "true" {
 			exit.Why = outcome.OutOfMemory
-		} else if exit.Code == 128+int(syscall.SIGKILL) { // podman seldom knows by whom
+		} else if exit.Code == 128+int(syscall.SIGKILL) { // podman rarely reports OOMKilled
 			exit.Why = "killed, perhaps for too much memory"
 		}
 	}
@@ -208,11 +212,12 @@ func (r *Runtime) Exit(ctx context.Context, slot update.Slot, name string) outco
 	return exit
 }
 
-// endLooks is how often an engine is asked until it has heard of a container's end too.
+// The engine is polled exitPolls times, exitPollInterval apart, until it reports an exit.
 const exitPolls, exitPollInterval = 10, 200 * time.Millisecond
 
-// ended is the exit code of a container whose process has ended, and whether that was for memory: "137 true". It
-// is empty if the engine does not know yet. podman's command wait may block though the container has ended.
+// awaitExit returns the exit code and OOM flag of a container whose process has exited, such as
+// "137 true". It returns "" if the engine has not noticed the exit in time. It polls, because
+// "podman wait" may block although the container has exited.
 func (e *Engine) awaitExit(ctx context.Context, container string) (string, error) {
 	for range exitPolls {
 		out, err := e.query(ctx, "inspect", "--format", "{{.State.Running}} {{.State.ExitCode}} {{.State.OOMKilled}}", container)
@@ -228,18 +233,18 @@ func (e *Engine) awaitExit(ctx context.Context, container string) (string, error
 	return "", nil
 }
 
-// contained reports whether either slot holds a container: else no engine is asked anything.
+// HasContainer reports whether either slot holds a single container. It does not call an engine.
 func (r *Runtime) HasContainer() bool {
 	return ImageIn(r.slotDir(update.A)) != nil || ImageIn(r.slotDir(update.B)) != nil
 }
 
-// options confine a container likewise.
+// options returns the "run" options for the container's limits, account and devices.
 func (spec Spec) options() (out []string) {
 	limits := spec.Limits
 	if n := limits.MemoryBytes; n > 0 {
 		out = append(out, fmt.Sprintf("--memory=%d", n), fmt.Sprintf("--memory-swap=%d", n))
 	}
-	if n := min(limits.CPUPercent, 100*int64(runtime.NumCPU())); n > 0 { // docker refuses more than there are
+	if n := min(limits.CPUPercent, 100*int64(runtime.NumCPU())); n > 0 { // Docker rejects more CPUs than the machine has
 		out = append(out, fmt.Sprintf("--cpus=%d.%02d", n/100, n%100))
 	}
 	if limits.Tasks > 0 {
@@ -252,7 +257,7 @@ func (spec Spec) options() (out []string) {
 		out = append(out, "--group-add="+g)
 	}
 	for _, device := range spec.Devices {
-		out = append(out, "--device="+device+":"+device) // else podman names it after a link's target
+		out = append(out, "--device="+device+":"+device) // otherwise podman names the device after the symlink's target
 	}
 	return out
 }

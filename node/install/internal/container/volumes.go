@@ -100,7 +100,7 @@ func (r *Runtime) volumesOf(s update.Slot) (names []string, known bool) {
 	return nil, false
 }
 
-// dropVolumes removes the generated volumes that neither slot's release uses. When in doubt it
+// PruneVolumes removes the generated volumes that neither slot's release uses. When in doubt it
 // removes nothing.
 func (r *Runtime) PruneVolumes(ctx context.Context, committed update.Slot) error {
 	a, knownA := r.volumesOf(update.A)

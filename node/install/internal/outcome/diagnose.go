@@ -13,14 +13,14 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 )
 
-// cannotRun and notFound are what a shell ends with when it cannot start a program.
+// cannotRun and notFound are the shell's exit codes for a program that it cannot execute.
 const cannotRun, notFound = 126, 127
 
-// outOfMemory is why a payload has ended that the kernel killed for it.
+// OutOfMemory is the diagnosis for a payload that the OOM killer ended.
 const OutOfMemory = "it took more memory than it may have"
 
-// why says what somebody who reads "exit status 127" far away has to look for, as short as
-// a health report needs it; empty if nothing but the program's own words tells.
+// Diagnose returns a likely cause of an exit, short enough for a health report, or "" if it finds
+// none. program is the payload's executable, if known.
 func Diagnose(e Exit, program string) string {
 	switch {
 	case e.Code == 0 && e.Left != "":
@@ -33,7 +33,7 @@ func Diagnose(e Exit, program string) string {
 	return ""
 }
 
-// notStarted looks for what keeps the system from running a program that is there.
+// diagnoseExec returns why the system cannot execute an existing program, or "".
 func diagnoseExec(program string) string {
 	f, err := os.Open(program)
 	if err != nil {

@@ -10,12 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// program is the head of a program in machine code for a processor, with a loader.
+// program returns an ELF header for the given machine and dynamic loader.
 func program(machine uint16, loader string) string {
 	head := make([]byte, 64+56)
 	copy(head, "\x7fELF\x02\x01\x01")
 	binary.LittleEndian.PutUint16(head[18:], machine)
-	binary.LittleEndian.PutUint64(head[32:], 64) // where its parts are listed
+	binary.LittleEndian.PutUint64(head[32:], 64) // offset of the program headers
 	binary.LittleEndian.PutUint16(head[54:], 56)
 	binary.LittleEndian.PutUint16(head[56:], 1)
 	binary.LittleEndian.PutUint32(head[64:], 3) // PT_INTERP

@@ -19,7 +19,7 @@ var (
 	ErrNotYet    = errors.New("not yet")
 )
 
-// A refusal is an error in somebody else's words, with what it means to us.
+// A refusal is an error that matches sentinel errors without including their text.
 type refusal struct {
 	text  string
 	means []error
@@ -31,40 +31,39 @@ func (e *refusal) Error() string { return e.text }
 
 func (e *refusal) Unwrap() []error { return e.means }
 
-// ByHand begins the reason of every payload that somebody has stopped, so that whoever reads
-// a report far away knows it from others.
+// ByHand is the prefix of the reason for every manual stop.
 const ByHand = "stopped by hand"
 
-// A Turn is what somebody else did to a payload: a person with systemctl, or the system.
+// A Turn reports that an operator or the system started or stopped a payload, bypassing the driver.
 type Turn struct {
-	On     bool        // started, or stopped and started; else stopped on purpose
-	Slot   update.Slot // where it runs from
-	Reason string      // of a stop: ByHand, and what starts it again
+	On     bool        // true for a start or restart, false for a stop
+	Slot   update.Slot // the slot that the payload runs from
+	Reason string      // for a stop: ByHand, followed by how to start the payload again
 }
 
-// An Exit is a payload's end that nobody had asked for.
+// An Exit describes a payload that exited although no stop was requested.
 type Exit struct {
 	Slot update.Slot
-	// Code is the exit status, or -1 if a signal ended it or nobody can know it
-	// (an adopted process is not our child).
+	// Code is the exit status. It is -1 after a signal, and for an adopted process, whose status
+	// only its parent can read.
 	Code int
-	// Reason is for people: "exit status 3", "signal: killed", "gone".
+	// Reason is readable text such as "exit status 3", "signal: killed" or "gone".
 	Reason string
-	// Why says what to look for, where the driver knows: "run has Windows' line ends; save it
+	// Why is the driver's diagnosis, if it has one, such as "run has Windows' line ends; save it
 	// with Unix ones".
 	Why string
-	// Said is what the payload wrote last that tells something, at most MaxSaid bytes; Log is
-	// where all of it is: a path, or a command that shows it. Empty if not known.
+	// Said is the last significant line of the payload's output, at most MaxSaid bytes. Log is the
+	// path of the full output, or a command that shows it. Both are empty if unknown.
 	Said, Log string
-	// Left are the processes that it had started and that still ran: "camera (pid 812)". They
-	// were ended.
+	// Left lists the payload's descendants that were still running and were terminated, such as
+	// "camera (pid 812)".
 	Left string
-	// Again says that somebody else has started it again already: systemd, for a unit with
+	// Again is set if the payload was already restarted, as systemd does for a unit with
 	// Restart=always.
 	Again bool
 }
 
-// Words are how it ended, why, and what it said last: "exit status 3: no such camera".
+// Words joins the reason, the diagnosis and the last output, as in "exit status 3: no such camera".
 func (e Exit) Words() string {
 	text := e.Reason
 	for _, more := range []string{e.Why, e.Said} {
@@ -75,13 +74,13 @@ func (e Exit) Words() string {
 	return text
 }
 
-// Text is what matters most of Words, as far as a health report has room; and where the rest is,
-// if that is short enough too.
+// Text returns the most useful part of Words that fits in a health report. It adds the log's
+// location if there is space.
 func (e Exit) Text() string {
 	text := e.Reason
 	if why := cmp.Or(e.Why, e.Said); why != "" {
 		text += ": " + why
-		if len(text) > exitTextBytes { // the number of an exit status says least
+		if len(text) > exitTextBytes { // drop the exit status, which is the least informative part
 			text = why
 		}
 	}

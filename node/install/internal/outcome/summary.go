@@ -16,19 +16,19 @@ import (
 )
 
 const (
-	// lastWordsBytes is how much of the end of a log is looked at: a trace of calls may stand
-	// below what went wrong.
+	// logTailBytes is how much of the end of a log is searched. A long stack trace may follow the
+	// error message.
 	logTailBytes = 32 << 10
-	// MaxSaid bounds Exit.Said, in bytes.
+	// MaxSaid is the maximum length of Exit.Said, in bytes.
 	MaxSaid = 160
-	// exitTextBytes is how much of a health report Text may take; whoever passes it on fills
-	// the rest with words of its own.
+	// exitTextBytes is the share of a health report that Exit.Text may use. The caller adds its own
+	// text.
 	exitTextBytes = 64
 )
 
-// lastWords is what tells most of what the log says at its end, from offset from on; empty if
-// there is nothing. A log that is shorter than that was trimmed meanwhile. Names of files in
-// the slot are as in the release.
+// SummarizeLog returns the most significant line at the end of a log, or "". It ignores output
+// before offset from, unless the log has since been rotated. Paths inside the slot are made
+// relative.
 func SummarizeLog(log string, from int64, slot string) (string, error) {
 	in, err := os.Open(log)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -54,10 +54,10 @@ func SummarizeLog(log string, from int64, slot string) (string, error) {
 	return Printable(Shorten(line)), nil
 }
 
-// traces begin the lines that programming languages write below what went wrong: where it was
-// called, and how the runtime can be told to say more.
+// tracePrefixes lists the prefixes of lines that language runtimes print after an error message,
+// such as stack frames and hints.
 var tracePrefixes = []string{
-	" ", "\t", "at ", "}", "]", // calls, and the fields of an error
+	" ", "\t", "at ", "}", "]", // stack frames and fields of an error
 	"goroutine ", "created by ", "exit status ", "[signal ", // Go
 	"note: ", "Node.js v", "Aborted", "Segmentation fault", // Rust, Node.js, the shell
 	"exit code: ", // podman-compose
@@ -68,12 +68,12 @@ func isTrace(line string) bool {
 	return call || slices.ContainsFunc(tracePrefixes, func(begin string) bool { return strings.HasPrefix(line, begin) })
 }
 
-// telling is the last line that is no trace, or if there is none the last line.
+// significantLine returns the last line that is not part of a stack trace, or else the last line.
 func significantLine(text string) string {
 	lines := strings.Split(strings.TrimRight(text, " \t\r\n"), "\n")
 	for i := len(lines) - 1; i >= 0; i-- {
 		line := strings.TrimRight(lines[i], " \t\r")
-		if what, is := strings.CutPrefix(line, "  what():  "); is { // of a C++ exception
+		if what, is := strings.CutPrefix(line, "  what():  "); is { // the message of a C++ exception
 			return what
 		}
 		if line != "" && !isTrace(line) {
@@ -83,10 +83,10 @@ func significantLine(text string) string {
 	return lines[len(lines)-1]
 }
 
-// notStartedBy is what engines and their runtimes say before they come to the reason.
+// enginePrefix matches the text that container engines and runtimes print before the reason.
 var enginePrefix = regexp.MustCompile(`^.*unable to start container ("?[0-9a-f]{64}"?|process): `)
 
-// brief says in few words what the system's loader, or an engine, says in many.
+// Shorten rewrites the verbose errors of the dynamic loader and of container engines.
 func Shorten(line string) string {
 	line = enginePrefix.ReplaceAllString(line, "")
 	_, library, is := strings.Cut(line, "error while loading shared libraries: ")
@@ -104,7 +104,7 @@ func Shorten(line string) string {
 
 var colours = regexp.MustCompile(`\x1b\[[0-9;:]*m`)
 
-// plain returns a printable line without colours, of at most MaxSaid bytes, for reports.
+// Printable returns line without colours or control characters, cut to MaxSaid bytes.
 func Printable(line string) string {
 	return strings.TrimSpace(text.Plain(colours.ReplaceAllString(line, ""), MaxSaid))
 }

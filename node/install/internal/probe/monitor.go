@@ -16,17 +16,17 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// Probes asks all watches of one payload, and folds their answers into one: well
-// when every probe was well last time it was asked, failed when one has failed
-// FailAfter times in a row. In between it says nothing: silence is not health.
+// A Monitor runs the watches of one payload and combines their results. It reports success when the
+// latest check of every watch passed, and failure when a watch has failed FailAfter times in a row.
+// In between it reports nothing, which must not be taken for success.
 type Monitor struct {
 	watches []Watch
-	// results is sent by Run, unbuffered, and never closed.
+	// results is unbuffered and never closed.
 	results chan update.Probe
-	last    atomic.Pointer[latestResults] // of the run under way; nil while there is none
+	last    atomic.Pointer[latestResults] // nil outside Run
 }
 
-// NewProbes checks the watches. Without any the payload is well as long as it runs.
+// NewMonitor validates the watches and fills in their defaults.
 func NewMonitor(watches []Watch) (*Monitor, error) {
 	p := &Monitor{watches: append([]Watch(nil), watches...), results: make(chan update.Probe)}
 	var errs []error
@@ -42,17 +42,18 @@ func NewMonitor(watches []Watch) (*Monitor, error) {
 	return p, errors.Join(errs...)
 }
 
-// Results carries the folded answers, at each round, while Run runs.
+// Results returns the channel on which Run sends the combined results.
 func (p *Monitor) Results() <-chan update.Probe { return p.results }
 
-// answer is one probe's, counted.
+// A result is the outcome of one check.
 type result struct {
 	watch   int
 	healthy bool
-	failed  string // the reason, when FailAfter was reached
+	failed  string // the reason, once FailAfter is reached
 }
 
-// RunWith is Run with further watches for this start.
+// Run runs the configured watches and further until ctx is cancelled. Their start periods begin
+// with the call.
 func (p *Monitor) Run(ctx context.Context, further []Watch) error {
 	watches := slices.Concat(p.watches, further)
 	for i := range watches {
@@ -66,7 +67,7 @@ func (p *Monitor) Run(ctx context.Context, further []Watch) error {
 	last := newLatestResults(watches)
 	p.last.Store(last)
 	defer p.last.CompareAndSwap(last, nil)
-	checks := make(chan result) // sent by each follow, read by fold
+	checks := make(chan result) // from each poll to combine
 	g, ctx := errgroup.WithContext(ctx)
 	for i := range watches {
 		g.Go(func() error { return poll(ctx, i, &watches[i], checks) })
@@ -75,7 +76,7 @@ func (p *Monitor) Run(ctx context.Context, further []Watch) error {
 	return g.Wait()
 }
 
-// always is well without asking.
+// alwaysHealthy reports success periodically, for a payload without probes.
 func (p *Monitor) alwaysHealthy(ctx context.Context) error {
 	tick := time.NewTicker(DefaultProbeEvery)
 	defer tick.Stop()
@@ -89,7 +90,7 @@ func (p *Monitor) alwaysHealthy(ctx context.Context) error {
 	return nil
 }
 
-// follow asks one probe again and again.
+// poll runs one watch repeatedly and counts its consecutive failures.
 func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
 	begin := time.Now()
 	tick := time.NewTicker(w.Every)
@@ -108,7 +109,7 @@ func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
 		default:
 			if failures++; failures >= w.FailAfter || errors.Is(err, ErrFailNow) {
 				a.failed = fmt.Sprintf("probe %s: %v", w.Name, err)
-				failures = w.FailAfter // stays failed until it is well
+				failures = w.FailAfter // it stays failed until a check succeeds
 			}
 		}
 		select {
@@ -124,9 +125,9 @@ func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
 	}
 }
 
-// fold makes one verdict of the probes' last answers.
+// combine sends the combined verdict after each check, if there is one.
 func (p *Monitor) combine(ctx context.Context, last *latestResults, in <-chan result) error {
-	healthy := make([]bool, len(last.of)) // by watch; what it said last
+	healthy := make([]bool, len(last.of)) // the latest result of each watch
 	for {
 		var a result
 		select {
@@ -152,14 +153,14 @@ func (p *Monitor) send(ctx context.Context, r update.Probe) bool {
 	}
 }
 
-// A ProbeAnswer is the last answer of a probe that counted: failures do after Watch.FailAfter.
+// A ProbeAnswer is a probe's latest success, or its latest failure that reached Watch.FailAfter.
 type ProbeAnswer struct {
 	Name    string
-	At      time.Time // zero: none has counted yet
-	Failure string    // empty: it was well
+	At      time.Time // zero if there is no result yet
+	Failure string    // empty after a success
 }
 
-// lastAnswers are those of one run, by watch.
+// latestResults holds the latest result of each watch during one Run.
 type latestResults struct {
 	mu sync.Mutex // guards the elements of of
 	of []ProbeAnswer
@@ -183,8 +184,8 @@ func (l *latestResults) record(a result) {
 	last.At, last.Failure = time.Now(), strings.TrimPrefix(a.failed, "probe "+last.Name+": ")
 }
 
-// Last is what each probe has answered since the payload's start; while none runs, the configured ones
-// without an answer.
+// Last returns the latest result of each probe in the current Run. Outside Run, it returns the
+// configured probes without results.
 func (p *Monitor) Last() []ProbeAnswer {
 	l := p.last.Load()
 	if l == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// scripted is a prober that answers by the clock.
+// scripted is a prober whose result depends on the elapsed time.
 type scripted func(since time.Duration) error
 
 func (s scripted) at(begin time.Time) Prober { return asked{s, begin} }
@@ -58,8 +58,7 @@ func TestProbes(t *testing.T) {
 	}
 }
 
-// TestProbesFold lets one of two probes be unwell: that is not health, and not yet
-// failure.
+// TestProbesFold makes one of two probes fail briefly. That is neither success nor failure.
 func TestProbesFold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()

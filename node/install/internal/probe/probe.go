@@ -21,42 +21,43 @@ import (
 )
 
 const (
-	// maxProbeBody bounds what is read of an HTTP answer or a file.
+	// maxProbeBody is how many bytes a probe reads of an HTTP response or a file.
 	maxProbeBody = 64 << 10
 
-	// DefaultProbeEvery is how often a probe asks.
+	// DefaultProbeEvery is the default interval between checks.
 	DefaultProbeEvery = 2 * time.Second
-	// DefaultProbeTimeout is how long an answer may take.
+	// DefaultProbeTimeout is the default timeout of one check.
 	DefaultProbeTimeout = 5 * time.Second
-	// DefaultFailAfter is how many failures in a row count.
+	// DefaultFailAfter is the default number of consecutive failures that fail the payload.
 	DefaultFailAfter = 3
 )
 
-// errAtOnce is wrapped by a failure that counts though the next answer may be well: something has crashed.
+// ErrFailNow is wrapped by a failure that counts immediately, regardless of FailAfter, such as a
+// crash loop.
 var ErrFailNow = errors.New("failed at once")
 
-// A Prober asks one question of the payload: nil is well.
+// A Prober runs one health check. Probe returns nil if the payload is healthy.
 type Prober interface {
 	Probe(ctx context.Context) error
 }
 
-// ExecProbe runs a command; exit 0 is well.
+// An ExecProbe runs a command. Exit code 0 means healthy.
 type ExecProbe struct {
 	Argv []string
 	Dir  string
-	Env  []string // beside ours
-	// Launcher starts it.
+	Env  []string // added to this process's environment
+	// Launcher starts the command.
 	Launcher command.Launcher
 	as       command.Account
 }
 
-// Probe runs the command, and kills its process group when ctx ends.
+// Probe runs the command. It kills the command's process group when ctx is cancelled.
 func (p ExecProbe) Probe(ctx context.Context) error {
 	_, err := p.run(ctx)
 	return err
 }
 
-// run returns what the command prints.
+// run returns the command's standard output.
 func (p ExecProbe) run(ctx context.Context) ([]byte, error) {
 	if len(p.Argv) == 0 {
 		return nil, outcome.ErrNoCommand
@@ -69,10 +70,10 @@ func (p ExecProbe) run(ctx context.Context) ([]byte, error) {
 	return c.Run(ctx)
 }
 
-// HTTPProbe gets a URL; a 2xx answer is well.
+// An HTTPProbe sends a GET request. A 2xx response means healthy.
 type HTTPProbe struct {
 	URL string
-	// Client is used for the request; nil means one that follows no redirect.
+	// Client sends the request; nil means a client that does not follow redirects.
 	Client *http.Client
 }
 
@@ -80,13 +81,13 @@ var probeClient = &http.Client{
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 
-// Probe sends the request, and reads the answer so far as to keep the connection.
+// Probe sends the request. It reads the body so that the connection can be reused.
 func (p HTTPProbe) Probe(ctx context.Context) error {
 	_, err := p.get(ctx, maxProbeBody)
 	return err
 }
 
-// get returns at most limit bytes of a 2xx answer.
+// get returns at most limit bytes of a 2xx response.
 func (p HTTPProbe) get(ctx context.Context, limit int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.URL, nil)
 	if err != nil {
@@ -111,14 +112,14 @@ func (p HTTPProbe) get(ctx context.Context, limit int64) ([]byte, error) {
 	return body, nil
 }
 
-// FileProbe looks at a file that the payload writes.
+// A FileProbe checks a file that the payload writes.
 type FileProbe struct {
 	Path     string
-	Contains string        // text that must be in its first 64 KiB; empty is any
-	MaxAge   time.Duration // how long ago it may have been written; zero is ever
+	Contains string        // text required in the first 64 KiB; may be empty
+	MaxAge   time.Duration // maximum time since the last write; zero means no limit
 }
 
-// Probe reads the file.
+// Probe checks the file's age and contents.
 func (p FileProbe) Probe(context.Context) error {
 	in, err := os.Open(p.Path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -135,7 +136,7 @@ func (p FileProbe) Probe(context.Context) error {
 	switch age := time.Since(st.ModTime()); {
 	case p.MaxAge > 0 && age > p.MaxAge:
 		return fmt.Errorf("%s is %v old, at most %v is well", filepath.Base(p.Path), age.Round(time.Second), p.MaxAge)
-	case p.MaxAge > 0 && age < -p.MaxAge: // else it would be fresh until the clock has caught up
+	case p.MaxAge > 0 && age < -p.MaxAge: // otherwise the file would count as fresh until the clock catches up
 		return fmt.Errorf("%s is from before the clock went back %v", filepath.Base(p.Path), -age.Round(time.Second))
 	}
 	if p.Contains == "" {
@@ -155,8 +156,9 @@ func (p FileProbe) Probe(context.Context) error {
 	return nil
 }
 
-// leadsToPrivate reports whether what was opened is not for everybody to read, and Path only a link to it. A
-// payload with fewer rights than the node may have laid that link, to have the node tell the swarm what is there.
+// leadsToPrivate reports whether Path is a symlink to a file that is not world-readable. An
+// unprivileged payload could create such a link to make the node publish the file's contents to the
+// swarm.
 func (p FileProbe) leadsToPrivate(opened fs.FileInfo) bool {
 	if opened.Mode()&0o004 != 0 {
 		return false
@@ -165,19 +167,19 @@ func (p FileProbe) leadsToPrivate(opened fs.FileInfo) bool {
 	return err != nil || !os.SameFile(named, opened)
 }
 
-// A Watch is a prober, and how its answers are counted.
+// A Watch is a Prober with its schedule and failure threshold.
 type Watch struct {
-	Name   string // for people, unique
+	Name   string // unique; shown to users
 	Prober Prober
-	// Every is from one question to the next; zero means DefaultProbeEvery.
+	// Every is the interval between checks; zero means DefaultProbeEvery.
 	Every time.Duration
-	// Timeout is how long an answer may take; zero means DefaultProbeTimeout.
+	// Timeout applies to each check; zero means DefaultProbeTimeout.
 	Timeout time.Duration
-	// FailAfter failures in a row are one failure of the payload; zero means
+	// FailAfter is the number of consecutive failures that fail the payload; zero means
 	// DefaultFailAfter.
 	FailAfter int
-	// StartAfter gives a payload time to come up: until it has passed, or the probe
-	// was well once, failures do not count.
+	// StartAfter is the payload's start period. Failures are ignored until it has passed or a check
+	// has succeeded.
 	StartAfter time.Duration
 }
 
@@ -191,7 +193,7 @@ func (w *Watch) setDefaults() error {
 	return nil
 }
 
-// ask puts the question once, within the timeout.
+// check runs the probe once, with the timeout.
 func (w *Watch) check(ctx context.Context) error {
 	timed, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
@@ -202,7 +204,8 @@ func (w *Watch) check(ctx context.Context) error {
 	return err
 }
 
-// unwatchable is a probe that fails: a payload is not well because its probes are lost.
+// Failing returns a watch that always fails with err. It replaces probes that could not be loaded,
+// so that the payload does not pass as healthy.
 func Failing(err error) []Watch {
 	return []Watch{{Name: "settings", Prober: Func(func(context.Context) error { return err })}}
 }
@@ -219,13 +222,13 @@ func WithAccount(p ExecProbe, as command.Account) ExecProbe {
 	return p
 }
 
-// A containerCheck runs a command in a container; exit 0 is well.
+// A ContainerProbe runs a command inside a container. Exit code 0 means healthy.
 type ContainerProbe struct {
 	Launcher command.Launcher
 	Argv     []string // the engine's "exec" command line
 }
 
-// Probe runs it. What it prints says why, wherever it prints that.
+// Probe runs the command. The error includes its last line of output, from stdout or stderr.
 func (c ContainerProbe) Probe(ctx context.Context) error {
 	out := &command.Tail{Max: command.MaxStderr}
 	return c.run(ctx, out, out)

@@ -35,7 +35,7 @@ func TestProbers(t *testing.T) {
 	require.NoError(t, os.Chtimes(ahead, time.Time{}, time.Now().Add(time.Hour)))
 	for name, c := range map[string]struct {
 		p    Prober
-		want string // of the error; empty is well
+		want string // part of the error; empty means healthy
 	}{
 		"exec":         {ExecProbe{Argv: []string{"true"}}, ""},
 		"exec fails":   {ExecProbe{Argv: []string{"sh", "-c", "echo no fix >&2; exit 1"}}, "no fix"},
@@ -61,7 +61,7 @@ func TestProbers(t *testing.T) {
 	require.EqualError(t, w.check(t.Context()), "no answer within 50ms")
 }
 
-// A program cannot have the node read out what only the node may read.
+// A payload cannot make the node reveal a file that only the node may read.
 func TestALinkToAPrivateFileTellsNothing(t *testing.T) {
 	dir := t.TempDir()
 	key, link := filepath.Join(dir, "key"), filepath.Join(dir, "health")

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/command"
 )
 
-// maxSourceBytes bounds what a web server or a file may say of metrics; a command has MaxStdout.
+// maxSourceBytes is the size limit for HTTP and file sources. Commands are limited by MaxStdout.
 const maxSourceBytes = 4 << 20
 
 // A ReadFunc returns the output of a metric source and when it was written. The zero time means now.
@@ -28,7 +28,7 @@ func Reader(p Prober) ReadFunc {
 	return nil
 }
 
-// whole is what a source has said, unless that was cut off at limit.
+// checkComplete returns a source's output, with an error if it was truncated at limit.
 func checkComplete(data []byte, limit int, err error) ([]byte, time.Time, error) {
 	if err == nil && len(data) >= limit {
 		err = fmt.Errorf("it says %d KiB or more: have it say less", limit>>10)
@@ -53,7 +53,7 @@ func (c ContainerProbe) read(ctx context.Context) ([]byte, time.Time, error) {
 }
 
 func (p FileProbe) read(context.Context) ([]byte, time.Time, error) {
-	in, err := os.OpenFile(p.Path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a pipe would wait for a writer
+	in, err := os.OpenFile(p.Path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // opening a FIFO would otherwise block
 	if err != nil {
 		return nil, time.Time{}, err
 	}
@@ -70,7 +70,7 @@ func (p FileProbe) read(context.Context) ([]byte, time.Time, error) {
 	}
 	data, err := io.ReadAll(io.LimitReader(in, maxSourceBytes))
 	data, written, err := checkComplete(data, maxSourceBytes, err)
-	if !strings.HasPrefix(p.Path, "/sys/") && !strings.HasPrefix(p.Path, "/proc/") { // the kernel makes those as they are read
+	if !strings.HasPrefix(p.Path, "/sys/") && !strings.HasPrefix(p.Path, "/proc/") { // the kernel generates these files on each read
 		written = st.ModTime()
 	}
 	return data, written, err

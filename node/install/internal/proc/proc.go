@@ -14,25 +14,25 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// payloadPid is the variable that names a payload's process to all that it starts.
+// PayloadPIDVar is the environment variable in which a payload's descendants inherit its PID.
 const PayloadPIDVar = "STARLING_PID"
 
-// A proc is a process as the system lists it.
+// A Process identifies an operating system process.
 type Process struct {
 	PID     int
-	Started string      // boot and start time: with pid, it names one process for ever
-	Name    string      // of its program, for people
-	Slot    update.Slot // of the payload that it is, or that has started it
-	Main    int         // pid of that payload; 0 if it is not known
+	Started string      // boot ID and start time; unique together with PID
+	Name    string      // program name, for messages
+	Slot    update.Slot // slot of the payload that the process belongs to
+	Main    int         // PID of that payload; 0 if unknown
 }
 
-// alive reports whether the process still is the one we mean, and runs.
+// Alive reports whether the process is running and its PID has not been reused.
 func (p Process) Alive() bool {
 	started, running := Lookup(p.PID)
 	return running && started == p.Started
 }
 
-// named lists processes for people: "camera (pid 812), sh (pid 814)".
+// Names formats processes for messages, as in "camera (pid 812), sh (pid 814)".
 func Names(all []Process) string {
 	words := make([]string, len(all))
 	for i, p := range all {
@@ -51,7 +51,7 @@ func Union(a, b []Process) []Process {
 	return a
 }
 
-// poll looks now and then whether the process still runs.
+// poll waits for the process to exit by checking it periodically.
 func (p Process) poll(ctx context.Context) error {
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
@@ -66,10 +66,10 @@ func (p Process) poll(ctx context.Context) error {
 }
 
 const (
-	// goneEvery is how often a stopped session is looked at until it is empty.
+	// exitPollInterval is how often signalled processes are checked.
 	exitPollInterval = 10 * time.Millisecond
-	// killWait is how long a killed session may take to vanish: a process in an
-	// uninterruptible read of a broken disk does not.
+	// killWait is how long killed processes may take to exit. A process in an uninterruptible read
+	// of a broken disk never does.
 	killWait = 10 * time.Second
 )
 

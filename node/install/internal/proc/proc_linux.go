@@ -18,10 +18,10 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// marksTell says that payloads finds a payload whose pid file is lost.
+// FindsByEnvironment reports whether Payloads works on this system, so that a pid file is optional.
 const FindsByEnvironment = true
 
-// bootID names this boot: start times count from it.
+// bootID identifies this boot. Process start times are relative to it.
 var bootID = sync.OnceValue(func() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -30,7 +30,7 @@ var bootID = sync.OnceValue(func() string {
 	return strings.TrimSpace(string(id))
 })
 
-// stat is what /proc says of a process (proc_pid_stat(5)).
+// stat holds fields of /proc/PID/stat (proc_pid_stat(5)).
 type stat struct {
 	pid     int
 	name    string // field 2, at most 15 bytes
@@ -45,7 +45,7 @@ func readStat(pid int) (stat, bool) {
 	if err != nil {
 		return stat{}, false
 	}
-	// The name may hold anything, but no later field has a parenthesis.
+	// The name may contain any character, but no later field has a parenthesis.
 	text := string(data)
 	from, to := strings.IndexByte(text, '('), strings.LastIndexByte(text, ')')
 	if from < 0 || to < from {
@@ -60,14 +60,14 @@ func readStat(pid int) (stat, bool) {
 	return stat{pid: pid, name: text[from+1 : to], state: f[0][0], parent: parent, session: session, start: f[19]}, errors.Join(err, err2) == nil
 }
 
-// dead reports whether only the entry in the process table is left.
+// dead reports whether the process is a zombie or dead.
 func (s stat) dead() bool { return s.state == 'Z' || s.state == 'X' || s.state == 'x' }
 
 func (s stat) process() Process {
 	return Process{PID: s.pid, Started: bootID() + "/" + s.start, Name: outcome.Printable(s.name)}
 }
 
-// lookAt names the process that has this number, and says whether it runs.
+// Lookup returns the start time of the process with the given PID, and whether it is running.
 func Lookup(pid int) (started string, running bool) {
 	s, ok := readStat(pid)
 	if !ok {
@@ -76,7 +76,7 @@ func Lookup(pid int) (started string, running bool) {
 	return bootID() + "/" + s.start, !s.dead()
 }
 
-// everything is all that runs.
+// listAll returns all running processes.
 func listAll() []stat {
 	dir, err := os.Open("/proc")
 	if err != nil {
@@ -98,10 +98,10 @@ func listAll() []stat {
 	return all
 }
 
-// session lists what runs in the session that pid leads or led. The kernel gives
-// the number to nobody else while the session has members.
+// Session returns the processes in the session that pid leads or led. The kernel does not reuse the
+// PID while the session has members.
 func Session(pid int) []Process {
-	if pid <= 1 { // strangers: in a container, whoever was started from outside is in session 0
+	if pid <= 1 { // in a container, processes started from outside are in session 0
 		return nil
 	}
 	var out []Process
@@ -113,15 +113,15 @@ func Session(pid int) []Process {
 	return out
 }
 
-// leads reports whether a process leads its session.
+// LeadsSession reports whether a process is a session leader.
 func LeadsSession(pid int) bool {
 	s, ok := readStat(pid)
 	return ok && s.session == pid
 }
 
-// payloads lists what runs of payloads from the folders in slots: the processes whose
-// environment says so, and what they have started. A person's shell that has taken over
-// the environment of one is none: its parent is a stranger.
+// Payloads returns the processes whose environment marks them as payloads of the given slot
+// directories, and their descendants. A user's shell that has copied a payload's environment is
+// excluded, because its parent is unrelated.
 func Payloads(slots map[string]update.Slot) []Process {
 	all, above := listAll(), ancestors()
 	marked := map[int]Process{}
@@ -156,7 +156,8 @@ func Payloads(slots map[string]update.Slot) []Process {
 	return slices.Collect(maps.Values(tree))
 }
 
-// ancestors are this process and those above it, who take in whom a dead daemon left.
+// ancestors returns this process and its ancestors. They may have inherited the orphans of a dead
+// daemon.
 func ancestors() map[int]bool {
 	out := map[int]bool{}
 	for pid := os.Getpid(); pid > 0 && !out[pid]; {
@@ -170,12 +171,13 @@ func ancestors() map[int]bool {
 	return out
 }
 
-// marks reads in the environment of a process from which slot it was started, and by which
-// payload (0: by one that an older daemon started). Hooks and driver scripts have marks of their own.
+// readMarkers reads a process's slot and its payload's PID from its environment. The PID is 0 if an
+// older daemon started the payload. Hooks and driver scripts have their own markers, and are not
+// payloads.
 func readMarkers(pid int, slots map[string]update.Slot) (slot update.Slot, main int, ok bool) {
 	data, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ")
 	if err != nil {
-		return slot, 0, false // another user's, or gone
+		return slot, 0, false // the process belongs to another user or has exited
 	}
 	for kv := range strings.SplitSeq(string(data), "\x00") {
 		name, value, _ := strings.Cut(kv, "=")
@@ -193,19 +195,19 @@ func readMarkers(pid int, slots map[string]update.Slot) (slot update.Slot, main 
 	return slot, main, ok
 }
 
-// signal sends sig to p, and to nobody who has got its number since.
+// signal sends sig to p, but never to a process that has reused its PID.
 func (p Process) signal(sig syscall.Signal) {
-	h, err := os.FindProcess(p.PID) // holds on to the process, not to its number
+	h, err := os.FindProcess(p.PID) // opens a pidfd, which is safe against PID reuse
 	if err != nil {
 		return
 	}
 	defer h.Release()
 	if p.Alive() {
-		_ = h.Signal(sig) // gone already is as good
+		_ = h.Signal(sig) // it may have exited already
 	}
 }
 
-// wait returns nil when the process has ended, or ctx's error.
+// Wait returns nil when the process has exited, or ctx's error.
 func (p Process) Wait(ctx context.Context) error {
 	fd, err := unix.PidfdOpen(p.PID, unix.PIDFD_NONBLOCK)
 	if err != nil {
@@ -214,7 +216,7 @@ func (p Process) Wait(ctx context.Context) error {
 	f := os.NewFile(uintptr(fd), "pidfd")
 	defer f.Close()
 	if !p.Alive() {
-		return nil // ended, or the number was given away before we had it open
+		return nil // it has exited, and the pidfd may refer to a process that reused the PID
 	}
 	stop := context.AfterFunc(ctx, func() { _ = f.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
@@ -222,7 +224,7 @@ func (p Process) Wait(ctx context.Context) error {
 	if err != nil {
 		return p.poll(ctx)
 	}
-	err = conn.Read(func(fd uintptr) bool { // readable: ended (pidfd_open(2))
+	err = conn.Read(func(fd uintptr) bool { // a pidfd becomes readable on exit (pidfd_open(2))
 		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 		return err == nil && n > 0
 	})

@@ -12,15 +12,15 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// marksTell says that payloads finds a payload whose pid file is lost.
+// FindsByEnvironment reports whether Payloads works on this system, so that a pid file is optional.
 const FindsByEnvironment = false
 
 func LeadsSession(int) bool { return false }
 
-// payloads lists nothing: only the pid file tells here.
+// Payloads returns nothing. On this system, only the pid file identifies a payload.
 func Payloads(map[string]update.Slot) []Process { return nil }
 
-// lookAt names the process that has this number, and says whether it runs.
+// Lookup returns the start time of the process with the given PID, and whether it is running.
 func Lookup(pid int) (started string, running bool) {
 	out, err := exec.Command("ps", "-o", "stat=,lstart=", "-p", strconv.Itoa(pid)).Output()
 	state, start, ok := strings.Cut(strings.TrimSpace(string(out)), " ")
@@ -30,7 +30,7 @@ func Lookup(pid int) (started string, running bool) {
 	return strings.Join(strings.Fields(start), " "), !strings.HasPrefix(state, "Z")
 }
 
-// session lists what runs in the group that pid leads.
+// Session returns the processes in the process group that pid leads.
 func Session(pid int) []Process {
 	out, err := exec.Command("ps", "-A", "-o", "pid=,pgid=,stat=").Output()
 	if err != nil {
@@ -51,12 +51,12 @@ func Session(pid int) []Process {
 	return all
 }
 
-// signal sends sig to p, unless somebody else has its number by now.
+// signal sends sig to p, unless another process has reused its PID.
 func (p Process) signal(sig syscall.Signal) {
 	if p.Alive() {
-		_ = syscall.Kill(p.PID, sig) // gone already is as good
+		_ = syscall.Kill(p.PID, sig) // it may have exited already
 	}
 }
 
-// wait returns nil when the process has ended, or ctx's error.
+// Wait returns nil when the process has exited, or ctx's error.
 func (p Process) Wait(ctx context.Context) error { return p.poll(ctx) }

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A signal is for a process, not for whoever has its number by now.
+// A process that has reused a PID is never signalled.
 func TestASignalIsNotForStrangers(t *testing.T) {
 	for _, ours := range []bool{false, true} {
 		cat := exec.CommandContext(t.Context(), "cat")

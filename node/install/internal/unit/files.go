@@ -13,16 +13,16 @@ import (
 	"github.com/starling-swarm/starling/node/internal/systemd"
 )
 
-// What the driver keeps for systemd:
+// A Supervisor maintains these files for systemd:
 //
-//	<unit>.d/50-starling.conf       has the unit read the file environment beside the slots, and start the next
-//	starling-<unit>-allowed.target  is part of the unit: it runs until somebody asks the unit to stop
-//	starling-<component>.target     refers to both, and runs: systemd forgets what nobody refers to
+//	<unit>.d/50-starling.conf       loads the environment file and starts the marker target
+//	starling-<unit>-allowed.target  the marker target: PartOf the unit, active until a stop request
+//	starling-<component>.target     references both, so that systemd keeps them loaded
 //
-// The unit itself does not tell whether it has ended or was stopped: a program that is told
-// to end may do so with an error, one that fails may end well, and of a stop that comes
-// while it waits for its next start it says nothing. A request to stop it reaches what is
-// part of it in any case, also when nothing runs; its own end does not.
+// The unit's own state does not show whether it exited or was stopped. A stopped program may exit
+// with an error, a failing one may exit with 0, and a stop during the restart delay leaves no
+// trace. A stop request always propagates to the marker target, even if the unit is not running. An
+// exit does not.
 
 // EnvironmentFile returns the path of the unit's environment file in a component's directory.
 func EnvironmentFile(dir string) string { return filepath.Join(dir, "environment") }
@@ -34,14 +34,15 @@ func environmentLine(dir string) string {
 	return "EnvironmentFile=-" + strings.ReplaceAll(EnvironmentFile(dir), "%", "%%") + "\n"
 }
 
-// allowed is the target that runs as long as nobody has asked the unit to stop.
+// allowed returns the name of the marker target, which is active until a stop of the unit is
+// requested.
 func (u *Supervisor) allowed() string { return allowedOf(u.Name) }
 
 func allowedOf(unit string) string {
 	return "starling-" + strings.TrimSuffix(unitName(unit), ".service") + "-allowed.target"
 }
 
-// tellSystemd writes the files above where it can, and has systemd read them.
+// WriteFiles writes the drop-in and the targets, and loads them into systemd.
 func (u *Supervisor) WriteFiles(ctx context.Context) error {
 	target := "starling-" + u.Component + ".target"
 	files := [][2]string{
@@ -61,7 +62,8 @@ func (u *Supervisor) WriteFiles(ctx context.Context) error {
 	return err
 }
 
-// writeUnits writes files into the first folder of systemd's that takes them, and has it read them.
+// writeUnits writes files to the first writable unit directory, and reloads systemd if they
+// changed.
 func (u *Supervisor) writeUnits(ctx context.Context, files [][2]string) error {
 	var errs []error
 	for _, dir := range u.UnitDirs {
@@ -78,7 +80,7 @@ func (u *Supervisor) writeUnits(ctx context.Context, files [][2]string) error {
 	return errors.Join(errs...)
 }
 
-// unitName is the whole name of a unit: systemctl takes "nav" for "nav.service".
+// unitName returns the full name of a unit, such as "nav.service" for "nav".
 func unitName(unit string) string {
 	if filepath.Ext(unit) == "" {
 		return unit + ".service"
@@ -86,8 +88,7 @@ func unitName(unit string) string {
 	return unit
 }
 
-// writeAll writes files below dir, by name and content, and reports whether any was not so
-// before.
+// writeAll writes pairs of name and content below dir, and reports whether any file changed.
 func writeAll(dir string, files [][2]string) (changed bool, err error) {
 	for _, f := range files {
 		path := filepath.Join(dir, f[0])
@@ -106,17 +107,18 @@ func writeAll(dir string, files [][2]string) (changed bool, err error) {
 	return changed, nil
 }
 
-// People add, change and remove a component's unit in the configuration while its payload runs. Whatever
-// ran it before must not run beside what runs it now.
+// Users may add, change or remove a component's unit in the configuration while the payload runs.
+// The old and the new instance must never run at the same time.
 
-// unitDirs are where files for systemd are kept, the second for a root that is read-only.
+// unitDirs lists the default directories for unit files. The second is for a read-only root file
+// system.
 var unitDirs = []string{"/etc/systemd/system", "/run/systemd/system"}
 
-// formerUnit refuses while another unit than own, which has run this component, runs or would at a boot. It is
-// a person's, and is not stopped.
+// CheckFormerUnits returns an error if a unit other than own has run this component and is still
+// active or enabled. That unit belongs to the user, so it is not stopped.
 func CheckFormerUnits(ctx context.Context, componentDir, own string) error {
 	for _, dir := range unitDirs {
-		files, _ := filepath.Glob(filepath.Join(dir, "*.d", dropInFile)) // the pattern is one
+		files, _ := filepath.Glob(filepath.Join(dir, "*.d", dropInFile)) // the pattern is valid
 		for _, file := range files {
 			unit := strings.TrimSuffix(filepath.Base(filepath.Dir(file)), ".d")
 			if text, err := os.ReadFile(file); err != nil || unit == own || !strings.Contains(string(text), environmentLine(componentDir)) {

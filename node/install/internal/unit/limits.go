@@ -12,12 +12,12 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 )
 
-// limitsFile is the drop-in with the limits of the release. It comes after override.conf, which systemctl edit
-// writes.
+// limitsFile is the drop-in with the release's limits. It sorts after override.conf, which
+// "systemctl edit" writes.
 const limitsFile = "zz-starling-limits.conf"
 
-// limit gives the unit, which does not run, those limits of a release that are lower than its own. To learn its
-// own, those of the release before are taken away first.
+// SetLimits applies those limits of a release that are lower than the unit's own. The unit must be
+// stopped. The previous release's limits are removed first, to reveal the unit's own.
 func (u *Supervisor) SetLimits(ctx context.Context, want manifest.Limits) error {
 	name := filepath.Join(unitName(u.Name)+".d", limitsFile)
 	for _, dir := range u.UnitDirs {
@@ -41,7 +41,7 @@ func (u *Supervisor) SetLimits(ctx context.Context, want manifest.Limits) error 
 	}
 	s := ParseState(string(out))
 	own := manifest.Limits{MemoryBytes: s.Number("MemoryMax"), Tasks: s.Number("TasksMax")}
-	if quota, err := time.ParseDuration(strings.ReplaceAll(s["CPUQuotaPerSecUSec"], " ", "")); err == nil { // else "infinity"
+	if quota, err := time.ParseDuration(strings.ReplaceAll(s["CPUQuotaPerSecUSec"], " ", "")); err == nil { // fails for "infinity"
 		own.CPUPercent = int64(100 * quota / time.Second)
 	}
 	text := "# Kept by starlingd: the limits of the release, or the unit's where those are lower.\n[Service]\n" + strings.Join(LimitProperties(want.Narrow(own)), "\n") + "\n"
@@ -51,9 +51,9 @@ func (u *Supervisor) SetLimits(ctx context.Context, want manifest.Limits) error 
 	return u.writeUnits(ctx, [][2]string{{name, text}})
 }
 
-// limitProperties are limits in systemd's words (systemd.resource-control(5)).
+// LimitProperties converts limits to systemd properties (systemd.resource-control(5)).
 func LimitProperties(l manifest.Limits) (out []string) {
-	if l.MemoryBytes > 0 { // else it would go on in the swap, and slow down everything
+	if l.MemoryBytes > 0 { // without the swap limit, the payload would swap and slow down the machine
 		out = append(out, fmt.Sprintf("MemoryMax=%d", l.MemoryBytes), "MemorySwapMax=0")
 	}
 	if l.CPUPercent > 0 {

@@ -21,13 +21,13 @@ import (
 	"github.com/starling-swarm/starling/node/internal/systemd"
 )
 
-// Where systemd runs this process, it runs the payload too: as a service that is there for as long as the
-// payload is. So each has its own cgroup and limits, a restart or a sandbox of the daemon is nothing to the
-// payload, and what the payload has started ends with it. systemd-run asks for it over D-Bus: it knows all
-// properties that people may write.
+// If systemd runs this process, it also runs the payload, as a transient service. Each payload then
+// has its own cgroup and limits, is unaffected by the daemon's restarts and sandbox, and its
+// descendants end with it. The service is created with systemd-run, which can parse every property
+// that users may configure.
 
-// serviceScript is what such a payload's process runs first: as gateScript, without a gate, for systemd knows
-// the process.
+// serviceScript runs before the payload is executed. It does not wait for a pid file, because
+// systemd tracks the process.
 const serviceScript = "export " + proc.PayloadPIDVar + "=$$\n"
 
 // A Service is the transient unit that runs one component's payload.
@@ -51,8 +51,9 @@ type ServiceSpec struct {
 	Devices    []string // those of Settings.Devices that are present
 }
 
-// startService has systemd start the payload. What systemd refuses is no fault of a release without
-// settings: a shell starts its program.
+// Start starts the service and returns its state. If systemd refuses a release without settings,
+// the error wraps ErrUnable. Such a release cannot be at fault, because systemd only starts a
+// shell.
 func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 	name := u.Name
 	files, err := systemd.WriteFiles(name, serviceScript, spec.Argv, spec.Env)
@@ -64,13 +65,13 @@ func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 		"Description=Starling runs "+spec.Component, "WorkingDirectory="+spec.Dir, "EnvironmentFile="+files.Environment,
 		"StandardOutput=append:"+spec.LogFile, "StandardError=inherit", "IgnoreSIGPIPE=no",
 		fmt.Sprintf("TimeoutStopSec=%dms", max(spec.Grace.Milliseconds(), 1)),
-		"RemainAfterExit=yes", // else systemd forgets how it ended
+		"RemainAfterExit=yes", // otherwise systemd discards the exit status
 	)
 	for _, k := range slices.Sorted(maps.Keys(spec.Overrides)) {
 		properties = append(properties, k+"="+spec.Overrides[k])
 	}
 	if command := noSwapCommand(spec.Settings.Limits, memoryCgroupV1); command != "" {
-		properties = append(properties, "ExecStartPre=-"+command) // as root: see markProperties
+		properties = append(properties, "ExecStartPre=-"+command) // runs as root; see markProperties
 	}
 	args := []string{"--quiet", "--unit=" + name, "--service-type=exec"}
 	for _, p := range append(properties, spec.properties()...) {
@@ -90,13 +91,14 @@ func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 	if refused != nil && s.Number("ExecMainPID") != 0 && s.Number("ExecMainPID") == before.Number("ExecMainPID") {
 		return nil, outcome.Refuse("systemd still holds the last run: systemctl status "+name, outcome.ErrUnable)
 	}
-	// A program that ends at once may do so before systemd has seen it start.
+	// systemd-run also fails if the program exits immediately. That is an exit and not a failed
+	// start.
 	if status := s.Number("ExecMainStatus"); refused != nil && (s.Number("ExecMainPID") == 0 || firstOfSystemd <= status && status <= lastOfSystemd) {
 		text := outcome.Printable(outcome.FirstLine(output)) + " (systemd-run: " + refused.Error() + ")"
 		if status != 0 {
 			text = fmt.Sprintf("systemd says %d: journalctl -u %s", status, name)
 		}
-		if !fsutil.Missing(filepath.Join(spec.Dir, manifest.SettingsFile)) { // the one before may run
+		if !fsutil.Missing(filepath.Join(spec.Dir, manifest.SettingsFile)) { // the settings may be at fault, so a rollback may help
 			return nil, errors.New(text)
 		}
 		return nil, outcome.Refuse(text, outcome.ErrUnable)
@@ -104,25 +106,26 @@ func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 	return s, nil
 }
 
-// With these exit codes systemd says that it could not set a process up (systemd.exec(5)).
+// systemd uses this range of exit codes when it cannot set up a process (systemd.exec(5)).
 const firstOfSystemd, lastOfSystemd = 200, 245
 
-// forgetService frees the name of a service that has failed.
+// ResetFailed unloads a failed service, which frees its name.
 func (u Service) ResetFailed(ctx context.Context) {
-	_, _ = Systemctl(ctx, "reset-failed", u.Name) // an error says that there is none
+	_, _ = Systemctl(ctx, "reset-failed", u.Name) // fails if the service does not exist
 }
 
-// serviceState asks systemd how a service is.
+// serviceState queries the state of a service.
 func serviceState(ctx context.Context, name string) (State, error) {
 	out, err := Systemctl(ctx, "show", "--property=ExecMainPID,"+strings.Join(unitProperties, ","), name)
 	return ParseState(string(out)), err
 }
 
-// serviceEvery is how often systemd is asked about a service that is ending.
+// servicePollInterval is how often a stopping service is queried.
 const servicePollInterval = 200 * time.Millisecond
 
-// settled is the state that p's service comes to after p's end: it has ended, or runs anew. It is nil if
-// systemd does not say, or nobody cares.
+// AwaitSettled waits until a service whose main process pid has exited is either stopped or
+// restarted, and returns its state. It returns nil if systemd does not respond or abandoned returns
+// true.
 func AwaitSettled(ctx context.Context, name string, pid int, abandoned func() bool) State {
 	tick := time.NewTicker(servicePollInterval)
 	defer tick.Stop()
@@ -135,7 +138,7 @@ func AwaitSettled(ctx context.Context, name string, pid int, abandoned func() bo
 		if s.Number("Job") == 0 && (s.down() || s.sub() == subExited || restarted) {
 			return s
 		}
-		select { // it ends what the payload has started, or has not seen the end yet
+		select { // systemd is stopping the remaining processes, or has not noticed the exit
 		case <-tick.C:
 		case <-ctx.Done():
 			return nil
@@ -144,14 +147,14 @@ func AwaitSettled(ctx context.Context, name string, pid int, abandoned func() bo
 	return nil
 }
 
-// stopService ends the payload's service and all that is in it.
+// Stop stops the service and all of its processes.
 func (u Service) Stop(ctx context.Context) error {
 	name := u.Name
 	s, err := serviceState(ctx, name)
 	if err != nil || s.down() {
 		return err
 	}
-	if !u.Stopping() { // else that stop goes on counting
+	if !u.Stopping() { // a manual stop must stay in effect
 		if err := fsutil.Remove(u.mark(markWanted)); err != nil {
 			return err
 		}
@@ -160,7 +163,7 @@ func (u Service) Stop(ctx context.Context) error {
 	return err
 }
 
-// inService reports whether a process that was found without its pid file is that of the service.
+// Contains reports whether a process is in the service's cgroup.
 func (u Service) Contains(pid int) bool {
 	if !u.Enabled {
 		return false
@@ -169,7 +172,7 @@ func (u Service) Contains(pid int) bool {
 	return err == nil && strings.Contains(string(cgroup), "/"+u.Name)
 }
 
-// properties confine a service as the launch says.
+// properties returns the service's limits, account and device policy.
 func (spec ServiceSpec) properties() []string {
 	out := LimitProperties(spec.Settings.Limits)
 	if spec.Account.User != "" {
@@ -187,19 +190,21 @@ func (spec ServiceSpec) properties() []string {
 	return out
 }
 
-// People stop and restart the payload's service as any other. Two empty files tell, which outlive the daemon
-// and no boot: where both are, somebody else has stopped it.
+// Operators can stop and restart the service like any other. Two empty marker files detect this.
+// They survive a restart of the daemon but not a reboot. If both exist, the service was stopped
+// manually.
 const (
-	markWanted  = ".wanted"  // made at each start, removed before a stop of ours
-	markStopped = ".stopped" // made when a stop is asked for, and not when the payload ends
+	markWanted  = ".wanted"  // created at each start, removed before Service.Stop stops the service
+	markStopped = ".stopped" // created on a stop request, but not when the payload exits on its own
 )
 
 func (u Service) mark(kind string) string {
 	return filepath.Join(systemd.RunDir, u.Name+kind)
 }
 
-// markProperties have the service keep its marks, as root whoever runs the payload. ExecStop runs also when
-// systemd stops it for a reason of its own, such as memory.
+// markProperties returns the properties that maintain the marker files. Their commands run as root,
+// whichever user runs the payload. The script checks SERVICE_RESULT, because ExecStop also runs
+// when systemd stops the service for its own reasons, such as a memory limit.
 func (u Service) markProperties(spec ServiceSpec) ([]string, error) {
 	script := `[ "$SERVICE_RESULT" != success ] || : >` + u.mark(markStopped) + "\n" + spec.StopScript
 	stop := u.mark(".stop.sh")

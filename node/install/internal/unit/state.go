@@ -11,17 +11,17 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 )
 
-// unitProperties are what systemd is asked of a unit.
+// unitProperties lists the properties that are queried from systemd.
 var unitProperties = []string{
 	"Id", "LoadState", "LoadError", "ActiveState", "SubState", "Result", "MainPID", "ExecMainCode", "ExecMainStatus", "NRestarts", "InvocationID",
 	"User", "Job", sinceBoot,
 }
 
-// sinceBoot is when the unit last began, on a clock that begins with the machine; 0 is never.
+// sinceBoot is the property with the unit's last start time on the monotonic clock; 0 means never.
 const sinceBoot = "InactiveExitTimestampMonotonic"
 
-// A unitState is what systemd says of a unit, by property. Under forbidden it has a word if
-// somebody asked the unit to stop, and nobody has started it since.
+// A State holds a unit's properties by name. The extra key stopRequested is set if a manual stop
+// was requested and the unit has not been started since.
 type State map[string]string
 
 const stopRequested = "forbidden"
@@ -58,7 +58,7 @@ func (s State) RestartedSince(invocation string) bool {
 	return s["InvocationID"] != invocation && s.sub() == subRunning
 }
 
-// look asks systemd how the unit is.
+// State queries the unit and its marker target.
 func (u *Supervisor) State(ctx context.Context) (State, error) {
 	out, err := u.Systemctl(ctx, "show", "--property="+strings.Join(unitProperties, ","), u.Name, u.allowed())
 	if err != nil {
@@ -85,19 +85,19 @@ func ParseState(text string) State {
 func (s State) Number(key string) int64 {
 	n, err := strconv.ParseInt(s[key], 10, 64)
 	if err != nil {
-		return 0 // systemd does not know it
+		return 0 // unset or not numeric
 	}
 	return n
 }
 
-// restarts reports whether the unit has ended, and systemd is about to start it again.
+// restarts reports whether the unit has exited and systemd is about to restart it.
 func (s State) restarts() bool { return strings.HasPrefix(s["SubState"], "auto-restart") }
 
 func (s State) runs() bool {
 	return slices.Contains([]activeState{active, activating, reloading, refreshing}, s.active()) && !s.restarts()
 }
 
-// ends counts how often the unit has ended by itself since somebody started it.
+// exitCount returns how often the unit has exited on its own since its last explicit start.
 func (s State) exitCount() int64 {
 	if s.restarts() {
 		return s.Number("NRestarts") + 1
@@ -105,32 +105,31 @@ func (s State) exitCount() int64 {
 	return s.Number("NRestarts")
 }
 
-// down reports whether nothing of the unit runs, nor will without a start.
+// down reports whether the unit is stopped and will not restart automatically.
 func (s State) down() bool {
 	return s.active() == inactive || s.active() == failed
 }
 
-// asked reports whether somebody asked the unit to stop: a person, or the system that shuts
-// down.
+// manuallyStopped reports whether an operator or a system shutdown has requested the unit's stop.
 func (s State) manuallyStopped() bool { return s[stopRequested] != "" && !s.runs() && !s.restarts() }
 
-// broken is why systemd cannot start the unit, in its own words; empty if it can.
+// LoadError returns systemd's reason why the unit cannot be loaded, or "".
 func (s State) LoadError() string {
 	if s["LoadState"] == "loaded" || s["LoadState"] == "" {
 		return ""
 	}
-	_, text, _ := strings.Cut(s["LoadError"], " ") // its name on the bus comes first
+	_, text, _ := strings.Cut(s["LoadError"], " ") // skip the D-Bus error name
 	if text = strings.Trim(text, `"`); text == "" {
 		text = "the unit is " + s["LoadState"]
 	}
 	return text
 }
 
-// exit says how the unit ended.
+// Exit describes how the unit exited.
 func (s State) Exit() outcome.Exit {
 	e := outcome.Exit{Code: -1, Reason: "unit is " + s["ActiveState"]}
 	status := int(s.Number("ExecMainStatus"))
-	switch s["ExecMainCode"] { // of waitid(2)
+	switch s["ExecMainCode"] { // si_code of waitid(2)
 	case "1":
 		e.Code, e.Reason = status, fmt.Sprintf("exit status %d", status)
 		if status == 203 {

@@ -18,8 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// unitEvery is how often a systemd that does not tell is asked about a unit that has no main process
-// whose end could be waited for.
+// pollInterval is how often a unit without a main process is queried when D-Bus signals are
+// unavailable.
 const pollInterval = 2 * time.Second
 
 // Config describes the unit that a Supervisor controls.
@@ -42,13 +42,13 @@ type Config struct {
 type Supervisor struct {
 	Config
 	exited       chan outcome.Exit // sent by Run, unbuffered
-	turns        chan outcome.Turn // likewise
-	epochChanged chan struct{}     // sent by each start and stop of ours, one deep, merging
-	signalled    chan struct{}     // sent by listen, likewise; nil where Systemctl is somebody's own
-	subscribed   atomic.Bool       // systemd tells of each change just now
+	turns        chan outcome.Turn // also unbuffered
+	epochChanged chan struct{}     // signalled by expect; capacity 1
+	signalled    chan struct{}     // signalled by listen; capacity 1; nil with a custom Systemctl
+	subscribed   atomic.Bool       // D-Bus signals are being received
 
-	mu    sync.Mutex // guards what is below
-	epoch uint64     // rises with each start and stop of ours
+	mu    sync.Mutex // guards the fields below
+	epoch uint64     // incremented by expect, at each start and stop
 	seen  observation
 }
 
@@ -89,7 +89,7 @@ func (u *Supervisor) Start(ctx context.Context, prepare func() error, logAttrs .
 	if err := prepare(); err != nil {
 		return err
 	}
-	// Starts that came before, of another release perhaps, are no reason to refuse this one.
+	// Earlier starts, possibly of another release, must not count towards the start limit.
 	if _, err := u.Systemctl(ctx, "reset-failed", u.Name); err != nil {
 		u.Log.Debug("start limit not reset", "err", err)
 	}
@@ -117,8 +117,8 @@ func (u *Supervisor) Start(ctx context.Context, prepare func() error, logAttrs .
 	return nil
 }
 
-// mayStart returns ErrStopped if somebody has stopped the unit. It is asked as late as
-// can be: a technician may have an arm in the machine.
+// CheckStart returns the unit's state, or ErrStopped after a manual stop. Call it as late as
+// possible, because a technician may be working on the machine.
 func (u *Supervisor) CheckStart(ctx context.Context) (State, error) {
 	if err := CheckFormerUnits(ctx, u.Dir, unitName(u.Name)); err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (u *Supervisor) CheckStart(ctx context.Context) (State, error) {
 		return nil, outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
 	}
 	if s.manuallyStopped() {
-		if _, was := u.observation(); !was.watched { // our last start has failed
+		if _, was := u.observation(); !was.watched { // the last start failed; resume monitoring
 			u.expect(observation{watched: true})
 		}
 		return nil, outcome.Refuse(u.StopReason(), outcome.ErrStopped)
@@ -136,29 +136,29 @@ func (u *Supervisor) CheckStart(ctx context.Context) (State, error) {
 	return s, nil
 }
 
-// mayRun has systemd tell us of the next stop by somebody else.
+// armStopDetection starts the marker target, so that the next manual stop is detected.
 func (u *Supervisor) armStopDetection(ctx context.Context) {
 	if err := u.Allow(ctx); err != nil {
 		u.Log.Warn("whoever stops the unit by hand must use starling program stop: systemd cannot tell us", "err", err)
 	}
 }
 
-// byHand says what has happened, and what a person does about it.
+// StopReason describes a manual stop and how to undo it.
 func (u *Supervisor) StopReason() string {
 	return outcome.ByHand + ": systemctl start " + human.ShellQuote(u.Name)
 }
 
-// leave ends a start that somebody stopped on its way. To the machine the unit was started,
-// and then stopped: Run tells the latter.
+// stoppedDuringStart handles a manual stop that interrupted Start. Start succeeds, and Run then
+// reports the stop.
 func (u *Supervisor) stoppedDuringStart() error {
 	u.Log.Info("somebody has stopped the unit while it was being started")
 	u.expect(observation{watched: true, up: true})
 	return nil
 }
 
-// Stop stops the unit. Who stops it too meanwhile, or did before, is heard all the same. A
-// systemd that cannot stop it, or does not answer, is no release's fault: Run goes on
-// where it was, and sees what has become of the unit.
+// Stop stops the unit. An earlier or concurrent manual stop is still detected. If systemd fails or
+// does not respond, the release is not at fault, and Run resumes monitoring from its previous
+// state.
 func (u *Supervisor) Stop(ctx context.Context) error {
 	_, was := u.observation()
 	u.expect(observation{})
@@ -166,11 +166,11 @@ func (u *Supervisor) Stop(ctx context.Context) error {
 		u.expect(was)
 		return outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
 	}
-	u.expect(observation{watched: true}) // somebody may start it
+	u.expect(observation{watched: true}) // detect a manual start
 	return nil
 }
 
-// end stops the unit if it runs, and waits until nothing of it does.
+// stop stops the unit if it is running, and waits until it is down.
 func (u *Supervisor) stop(ctx context.Context) error {
 	s, err := u.State(ctx)
 	if err != nil || s.down() {
@@ -186,7 +186,7 @@ func (u *Supervisor) stop(ctx context.Context) error {
 	return u.awaitStopped(ctx, s["InvocationID"])
 }
 
-// gone waits until nothing of a run that is being stopped runs any more.
+// awaitStopped waits until the given invocation of the unit has stopped.
 func (u *Supervisor) awaitStopped(ctx context.Context, invocation string) error {
 	tick := time.NewTicker(min(settleTime, u.Every))
 	defer tick.Stop()
@@ -208,20 +208,20 @@ func (u *Supervisor) awaitStopped(ctx context.Context, invocation string) error 
 	}
 }
 
-// Two files name runs of the unit: the last that we have started, and the one that we are
-// about to end. So a process that comes after this one takes no stop of ours for a
-// technician's doing, and no start by systemd for ours.
+// These files hold the ID of the invocation that the Supervisor last started, and of the one that
+// it is about to stop. They let the next process distinguish these actions from manual stops and
+// from starts by systemd.
 const (
 	runStarted = "started"
 	runEnded   = "ended"
 )
 
-// note makes a run ours.
+// recordInvocation writes the unit's invocation ID to a file.
 func (u *Supervisor) recordInvocation(file string, s State) error {
 	return os.WriteFile(filepath.Join(u.Dir, file), []byte(s["InvocationID"]), 0o644)
 }
 
-// noted reports whether the last run of the unit is the one that the file names.
+// isRecorded reports whether the file holds the ID of the unit's latest invocation.
 func (u *Supervisor) isRecorded(file string, s State) bool {
 	id, err := os.ReadFile(filepath.Join(u.Dir, file))
 	return err == nil && string(id) == s["InvocationID"]

@@ -11,7 +11,8 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/command"
 )
 
-// systemdTool runs one of systemd's programs. They would tell NOTIFY_SOCKET how they end, and systemd complain of it.
+// systemdTool returns a command for one of systemd's programs. It removes NOTIFY_SOCKET, because
+// they would send their exit status there and systemd would log a warning.
 func systemdTool(ctx context.Context, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Env = command.Environ("NOTIFY_SOCKET")
@@ -29,8 +30,8 @@ func Systemctl(ctx context.Context, args ...string) ([]byte, error) {
 	return out, nil
 }
 
-// systemctlError is what systemctl said, without the words that only repeat what was asked: a
-// health report has room for little more than "Unit nav.service is masked."
+// systemctlError returns systemctl's message without the prefix that repeats the request. A health
+// report has space for little more than "Unit nav.service is masked."
 func systemctlError(verb string, err error, stderr string) error {
 	for line := range strings.Lines(stderr) {
 		line = strings.TrimSpace(line)

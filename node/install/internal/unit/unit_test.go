@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 )
 
-// TestSystemctlSays keeps the words that matter.
+// TestSystemctlSays checks that only the relevant part of systemctl's message is kept.
 func TestSystemctlSays(t *testing.T) {
 	for stderr, want := range map[string]string{
 		"Failed to restart nav.service: Unit nav.service is masked.\n":                                     "Unit nav.service is masked.",
@@ -20,7 +20,7 @@ func TestSystemctlSays(t *testing.T) {
 	}
 }
 
-// Between the two halves of systemctl restart a unit is down, and has not ended by itself.
+// In the middle of "systemctl restart" a unit is down, but has not exited on its own.
 func TestUnitAmidARestart(t *testing.T) {
 	was := observation{watched: true, up: true, invocation: "1"}
 	now, change := was.next(State{"ActiveState": "failed", "InvocationID": "1", "Job": "77"})

@@ -15,30 +15,29 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// settleTime is how long systemd gets to notice that a process has ended.
+// settleTime is how long systemd gets to notice that a process has exited.
 const settleTime = 100 * time.Millisecond
 
-// A sight is what Run knows of the unit since our last start or stop.
+// An observation is the state of the unit as last reported to the updater.
 type observation struct {
-	watched    bool   // else we are switching, or nothing should run
-	up         bool   // it runs, as far as the machine was told
-	stopped    bool   // somebody has stopped it, likewise
-	exitCount  int64  // how often it has ended by itself, as far as the machine was told
-	invocation string // which run it is; empty: not known yet
+	watched    bool   // false during a switch, or when nothing should run
+	up         bool   // the unit is running
+	stopped    bool   // the unit was stopped manually
+	exitCount  int64  // how often the unit has exited on its own
+	invocation string // the invocation ID; empty if not known yet
 }
 
-// A turnOrExit is what the machine must hear of the difference between two sights; zero is
-// nothing.
+// A transition is the event to report between two observations. The zero value means none.
 type transition struct {
 	exit *outcome.Exit
 	turn *outcome.Turn
 }
 
-// next compares what was seen last with how the unit is now.
+// next compares the previous observation with the unit's current state.
 func (was observation) next(s State) (now observation, change transition) {
 	now = observation{watched: true, exitCount: s.exitCount(), invocation: s["InvocationID"]}
 	if s.restarts() {
-		now.invocation = "" // the next one is systemd's doing
+		now.invocation = "" // the next invocation is an automatic restart
 	}
 	switch {
 	case s.runs() || s.restarts():
@@ -55,7 +54,7 @@ func (was observation) next(s State) (now observation, change transition) {
 		if now.stopped = true; !was.stopped {
 			change.turn = &outcome.Turn{}
 		}
-	case s.active() == deactivating, s.Number("Job") != 0: // it is told when it has ended, or runs anew
+	case s.active() == deactivating, s.Number("Job") != 0: // report once the unit has stopped or restarted
 		now = was
 	default:
 		if was.up {
@@ -66,7 +65,7 @@ func (was observation) next(s State) (now observation, change transition) {
 	return now, change
 }
 
-// expect says what Run is to go by from now on.
+// expect sets the observation that Run compares against, and starts a new epoch.
 func (u *Supervisor) expect(s observation) {
 	u.mu.Lock()
 	u.epoch++
@@ -84,7 +83,7 @@ func (u *Supervisor) observation() (uint64, observation) {
 	return u.epoch, u.seen
 }
 
-// saw keeps what the machine was told, unless we have started or stopped the unit since.
+// saveObservation stores a reported observation, unless a new epoch has started.
 func (u *Supervisor) saveObservation(epoch uint64, s observation) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -93,19 +92,19 @@ func (u *Supervisor) saveObservation(epoch uint64, s observation) {
 	}
 }
 
-// Exited tells of a unit that ended by itself.
+// Exited reports each time the unit exits on its own.
 func (u *Supervisor) Exited() <-chan outcome.Exit { return u.exited }
 
-// Turns tells of a unit that somebody else has stopped or started.
+// Turns reports manual starts and stops of the unit.
 func (u *Supervisor) Turns() <-chan outcome.Turn { return u.turns }
 
-// Stopping asks systemd whether somebody is stopping the unit, or has.
+// Stopping reports whether a manual stop of the unit is in progress or in effect.
 func (u *Supervisor) Stopping(ctx context.Context) bool {
 	s, err := u.State(ctx)
 	return err == nil && s.manuallyStopped()
 }
 
-// Allow makes as if nobody had stopped the unit.
+// Allow clears a manual stop.
 func (u *Supervisor) Allow(ctx context.Context) error {
 	if _, err := u.Systemctl(ctx, "start", u.allowed()); err != nil {
 		return err
@@ -113,7 +112,8 @@ func (u *Supervisor) Allow(ctx context.Context) error {
 	return fsutil.Remove(filepath.Join(u.Dir, runEnded))
 }
 
-// listen has systemd tell of each change of the unit, until ctx ends.
+// listen subscribes to the unit's D-Bus signals and reconnects after failures, until ctx is
+// cancelled.
 func (u *Supervisor) listen(ctx context.Context) {
 	wake := func(subscribed bool) {
 		u.subscribed.Store(subscribed)
@@ -123,7 +123,7 @@ func (u *Supervisor) listen(ctx context.Context) {
 		}
 	}
 	for ctx.Err() == nil {
-		s, err := u.State(ctx) // for its true name: the configuration may have an alias
+		s, err := u.State(ctx) // to get the unit's real name, because the configured one may be an alias
 		if err == nil {
 			err = systemd.Watch(ctx, func() { wake(true) }, s["Id"], u.allowed())
 		}
@@ -136,8 +136,8 @@ func (u *Supervisor) listen(ctx context.Context) {
 	}
 }
 
-// Run waits until systemd tells of a change, or the unit's main process ends, and asks what became of
-// it. So a unit that runs for months, or stands still, costs nothing.
+// Run monitors the unit until ctx is cancelled. It queries systemd only after a D-Bus signal or an
+// exit of the main process, so an unchanged unit costs nothing. If neither is available, it polls.
 func (u *Supervisor) Run(ctx context.Context) error {
 	var listener sync.WaitGroup
 	defer listener.Wait()
@@ -153,11 +153,11 @@ func (u *Supervisor) Run(ctx context.Context) error {
 		}
 		s, err := u.State(ctx)
 		if retry = err != nil; retry {
-			continue // a systemd that cannot say is not a payload that ended
+			continue // a failed query does not mean that the payload exited
 		}
 		now, change := was.next(s)
 		if change.turn != nil && change.turn.On && s[stopRequested] != "" {
-			u.armStopDetection(ctx) // systemctl revert has taken away what does it with each start
+			u.armStopDetection(ctx) // "systemctl revert" has removed the drop-in that starts the marker target
 		}
 		if u.report(ctx, epoch, change) {
 			u.saveObservation(epoch, now)
@@ -171,8 +171,8 @@ func (u *Supervisor) Run(ctx context.Context) error {
 	return nil
 }
 
-// wait returns when a look at the unit is worth it; false says that ctx has ended. 0 is no
-// process that could be waited for. again says that the last look has come to nothing.
+// wait blocks until the unit should be queried, and returns false if ctx is cancelled. pid is the
+// main process, or 0. again is set if the last query must be repeated.
 func (u *Supervisor) wait(ctx context.Context, pid int, again bool) bool {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -209,8 +209,8 @@ func (u *Supervisor) wait(ctx context.Context, pid int, again bool) bool {
 	return ctx.Err() == nil
 }
 
-// tell hands the news to the machine. It reports whether that has it: when we start or stop
-// the unit, nobody cares any more.
+// report sends an exit or a turn, and reports whether it was delivered. It gives up when a new
+// epoch starts, because the event is then obsolete.
 func (u *Supervisor) report(ctx context.Context, epoch uint64, change transition) bool {
 	slot, ok := u.RunningSlot()
 	if !ok {
