@@ -18,7 +18,7 @@ func TestATurnLastsUntilThePieceIsThere(t *testing.T) {
 	v.ackPieces([]uint32{5, 7})
 	require.Equal(t, map[uint32]int{7: 1}, ended)
 	await(8)
-	v.ackPieces([]uint32{7}) // told twice
+	v.ackPieces([]uint32{7}) // acknowledged twice
 	require.Equal(t, map[uint32]int{7: 1}, ended)
 	v.releaseSlots()
 	require.Equal(t, map[uint32]int{3: 1, 7: 1, 8: 1}, ended)

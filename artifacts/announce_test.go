@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A seed hears of images that members made by themselves, and may leave.
+// A seed learns of copies that members obtained without it, and can then disconnect safely.
 func TestASeedIsToldOfWhatItDidNotSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 4, nil)
@@ -25,7 +25,7 @@ func TestASeedIsToldOfWhatItDidNotSend(t *testing.T) {
 		require.Zero(t, w.stats(0, im).SentBytes)
 		require.Zero(t, w.stats(0, im).Takers, "nobody stays")
 
-		// Nobody who is out of reach, or lacks the image, is waited for.
+		// Tell does not wait for members that are unreachable or lack the image.
 		w.partition(func(a, b int) bool { return a == 3 })
 		began := time.Now()
 		w.nodes[3].x.Tell(w.ctx, im.full(t), 2)

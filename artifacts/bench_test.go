@@ -16,15 +16,15 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// tcp is a stream that is a TCP connection of its own.
+// tcp is a stream over a dedicated TCP connection.
 type tcp struct{ *net.TCPConn }
 
 func (c tcp) Reset() error {
-	_ = c.SetLinger(0) // a connection that is gone is reset already
+	_ = c.SetLinger(0) // fails only if the connection is already closed
 	return c.Close()
 }
 
-// tcpNode is a node whose Open dials others on loopback.
+// tcpNode is a node whose Open dials other nodes on loopback.
 type tcpNode struct {
 	*node
 	addrs map[envelope.Key]string
@@ -42,7 +42,7 @@ func (m tcpNode) Open(ctx context.Context, to envelope.Key) (artifacts.Stream, e
 	return tcp{c.(*net.TCPConn)}, nil
 }
 
-// listen serves m's exchange to those who dial it, until the test ends.
+// listen accepts connections for m's exchange until the test ends.
 func (m tcpNode) listen(b *testing.B) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(b, err)
@@ -64,7 +64,7 @@ func (m tcpNode) listen(b *testing.B) {
 	context.AfterFunc(m.w.ctx, func() { _ = l.Close() })
 }
 
-// oneFileImage is an image of n bytes, random or of one repeated line.
+// oneFileImage returns an image of n bytes that is either random or compressible text.
 func oneFileImage(n int, random bool) *image {
 	im := &image{m: &manifest.Manifest{Format: manifest.Format, PieceBytes: manifest.PieceBytesFor(int64(n))}}
 	r := rand.NewChaCha8([32]byte{})
@@ -90,8 +90,8 @@ func cpuSeconds() float64 {
 	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e9
 }
 
-// BenchmarkSwarm lets four robots fetch an image from one seed and each other over
-// loopback, unencrypted and in memory: what the exchange itself costs.
+// BenchmarkSwarm measures the cost of the exchange alone. Four robots download an image from one
+// seed and from each other, over loopback, without encryption and in memory.
 func BenchmarkSwarm(b *testing.B) {
 	for name, random := range map[string]bool{"random": true, "text": false} {
 		b.Run(name, func(b *testing.B) {
@@ -111,7 +111,7 @@ func BenchmarkSwarm(b *testing.B) {
 	}
 }
 
-// runTCP is one swarm. It returns how often the seed sent the file.
+// runTCP runs one swarm. It returns how many copies of the image the seed sent.
 func runTCP(b *testing.B, im *image, full *store.Mem, fetchers int) float64 {
 	addrs := map[envelope.Key]string{}
 	w := newSwarm(b, fetchers+1, func(i int, c *artifacts.Config) { c.Peers = tcpNode{c.Peers.(*node), addrs} })

@@ -15,12 +15,12 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// A relay is node 1 between a source that sends what the test says, and the test as a fetcher. The image is
-// one piece of three chunks.
+// A relay tests node 1 between a scripted source and a downloader, both played by the test. The
+// image is one piece of three chunks.
 type relay struct {
 	t      *testing.T
 	im     *image
-	source chan wire.Frame // nil hangs up
+	source chan wire.Frame // nil closes the stream
 	heard  chan wire.Frame
 	s      artifacts.Stream
 }
@@ -60,12 +60,12 @@ func withRelay(t *testing.T, test func(r relay)) {
 		require.IsType(t, wire.Hello{}, <-r.heard)
 		test(r)
 		cancel()
-		<-fetched // it is over, one way or the other
+		<-fetched // the result does not matter
 		require.NoError(t, r.s.Close())
 	})
 }
 
-// brings has the source send a frame after so long.
+// brings makes the source send a frame after the given delay.
 func (r relay) brings(after time.Duration, f wire.Frame) {
 	time.Sleep(after)
 	r.source <- f
@@ -81,7 +81,7 @@ func (r relay) says(want ...wire.Frame) {
 	require.Equal(r.t, want, got)
 }
 
-// begun has the first chunk arrive, and be passed on.
+// begun delivers the first chunk and checks that the relay forwards it.
 func (r relay) begun() {
 	r.brings(soon, good(0, r.im.chunks[0]))
 	r.says(wire.Have{Pieces: []uint32{0}})
@@ -139,7 +139,8 @@ func TestPieceThatArrivesSlowlyIsNotAnnounced(t *testing.T) {
 	})
 }
 
-// TestWhoTakesPiecesBackIsNotBlamed: its source is at fault, which could else get honest robots banned.
+// A peer that retracts pieces is not blamed. Its source is at fault, and could otherwise get honest
+// robots banned.
 func TestWhoTakesPiecesBackIsNotBlamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, func(_ int, c *artifacts.Config) { c.Seed = false })

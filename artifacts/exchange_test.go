@@ -15,13 +15,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// TestTimeAndSeedShare measures whole exchanges with equal uplinks in virtual time
-// against the least possible time: the file once out of the seed, and the last piece
-// doubled until all have it.
+// TestTimeAndSeedShare measures whole transfers with equal uplinks in virtual time. The lower bound
+// is the time for the seed to send the image once, plus the time for the copies of the last piece
+// to double until all members have it.
 func TestTimeAndSeedShare(t *testing.T) {
 	chunks, most := 800, 1.10
 	if slow {
-		chunks, most = 200, 1.30 // the fewer pieces, the more the last ones weigh
+		chunks, most = 200, 1.30 // with fewer pieces, the last ones matter more
 	}
 	for _, fetchers := range []int{4, 12} {
 		synctest.Test(t, func(t *testing.T) {
@@ -33,7 +33,7 @@ func TestTimeAndSeedShare(t *testing.T) {
 			_, wait := w.fetch(im, upTo(fetchers)...)
 			wait()
 			took := time.Since(start).Seconds()
-			var wire int64 // compressed, with all frames
+			var wire int64 // compressed, including all frames
 			for _, m := range w.nodes {
 				wire += m.sent()
 			}
@@ -47,14 +47,14 @@ func TestTimeAndSeedShare(t *testing.T) {
 	}
 }
 
-// TestSeedLeavesWhenSafe takes the seed away the moment it may leave.
+// TestSeedLeavesWhenSafe disconnects the seed as soon as it reports SafeToLeave.
 func TestSeedLeavesWhenSafe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		safe := make(chan struct{}, 1)
 		w := newSwarm(t, 6, func(i int, c *artifacts.Config) {
 			c.UploadBytesPerSec = 1 << 20
 			if i == 5 {
-				c.DownloadBytesPerSec = 1 << 18 // the last to be done
+				c.DownloadBytesPerSec = 1 << 18 // this node finishes last
 			}
 			if i == 0 {
 				c.Events = func(e artifacts.Event) {
@@ -75,7 +75,7 @@ func TestSeedLeavesWhenSafe(t *testing.T) {
 	})
 }
 
-// TestSafeWithOneDownloader: the last pieces of a fetch are announced though it is over.
+// A download announces its last pieces to the seed even though it has finished.
 func TestSafeWithOneDownloader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, nil)
@@ -90,15 +90,15 @@ func TestSafeWithOneDownloader(t *testing.T) {
 	})
 }
 
-// TestPartition cuts a swarm in two and the seed off: each half finishes what it holds
-// jointly, and after the partition heals, all.
+// TestPartition splits a swarm in two and disconnects the seed. Each half downloads all pieces
+// available within it, and completes the image after the partition heals.
 func TestPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 7, nil)
 		im := newImage(90)
 		pieces := len(im.m.Pieces())
 		var stores []*store.Mem
-		for i := range 6 { // 0 1 2 hold all but the last piece jointly, 3 4 5 all but the first
+		for i := range 6 { // 0-2 together lack only the last piece, 3-5 only the first
 			stores = append(stores, im.with(t, func(p int) bool {
 				return p%3 == i%3 && p != pieces-1 && i < 3 || p%3 == i%3 && p != 0 && i >= 3
 			}))
@@ -114,7 +114,7 @@ func TestPartition(t *testing.T) {
 	})
 }
 
-// TestResume ends a fetch half way, and another exchange takes up the same store.
+// TestResume cancels a download halfway and resumes it on the same store with a new exchange.
 func TestResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		im := newImage(100)
@@ -145,7 +145,7 @@ func TestResume(t *testing.T) {
 	})
 }
 
-// TestFetchIsFlushed: a fetch whose bytes a loss of power would take is not done.
+// Fetch fails if the downloaded data cannot be made durable.
 func TestFetchIsFlushed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, nil)
@@ -160,8 +160,7 @@ type unsynced struct{ *store.Mem }
 
 func (unsynced) Flush() error { return errCut }
 
-// TestResumeInsidePieces: chunks that are here are not asked for, though their piece
-// is not whole.
+// Chunks that are already held are not requested, even if their piece is incomplete.
 func TestResumeInsidePieces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		im := newImage(60)
@@ -179,8 +178,8 @@ func TestResumeInsidePieces(t *testing.T) {
 	})
 }
 
-// TestDamageIsNotServed flips bits on a server's disk. The server says that it has not
-// got the piece, nobody is blamed, and what others hold is fetched from them.
+// TestDamageIsNotServed corrupts chunks on a server's disk. The server retracts the pieces, no peer
+// is blamed, and the pieces are downloaded from other peers.
 func TestDamageIsNotServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 4, func(i int, c *artifacts.Config) { c.Seed, c.UploadBytesPerSec = false, 1<<20 })
@@ -202,8 +201,7 @@ func TestDamageIsNotServed(t *testing.T) {
 	})
 }
 
-// TestSeedHealsItsDamage: a seed that finds damage stops offering the piece, and
-// when it has fetched it again, offers it.
+// A seed stops offering a corrupt piece, and offers it again after it has downloaded a good copy.
 func TestSeedHealsItsDamage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, nil)
@@ -217,7 +215,7 @@ func TestSeedHealsItsDamage(t *testing.T) {
 		require.Positive(t, chunks)
 		require.LessOrEqual(t, chunks, im.m.Pieces()[0].Count+2)
 		require.False(t, w.stats(0, im).Safe)
-		// A third member holds the image: the seed fetches from it, while it seeds.
+		// A third member holds the image. The seed downloads from it while it keeps seeding.
 		w.nodes[2].x.Hold(im.full(t))
 		healed := w.fetchInto([]*store.Mem{damaged}, 0)
 		wait()
@@ -225,8 +223,8 @@ func TestSeedHealsItsDamage(t *testing.T) {
 	})
 }
 
-// TestDamageDuringFetch: what a fetch has written is damaged before it ends. The
-// fetch is not done before it has the piece again.
+// A chunk is corrupted on disk during a download. The download must fetch it again before it
+// finishes.
 func TestDamageDuringFetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, func(i int, c *artifacts.Config) { c.Seed, c.UploadBytesPerSec = false, 1<<20 })
@@ -234,8 +232,8 @@ func TestDamageDuringFetch(t *testing.T) {
 		w.nodes[0].x.Hold(im.full(t))
 		s := im.with(t, func(p int) bool { return p == 0 })
 		require.NoError(t, s.Damage(0))
-		// Node 2 lacks only the first piece, and makes node 1 read it. Node 1 fetches from
-		// node 0 alone.
+		// Node 2 lacks only the first piece, and makes node 1 read it. Node 1 downloads only from
+		// node 0.
 		w.partition(func(a, b int) bool { return a+b == 2 && a != b || a == 1 && b == 2 })
 		wait := w.fetchInto([]*store.Mem{s, im.with(t, func(p int) bool { return p != 0 })}, 1, 2)
 		wait()
@@ -244,7 +242,7 @@ func TestDamageDuringFetch(t *testing.T) {
 	})
 }
 
-// TestDamageAtTheEnd: a fetch that has nothing left to do looks once more.
+// A download checks the store once more before it finishes.
 func TestDamageAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, nil)
@@ -261,8 +259,8 @@ func TestDamageAtTheEnd(t *testing.T) {
 	})
 }
 
-// TestTwoStoresOfOneImage: a slot is filled while the other slot, which may not be
-// written, holds part of the same image and is served.
+// One slot is being filled while the other slot, which must not be written, holds and serves part
+// of the same image.
 func TestTwoStoresOfOneImage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, nil)
@@ -284,7 +282,7 @@ func TestTwoStoresOfOneImage(t *testing.T) {
 	})
 }
 
-// TestReleaseEndsStreams: what is no longer held is no longer served.
+// A released image is no longer served.
 func TestReleaseEndsStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, func(i int, c *artifacts.Config) { c.UploadBytesPerSec = 100 << 10 })
@@ -306,7 +304,7 @@ func TestReleaseEndsStreams(t *testing.T) {
 	})
 }
 
-// TestRotation: the ten members listed first have nothing. The eleventh is asked too.
+// The first MaxSessions candidates have no pieces. The download must try the remaining ones too.
 func TestRotation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, artifacts.MaxSessions+4, func(i int, c *artifacts.Config) { c.Seed = false })
@@ -315,7 +313,7 @@ func TestRotation(t *testing.T) {
 			m.x.Hold(im.empty())
 		}
 		_, wait := w.fetch(im, 1)
-		time.Sleep(20 * time.Second) // sessions with those who have nothing stand
+		time.Sleep(20 * time.Second) // sessions with the empty members are open by now
 		w.nodes[0].x.Hold(im.full(t))
 		start := time.Now()
 		wait()
@@ -323,7 +321,7 @@ func TestRotation(t *testing.T) {
 	})
 }
 
-// TestWaitingIsCheap: with nobody to ask, a fetch looks round once per Retry.
+// Without any candidates, a download lists them only once per Retry.
 func TestWaitingIsCheap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		looks := 0
@@ -345,7 +343,7 @@ func (l countingMembers) Open(context.Context, envelope.Key) (artifacts.Stream, 
 	return nil, errCut
 }
 
-// TestRates: no more is sent, and no more is taken in, than the limits say.
+// Uploads and downloads stay within their rate limits.
 func TestRates(t *testing.T) {
 	for name, limit := range map[string]func(i int, c *artifacts.Config){
 		"upload":        func(i int, c *artifacts.Config) { c.UploadBytesPerSec = 100 << 10 },
@@ -372,9 +370,8 @@ func TestRates(t *testing.T) {
 	}
 }
 
-// TestLimitsChange: limits that are set while an image is fetched count for the rest of
-// it, on either side, down and up; and whoever waits for a rate that is no more waits no
-// longer.
+// Limits that are raised or lowered during a download apply to the rest of it, on either side. A
+// caller that is waiting under the old limit stops waiting.
 func TestLimitsChange(t *testing.T) {
 	const slow, fast, after = 50 << 10, 200 << 10, 10 * time.Second
 	for name, c := range map[string]struct {
@@ -414,7 +411,7 @@ func TestLimitsChange(t *testing.T) {
 	}
 }
 
-// TestManyAtOnce runs fetches, holds, releases and cuts side by side, for the race
+// TestManyAtOnce runs downloads, holds, releases and partitions concurrently, for the race
 // detector.
 func TestManyAtOnce(t *testing.T) {
 	w := newSwarm(t, 5, nil)

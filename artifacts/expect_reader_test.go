@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// notingStream notes what is expected of it.
+// notingStream records the calls to Expect.
 type notingStream struct {
 	Stream
 	expected []int
@@ -18,7 +18,8 @@ type notingStream struct {
 
 func (s *notingStream) Expect(bytes int) { s.expected = append(s.expected, bytes) }
 
-// TestReaderExpectsTheRestOfAFrame leaves out what is buffered: the stream will not bring it again.
+// The hint to the stream excludes bytes that are already buffered, because the stream will not
+// deliver them again.
 func TestReaderExpectsTheRestOfAFrame(t *testing.T) {
 	const buffered, head, dataHead = 1 << 10, 5, 5
 	var sent bytes.Buffer

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// corkingStream notes the lengths of writes, and what has left.
+// corkingStream records the size of each write, and the data that has been sent.
 type corkingStream struct {
 	Stream
 	corked     bool
@@ -38,8 +38,8 @@ func (s *corkingStream) Write(b []byte) (int, error) {
 	return s.left.Write(b)
 }
 
-// TestAChunkIsAWriteOfItsOwn while nothing is limited. Under a limit nothing waits in the stream, which would
-// let more go at once than the limit allows.
+// Without a rate limit, each chunk is a separate write. Under a limit the stream is not corked,
+// because corking would release a larger burst than the limit allows.
 func TestAChunkIsAWriteOfItsOwn(t *testing.T) {
 	var s corkingStream
 	shape := newShaper(nil, Limits{})

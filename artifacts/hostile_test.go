@@ -20,15 +20,15 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// An adversary is the serving end of a stream in hostile hands.
+// An adversary is the serving end of a stream, controlled by a malicious peer.
 type adversary struct {
 	im *image
 	s  artifacts.Stream
 	r  *wire.Reader
 }
 
-// actHostile makes m hostile: it claims to hold all of im, and answers each Ask with
-// answer, which returns false to hang up.
+// actHostile makes m malicious. It announces all pieces of im and handles each Ask with answer,
+// which returns false to close the stream.
 func actHostile(m *node, im *image, answer func(v *adversary, a wire.Ask) bool) {
 	m.handle = func(_ context.Context, s artifacts.Stream, _ envelope.Key) {
 		defer s.Close()
@@ -57,7 +57,7 @@ func actHostile(m *node, im *image, answer func(v *adversary, a wire.Ask) bool) 
 
 func (v *adversary) send(f wire.Frame) bool { return wire.Write(v.s, f) == nil }
 
-// sendChunks sends what was asked for, as bend makes it, and Sent.
+// sendChunks sends the requested chunks, transformed by bend, and then Sent.
 func (v *adversary) sendChunks(a wire.Ask, bend func(n int, b []byte) wire.Data) bool {
 	for _, k := range a.Chunks.All() {
 		n := v.im.m.Pieces()[a.Piece].First + k
@@ -76,7 +76,7 @@ func flipped(n int, b []byte) wire.Data {
 	return good(n, b)
 }
 
-// bomb is a small zstd frame of 64 MiB of zeros.
+// bomb returns a small zstd frame that decompresses to 64 MiB of zeros.
 func bomb(t *testing.T) []byte {
 	var b bytes.Buffer
 	enc, err := zstd.NewWriter(&b, zstd.WithWindowSize(128<<10))
@@ -92,17 +92,17 @@ type zeros struct{}
 
 func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 
-// TestHostile lets two robots fetch from a seed and a peer that misbehaves. They finish
-// in good time, hold the right bytes, and the peer cost them little.
+// TestHostile lets two robots download from a seed and a misbehaving peer. They must finish
+// promptly with the correct data, and receive little traffic from that peer.
 func TestHostile(t *testing.T) {
 	im := newImage(60)
 	explosive := bomb(t)
 	last := uint32(len(im.chunks) - 1)
 	for name, c := range map[string]struct {
 		answer func(v *adversary, a wire.Ask) bool
-		out    bool // it is banned
-		named  bool // and named, for wrong bytes
-		chunks int  // worth of bytes that it may cost each robot
+		out    bool // the peer is banned
+		named  bool // the peer is reported for corrupt chunks
+		chunks int  // traffic that it may cause for each robot, in chunks
 	}{
 		"wrong bytes": {func(v *adversary, a wire.Ask) bool { return v.sendChunks(a, flipped) }, true, true, 4},
 		"short chunk": {func(v *adversary, a wire.Ask) bool {
@@ -199,7 +199,7 @@ func firstOf(im *image, a wire.Ask) int {
 	return im.m.Pieces()[a.Piece].First + a.Chunks.All()[0]
 }
 
-// TestHello: peers whose first word is wrong, or does not come.
+// TestHello uses peers whose first frame is invalid or missing.
 func TestHello(t *testing.T) {
 	im := newImage(10)
 	for name, hello := range map[string]func(s artifacts.Stream){
@@ -231,8 +231,8 @@ func TestHello(t *testing.T) {
 	}
 }
 
-// TestOneLiarInTen: a tenth of the members sends wrong bytes. The rest takes no more than
-// a fiftieth of extra bytes for it, and blames nobody else.
+// One member in ten sends corrupt data. The others transfer at most 2 % extra, and blame no honest
+// member.
 func TestOneLiarInTen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 11, func(i int, c *artifacts.Config) { c.UploadBytesPerSec = 1 << 20 })
@@ -259,15 +259,15 @@ func TestOneLiarInTen(t *testing.T) {
 	})
 }
 
-// dial opens a stream to m as if from member i.
+// dial opens a stream from member i to m.
 func (w *swarm) dial(t *testing.T, i int, m *node) (artifacts.Stream, *wire.Reader) {
 	s, err := w.nodes[i].Open(t.Context(), m.key)
 	require.NoError(t, err)
 	return s, wire.NewReader(bufio.NewReader(s))
 }
 
-// TestFloods: one member opens more streams than it may, many members open more than
-// there may be; both are turned away, and those who leave make room.
+// Streams above the limit per member and above the total limit are rejected. Closing a stream frees
+// its capacity.
 func TestFloods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, artifacts.MaxServed/artifacts.MaxServedPerPeer+3, nil)
@@ -275,7 +275,7 @@ func TestFloods(t *testing.T) {
 		w.nodes[0].x.Hold(im.full(t))
 		refused := func(i int) (artifacts.Stream, bool) {
 			s, _ := w.dial(t, i, w.nodes[0])
-			_ = s.SetReadDeadline(time.Now().Add(10 * time.Millisecond)) // fails on a stream that is reset already
+			_ = s.SetReadDeadline(time.Now().Add(10 * time.Millisecond)) // fails if the stream is already reset
 			_, err := s.Read(make([]byte, 1))
 			require.Error(t, err)
 			return s, !errors.Is(err, os.ErrDeadlineExceeded)
@@ -292,12 +292,12 @@ func TestFloods(t *testing.T) {
 		require.True(t, no, "all places are taken")
 		require.NoError(t, open[0].Close())
 		synctest.Wait()
-		_, wait := w.fetch(im, 1) // silent streams give their places up in time
+		_, wait := w.fetch(im, 1) // silent streams time out and free their capacity
 		wait()
 	})
 }
 
-// TestRudeFetchers: the serving side ends streams that break the protocol, and serves on.
+// A server closes streams that violate the protocol, and keeps serving the others.
 func TestRudeFetchers(t *testing.T) {
 	im := newImage(40)
 	pieces := uint32(len(im.m.Pieces()))
@@ -337,7 +337,7 @@ func TestRudeFetchers(t *testing.T) {
 					}
 				}()
 				for _, f := range say {
-					_ = wire.Write(s, f) // fails once the server has had enough
+					_ = wire.Write(s, f) // fails once the server has reset the stream
 				}
 				<-ended
 				_, wait := w.fetch(im, 1)
@@ -347,8 +347,8 @@ func TestRudeFetchers(t *testing.T) {
 	}
 }
 
-// TestFetcherThatDoesNotRead blocks one stream; the others are served meanwhile, and it
-// is given up in time. So is a stream that its member has replaced.
+// A downloader that does not read blocks only its own stream, which eventually times out. A stream
+// that its member has replaced ends too.
 func TestFetcherThatDoesNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, nil)
@@ -360,7 +360,7 @@ func TestFetcherThatDoesNotRead(t *testing.T) {
 		_, err := r.Read()
 		require.NoError(t, err)
 		again, _ := w.dial(t, 2, w.nodes[0])
-		r2 := wire.NewReader(again) // one frame at a time: the second offer finds nobody who reads
+		r2 := wire.NewReader(again) // unbuffered, so the write of the second offer blocks
 		require.NoError(t, wire.Write(again, hello))
 		_, err = r2.Read()
 		require.NoError(t, err)
@@ -369,15 +369,15 @@ func TestFetcherThatDoesNotRead(t *testing.T) {
 		offer, err := r2.Read()
 		require.NoError(t, err)
 		require.IsType(t, wire.Offer{}, offer, "the new stream is offered what the old one was")
-		_, wait := w.fetch(im, 1) // two pieces are offered to the one who does not read
+		_, wait := w.fetch(im, 1) // two pieces are offered to the member that does not read
 		wait()
 		time.Sleep(2 * time.Minute)
 		require.Zero(t, w.stats(0, im).Takers)
 	})
 }
 
-// TestCancel stops a piece that is on its way and one that waits; one that is on its way
-// is not stopped by a Cancel of what waits.
+// TestCancel cancels a piece that is being sent and one that is queued. A Cancel with Waiting set
+// does not stop the piece that is being sent.
 func TestCancel(t *testing.T) {
 	for _, waiting := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -399,7 +399,7 @@ func TestCancel(t *testing.T) {
 					if chunks++; chunks > 1 {
 						continue
 					}
-					for _, piece := range []uint32{1, 2, 3} { // 3 was never asked for
+					for _, piece := range []uint32{1, 2, 3} { // 3 was never requested
 						require.NoError(t, wire.Write(s, wire.Cancel{Piece: piece, Waiting: waiting}))
 					}
 				case wire.Sent, wire.Refuse:
@@ -418,8 +418,8 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-// TestLastWords: a fetch that is complete tells a seed that listens slowly so before it
-// leaves.
+// A completed download delivers its final announcements before it returns, even to a seed that
+// reads slowly.
 func TestLastWords(t *testing.T) {
 	im := newImage(30)
 	for range 10 {
@@ -439,7 +439,7 @@ func TestLastWords(t *testing.T) {
 	}
 }
 
-// haveRecorder notes what Have frames tell, and takes its time to read each frame.
+// haveRecorder records the pieces in Have frames, and delays each read.
 type haveRecorder struct {
 	artifacts.Stream
 	told *manifest.Bitmap

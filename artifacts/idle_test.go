@@ -10,13 +10,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts"
 )
 
-// TestIdleSwarmSaysLittle: twelve members wait for pieces that nobody has, or for
-// anybody who has the image at all. What they say meanwhile is taken from the radio
-// that all share: 2 KiB a minute are 0.3 kbit/s.
+// Up to twelve members wait for pieces that no member has, or for any member that has the image.
+// Their idle traffic uses the shared radio channel, so it must be small. 2 KiB per minute is 0.3
+// kbit/s.
 func TestIdleSwarmSaysLittle(t *testing.T) {
 	for name, c := range map[string]struct {
 		fetchers int
-		most     int64 // bytes that a fetcher sends in a minute, of the exchange
+		most     int64 // exchange bytes that a downloader may send per minute
 	}{
 		"all lack the same":             {12, 4 << 10},
 		"nobody else holds any":         {1, 2 << 10},

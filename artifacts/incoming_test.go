@@ -16,10 +16,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// recordingStore is a store that notes what it is asked to write.
+// recordingStore is a store that records the calls to WriteRun.
 type recordingStore struct {
 	*store.Mem
-	runs [][2]int // the first chunk, and how many bytes
+	runs [][2]int // the first chunk and the size in bytes
 }
 
 func (n *recordingStore) WriteRun(first int, data []byte) (int, error) {
@@ -33,7 +33,7 @@ type noMembers struct{}
 func (noMembers) Candidates() []envelope.Key                         { return nil }
 func (noMembers) Open(context.Context, envelope.Key) (Stream, error) { return nil, context.Canceled }
 
-// newIncoming is a session that was asked for every chunk of the sample.
+// newIncoming returns the receiver of a session that has requested every chunk of the sample.
 func newIncoming(t *testing.T, sample *storetest.Sample) (*incoming, *recordingStore) {
 	x, err := New(Config{Peers: noMembers{}})
 	require.NoError(t, err)
@@ -51,14 +51,14 @@ func newIncoming(t *testing.T, sample *storetest.Sample) (*incoming, *recordingS
 	return in, s
 }
 
-// inOnePiece is a sample all of whose chunks may be gathered.
+// inOnePiece returns a sample whose chunks form one piece, so that any of them can be batched.
 func inOnePiece() *storetest.Sample {
 	sample := storetest.NewSample(1)
 	sample.Manifest.PieceBytes = manifest.MaxPieceBytes
 	return sample
 }
 
-// TestSentIsNotHeld: a piece counts when the store has all of it, whatever its sender says.
+// A piece counts as received only if the store has all its chunks, even after a Sent frame.
 func TestSentIsNotHeld(t *testing.T) {
 	in, _ := newIncoming(t, storetest.NewSample(1))
 	f := in.s.f
@@ -67,7 +67,8 @@ func TestSentIsNotHeld(t *testing.T) {
 	require.Equal(t, missing, f.scheduler.Missing())
 }
 
-// TestSlowLinkDoesNotGather sends chunks as a radio would.
+// TestSlowLinkDoesNotGather sends chunks at the pace of a slow radio link. They must not be
+// batched.
 func TestSlowLinkDoesNotGather(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sample := storetest.NewSample(1)
@@ -80,7 +81,7 @@ func TestSlowLinkDoesNotGather(t *testing.T) {
 	})
 }
 
-// TestGathered sends chunks without a pause, out of order once, and with a pause once.
+// TestGathered sends chunks back to back, except for one that is out of order and one pause.
 func TestGathered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sample := inOnePiece()
@@ -90,10 +91,10 @@ func TestGathered(t *testing.T) {
 		send := func(n int) {
 			require.NoError(t, in.data(t.Context(), wire.Data{Chunk: uint32(n), Bytes: bytes.Clone(sample.Chunk(n))}))
 		}
-		send(last) // the first to come is not known to be fast
+		send(last) // the link is not known to be fast yet
 		for n := range last {
 			if n == last/2 {
-				time.Sleep(2 * batchTime) // what comes then ends the run
+				time.Sleep(2 * batchTime) // the next chunk ends the batch
 			}
 			send(n)
 		}
@@ -116,8 +117,8 @@ func TestGathered(t *testing.T) {
 	})
 }
 
-// TestWrongChunkInRun finds the liar's chunk among right ones, which are kept. It was read to where
-// others are served from, and is not among what they get.
+// TestWrongChunkInRun puts a corrupt chunk in a batch. The chunks before it are kept. The corrupt
+// chunk was read into the cache of recent chunks, but must not be served from there.
 func TestWrongChunkInRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sample := inOnePiece()
@@ -145,12 +146,13 @@ func TestWrongChunkInRun(t *testing.T) {
 	})
 }
 
-// TestAFastPieceHasTheNextGathered, though its first chunk comes after a pause; a slow one ends that.
+// After a fast piece, the next piece is batched even if it starts after a pause. A slow piece ends
+// batching.
 func TestAFastPieceHasTheNextGathered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sample := storetest.NewSample(1)
 		in, s := newIncoming(t, sample)
-		in.s.f.events = make(chan func(*fetch) error, 8) // nobody runs the fetch
+		in.s.f.events = make(chan func(*fetch) error, 8) // buffered, because the fetch is not running
 		writes := func(piece int, apart time.Duration) int {
 			s.runs = nil
 			time.Sleep(time.Second)
@@ -172,7 +174,8 @@ func TestAFastPieceHasTheNextGathered(t *testing.T) {
 	})
 }
 
-// TestNoLeaseOutlivesItsSession ends one within a chunk, after one that nobody asked for and one that was here.
+// TestNoLeaseOutlivesItsSession ends a session in the middle of a chunk, after an unrequested chunk
+// and a duplicate chunk.
 func TestNoLeaseOutlivesItsSession(t *testing.T) {
 	sample := inOnePiece()
 	in, s := newIncoming(t, sample)

@@ -11,13 +11,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// TestWhoLosesAPieceHearsWhoHasIt: node 2 has a piece from node 1, and so does not tell it that it
-// has it. When the disk of node 1 loses it, it does.
+// Node 2 received a piece from node 1, so it does not announce that piece to node 1. When node 1
+// loses the piece, node 2 must announce it.
 func TestWhoLosesAPieceHearsWhoHasIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 4, func(_ int, c *artifacts.Config) { c.Seed = false })
 		im := newImage(20)
-		star := func(without int) func(a, b int) bool { // all talk to node 1 alone
+		star := func(without int) func(a, b int) bool { // all nodes are connected only to node 1
 			return func(a, b int) bool { return a != 1 && b != 1 || a == without || b == without }
 		}
 		w.partition(star(0))
@@ -27,7 +27,7 @@ func TestWhoLosesAPieceHearsWhoHasIt(t *testing.T) {
 		require.True(t, stores[1].HasChunk(0))
 
 		require.NoError(t, stores[0].Damage(0))
-		_, waitForLast := w.fetch(im, 3) // it has node 1 read the piece
+		_, waitForLast := w.fetch(im, 3) // makes node 1 read the piece
 		time.Sleep(time.Minute)
 		require.EqualValues(t, im.m.Chunks[0].Bytes, w.stats(2, im).SentBytes)
 		require.True(t, stores[0].HasChunk(0))

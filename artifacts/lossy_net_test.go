@@ -35,7 +35,7 @@ type lossyNet struct {
 type memberOptions struct {
 	noBBR     bool
 	oldKernel bool // cannot cap the retransmission timeout
-	released  bool // does not know StripedProtocol
+	released  bool // does not support StripedProtocol
 }
 
 type lossyMember struct {
@@ -125,8 +125,8 @@ func (m *lossyMember) Open(ctx context.Context, to envelope.Key) (s artifacts.St
 	return m.host.OpenDirectOr(ctx, to, artifacts.StripedProtocol, artifacts.Protocol)
 }
 
-// distribute has all robots fetch the image from the seed, and returns how long that took as a
-// multiple of the time to send it once. progress may be nil.
+// distribute makes all robots download the image from the seed. It returns the duration as a
+// multiple of the time to send the image once. progress may be nil.
 func (n *lossyNet) distribute(im *image, progress func(permille int)) float64 {
 	n.t.Cleanup(n.members[0].x.Hold(im.full(n.t)))
 	ctx, cancel := context.WithTimeout(n.ctx, time.Hour)
@@ -146,7 +146,7 @@ func (n *lossyNet) distribute(im *image, progress func(permille int)) float64 {
 	return time.Since(began).Seconds() / (float64(im.m.Bytes()) / n.capacity())
 }
 
-// capacity is the payload that a link delivers, in bytes per second.
+// capacity returns the payload rate of a link, in bytes per second.
 func (n *lossyNet) capacity() float64 { return n.radio.Rate / 8 * 1460 / 1500 * (1 - n.radio.Loss) }
 
 type simSocket struct {

@@ -38,7 +38,7 @@ func TestLossyLinks(t *testing.T) {
 		link               fabric.Radio
 		options            memberOptions
 		robots             int
-		most               float64 // times the best possible
+		most               float64 // time limit, as a multiple of the best possible time
 		minDials, maxDials int32   // of the first robot
 	}{
 		"a clean link needs one connection": {link(10, 2*time.Millisecond, 0), noBBR, 1, 1.05, 1, 1},

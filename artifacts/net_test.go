@@ -22,7 +22,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// Goroutines that were told to end take their time on a busy machine.
+// TestMain checks for leaked goroutines. It retries, because canceled goroutines can take a while
+// to exit on a busy machine.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if code == 0 {
@@ -38,13 +39,13 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// An image is a manifest with its bytes.
+// An image is a manifest with its content.
 type image struct {
 	m      *manifest.Manifest
 	chunks [][]byte
 }
 
-// newImage makes an image of n chunks of about 40 KiB; every fourth compresses.
+// newImage returns an image of n chunks of about 40 KiB. Every fourth chunk is compressible.
 func newImage(n int) *image {
 	r := rand.NewChaCha8([32]byte{byte(n)})
 	size := rand.New(r)
@@ -66,10 +67,10 @@ func (im *image) add(b []byte) {
 	im.m.Chunks = append(im.m.Chunks, manifest.Chunk{Digest: manifest.Sum(b), Bytes: uint32(len(b))})
 }
 
-// empty is a store that holds nothing of the image.
+// empty returns an empty store for the image.
 func (im *image) empty() *store.Mem { return store.NewMem(im.m) }
 
-// with is a store that holds the chosen pieces.
+// with returns a store that holds the pieces for which has returns true.
 func (im *image) with(t testing.TB, has func(piece int) bool) *store.Mem {
 	s := im.empty()
 	for i, p := range im.m.Pieces() {
@@ -87,7 +88,7 @@ func (im *image) full(t testing.TB) *store.Mem {
 	return im.with(t, func(int) bool { return true })
 }
 
-// A swarm is members connected by pipes. In a bubble its time is virtual.
+// A swarm is a set of members connected by pipes. In a synctest bubble it runs in virtual time.
 type swarm struct {
 	t      testing.TB
 	ctx    context.Context // ends with the test
@@ -96,11 +97,12 @@ type swarm struct {
 
 	mu    sync.Mutex
 	pipes []*pipe
-	cut   func(a, b int) bool // no connection between these; nil is none
-	wg    sync.WaitGroup      // of handlers
+	cut   func(a, b int) bool // reports which pairs are disconnected; may be nil
+	wg    sync.WaitGroup      // tracks the stream handlers
 }
 
-// A node is one member: an exchange, or somebody hostile in its place.
+// A node is one member. It runs an exchange, unless a test replaces its handler with a malicious
+// one.
 type node struct {
 	w      *swarm
 	i      int
@@ -110,12 +112,12 @@ type node struct {
 
 	mu     sync.Mutex
 	events []artifacts.Event
-	wrote  int64 // bytes sent, of everything
+	wrote  int64 // all bytes sent
 	opened int   // streams opened to it
 }
 
-// newSwarm makes n members; the first is a seed. change, which may be nil, bends
-// the configuration of each.
+// newSwarm creates n members, of which the first is a seed. change, if not nil, modifies the
+// configuration of each member.
 func newSwarm(t testing.TB, n int, change func(i int, c *artifacts.Config)) *swarm {
 	ctx, cancel := context.WithCancel(context.Background())
 	w := &swarm{t: t, ctx: ctx, cancel: cancel}
@@ -141,7 +143,7 @@ func (m *node) note(e artifacts.Event) {
 	m.events = append(m.events, e)
 }
 
-// rejected counts the chunks that m rejected from a member, and whether it was banned.
+// rejected returns how many chunks m rejected from a member, and whether it banned that member.
 func (m *node) rejected(from *node) (n int, out bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -154,7 +156,7 @@ func (m *node) rejected(from *node) (n int, out bool) {
 	return n, out
 }
 
-// faults is the last fault of a kind that m found with a member; zero is none.
+// faults returns the last fault of the given kind that m reported for a member, or the zero value.
 func (m *node) faults(of *node, kind artifacts.Fault) (last artifacts.PeerFault) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -166,7 +168,7 @@ func (m *node) faults(of *node, kind artifacts.Fault) (last artifacts.PeerFault)
 	return last
 }
 
-// opens is how many streams were opened to m.
+// opens returns how many streams were opened to m.
 func (m *node) opens() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -179,7 +181,8 @@ func (m *node) sent() int64 {
 	return m.wrote
 }
 
-// Candidates lists everybody else, the seed first, the others in an order of m's own.
+// Candidates lists all other members. The seed comes first, and the order of the rest is specific
+// to m.
 func (m *node) Candidates() []envelope.Key {
 	var out []envelope.Key
 	for _, n := range m.w.nodes {
@@ -215,7 +218,7 @@ func (m *node) Open(_ context.Context, to envelope.Key) (artifacts.Stream, error
 	return here, nil
 }
 
-// partition cuts these connections, the standing ones too.
+// partition disconnects the pairs for which cut returns true, including their open connections.
 func (w *swarm) partition(cut func(a, b int) bool) {
 	w.mu.Lock()
 	w.cut = cut
@@ -244,8 +247,8 @@ func (p *pipe) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// fetch starts fetches into empty stores on these nodes, and serves the stores for as
-// long as the test runs. wait returns when all are complete.
+// fetch starts downloads into empty stores on the given nodes, and serves the stores until the test
+// ends. wait returns when all downloads are complete.
 func (w *swarm) fetch(im *image, nodes ...int) (stores []*store.Mem, wait func()) {
 	for range nodes {
 		stores = append(stores, im.empty())
@@ -256,7 +259,7 @@ func (w *swarm) fetch(im *image, nodes ...int) (stores []*store.Mem, wait func()
 func (w *swarm) fetchInto(stores []*store.Mem, nodes ...int) (wait func()) {
 	errs := make([]error, len(nodes))
 	var wg sync.WaitGroup
-	ctx, cancel := context.WithTimeout(w.ctx, 30*time.Minute) // of virtual time, mostly
+	ctx, cancel := context.WithTimeout(w.ctx, 30*time.Minute) // virtual time in most tests
 	for k, i := range nodes {
 		w.nodes[i].x.Hold(stores[k])
 		wg.Go(func() { errs[k] = w.nodes[i].x.Fetch(ctx, stores[k], nil) })
@@ -296,7 +299,7 @@ func count[T artifacts.Event](m *node) (n int) {
 	return n
 }
 
-// bytesOf is the most that n chunks can have.
+// bytesOf returns the total size of the n largest chunks.
 func (im *image) bytesOf(n int) (sum int64) {
 	var sizes []int
 	for _, c := range im.m.Chunks {
@@ -309,7 +312,7 @@ func (im *image) bytesOf(n int) (sum int64) {
 	return sum
 }
 
-// pieceBytes is the most that a piece has.
+// pieceBytes returns the size of the largest piece.
 func (im *image) pieceBytes() (most int64) {
 	for _, p := range im.m.Pieces() {
 		most = max(most, p.Bytes)

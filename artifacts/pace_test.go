@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// TestUnpackIsBounded: whatever comes, unpacking makes no more bytes than the chunk has.
+// Decompression never produces more bytes than the chunk's size, whatever the input.
 func TestUnpackIsBounded(t *testing.T) {
 	c, err := newCodec()
 	require.NoError(t, err)
@@ -72,8 +72,8 @@ func FuzzUnpack(f *testing.F) {
 	})
 }
 
-// TestPackerLeavesPackedAlone: what does not shrink is tried less and less often, and
-// what shrinks again is packed again.
+// Compression is attempted less and less often for incompressible data, and resumes when the data
+// becomes compressible.
 func TestPackerLeavesPackedAlone(t *testing.T) {
 	noise := make([]byte, 64<<10)
 	_, err := rand.NewChaCha8([32]byte{}).Read(noise)

@@ -12,10 +12,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// TestOneCopyCrossesAHealedCut: 1 to 4 have the image, 5 to 8 have two fifths of it when
-// the partition between them heals. Nobody tells them of the partition. Near the end
-// pieces are begun twice before the others have heard of it: the fewer pieces, the more
-// that weighs.
+// When the partition heals, nodes 1 to 4 have the image and nodes 5 to 8 have two fifths of it. The
+// nodes are not notified of the partition. Near the end, some pieces are requested twice before the
+// announcements arrive, which matters more with fewer pieces.
 func TestOneCopyCrossesAHealedCut(t *testing.T) {
 	chunks, most := 800, 1.2
 	if slow {
@@ -47,7 +46,7 @@ func TestOneCopyCrossesAHealedCut(t *testing.T) {
 	})
 }
 
-// verified counts the pieces that came from some members.
+// verified counts the pieces received from the members for which from returns true.
 func (m *node) verified(from func(envelope.Key) bool) (n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -59,7 +58,7 @@ func (m *node) verified(from func(envelope.Key) bool) (n int) {
 	return n
 }
 
-// index is a member's number in the swarm.
+// index returns a member's index in the swarm.
 func (w *swarm) index(k envelope.Key) int {
 	for i, m := range w.nodes {
 		if m.key == k {

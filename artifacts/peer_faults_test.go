@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// TestFalseHave: a peer claims all pieces again and again and refuses each. It is named
-// and, when it does not mend, banned; what it cost is time only.
+// A peer repeatedly announces all pieces and refuses every request. It is reported and eventually
+// banned, and it costs only time.
 func TestFalseHave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, func(_ int, c *artifacts.Config) { c.UploadBytesPerSec = 100 << 10 })
@@ -40,9 +40,8 @@ func TestFalseHave(t *testing.T) {
 	})
 }
 
-// TestStalledIsNamed: a peer takes what it is asked and says nothing more. After a
-// minute it is named, and tried less and less often; it is not banned, for a robot
-// that drove away looks the same.
+// A peer accepts requests and then sends nothing. After a minute it is reported and retried with
+// backoff. It is not banned, because a robot that has moved out of range behaves the same way.
 func TestStalledIsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, nil)
@@ -56,12 +55,12 @@ func TestStalledIsNamed(t *testing.T) {
 		require.Equal(t, bad.key, f.From)
 		require.False(t, f.Out)
 		require.LessOrEqual(t, bad.opens(), 10)
-		w.nodes[0].x.Hold(im.full(t)) // else it would wait for ever
+		w.nodes[0].x.Hold(im.full(t)) // otherwise the download would never finish
 		wait()
 	})
 }
 
-// TestFloodIsNamed: streams above a member's share are refused and told.
+// Streams above a member's limit are rejected and reported.
 func TestFloodIsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, nil)
@@ -74,8 +73,8 @@ func TestFloodIsNamed(t *testing.T) {
 	})
 }
 
-// TestRudeFetcherIsLeftOut: who breaks the protocol three times is not served for ten
-// minutes, and then it is again.
+// A downloader that violates the protocol three times is banned for ten minutes, and is served
+// again afterwards.
 func TestRudeFetcherIsLeftOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, nil)
@@ -114,13 +113,12 @@ func TestRudeFetcherIsLeftOut(t *testing.T) {
 	})
 }
 
-// TestIdleDownloadersGiveWay: members that hold every place and ask for nothing lose them
-// to one that wants something.
+// Idle members that occupy all streams are evicted in favor of a member that needs pieces.
 func TestIdleDownloadersGiveWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const crowd = artifacts.MaxServed / artifacts.MaxServedPerPeer
 		w := newSwarm(t, crowd+2, nil)
-		ims := []*image{newImage(8), newImage(9), newImage(10), newImage(11)} // one stream each: a second one for an image takes the first one's place
+		ims := []*image{newImage(8), newImage(9), newImage(10), newImage(11)} // one per stream, because a second stream for an image replaces the first
 		for _, im := range ims {
 			w.nodes[0].x.Hold(im.full(t))
 		}
@@ -144,8 +142,7 @@ func TestIdleDownloadersGiveWay(t *testing.T) {
 	})
 }
 
-// TestMemoryOfManyLiars: what ten hostile senders keep of a fetcher's memory is bounded,
-// whatever they announce and send.
+// Ten malicious senders can occupy only a bounded amount of a downloader's memory.
 func TestMemoryOfManyLiars(t *testing.T) {
 	im := newImage(60)
 	var before, after runtime.MemStats
@@ -169,8 +166,8 @@ func TestMemoryOfManyLiars(t *testing.T) {
 	})
 }
 
-// TestLookSlowsTheSeed: while probes are late a seed sends at half its rate and less,
-// and when they are well again it recovers.
+// A seed slows down to half its rate or less while gossip probes are late, but not while they are
+// healthy.
 func TestLookSlowsTheSeed(t *testing.T) {
 	took := func(look func() pace.Look) time.Duration {
 		var d time.Duration
@@ -201,8 +198,8 @@ func TestLookSlowsTheSeed(t *testing.T) {
 	require.Greater(t, took(func() pace.Look { return pace.Look{Floor: true} }), 5*well)
 }
 
-// TestPeerRate: one member takes no more than its share, though the node could send more;
-// and both ends have measured what went.
+// Uploads to one member stay within the limit per peer, although the node could send more. Both
+// ends measure the rate.
 func TestPeerRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, func(_ int, c *artifacts.Config) { c.PeerBytesPerSec = 200 << 10 })
@@ -227,8 +224,7 @@ func TestPeerRate(t *testing.T) {
 	})
 }
 
-// TestWords: what members say beside chunks stays small however narrow the link: nine
-// robots and a seed on 25 kB/s each.
+// Protocol overhead stays small on a narrow link, here with nine robots and a seed at 25 kB/s each.
 func TestWords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 10, func(_ int, c *artifacts.Config) {
@@ -249,8 +245,7 @@ func TestWords(t *testing.T) {
 	})
 }
 
-// TestHonestMembersAreNotBlamed: pieces are handed over from slow members to quick ones,
-// and nobody is at fault.
+// Pieces are reassigned from slow members to fast ones without any member being reported.
 func TestHonestMembersAreNotBlamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 9, func(i int, c *artifacts.Config) {

@@ -2,5 +2,5 @@
 
 package artifacts_test
 
-// slow says that the race detector is on: images are smaller.
+// slow is true if the race detector is enabled. Tests then use smaller images.
 const slow = true

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
 
-// countingStore counts how often a store is read.
+// countingStore counts the reads from a store.
 type countingStore struct {
 	*store.Mem
 	chunks, runs int
@@ -25,8 +25,8 @@ func (c *countingStore) ReadRun(first, end int, buf []byte) ([]byte, error) {
 	return c.Mem.ReadRun(first, end, buf)
 }
 
-// TestReadAhead reads what is asked for, with gaps, while a chunk is damaged and another
-// has just come.
+// TestReadAhead reads a request that has a gap, a corrupt chunk, and a chunk in the cache of recent
+// chunks.
 func TestReadAhead(t *testing.T) {
 	sample := storetest.NewSample(1)
 	s := &countingStore{Mem: store.NewMem(sample.Manifest)}

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// put keeps a chunk as a session does.
+// put caches a chunk in the same way as a session.
 func (r *recentChunks) put(t *testing.T, n int, data []byte) {
 	l, room := r.lease(len(data))
 	require.NotNil(t, l)
@@ -19,8 +19,8 @@ func (r *recentChunks) put(t *testing.T, n int, data []byte) {
 	r.commit(l, n, []manifest.Chunk{{Bytes: uint32(len(data))}})
 }
 
-// TestRecentKeepsTheNewest compares the ring with a list that remembers everything: what
-// is kept is right, the newest chunks are kept, and no byte beyond the ring is.
+// TestRecentKeepsTheNewest compares the ring with a list of all chunks. Cached chunks must be
+// correct, the newest chunks must be cached, and the total must fit the ring.
 func TestRecentKeepsTheNewest(t *testing.T) {
 	const ring = 1000
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -30,7 +30,7 @@ func TestRecentKeepsTheNewest(t *testing.T) {
 		for n := range 300 {
 			all = append(all, bytes.Repeat([]byte{byte(n), byte(n >> 8)}, 1+rnd.IntN(150)))
 			r.put(t, n, all[n])
-			held, run := 0, 0 // bytes kept, and bytes of the newest that would fit twice over
+			held, run := 0, 0 // bytes cached, and bytes added since chunk k
 			for k := n; k >= 0; k-- {
 				run += len(all[k])
 				data, ok := r.get(k, nil)
@@ -46,8 +46,8 @@ func TestRecentKeepsTheNewest(t *testing.T) {
 	}
 }
 
-// TestLeasesAreTheirHolders has senders of all speeds, some of whose bytes are wrong, and chunks that come
-// twice: nobody writes into another's lease, and nothing is served but what was verified.
+// TestLeasesAreTheirHolders simulates senders of different speeds, corrupt data and duplicate
+// chunks. No sender may write into another's lease, and only verified data may be served.
 func TestLeasesAreTheirHolders(t *testing.T) {
 	const ring, chunks, wrong = 1000, 40, 0xff
 	chunk := func(n int) []byte { return bytes.Repeat([]byte{byte(n)}, 10+3*n) }

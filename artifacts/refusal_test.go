@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// However many members misbehave in ten years, a node remembers a bounded number.
+// The ban list stays bounded, however many members misbehave.
 func TestBansAreBounded(t *testing.T) {
 	var o banList
 	now := time.Now()
@@ -24,7 +24,8 @@ func TestBansAreBounded(t *testing.T) {
 	}
 }
 
-// A chunk that unpacks to more than the manifest says takes no memory for it.
+// A chunk that decompresses to more than its size in the manifest allocates no memory for the
+// excess.
 func TestABombTakesNoMemory(t *testing.T) {
 	c, err := newCodec()
 	require.NoError(t, err)
@@ -40,8 +41,8 @@ func TestABombTakesNoMemory(t *testing.T) {
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(8<<20))
 }
 
-// A peer may refuse what it was told to stop, as often as it is told. What it said it
-// holds it may refuse a few times; a piece that it sends whole makes up for them.
+// A peer may refuse any number of canceled requests. It may refuse only a few other requests, and a
+// delivered piece resets that count.
 func TestRefusals(t *testing.T) {
 	s := &session{pendingChunks: map[int]manifest.Bitmap{}}
 	all := manifest.Bitmap{0b111}
@@ -50,7 +51,7 @@ func TestRefusals(t *testing.T) {
 		s.cancel(3, false)
 		require.True(t, s.refusal(3))
 	}
-	s.expect(3, all) // once more, and now it is wanted
+	s.expect(3, all) // requested again, and not canceled this time
 	for range maxRefused - 1 {
 		require.True(t, s.refusal(3))
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
-// A piece that is taken back may be there again a moment later. Both ends must agree on that, however
-// it falls between an ask and its answer.
+// A retracted piece may be available again a moment later. Both ends must agree on its state,
+// wherever the retraction falls between a request and its response.
 
 func TestDamagedPieceIsTakenBackWithItsRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

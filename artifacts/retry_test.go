@@ -11,7 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// The first to begin are enough to fill each other's sessions, and have nothing.
+// The members that start first have no pieces, and are enough to fill each other's sessions. They
+// must still find the members that get the image later.
 func TestTheFirstDoNotStayAmongThemselves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const early = artifacts.MaxSessions + 2
@@ -28,7 +29,7 @@ func TestTheFirstDoNotStayAmongThemselves(t *testing.T) {
 	})
 }
 
-// Two members have half of an image each, and the second hears of it a moment after the first.
+// Two members have half of an image each. The second starts its download a moment after the first.
 func TestWhoBeginsLaterIsAskedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, func(_ int, c *artifacts.Config) { c.Seed, c.Retry = false, artifacts.DefaultRetry })

@@ -35,7 +35,7 @@ func TestSendSlots(t *testing.T) {
 		first[0]()
 		first[0]()
 		require.Equal(t, []bool{true, false, false}, []bool{came(a), came(b), came(c)}, "who waits the longest is next")
-		endB() // has given up waiting
+		endB() // stops waiting
 		require.False(t, came(c))
 		endA()
 		require.True(t, came(c))
@@ -59,7 +59,7 @@ func TestSendSlotsAreShorterIfManyWait(t *testing.T) {
 		var last <-chan struct{}
 		began := time.Now()
 		for range MaxServed {
-			last, _ = all.acquire() // nobody ever gives a slot back
+			last, _ = all.acquire() // no slot is ever released
 		}
 		<-last
 		require.LessOrEqual(t, time.Since(began), maxSlotWait)

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/pace"
 )
 
-// Documents that would come too late, or are given up, cost those who ask later nothing.
+// Documents that would miss their deadline or are canceled do not delay later documents.
 func TestWhatDoesNotGoCostsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newShaper(nil, Limits{Up: 40 << 10})

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A connection whose end here has lost its address is closed, and only that; the next
-// stream has a new one.
+// Sever closes only the connections whose local address is gone. The next stream uses a new
+// connection.
 func TestSever(t *testing.T) {
 	b := newAddressBook()
 	a, c := b.start(t, 1, nil), b.start(t, 2, nil)
@@ -32,7 +32,7 @@ func TestSever(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// Strangers' connections say nothing of where members reach this machine.
+// Connections from strangers do not show at which address members can reach this machine.
 func TestEndsAreMembers(t *testing.T) {
 	b := newAddressBook()
 	a := b.start(t, 1, nil)

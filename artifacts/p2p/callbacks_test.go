@@ -9,7 +9,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// Whoever a limit turns away is told of by key, and what is written is counted.
+// Config.Refused receives the key of a peer that hits a limit, and Config.Wrote counts the written
+// bytes.
 func TestRefusedAndWroteAreTold(t *testing.T) {
 	var mu sync.Mutex
 	refused, wrote := map[envelope.Key]string{}, 0

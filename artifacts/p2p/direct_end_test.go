@@ -20,7 +20,7 @@ const deaf = "/test/deaf/1"
 
 func silentHosts(h *Host) { h.Handle(deaf, hold) }
 
-// inTime fails if f takes longer than limit, of virtual time too.
+// inTime fails the test if f takes longer than limit, in real or virtual time.
 func inTime(t *testing.T, limit time.Duration, f func()) {
 	t.Helper()
 	start := time.Now()
@@ -28,14 +28,14 @@ func inTime(t *testing.T, limit time.Duration, f func()) {
 	require.LessOrEqual(t, time.Since(start), limit)
 }
 
-// What is read after Close fails at once, whatever the peer still says or does not.
+// A read after Close fails immediately, whatever the peer does.
 func TestDirectReadAfterClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		a, z := n.on(t, b, 1), n.on(t, b, 2, silentHosts)
 		s := alone(t, a, z.Key(), deaf)
 		require.NoError(t, s.Close())
-		time.Sleep(time.Second) // it is being seen off
+		time.Sleep(time.Second) // the connection is lingering
 		require.Equal(t, 1, directsOf(a))
 		inTime(t, 0, func() {
 			_, err := s.Read(make([]byte, 1))
@@ -44,8 +44,8 @@ func TestDirectReadAfterClose(t *testing.T) {
 	})
 }
 
-// Close ends a write that a peer who does not read has blocked, and the connection.
-// Whoever waits does so where the virtual clock can see it.
+// Close ends a write that is blocked because the peer does not read, and closes the connection. All
+// waiting must be visible to the virtual clock.
 func TestDirectCloseEndsBlockedWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
@@ -70,8 +70,8 @@ func TestDirectCloseEndsBlockedWrites(t *testing.T) {
 	})
 }
 
-// hookedConn is a connection that calls a function when a deadline for reads is set next,
-// and another at the next read.
+// hookedConn is a connection that calls one hook at the next SetReadDeadline, and another at the
+// next Read.
 type hookedConn struct {
 	net.Conn
 	hook, read atomic.Pointer[func()]
@@ -91,8 +91,7 @@ func (c *hookedConn) SetReadDeadline(t time.Time) error {
 	return c.Conn.SetReadDeadline(t)
 }
 
-// Whoever sets a deadline in the moment in which another closes the stream does not undo
-// its end.
+// Setting a deadline concurrently with Close does not undo the effect of Close.
 func TestDirectCloseAndDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var raw *hookedConn
@@ -110,7 +109,7 @@ func TestDirectCloseAndDeadlines(t *testing.T) {
 		set := make(chan struct{})
 		before, during := func() { <-set }, func() {
 			go s.Close()
-			for range 10_000 { // time enough for Close, unless it waits for us
+			for range 10_000 { // long enough for Close, unless it waits for this call
 				runtime.Gosched()
 			}
 		}
@@ -122,7 +121,7 @@ func TestDirectCloseAndDeadlines(t *testing.T) {
 			read <- err
 		}()
 		synctest.Wait()
-		_ = s.SetReadDeadline(time.Time{}) // before the end or after it
+		_ = s.SetReadDeadline(time.Time{}) // may run before or after Close
 		close(set)
 		inTime(t, 0, func() { require.ErrorIs(t, <-read, net.ErrClosed) })
 		time.Sleep(3 * lingerTime)
@@ -132,7 +131,7 @@ func TestDirectCloseAndDeadlines(t *testing.T) {
 	})
 }
 
-// The end of a stream waits for a slow peer as its bytes do.
+// CloseWrite waits for a slow peer, as Write does.
 func TestDirectCloseWriteWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const late = "/test/late/1"
@@ -151,7 +150,7 @@ func TestDirectCloseWriteWaits(t *testing.T) {
 		})
 		s := alone(t, a, z.Key(), late)
 		sent := 0
-		for len(n.ends[0].out) < cap(n.ends[0].out) { // all that lies between holds
+		for len(n.ends[0].out) < cap(n.ends[0].out) { // until the network's buffer is full
 			_, err := s.Write([]byte("starling"))
 			require.NoError(t, err)
 			sent += len("starling")
@@ -163,7 +162,7 @@ func TestDirectCloseWriteWaits(t *testing.T) {
 	})
 }
 
-// Two that write at once, as other streams allow, harm neither.
+// Concurrent writes are safe, as on other streams.
 func TestDirectTwoWriters(t *testing.T) {
 	b := newAddressBook()
 	a, z := b.start(t, 1, nil), b.start(t, 2, nil)
@@ -173,7 +172,7 @@ func TestDirectTwoWriters(t *testing.T) {
 		both.Go(func() {
 			for range 100 {
 				if _, err := s.Write(make([]byte, 40<<10)); err != nil {
-					return // the length tells
+					return // the length check below detects this
 				}
 			}
 		})
@@ -188,8 +187,8 @@ func TestDirectTwoWriters(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// After a write that was cut short nothing more can be written: the peer could not tell
-// where it goes on.
+// After a partial write, all further writes fail, because the peer could not find the start of the
+// next record.
 func TestDirectWriteAfterATimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()

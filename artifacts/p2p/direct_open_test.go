@@ -33,7 +33,7 @@ func countDials(dials *atomic.Int64) func(*Config) {
 	}
 }
 
-// countDialsOn is memNet.on with dials that are counted.
+// countDialsOn is like memNet.on, but counts the dials.
 func countDialsOn(t *testing.T, n *memNet, b *addressBook, dials *atomic.Int64) *Host {
 	return b.start(t, 1, func(c *Config) {
 		c.Listener, c.Dial = n.listen("10.0.0.1:7000"), n.dial
@@ -41,7 +41,8 @@ func countDialsOn(t *testing.T, n *memNet, b *addressBook, dials *atomic.Int64) 
 	})
 }
 
-// A peer whose machine takes connections while its process does not is waited for once.
+// If a peer's kernel accepts connections but its process hangs, OpenDirect waits for only one
+// timeout.
 func TestDirectToAPeerThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dials atomic.Int64
@@ -68,7 +69,7 @@ func TestDirectToAPeerThatHangs(t *testing.T) {
 	})
 }
 
-// A peer that has gone is dialed once, though an old connection to it seems to stand.
+// An offline peer is dialed only once, even if an old connection to it still appears to be open.
 func TestDirectToAPeerThatIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dials atomic.Int64
@@ -98,8 +99,8 @@ func TestDirectToAnotherKeyDialsOnce(t *testing.T) {
 	require.EqualValues(t, 1, dials.Load())
 }
 
-// A peer of an older build chooses yamux or nothing. It gets a shared connection, blames
-// nobody, and its own streams come as ever.
+// An older peer supports only yamux. It gets a shared connection, reports no refusal, and can still
+// open its own streams.
 func TestDirectToAnOlderBuild(t *testing.T) {
 	var dials, blamed atomic.Int64
 	b := newAddressBook()
@@ -119,7 +120,7 @@ func TestDirectToAnOlderBuild(t *testing.T) {
 	alone(t, z, a.Key(), echoProtocol)
 }
 
-// At this end's limit nobody is asked for what would be thrown away.
+// At the local limit, no direct connection is dialed only to be discarded.
 func TestDirectWhenFullHere(t *testing.T) {
 	var dials atomic.Int64
 	b := newAddressBook()
@@ -134,7 +135,7 @@ func TestDirectWhenFullHere(t *testing.T) {
 	require.NoError(t, two.Close())
 }
 
-// One member cannot take the places of all, with streams or with what remains of them.
+// One member cannot fill the table of direct connections, with either open or lingering streams.
 func TestDirectOneMemberHasAPart(t *testing.T) {
 	b := newAddressBook()
 	greedy, other := b.start(t, 1, nil), b.start(t, 3, nil)
@@ -148,7 +149,8 @@ func TestDirectOneMemberHasAPart(t *testing.T) {
 	require.Equal(t, 3, directsOf(z))
 }
 
-// Whoever is not known here may be a member all the same; it is no flood until it is one.
+// An unknown peer may still be a member. It is not reported until it exceeds the rate limit for
+// strangers.
 func TestDirectStrangersAreNotBlamed(t *testing.T) {
 	var blamed atomic.Int64
 	b := newAddressBook()
@@ -172,7 +174,7 @@ func TestDirectStrangersAreNotBlamed(t *testing.T) {
 	require.NotZero(t, blamed.Load(), "connections count as much as streams")
 }
 
-// A member that is put out loses the connections of its own.
+// A removed member loses its direct connections.
 func TestDirectOfAFormerMemberEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
@@ -190,8 +192,8 @@ func TestDirectOfAFormerMemberEnds(t *testing.T) {
 	})
 }
 
-// Who opens a connection and says nothing, or half of it, has it for as long as a
-// handshake may take.
+// A connection on which the protocol proposal is missing or incomplete is closed after
+// handshakeTimeout.
 func TestDirectWithoutAProposal(t *testing.T) {
 	for name, said := range map[string][]byte{"silence": nil, "half a hello": hello(echoProtocol)[:10], "an endless one": {0xff, 0xff, 0xff}} {
 		t.Run(name, func(t *testing.T) {
@@ -217,7 +219,7 @@ func TestDirectWithoutAProposal(t *testing.T) {
 	}
 }
 
-// Bytes that go one way alone keep a connection, and so does a peer that reads slowly.
+// Traffic in one direction keeps a connection open, and so does a peer that reads slowly.
 func TestDirectOneWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const mute = "/test/mute/2"

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Streams that are read, written, given deadlines and ended from all sides at once: what
-// ends with io.EOF is whole, everything ends, and no place stays taken.
+// Streams are concurrently read, written, given deadlines and ended in every possible way. A stream
+// that ends with io.EOF must be complete, all calls must return, and no table entry may leak.
 func TestDirectEndsOfAllKinds(t *testing.T) {
 	const count, total = 24, "/test/total/1"
 	got := make(chan result, 1)
@@ -22,7 +22,7 @@ func TestDirectEndsOfAllKinds(t *testing.T) {
 	a := b.start(t, 1, nil)
 	z := b.start(t, 2, nil, func(h *Host) {
 		h.Handle(total, func(_ context.Context, s *Stream) {
-			_, _ = s.Write([]byte("x")) // it has begun
+			_, _ = s.Write([]byte("x")) // the transfer has started
 			n, err := io.Copy(io.Discard, s)
 			_ = s.Close()
 			got <- result{n, err}
@@ -51,14 +51,14 @@ func TestDirectEndsOfAllKinds(t *testing.T) {
 			}
 			_ = s.CloseWrite() // if it fails, the peer sees no io.EOF
 		})
-		all.Go(func() { _, _ = io.Copy(io.Discard, s) }) // it ends with the stream
+		all.Go(func() { _, _ = io.Copy(io.Discard, s) }) // ends with the stream
 		all.Go(func() {
 			for range 20 {
 				_ = s.SetReadDeadline(time.Time{})
 			}
 		})
 		all.Go(func() {
-			for range rand.N(2000) { // to a moment within the writes or after them
+			for range rand.N(2000) { // delay until some point during or after the writes
 				runtime.Gosched()
 			}
 			ends[i%len(ends)](s)
@@ -85,12 +85,12 @@ type result struct {
 	err error
 }
 
-// Hosts that end in the middle of everything take all of it along.
+// Closing a host ends all its streams and dials in progress.
 func TestDirectAndTheEndOfTheHost(t *testing.T) {
 	b := newAddressBook()
 	z := b.start(t, 2, nil, silentHosts)
 	for n := range 8 {
-		l, err := net.Listen("tcp", "127.0.0.1:0") // a real socket: the kernel's buffers are part of it
+		l, err := net.Listen("tcp", "127.0.0.1:0") // a real socket, to include the kernel's buffers
 		require.NoError(t, err)
 		a, err := New(Config{Key: keyNumber(10 + n), Listener: l, Resolve: b.resolve})
 		require.NoError(t, err)
@@ -105,7 +105,7 @@ func TestDirectAndTheEndOfTheHost(t *testing.T) {
 				for {
 					s, err := a.OpenDirect(soon(t), z.Key(), protocol)
 					if err != nil {
-						return // the host has ended
+						return // the host is closed
 					}
 					select {
 					case opened <- struct{}{}:

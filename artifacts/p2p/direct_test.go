@@ -23,7 +23,7 @@ func directsOf(h *Host) int {
 	return len(h.directs)
 }
 
-// alone opens a stream with a connection of its own.
+// alone opens a direct stream.
 func alone(t *testing.T, h *Host, peer envelope.Key, protocol string) *Stream {
 	s, err := h.OpenDirect(soon(t), peer, protocol)
 	require.NoError(t, err)
@@ -39,7 +39,7 @@ func TestDirectStream(t *testing.T) {
 	require.Empty(t, a.Connected(), "other streams do not use it")
 	sent := bytes.Repeat([]byte("starling"), 400_000)
 	go func() {
-		_, _ = s.Write(sent) // what comes back says whether it worked
+		_, _ = s.Write(sent) // the echo shows whether it succeeded
 		_ = s.CloseWrite()
 	}()
 	got, err := io.ReadAll(s)
@@ -64,7 +64,7 @@ func TestDirectStream(t *testing.T) {
 	require.NoError(t, err, "a deadline that has passed harms nothing")
 }
 
-// What was written before Close arrives, even if the peer writes and nobody reads that.
+// Data written before Close arrives, even if the peer keeps writing data that is not read.
 func TestDirectCloseDelivers(t *testing.T) {
 	const chatty = "/test/chatty/1"
 	heard := make(chan []byte, 1)
@@ -92,11 +92,11 @@ func TestDirectCloseDelivers(t *testing.T) {
 	})
 	s := alone(t, a, z.Key(), chatty)
 	reader := make(chan error, 1)
-	_, err := io.ReadFull(s, make([]byte, 100)) // it is talking
+	_, err := io.ReadFull(s, make([]byte, 100)) // the peer is writing
 	require.NoError(t, err)
 	_, err = s.Write(bytes.Repeat([]byte("a"), 100_000))
 	require.NoError(t, err)
-	go func() { // ends with Close, whatever comes
+	go func() { // ends with Close, whatever the peer sends
 		_, err := io.Copy(io.Discard, s)
 		reader <- err
 	}()
@@ -164,7 +164,7 @@ func TestDirectIsRefused(t *testing.T) {
 	require.NoError(t, two.Close())
 }
 
-// Strangers have no connections of their own, and nobody is dialed for one who is wrong.
+// Strangers get no direct connections, and a wrong key causes no fallback dial.
 func TestDirectWithStrangers(t *testing.T) {
 	b := newAddressBook()
 	z := b.start(t, 2, func(c *Config) { c.Known = func(envelope.Key) bool { return false } })
@@ -181,7 +181,7 @@ func TestDirectWithStrangers(t *testing.T) {
 	require.ErrorIs(t, err, ErrWrongKey)
 }
 
-// Who cannot have a connection of its own gets a stream over a shared one.
+// If a direct connection is not possible, the stream uses a shared connection.
 func TestDirectFallsBack(t *testing.T) {
 	t.Run("a peer that cannot be dialed", func(t *testing.T) {
 		b := newAddressBook()
@@ -196,13 +196,13 @@ func TestDirectFallsBack(t *testing.T) {
 	})
 }
 
-// A link that dies silently ends its stream at either end, for nobody else asks.
+// A link that dies silently ends its direct stream at both ends, although there are no keep-alives.
 func TestDirectDeathIsNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		a, z := n.on(t, b, 1), n.on(t, b, 2)
 		s := alone(t, a, z.Key(), echoProtocol)
-		for range 10 { // a talk that goes on is not ended
+		for range 10 { // an active stream stays open
 			time.Sleep(directIdleTimeout / 2)
 			_, err := s.Write([]byte("x"))
 			require.NoError(t, err)
@@ -222,7 +222,7 @@ func TestDirectDeathIsNoticed(t *testing.T) {
 	})
 }
 
-// TestCorkedWritesWait until Uncork, or the end of the stream.
+// Corked writes are held back until Uncork or the end of the stream.
 func TestCorkedWritesWait(t *testing.T) {
 	b := newAddressBook()
 	a, z := b.start(t, 1, nil), b.start(t, 2, nil)

@@ -49,9 +49,9 @@ func TestFrameErrors(t *testing.T) {
 	}
 }
 
-// An announcement costs the sender as much as the receiver.
+// A large declared length makes the receiver allocate memory only for the bytes that arrive.
 func TestFrameAllocatesWhatArrives(t *testing.T) {
-	wire := "\x3f\xff\xff\xff" + strings.Repeat("x", 10_000) // announces 1 GiB
+	wire := "\x3f\xff\xff\xff" + strings.Repeat("x", 10_000) // declares 1 GiB
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	_, err := ReadFrame(strings.NewReader(wire), math.MaxInt32)
@@ -95,7 +95,7 @@ func FuzzReadHello(f *testing.F) {
 	})
 }
 
-// answering adds to a Host protocols of Call.
+// answering registers the request-response protocols of the tests with h.
 func answering(h *Host) {
 	h.Handle("/test/ask/1", Answer(1000, 10*time.Second, func(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 		return append([]byte(peer.Short()+" said "), request...), nil

@@ -18,7 +18,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// Who proves no key holds few places, at one address a quarter of them, and not for long.
+// Unauthenticated connections are limited in number and in duration. One address may use a quarter
+// of the limit.
 func TestUnfinishedHandshakesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newMemNet()
@@ -45,7 +46,7 @@ func TestUnfinishedHandshakesAreBounded(t *testing.T) {
 	})
 }
 
-// Strangers come at a bounded rate, each with one stream, and push no member out.
+// Strangers with one stream each are admitted at a limited rate, and displace no member.
 func TestStrangersComeAtARate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
@@ -67,7 +68,7 @@ func TestStrangersComeAtARate(t *testing.T) {
 	})
 }
 
-// A key that no member can have opens nothing.
+// A peer is rejected if it uses the host's own key or an unsupported key type.
 func TestKeysOfNobody(t *testing.T) {
 	for name, prove := range map[string]func() (crypto.PrivKey, error){
 		"the host's own": func() (crypto.PrivKey, error) { return crypto.UnmarshalEd25519PrivateKey(keyNumber(2)) },
@@ -91,7 +92,7 @@ func TestKeysOfNobody(t *testing.T) {
 	}
 }
 
-// exhaustedListener is a listener of a machine that once has no file descriptor left.
+// exhaustedListener is a listener whose first Accept fails for lack of file descriptors.
 type exhaustedListener struct {
 	net.Listener
 	rested atomic.Bool
@@ -113,7 +114,7 @@ func TestAcceptGoesOn(t *testing.T) {
 	})
 }
 
-// A connection whose keys are proved while the host ends would have nobody to close it.
+// A handshake that completes after Close must not register its connection, which would leak.
 func TestNothingEntersAHostThatHasEnded(t *testing.T) {
 	h, err := New(Config{Key: keyNumber(1)})
 	require.NoError(t, err)

@@ -16,10 +16,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fullRecord is the length of the longest TLS record behind its head.
+// fullRecord is the size of the largest TLS record, without its header.
 const fullRecord = 16<<10 + 17
 
-// record is a TLS record of n bytes behind its head. Nobody decrypts it.
+// record returns a TLS record with a random body of n bytes. It is never decrypted.
 func record(n int) []byte {
 	b := make([]byte, recordHeaderBytes+n)
 	_, _ = rand.NewChaCha8([32]byte{byte(n)}).Read(b) // never fails
@@ -27,7 +27,7 @@ func record(n int) []byte {
 	return b
 }
 
-// socketOption is an option of a raw connection, as the kernel has it; -1 is no answer.
+// socketOption returns the kernel's value of a socket option, or -1 after an error.
 func socketOption(c *meteredConn, option int) int {
 	value := -1
 	err := c.sys.Control(func(fd uintptr) {
@@ -41,19 +41,19 @@ func socketOption(c *meteredConn, option int) int {
 	return value
 }
 
-// asleep waits until c's reader has the kernel wait for so many bytes.
+// asleep waits until c's reader has set the low-water mark to the given number of bytes.
 func asleep(t *testing.T, c *meteredConn, bytes int) {
 	t.Helper()
 	require.Eventually(t, func() bool { return socketOption(c, unix.SO_RCVLOWAT) == bytes }, time.Minute, time.Millisecond)
 }
 
-// A taken is what a reader got.
+// A taken is the result of a read.
 type taken struct {
 	b   []byte
 	err error
 }
 
-// take reads n bytes.
+// take reads n bytes in the background.
 func take(c net.Conn, n int) <-chan taken {
 	out := make(chan taken, 1)
 	go func() {
@@ -64,7 +64,7 @@ func take(c net.Conn, n int) <-chan taken {
 	return out
 }
 
-// encryptedPair is a raw end, and one that knows that records come.
+// encryptedPair returns a plain end of a connection, and an end that expects TLS records.
 func encryptedPair(t *testing.T) (net.Conn, *meteredConn) {
 	from, to := pair(t)
 	c := newMeteredConn(to, nil)
@@ -78,8 +78,8 @@ func write(t *testing.T, c net.Conn, b []byte) {
 	require.NoError(t, err)
 }
 
-// TestReaderSleepsUntilTheRecordIsWhole says what the mark is for. Meanwhile the connection
-// does not count as silent.
+// The low-water mark keeps the reader asleep until a record is complete. The connection does not
+// count as silent in the meantime.
 func TestReaderSleepsUntilTheRecordIsWhole(t *testing.T) {
 	from, c := encryptedPair(t)
 	long, short := record(fullRecord), record(3)
@@ -98,7 +98,7 @@ func TestReaderSleepsUntilTheRecordIsWhole(t *testing.T) {
 	require.Equal(t, taken{b: short}, <-got)
 }
 
-// TestReaderSleepsUntilWhatItExpectsIsThere waits for more than one record.
+// TestReaderSleepsUntilWhatItExpectsIsThere waits for data that spans more than one record.
 func TestReaderSleepsUntilWhatItExpectsIsThere(t *testing.T) {
 	from, c := encryptedPair(t)
 	first, second := record(5000), record(7000)
@@ -112,7 +112,8 @@ func TestReaderSleepsUntilWhatItExpectsIsThere(t *testing.T) {
 	require.Equal(t, taken{b: append(first, second...)}, <-got)
 }
 
-// TestHighMarksAreForQuickLinks: on a slow one the peer would seem silent for too long.
+// High marks are used only on fast links. On a slow link, the peer would appear silent for too
+// long.
 func TestHighMarksAreForQuickLinks(t *testing.T) {
 	if !wakesWhenFull() {
 		t.Skip("this kernel does not make room for a mark")
@@ -129,8 +130,8 @@ func TestHighMarksAreForQuickLinks(t *testing.T) {
 	require.Equal(t, maxLowWater, markAfter(-time.Hour))
 }
 
-// TestRecordsOfAllSizesArrive sends each record when the one before has been read whole: none may
-// wait for what comes after it.
+// TestRecordsOfAllSizesArrive sends each record only after the previous one was read completely. No
+// read may wait for data beyond its record.
 func TestRecordsOfAllSizesArrive(t *testing.T) {
 	for name, test := range map[string]struct{ buffer, part int }{
 		"whole": {0, 1 << 20}, "in packets": {0, 1448}, "byte by byte": {0, 1},
@@ -146,7 +147,7 @@ func TestRecordsOfAllSizesArrive(t *testing.T) {
 				}
 				return err
 			}}
-			l, err := config.Listen(t.Context(), "tcp", "127.0.0.1:0") // a real socket: marks are the kernel's
+			l, err := config.Listen(t.Context(), "tcp", "127.0.0.1:0") // a real socket, because the kernel implements the marks
 			require.NoError(t, err)
 			defer l.Close()
 			from, err := net.Dial("tcp", l.Addr().String())
@@ -175,7 +176,8 @@ func TestRecordsOfAllSizesArrive(t *testing.T) {
 	}
 }
 
-// TestReaderWakesWhenNothingMoreComes ends the wait within a record by all that can end it.
+// TestReaderWakesWhenNothingMoreComes interrupts the wait for the rest of a record in every
+// possible way.
 func TestReaderWakesWhenNothingMoreComes(t *testing.T) {
 	long := record(fullRecord)
 	for name, test := range map[string]struct {
@@ -208,8 +210,8 @@ func TestReaderWakesWhenNothingMoreComes(t *testing.T) {
 	}
 }
 
-// TestAnswersOfAllSizes asks for an echo again and again: each question waits for the answer to the
-// one before, and says how long that will be.
+// TestAnswersOfAllSizes sends echo requests of many sizes. Each request waits for the previous
+// response, and passes the size of its own response to Expect.
 func TestAnswersOfAllSizes(t *testing.T) {
 	b := newAddressBook()
 	a, z := b.start(t, 1, nil), b.start(t, 2, nil)

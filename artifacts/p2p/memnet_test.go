@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// A memNet is a network of channels and timers for tests in virtual time. What is written
-// arrives after latency. It is the reader who waits for it: whoever writes may hold a lock that
-// others want, and virtual time stands still while somebody waits for a lock.
+// A memNet is a network of channels and timers for tests in virtual time. Written data arrives
+// after latency. The reader does the waiting, because a writer may hold a contended mutex, and
+// virtual time does not advance while a goroutine waits for a mutex.
 type memNet struct {
 	latency time.Duration
-	depth   int // writes on the way at once, each way
+	depth   int // writes in flight in each direction
 	mu      sync.Mutex
 	at      map[string]*memListener
-	ends    []*memConn // every end ever made
+	ends    []*memConn // all connection ends created so far
 }
 
 func newMemNet() *memNet {
@@ -29,7 +29,7 @@ func newMemNet() *memNet {
 type memListener struct {
 	net    *memNet
 	addr   *net.TCPAddr
-	queue  chan net.Conn // dialers send, Accept takes; unbuffered
+	queue  chan net.Conn // from dialers to Accept; unbuffered
 	closed chan struct{}
 	once   sync.Once
 }
@@ -67,7 +67,7 @@ func (n *memNet) dial(ctx context.Context, addr string) (net.Conn, error) {
 	l := n.at[addr]
 	n.mu.Unlock()
 	if l == nil {
-		<-ctx.Done() // nobody answers there
+		<-ctx.Done() // no host responds at this address
 		return nil, ctx.Err()
 	}
 	there, here := make(chan memWrite, n.depth), make(chan memWrite, n.depth)
@@ -91,7 +91,7 @@ func (n *memNet) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return a, nil
 }
 
-// cut makes every connection so far swallow what is written, closes included.
+// cut makes all existing connections silently drop writes and closes.
 func (n *memNet) cut() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -100,7 +100,7 @@ func (n *memNet) cut() {
 	}
 }
 
-// A memWrite is what one Write sends.
+// A memWrite is the data of one Write.
 type memWrite struct {
 	data []byte
 	at   time.Time // when it arrives
@@ -108,10 +108,10 @@ type memWrite struct {
 
 type memConn struct {
 	latency       atomic.Int64  // in nanoseconds
-	in, out       chan memWrite // a full one blocks the writer
-	rest          memWrite      // what was not read yet
+	in, out       chan memWrite // a full channel blocks the writer
+	rest          memWrite      // unread part of the current write
 	closed        chan struct{} // closed by Close
-	told          chan struct{} // closed by Close unless dead: the other end notices
+	told          chan struct{} // closed by Close unless dead, to notify the other end
 	once          sync.Once
 	other         *memConn
 	dead          atomic.Bool
@@ -198,7 +198,7 @@ func (c *memConn) SetDeadline(t time.Time) error {
 func (c *memConn) SetReadDeadline(t time.Time) error  { c.rd.set(t); return nil }
 func (c *memConn) SetWriteDeadline(t time.Time) error { c.wr.set(t); return nil }
 
-// An alarm is a deadline that can be moved: a channel that closes.
+// An alarm is an adjustable deadline that closes a channel when it expires.
 type alarm struct {
 	mu    sync.Mutex
 	timer *time.Timer

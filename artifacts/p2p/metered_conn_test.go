@@ -21,9 +21,9 @@ func (c *writeCounter) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// pair is two ends of a connection of the kernel.
+// pair returns both ends of a real TCP connection.
 func pair(t *testing.T) (a, b net.Conn) {
-	l, err := net.Listen("tcp", "127.0.0.1:0") // a real socket: read-ahead is of those
+	l, err := net.Listen("tcp", "127.0.0.1:0") // a real socket, because read-ahead needs one
 	require.NoError(t, err)
 	defer l.Close()
 	a, err = net.Dial("tcp", l.Addr().String())
@@ -34,8 +34,8 @@ func pair(t *testing.T) (a, b net.Conn) {
 	return a, b
 }
 
-// TestMeteredConnPassesOnWhatItIsGiven writes in parts of all sizes, corked or not, and
-// reads in parts of all sizes: the bytes are the same, and none is left behind.
+// TestMeteredConnPassesOnWhatItIsGiven writes and reads in parts of many sizes, corked and
+// uncorked. All data must arrive unchanged.
 func TestMeteredConnPassesOnWhatItIsGiven(t *testing.T) {
 	rawA, rawB := pair(t)
 	a, b := newMeteredConn(rawA, nil), newMeteredConn(rawB, nil)
@@ -53,7 +53,7 @@ func TestMeteredConnPassesOnWhatItIsGiven(t *testing.T) {
 			for range rnd.IntN(5) {
 				n := min(len(rest), rnd.IntN(2*bufferBytes))
 				if _, err := a.Write(rest[:n]); err != nil {
-					return // the other side sees too little
+					return // the reader detects the missing data
 				}
 				rest = rest[n:]
 			}
@@ -78,7 +78,7 @@ func TestMeteredConnPassesOnWhatItIsGiven(t *testing.T) {
 	require.Nil(t, b.in, "a connection without bytes keeps no buffer")
 }
 
-// TestCorkedWritesAreOne says what corking is for.
+// Corking coalesces several writes into one.
 func TestCorkedWritesAreOne(t *testing.T) {
 	rawA, rawB := pair(t)
 	c := &writeCounter{Conn: rawA}

@@ -25,7 +25,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// Goroutines that were told to end take their time on a busy machine.
+// TestMain checks for leaked goroutines. It retries, because canceled goroutines can take a while
+// to exit on a busy machine.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if code == 0 {
@@ -41,7 +42,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// echoProtocol is the protocol of the tests; its handler sends back what it hears.
+// echoProtocol is the protocol of the tests. Its handler sends back the data that it receives.
 const echoProtocol = "/test/echo/1"
 
 func echo(_ context.Context, s *Stream) {
@@ -53,7 +54,7 @@ func keyNumber(n int) ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(fmt.Appendf(nil, "%032d", n))
 }
 
-// An addressBook says where robots are. Everybody in it is a member.
+// An addressBook maps keys to addresses. Every key with an address is a member.
 type addressBook struct {
 	mu sync.Mutex
 	at map[envelope.Key][]string
@@ -75,9 +76,8 @@ func (b *addressBook) write(k envelope.Key, addrs ...string) {
 
 func newAddressBook() *addressBook { return &addressBook{at: map[envelope.Key][]string{}} }
 
-// start runs robot n on loopback, with an echo, until the test ends. It writes
-// it into b, if that is not nil; edit may change its config, and handle add
-// protocols.
+// start runs robot n on loopback with an echo handler until the test ends. It adds the robot to b,
+// unless b is nil. edit may change the configuration, and handle may register more protocols.
 func (b *addressBook) start(t *testing.T, n int, edit func(*Config), handle ...func(*Host)) *Host {
 	t.Helper()
 	cfg := Config{Key: keyNumber(n)}
@@ -117,7 +117,7 @@ func soon(t *testing.T) context.Context {
 	return ctx
 }
 
-// roundTrip sends n bytes to peer's echo and wants them back.
+// roundTrip sends n bytes to the peer's echo handler and verifies the response.
 func roundTrip(ctx context.Context, h *Host, peer envelope.Key, n int) error {
 	s, err := h.Open(ctx, peer, echoProtocol)
 	if err != nil {
@@ -140,8 +140,8 @@ func roundTrip(ctx context.Context, h *Host, peer envelope.Key, n int) error {
 	return nil
 }
 
-// offers are what a caller may ask for: members of older builds without AES instructions
-// prefer Noise.
+// offers are the ways in which a dialer may propose encryption. Older builds prefer Noise on
+// processors without AES instructions.
 var offers = map[string]func(*meteredConn) (net.Conn, error){
 	"today": proposeTLS,
 	"older": func(raw *meteredConn) (net.Conn, error) {
@@ -344,7 +344,7 @@ func eventually(ctx context.Context, f func() error) error {
 	}
 }
 
-// A peer that is killed and comes back, elsewhere or not, costs no failed Open.
+// Open succeeds after a peer has restarted, at the same address or another one.
 func TestPeerRestarts(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
@@ -406,7 +406,7 @@ func TestCloseEndsReads(t *testing.T) {
 	require.ErrorIs(t, a.Run(t.Context()), ErrClosed)
 }
 
-// Both sides dial at once, again and again: every stream works.
+// Both sides repeatedly dial at the same time, and every stream works.
 func TestSimultaneousDials(t *testing.T) {
 	b := newAddressBook()
 	a, z := b.start(t, 1, nil), b.start(t, 2, nil)
@@ -474,7 +474,7 @@ func TestPeerString(t *testing.T) {
 	require.Equal(t, "12D3KooW", PeerString(envelope.KeyOf(keyNumber(1)))[:8])
 }
 
-// A peer that proves a key and speaks garbage after it neither crashes nor stays.
+// Garbage from an authenticated peer resets the stream and does not crash the host.
 func TestGarbageInsteadOfAProtocol(t *testing.T) {
 	b := newAddressBook()
 	a, z := b.start(t, 1, nil), b.start(t, 2, nil)
@@ -485,14 +485,14 @@ func TestGarbageInsteadOfAProtocol(t *testing.T) {
 	} {
 		s, err := a.best(z.Key()).mux.OpenStream(soon(t))
 		require.NoError(t, err)
-		_, _ = s.Write(sent) // the reset may overtake either
+		_, _ = s.Write(sent) // the reset may make either call fail
 		_ = s.CloseWrite()
 		_, err = io.ReadAll(s)
 		var reset *network.StreamError
 		require.ErrorAs(t, err, &reset, "%q", sent)
 	}
 	require.NoError(t, roundTrip(soon(t), a, z.Key(), 10))
-	// And one that does not even prove a key.
+	// The same for a peer that does not even authenticate.
 	c, err := net.Dial("tcp", z.Addr().String())
 	require.NoError(t, err)
 	defer c.Close()

@@ -8,16 +8,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestRecordWalk follows records in parts of every length: what is missing of the last one does
-// not depend on how they came.
+// TestRecordWalk feeds records in parts of every length. The missing size of the current record
+// must not depend on how the data was split.
 func TestRecordWalk(t *testing.T) {
 	var all []byte
-	var missing []int // of the record, by how many bytes have come
+	var missing []int // bytes missing from the record, indexed by bytes received
 	for _, n := range []int{300, 0, 1, 17} {
 		head := make([]byte, recordHeaderBytes)
 		binary.BigEndian.PutUint16(head[3:], uint16(n))
 		all = append(append(all, head...), make([]byte, n)...)
-		missing = append(missing, 0, 0, 0, 0, 0) // nobody knows before the head is whole
+		missing = append(missing, 0, 0, 0, 0, 0) // unknown until the header is complete
 		for rest := n; rest > 0; rest-- {
 			missing = append(missing, rest)
 		}
@@ -34,12 +34,13 @@ func TestRecordWalk(t *testing.T) {
 	}
 }
 
-// TestUntilIsWhatMustCome stops after each byte of a write as TLS cuts it. One byte too many, and the reader
-// would sleep for ever; too few, and it is woken in vain.
+// TestUntilIsWhatMustCome checks bytesNeeded after each byte of a write that is split into TLS
+// records. If the result were too high, the reader would sleep forever. If it were too low, the
+// reader would wake up needlessly.
 func TestUntilIsWhatMustCome(t *testing.T) {
 	for _, plain := range []int{1, 300, maxRecordBytes, maxRecordBytes + 1, 3*maxRecordBytes + 700} {
 		var all []byte
-		var whole []int // how many bytes of plain can be read, by how many have come
+		var whole []int // readable plaintext bytes, indexed by bytes received
 		for done := 0; done < plain; done += maxRecordBytes {
 			n := min(plain-done, maxRecordBytes)
 			record := make([]byte, recordHeaderBytes+n+recordOverhead)

@@ -117,7 +117,7 @@ func TestLateDirectDialIsHedged(t *testing.T) {
 			c.Listener = n.listen("10.0.0.1:7000")
 			c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 				if dials.Add(1) == 1 {
-					addr = "10.0.0.9:7000" // nobody responds there, as if the SYN were lost
+					addr = "10.0.0.9:7000" // no host responds there, as if the SYN were lost
 				}
 				return n.dial(ctx, addr)
 			}

@@ -19,15 +19,15 @@ func cpuSeconds(b *testing.B) float64 {
 	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e9
 }
 
-// BenchmarkStream sends 64 KiB at a time over one stream between two hosts in this
-// process, over a real connection on loopback; both ends are counted.
+// BenchmarkStream sends 64 KiB at a time over one stream between two hosts in this process, using a
+// real loopback connection. The CPU time includes both ends.
 func BenchmarkStream(b *testing.B) {
 	var got sync.WaitGroup
 	sink, err := New(Config{Key: keyNumber(1), Listener: loopback(b), Known: func(envelope.Key) bool { return true }})
 	require.NoError(b, err)
 	sink.Handle(echoProtocol, func(_ context.Context, s *Stream) {
 		defer got.Done()
-		_, _ = io.Copy(io.Discard, s) // Close below ends it
+		_, _ = io.Copy(io.Discard, s) // CloseWrite below ends the copy
 		_ = s.Close()
 	})
 	source, err := New(Config{Key: keyNumber(2), Resolve: func(envelope.Key) []string { return []string{sink.Addr().String()} }})
@@ -56,7 +56,7 @@ func BenchmarkStream(b *testing.B) {
 }
 
 func loopback(b *testing.B) net.Listener {
-	l, err := net.Listen("tcp", "127.0.0.1:0") // a real socket is what is measured
+	l, err := net.Listen("tcp", "127.0.0.1:0") // the benchmark measures a real socket
 	require.NoError(b, err)
 	return l
 }

@@ -16,11 +16,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-// A pourer opens streams, sends what their windows allow, and reads no answer.
+// A flooder opens streams, fills their windows, and reads no responses.
 type flooder struct {
 	t         *testing.T
 	raw, conn net.Conn // conn is encrypted
-	next      uint32   // stream
+	next      uint32   // next stream ID
 }
 
 // flooder connects to peer as robot n.
@@ -39,11 +39,11 @@ func (m *memNet) flooder(t *testing.T, n int, peer *Host) *flooder {
 	return &flooder{t: t, raw: raw, conn: c, next: 1}
 }
 
-// open begins a stream with so many bytes, and says whether the peer took them in time.
+// open opens a stream and sends size bytes. It reports whether the peer accepted them in time.
 func (p *flooder) open(size int) bool {
 	require.NoError(p.t, p.conn.SetWriteDeadline(time.Now().Add(time.Second)))
 	frame := make([]byte, 12+size) // yamux: version, data, flags, stream, length
-	frame[3] = 1                   // it begins
+	frame[3] = 1                   // SYN flag
 	binary.BigEndian.PutUint32(frame[4:], p.next)
 	binary.BigEndian.PutUint32(frame[8:], uint32(size))
 	p.next += 2
@@ -51,8 +51,9 @@ func (p *flooder) open(size int) bool {
 	return err == nil
 }
 
-// fill opens streams until the answers, which nobody reads, hold the peer up and one more
-// stays than may be used, and then so many with all that they may send.
+// fill opens empty streams until the unread responses block the peer and more than
+// MaxStrangerStreams are pending. It then opens the given number of streams with a full window of
+// data each.
 func (p *flooder) fill(peer *Host, streams int) {
 	for was, k := peer.unread.held(), 0; k < 200 && peer.unread.held() <= was+MaxStrangerStreams*window256; k++ {
 		if !p.open(0) {
@@ -73,20 +74,19 @@ func (s *unreadBudget) held() int {
 	return s.used
 }
 
-// window256 is what a stream may send before it is accepted.
+// window256 is how much a stream may send before it is accepted.
 const window256 = 256 << 10
 
 func heapBytes() int {
 	runtime.GC()
-	runtime.GC() // pools give up their buffers at the second
+	runtime.GC() // sync.Pool frees its buffers in the second cycle
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
 
-// Who has not shown that it is a member cannot fill the memory with streams whose answers it
-// does not read, and neither can many together. What they held is free when they have gone. A
-// member may do more, and not without end.
+// Strangers cannot exhaust memory with streams whose responses they do not read, either alone or
+// together. The memory is released when they disconnect. A member may use more, but is bounded too.
 func TestStrangersHoldLittleMemory(t *testing.T) {
 	const slack = 4 << 20
 	synctest.Test(t, func(t *testing.T) {
@@ -101,7 +101,7 @@ func TestStrangersHoldLittleMemory(t *testing.T) {
 
 		var all []*flooder
 		for n := range MaxStrangers {
-			time.Sleep(time.Second) // or they would come too fast
+			time.Sleep(time.Second) // stay below the rate limit
 			all = append(all, m.flooder(t, 10+n, z))
 		}
 		for _, p := range all {

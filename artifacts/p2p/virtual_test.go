@@ -37,8 +37,8 @@ func TestVirtualTime(t *testing.T) {
 	}
 }
 
-// A connection that dies silently costs one dial timeout and two
-// handshakes' worth of latency, not a failure.
+// A connection that dies silently costs one dial timeout plus the latency of two handshakes, but
+// causes no failure.
 func TestSilentDeath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
@@ -52,7 +52,7 @@ func TestSilentDeath(t *testing.T) {
 	})
 }
 
-// A peer that restarts and calls us takes the place of what it has forgotten.
+// When a restarted peer connects, its new connection replaces the dead one.
 func TestNewConnectionReplacesDeadOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
@@ -102,7 +102,7 @@ func TestUnreachableTakesOneTimeout(t *testing.T) {
 			require.ErrorIs(t, err, ErrUnreachable)
 		})
 
-		// An address that fails is not asked first again once another has worked.
+		// An address that failed is no longer tried first once another address has worked.
 		z := n.on(t, b, 2)
 		b.write(z.Key(), "10.0.0.9:7000", "10.0.0.2:7000")
 		require.NoError(t, roundTrip(soon(t), a, z.Key(), 10))
@@ -113,7 +113,7 @@ func TestUnreachableTakesOneTimeout(t *testing.T) {
 	})
 }
 
-// A caller that gives up takes nobody else's dial with it.
+// A caller that gives up does not make other callers of the same dial fail.
 func TestDialsAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
@@ -179,7 +179,7 @@ func TestStrangersTimeEnds(t *testing.T) {
 	})
 }
 
-// A stranger that becomes a member is held to a member's limits at once.
+// A member's limits apply immediately to a stranger that becomes a member.
 func TestStrangerBecomesMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
@@ -203,7 +203,7 @@ func TestStrangerBecomesMember(t *testing.T) {
 	})
 }
 
-// A member that is put out loses the streams that it has open, whoever dialed.
+// A removed member loses its open streams, whichever side dialed.
 func TestStreamsOfAFormerMemberEnd(t *testing.T) {
 	for name, dialed := range map[string]bool{"it dialed": false, "it was dialed": true} {
 		t.Run(name, func(t *testing.T) {
@@ -226,7 +226,7 @@ func TestStreamsOfAFormerMemberEnd(t *testing.T) {
 	}
 }
 
-// Whoever sends slowly is cut off by a deadline.
+// A deadline disconnects a peer that sends too slowly.
 func TestSlowloris(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
@@ -242,7 +242,7 @@ func TestSlowloris(t *testing.T) {
 		require.LessOrEqual(t, time.Since(start), 12*time.Second)
 		require.NoError(t, s.Close())
 
-		// The same before a protocol is named, and before a key is proved.
+		// The same applies before protocol negotiation, and before authentication.
 		raw, err := a.best(z.Key()).mux.OpenStream(t.Context())
 		require.NoError(t, err)
 		_, err = raw.Read(make([]byte, 1))
@@ -258,7 +258,8 @@ func TestSlowloris(t *testing.T) {
 	})
 }
 
-// A robot whose clock says 2000 (the bubble's) and one made today trust each other's keys.
+// A robot whose clock reads 2000 (the synctest bubble's year) and an identity created today can
+// authenticate each other.
 func TestClocksDoNotMatter(t *testing.T) {
 	today, err := newSecurity(keyNumber(2))
 	require.NoError(t, err)
@@ -271,8 +272,8 @@ func TestClocksDoNotMatter(t *testing.T) {
 	})
 }
 
-// Both sides dial in the same instant: two connections arise, both sides then
-// prefer the same one, and the other falls idle.
+// When both sides dial at the same instant, two connections result. Both sides then prefer the same
+// one, and the other becomes idle.
 func TestSimultaneousDialsSettle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
@@ -294,7 +295,7 @@ func TestSimultaneousDialsSettle(t *testing.T) {
 	})
 }
 
-// A host that ends while a peer is slow to answer does not wait for it.
+// A closing host does not wait for a peer that is slow to respond.
 func TestRunEndsPromptly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
@@ -314,7 +315,7 @@ func TestRunEndsPromptly(t *testing.T) {
 	})
 }
 
-// A host that ends does not go on dialing.
+// Closing a host cancels its dials.
 func TestCloseEndsDials(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
@@ -334,8 +335,8 @@ func TestCloseEndsDials(t *testing.T) {
 	})
 }
 
-// A peer that is there and does not answer is waited for as long as the caller has time,
-// and no longer than openTimeout.
+// Open waits for a connected but unresponsive peer until its context ends, but at most for
+// openTimeout.
 func TestOpenWithoutAnAnswer(t *testing.T) {
 	for _, patience := range []time.Duration{10 * time.Second, time.Hour} {
 		t.Run(patience.String(), func(t *testing.T) {
@@ -360,7 +361,7 @@ func TestOpenWithoutAnAnswer(t *testing.T) {
 					_, err := a.Open(ctx, z.Key(), thinks)
 					opened <- err
 				}()
-				for len(opened) == 0 { // the connection lives
+				for len(opened) == 0 { // keeps the connection alive
 					require.NoError(t, roundTrip(soon(t), a, z.Key(), 10))
 				}
 				require.ErrorIs(t, <-opened, ErrUnreachable)
@@ -370,7 +371,8 @@ func TestOpenWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// Whoever answers is told when it is too late, and so is who asked.
+// When the timeout of Answer expires, the handler's context is canceled and the caller gets an
+// error.
 func TestAnswerEndsInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const thinks = "/test/thinks/1"
@@ -388,7 +390,7 @@ func TestAnswerEndsInTime(t *testing.T) {
 	})
 }
 
-// On a full radio an answer takes twenty seconds: that is slow, and not dead.
+// On a saturated radio channel, a response can take twenty seconds. The connection must stay open.
 func TestSlowLinksStand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()

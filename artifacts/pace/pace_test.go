@@ -9,8 +9,8 @@ import (
 
 var start = time.Unix(1000, 0)
 
-// send takes bytes a step at a time for a while, as a writer does that waits, and
-// returns how many went.
+// send simulates a writer that takes one step at a time and waits as told, for the duration span.
+// It returns the bytes sent.
 func send(s *Shaper, from time.Time, span time.Duration, class Class, peer string) (bytes int64) {
 	for now := from; now.Before(from.Add(span)); {
 		n := s.Step(64 << 10)
@@ -28,7 +28,7 @@ func TestRates(t *testing.T) {
 	for name, c := range map[string]struct {
 		limits Limits
 		look   Look
-		want   int64 // bytes in ten seconds; -1 is no limit
+		want   int64 // bytes in ten seconds; -1 means no limit
 	}{
 		"no limit":              {Limits{}, Look{}, -1},
 		"the node's":            {Limits{Node: 100 << 10}, Look{}, 1000 << 10},
@@ -50,7 +50,7 @@ func TestRates(t *testing.T) {
 	}
 }
 
-// TestStep: bulk goes in small steps where the rate is low, whole where there is none.
+// Bulk data is sent in small steps at a low rate, and all at once without a limit.
 func TestStep(t *testing.T) {
 	for limit, want := range map[int64]int{0: 1 << 20, 1: minQuantum, 100 << 10: 12800, 1 << 30: Quantum} {
 		require.Equal(t, want, NewShaper(Limits{Node: limit}).Step(1<<20), "%d bytes per second", limit)
@@ -58,14 +58,14 @@ func TestStep(t *testing.T) {
 	require.Equal(t, 7, NewShaper(Limits{Node: 1}).Step(7))
 }
 
-// TestSetLimits: other limits count at once, of the node, of peers that are known and of
-// those to come; what Look said stays.
+// New limits apply immediately to the node and to both known and future peers. The result of the
+// last Look stays in effect.
 func TestSetLimits(t *testing.T) {
 	s := NewShaper(Limits{})
 	now := start
 	second := func(peer string, limits Limits) float64 { // KiB
 		s.SetLimits(limits)
-		send(s, now, 10*time.Second, Bulk, peer) // the burst
+		send(s, now, 10*time.Second, Bulk, peer) // uses up the burst
 		now = now.Add(10 * time.Second)
 		bytes := send(s, now, 100*time.Second, Bulk, peer)
 		now = now.Add(100 * time.Second)
@@ -89,7 +89,7 @@ func TestSetLimits(t *testing.T) {
 	require.Equal(t, 2*time.Second, s.Take(now, Manifest, "", 1), "and of documents")
 }
 
-// TestGive: bytes that did not go cost nobody anything.
+// Refunded bytes do not delay any later traffic.
 func TestGive(t *testing.T) {
 	limits := Limits{Node: 100 << 10, Peer: 50 << 10, Control: 10 << 10}
 	for _, class := range []Class{Talk, Manifest, Bulk} {
@@ -105,14 +105,14 @@ func TestGive(t *testing.T) {
 	}
 }
 
-// TestPause: what was not sent for an hour is not saved up.
+// Tokens do not accumulate beyond the burst size during an idle hour.
 func TestPause(t *testing.T) {
 	s := NewShaper(Limits{Node: 64 << 10})
 	require.Zero(t, s.Take(start, Bulk, "a", 1))
 	require.Equal(t, time.Second, s.Take(start.Add(time.Hour), Bulk, "a", Quantum+64<<10))
 }
 
-// TestLook: when members answer late, bulk is halved, with a limit and without.
+// Late probes halve the bulk rate, with or without a configured limit.
 func TestLook(t *testing.T) {
 	for _, limits := range []Limits{{}, {Node: 10 << 20}} {
 		s := NewShaper(limits)
@@ -125,7 +125,7 @@ func TestLook(t *testing.T) {
 	}
 }
 
-// TestClasses: control never waits, documents not for bulk, and bulk waits for all.
+// Control never waits, documents do not wait for bulk, and bulk waits for all other classes.
 func TestClasses(t *testing.T) {
 	s := NewShaper(Limits{Node: 100 << 10})
 	for range 10 {
@@ -141,15 +141,15 @@ func TestClasses(t *testing.T) {
 	require.Equal(t, 2*time.Second, busy.Take(start, Bulk, "a", 32<<10)-quiet.Take(start, Bulk, "a", 32<<10), "bulk makes room for control")
 }
 
-// TestFrameLimit: talk waits for the control before it, whatever that is, and not for bulk;
-// it is taken once, though it leaves as control.
+// Talk waits for all earlier control traffic, but not for bulk. It is charged only once, although
+// it is sent as Control.
 func TestFrameLimit(t *testing.T) {
 	talk := func(s *Shaper, n int) (sec float64) { return s.Take(start, Talk, "", n).Seconds() }
 	s := NewShaper(Limits{Control: 10 << 10})
 	s.Take(start, Bulk, "a", 1<<20)
 	require.Zero(t, talk(s, 32<<10), "the burst")
 	require.Zero(t, talk(s, 50<<10), "it does not wait for itself")
-	s.Take(start, Control, "", 82<<10) // both leave
+	s.Take(start, Control, "", 82<<10) // both requests are sent
 	require.InDelta(t, 5, talk(s, 10<<10), 0.01)
 	s.Give(Talk, "", 10<<10)
 	require.InDelta(t, 5, talk(s, 0), 0.01)
@@ -167,9 +167,9 @@ func TestFrameLimit(t *testing.T) {
 	require.Zero(t, talk(free, 1<<30))
 }
 
-// TestControlKeepsItsRate: talk and gossip have about the rate of control together: talk
-// knows of the gossip before it, not of what is sent while it waits. With gossip above the
-// rate, talk still goes.
+// Talk and gossip together stay close to the control limit. They can exceed it slightly, because
+// Talk accounts for earlier gossip but not for gossip sent while it waits. Talk is not starved even
+// if gossip alone exceeds the limit.
 func TestControlKeepsItsRate(t *testing.T) {
 	for gossip, want := range map[int]float64{0: 1000, 300: 1060, 600: 1100, 5000: 5000 + 2000/12} { // bytes per second, of talk and gossip
 		s, now, talk := NewShaper(Limits{Control: 1000}), start, 0
@@ -187,8 +187,7 @@ func TestControlKeepsItsRate(t *testing.T) {
 	}
 }
 
-// TestPeers: what one peer takes costs the other only the node's rate; a peer that is
-// gone is forgotten.
+// Traffic to one peer does not use up another peer's bucket, and Forget discards a peer's bucket.
 func TestPeers(t *testing.T) {
 	s := NewShaper(Limits{Peer: 10 << 10})
 	require.Positive(t, s.Take(start, Bulk, "a", 100<<10))
@@ -198,14 +197,14 @@ func TestPeers(t *testing.T) {
 	require.Len(t, s.peers, 2)
 }
 
-// TestGovernor follows a node that sends as fast as it may, at most a MiB per second.
+// TestGovernor simulates a node that sends as fast as its limit allows, up to 1 MiB per second.
 func TestGovernor(t *testing.T) {
 	const full = 1 << 20
 	late := Strain{Trip: 250 * time.Millisecond, Least: 20 * time.Millisecond}
 	well := Strain{Trip: 25 * time.Millisecond, Least: 20 * time.Millisecond}
 	for name, c := range map[string]struct {
 		what func(second int) Strain
-		want map[int]int64 // limit after so many seconds, in KiB
+		want map[int]int64 // limit in KiB/s, by elapsed seconds
 	}{
 		"all is well":                  {func(int) Strain { return well }, map[int]int64{30: 0}},
 		"a quick link's noise":         {func(int) Strain { return Strain{Trip: 3 * time.Millisecond, Least: time.Millisecond} }, map[int]int64{30: 0}},
@@ -255,8 +254,7 @@ func TestGovernor(t *testing.T) {
 	}
 }
 
-// TestGovernorLeavesTheInnocent: a node that sends next to nothing is not slowed, and
-// the same late probe is not counted twice.
+// A node that sends almost nothing is not throttled, and the same late probe is not counted twice.
 func TestGovernorLeavesTheInnocent(t *testing.T) {
 	var g Governor
 	bad := Strain{Probes: 1, Trip: time.Second, Least: 10 * time.Millisecond}

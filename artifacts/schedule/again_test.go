@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Pieces that only one member holds are offered to the others again when nothing moves,
-// each to one of them, and not before.
+// Pieces that only one member holds are re-offered only after a period without activity, each to
+// one downloader.
 func TestOfferedAgain(t *testing.T) {
 	o := NewOffers(6, rand.New(rand.NewPCG(1, 2)))
 	require.Empty(t, o.Again())
@@ -43,8 +43,8 @@ func TestOfferedAgain(t *testing.T) {
 	require.NoError(t, o.check())
 }
 
-// A seed offers as much as keeps its link busy. When those who were offered it take nothing, others
-// are offered the next pieces.
+// A seed makes just enough offers to keep its link busy. If those peers download nothing, the next
+// pieces are offered to others.
 func TestFewOffersAtATime(t *testing.T) {
 	const pieces = 4 * MaxOpenOffers
 	o := NewOffers(pieces, rand.New(rand.NewPCG(1, 2)))
@@ -69,7 +69,8 @@ func TestFewOffersAtATime(t *testing.T) {
 	require.NoError(t, o.check())
 }
 
-// Slow members keep their offers, and those who keep pace get as many as before.
+// Slow members keep their offers, and the members that keep pace still get as many offers as
+// before.
 func TestTheOvertakenLeaveRoomForOffers(t *testing.T) {
 	const pieces, slow = 100, freshOffers - 1
 	o := NewOffers(pieces, rand.New(rand.NewPCG(1, 2)))
@@ -78,7 +79,7 @@ func TestTheOvertakenLeaveRoomForOffers(t *testing.T) {
 		o.Join(Peer(fmt.Sprint("slow ", i)), nil)
 	}
 	require.Len(t, o.Next(), freshOffers)
-	o.Leave("slow 0") // with one offer or two
+	o.Leave("slow 0") // it has one or two offers
 	for i := range 12 {
 		o.Join(Peer(fmt.Sprint("quick ", i)), nil)
 	}
@@ -92,8 +93,8 @@ func TestTheOvertakenLeaveRoomForOffers(t *testing.T) {
 	require.NoError(t, o.check())
 }
 
-// Those who were offered pieces and take none, for they are switched off, slow or hostile, do not keep
-// the seed from offering the others the rest.
+// Offline, slow or malicious peers that ignore their offers do not keep the seed from offering the
+// remaining pieces to others.
 func TestWhoTakesNothingHoldsNobodyUp(t *testing.T) {
 	const pieces = 300
 	for _, dead := range []int{4, 12, 40} {

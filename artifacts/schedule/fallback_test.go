@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// crowdedFetch is a fetch of eight pieces that a seed holds and offers none of.
+// crowdedFetch returns a fetch of eight pieces, with a seed that holds all of them but offers none.
 func crowdedFetch(othersFetch bool) *Fetch {
 	f := NewFetch([]int64{1, 1, 1, 1, 1, 1, 1, 1}, nil, rand.New(rand.NewPCG(1, 2)))
 	f.Join("seed", all(8), true)
@@ -20,8 +20,9 @@ func crowdedFetch(othersFetch bool) *Fetch {
 	return f
 }
 
-// TestFallbackRequests: whoever is alone with a seed takes all it can after a second;
-// among others who fetch it takes one piece, later and later, until they have something.
+// A fetch that is alone with a seed sends as many fallback requests as it can after a second. While
+// other peers are downloading, it requests one piece at a time with growing backoff, until those
+// peers have pieces to share.
 func TestFallbackRequests(t *testing.T) {
 	begin := time.Unix(1000, 0)
 	alone := crowdedFetch(false)
@@ -33,7 +34,7 @@ func TestFallbackRequests(t *testing.T) {
 	for range maxBackoff + 2 {
 		require.Empty(t, f.Next(now))
 		due := f.Deadline()
-		for due.Sub(now) < f.fallbackDelay() { // others may help sooner
+		for due.Sub(now) < f.fallbackDelay() { // an earlier deadline, in case other peers can help
 			require.Empty(t, f.Next(due))
 			due = f.Deadline()
 		}
@@ -54,8 +55,8 @@ func TestFallbackRequests(t *testing.T) {
 	require.Equal(t, Starve, f.fallbackDelay(), "nobody else fetches")
 }
 
-// TestPatienceIsLearned: a piece that comes after its peer was given up says that others
-// may be silent for as long, too. It is forgotten, and who says nothing teaches nothing.
+// A peer that resumes sending after its timeout raises the timeout for all peers. The increase
+// decays, and a peer that never responds has no effect.
 func TestPatienceIsLearned(t *testing.T) {
 	f, now := NewFetch([]int64{1, 1, 1, 1}, nil, rand.New(rand.NewPCG(1, 2))), time.Unix(1000, 0)
 	f.Join("a", all(4), false)
@@ -84,7 +85,7 @@ func TestPatienceIsLearned(t *testing.T) {
 	require.Equal(t, MaxPatience, f.stallHistory.timeout())
 }
 
-// TestSilenceOfIdlePeers: a peer of which nothing is asked may be silent for ever.
+// The silence of a peer without pending requests does not count as a stall.
 func TestSilenceOfIdlePeers(t *testing.T) {
 	f, now := NewFetch([]int64{1}, nil, rand.New(rand.NewPCG(1, 2))), time.Unix(1000, 0)
 	f.Join("a", nil, false)
@@ -98,7 +99,7 @@ func TestSilenceOfIdlePeers(t *testing.T) {
 	require.Equal(t, time.Second, f.stallHistory.longest, "from when it was asked")
 }
 
-// all are the first n pieces.
+// all returns the set of the first n pieces.
 func all(n int) manifest.Bitmap {
 	b := manifest.NewBitmap(n)
 	for i := range n {

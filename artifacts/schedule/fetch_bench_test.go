@@ -9,8 +9,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// BenchmarkFetch plays whole fetches of 512 pieces from peers that have everything and
-// answer at once: what one decision costs.
+// BenchmarkFetch measures the cost of one scheduling decision. It runs whole fetches of 512 pieces
+// from peers that have all pieces and respond immediately.
 func BenchmarkFetch(b *testing.B) {
 	for _, peers := range []int{4, 10} {
 		b.Run(fmt.Sprintf("%d-peers", peers), func(b *testing.B) {
@@ -41,7 +41,7 @@ func BenchmarkFetch(b *testing.B) {
 	}
 }
 
-// BenchmarkOffers plays a seed's side of the same: what one offer costs.
+// BenchmarkOffers measures the cost of one offer on the seed's side.
 func BenchmarkOffers(b *testing.B) {
 	for _, peers := range []int{4, 64} {
 		b.Run(fmt.Sprintf("%d-peers", peers), func(b *testing.B) {

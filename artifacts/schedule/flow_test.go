@@ -12,28 +12,28 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A flowSwarm is a swarm on links that are as narrow inwards as outwards. Pieces flow side by side,
-// at the rates that links shared fairly give them; word of anything takes a while.
+// A flowSwarm simulates a swarm whose downlinks are as narrow as its uplinks. Pieces are
+// transferred concurrently at their fair share of the links, and messages have a delay.
 type flowSwarm struct {
 	nodes  []*flowNode // nodes[0] is the seed
 	offers *Offers
 	piece  float64 // bytes
 	up     float64 // bytes per second, of every node
 	down   float64
-	delay  time.Duration // of what is told
+	delay  time.Duration // of messages
 	now    time.Time
-	told   []flowWord // in the order of at
-	sent   int        // pieces, by the seed
+	told   []flowWord // messages in transit, ordered by at
+	sent   int        // pieces sent by the seed
 }
 
 type flowNode struct {
 	name     Peer
 	fetch    *Fetch
-	audience []int              // who hears what it has
-	queue    []*flowPiece       // what it was asked for and has not begun
-	slots    []*flowPiece       // what it sends, and what has come of which it was not told yet
-	arriving map[int]*flowPiece // what it passes on before it is whole
-	news     bool               // its fetch may want something else now
+	audience []int              // the nodes that receive its announcements
+	queue    []*flowPiece       // requested pieces that it has not started to send
+	slots    []*flowPiece       // pieces being sent or awaiting acknowledgement
+	arriving map[int]*flowPiece // incomplete pieces that it is forwarding
+	news     bool               // an event has occurred since its last Next
 }
 
 type flowPiece struct {
@@ -41,14 +41,14 @@ type flowPiece struct {
 	left, rate      float64 // bytes, and bytes per second
 }
 
-// A flowWord is on its way.
+// A flowWord is a message in transit.
 type flowWord struct {
 	at  time.Time
 	say func()
 }
 
 const (
-	flowChunks = 3 // of a piece
+	flowChunks = 3 // chunks per piece
 	flowSlots  = 5 // pieces that a node sends at a time
 	flowStep   = 5 * time.Millisecond
 )
@@ -91,7 +91,7 @@ func (w *flowSwarm) index(p Peer) int {
 	return slices.IndexFunc(w.nodes, func(n *flowNode) bool { return n.name == p })
 }
 
-// ask takes what node i wants of another.
+// ask delivers a request or cancellation from node i to its peer.
 func (w *flowSwarm) ask(i int, a Ask) {
 	k := w.index(a.Peer)
 	n, to := w.nodes[i], w.nodes[k]
@@ -113,7 +113,7 @@ func (w *flowSwarm) ask(i int, a Ask) {
 	}
 }
 
-// takeBack ends what a node passes on of a piece that has stopped arriving.
+// takeBack retracts a piece that a node was forwarding but has stopped receiving.
 func (w *flowSwarm) takeBack(n *flowNode, piece int) {
 	if n.arriving[piece] == nil {
 		return
@@ -134,7 +134,7 @@ func (w *flowSwarm) takeBack(n *flowNode, piece int) {
 	}
 }
 
-// step is one moment. It reports whether everybody is done.
+// step advances the simulation by flowStep. It reports whether all nodes have finished.
 func (w *flowSwarm) step() bool {
 	w.now = w.now.Add(flowStep)
 	for len(w.told) > 0 && !w.told[0].at.After(w.now) {
@@ -164,7 +164,7 @@ func (w *flowSwarm) step() bool {
 	return done
 }
 
-// want has the fetch of node i ask, if there is a reason.
+// want calls Next for node i if an event has occurred or its deadline has passed.
 func (w *flowSwarm) want(i int) {
 	n := w.nodes[i]
 	if at := n.fetch.Deadline(); !n.news && (at.IsZero() || at.After(w.now)) {
@@ -176,7 +176,7 @@ func (w *flowSwarm) want(i int) {
 	}
 }
 
-// begin has a node send what it was asked for, to each one piece at a time.
+// begin starts sending a node's queued pieces, one at a time to each receiver.
 func (w *flowSwarm) begin(n *flowNode) {
 	for len(n.slots) < flowSlots {
 		k := slices.IndexFunc(n.queue, func(p *flowPiece) bool {
@@ -196,7 +196,8 @@ func (w *flowSwarm) begin(n *flowNode) {
 	}
 }
 
-// flow brings what comes of a piece in one moment. When that was the last of it, others hear.
+// flow transfers one step's worth of a piece. It sends announcements after the first chunk and when
+// the piece is complete.
 func (w *flowSwarm) flow(p *flowPiece) {
 	from, to := w.nodes[p.from], w.nodes[p.to]
 	to.fetch.Heard(from.name, w.now)
@@ -218,7 +219,7 @@ func (w *flowSwarm) flow(p *flowPiece) {
 	})
 }
 
-// chunks is how many of a piece have come.
+// chunks returns how many chunks of a piece have arrived.
 func (w *flowSwarm) chunks(p *flowPiece) int { return int(flowChunks * (1 - p.left/w.piece)) }
 
 func (w *flowSwarm) announce(n *flowNode, piece int) {
@@ -228,7 +229,8 @@ func (w *flowSwarm) announce(n *flowNode, piece int) {
 	}
 }
 
-// share gives each piece that flows its rate: all grow alike until a link is full.
+// share assigns max-min fair rates to the active transfers. All rates grow equally until a link is
+// full.
 func (w *flowSwarm) share() {
 	type link struct {
 		left float64
@@ -274,7 +276,8 @@ func (w *flowSwarm) share() {
 	}
 }
 
-// run returns the time by the bound, and how often the seed sent the image.
+// run returns the duration as a multiple of the lower bound, and how many copies of the image the
+// seed sent.
 func (w *flowSwarm) run(t *testing.T) (ratio, sent float64) {
 	pieces := len(w.offers.timesOffered)
 	bytes := w.piece * float64(pieces)
@@ -287,13 +290,13 @@ func (w *flowSwarm) run(t *testing.T) (ratio, sent float64) {
 	return w.now.Sub(began).Seconds() / bound, float64(w.sent) / float64(pieces)
 }
 
-// TestNarrowLinks: on links as narrow inwards as outwards, several senders share the link of each
-// receiver. What the seed sends must arrive soon all the same, for the others to pass it on.
+// When downlinks are as narrow as uplinks, several senders share each receiver's link. The seed's
+// pieces must still arrive quickly, so that others can forward them.
 func TestNarrowLinks(t *testing.T) {
 	for _, c := range []struct {
 		fetchers int
 		down     float64
-		most     float64 // times the bound
+		most     float64 // time limit, as a multiple of the lower bound
 	}{{16, 1e6, 1.16}, {100, 1e6, 1.24}, {12, 1e9, 1.12}} {
 		w := newFlowSwarm(c.fetchers, 10, 128, 1)
 		w.down = c.down

@@ -12,13 +12,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A model knows the rules of a Fetch and nothing of how it is built: it keeps plain
-// sets and looks at every piece and peer each time.
+// A model is a naive reference implementation of the rules of a Fetch. It keeps plain sets and
+// scans every piece and peer each time.
 type model struct {
 	sizes    []int64
 	have     map[int]bool
 	inFlight map[int]Peer
-	recalled map[int]bool // recalled, of those in flight
+	recalled map[int]bool // in-flight pieces that were recalled
 	peers    map[Peer]*modelPeer
 }
 
@@ -42,7 +42,7 @@ func (w *model) deferred(piece int) bool {
 	return false
 }
 
-// deferredElsewhere reports whether anybody in another partition holds a deferred piece.
+// deferredElsewhere reports whether a peer in another partition holds a deferred piece.
 func (w *model) deferredElsewhere() bool {
 	for piece := range w.sizes {
 		for _, q := range w.peers {
@@ -74,7 +74,7 @@ func (w *model) copies(piece int) int {
 	return n
 }
 
-// allowed reports whether piece may be asked of p.
+// allowed reports whether piece may be requested from p.
 func (w *model) allowed(p Peer, piece int, fallback bool) bool {
 	q := w.peers[p]
 	_, flies := w.inFlight[piece]
@@ -87,8 +87,8 @@ func (w *model) allowed(p Peer, piece int, fallback bool) bool {
 		(!q.seed || fallback || q.offered[piece]) && (q.partitionPeer || q.offered[piece] || !w.deferred(piece)) && (bytes == 0 || bytes+w.sizes[piece] <= MaxInFlightBytes)
 }
 
-// best is every ask that the rules allow now: rarest piece, those for which we come
-// first of our side, then least bad source.
+// best returns every request that the rules allow now. It selects by rarest piece, then by this
+// node's rank in its partition, then by best source.
 func (w *model) best(f *Fetch, fallback bool) map[Ask]bool {
 	least := 1 << 30
 	out := map[Ask]bool{}
@@ -129,7 +129,7 @@ func (w *model) better(f *Fetch, p, q Peer, piece int) bool {
 	return slices.Compare(key(p), key(q)) < 0
 }
 
-// othersFetch reports whether somebody else is here who fetches.
+// othersFetch reports whether any connected peer is still downloading.
 func (w *model) othersFetch() bool {
 	for _, q := range w.peers {
 		if q.joined && !q.seed && len(q.have) < len(w.sizes) {
@@ -150,8 +150,8 @@ func (w *model) leave(p Peer) {
 	}
 }
 
-// compare holds one answer of the real one against the rules. idle says that those who
-// have joined become partition peers if there is nothing to ask.
+// compare checks one result of Fetch.Next against the model. If idle is set and nothing can be
+// requested, the connected peers become partition peers.
 func (w *model) compare(t *testing.T, f *Fetch, asks []Ask, fallback, idle bool) {
 	best := func() map[Ask]bool {
 		all := w.best(f, false)
@@ -191,7 +191,7 @@ func (w *model) compare(t *testing.T, f *Fetch, asks []Ask, fallback, idle bool)
 	require.Equal(t, len(w.sizes)-len(w.have), f.Missing())
 }
 
-// TestAgainstModel drives both with the same random events.
+// TestAgainstModel drives a Fetch and the model with the same random events.
 func TestAgainstModel(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { driveBoth(t, rand.New(rand.NewPCG(seed, 9))) })
@@ -226,7 +226,7 @@ func driveBoth(t *testing.T, r *rand.Rand) {
 	}
 }
 
-// event does one random thing to both.
+// event applies one random event to the model and the Fetch.
 func event(w *model, f *Fetch, r *rand.Rand, p Peer, piece int, now time.Time) {
 	q := w.peers[p]
 	if q == nil || r.IntN(30) == 0 {
@@ -237,7 +237,7 @@ func event(w *model, f *Fetch, r *rand.Rand, p Peer, piece int, now time.Time) {
 			w.peers[p] = q
 		}
 		q.joined = true
-		for i := range len(w.sizes) + 3 { // some claim pieces that there are not
+		for i := range len(w.sizes) + 3 { // includes piece indexes that are out of range
 			if p == "seed" || r.IntN(3) == 0 {
 				have = have.With(i)
 				if i < len(w.sizes) && !q.banned {
@@ -298,7 +298,7 @@ func event(w *model, f *Fetch, r *rand.Rand, p Peer, piece int, now time.Time) {
 		}
 		if from == p && flies {
 			delete(w.inFlight, piece)
-			if w.recalled[piece] { // it has obeyed
+			if w.recalled[piece] { // the peer honored the recall
 				return
 			}
 		}
@@ -326,8 +326,8 @@ func event(w *model, f *Fetch, r *rand.Rand, p Peer, piece int, now time.Time) {
 	}
 }
 
-// TestFetchAlwaysEnds lets random peers stall, lie, claim and leave; as long as one honest
-// peer stays, the fetch ends.
+// TestFetchAlwaysEnds lets random peers stall, make false announcements and leave. The fetch must
+// finish as long as one honest peer stays.
 func TestFetchAlwaysEnds(t *testing.T) {
 	for seed := range uint64(50) {
 		r := rand.New(rand.NewPCG(seed, 3))
@@ -339,7 +339,7 @@ func TestFetchAlwaysEnds(t *testing.T) {
 		}
 		f := NewFetch(sizes, nil, r)
 		f.SetSelf("self")
-		for range r.IntN(3) { // those who wait with us, at first
+		for range r.IntN(3) { // initial partition peers
 			f.Join(Peer(fmt.Sprint("p", r.IntN(4))), nil, false)
 			f.Next(time.Unix(0, 0))
 			f.Next(time.Unix(0, 0).Add(2 * Starve))
@@ -365,7 +365,7 @@ func TestFetchAlwaysEnds(t *testing.T) {
 			}
 			for _, a := range f.Next(now) {
 				if a.Recall && (a.Peer != "honest" || r.IntN(2) == 0) {
-					continue // it has begun
+					continue // the transfer has started
 				}
 				if (a.Abandon || a.Recall) && a.Peer == "honest" {
 					owed[a.Peer] = slices.DeleteFunc(owed[a.Peer], func(b Ask) bool { return b.Piece == a.Piece })

@@ -8,8 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// partition takes all connections between the members up to half and the others, and
-// heal brings them back.
+// partition disconnects the members up to half from the others. heal reconnects them.
 func (w *slotSwarm) partition(half int) {
 	w.crossLinks(half, func(n, m *slotNode) { n.fetch.Leave(m.name) })
 	w.half = half
@@ -37,7 +36,7 @@ func (w *slotSwarm) heal(half int) {
 	}
 }
 
-// crossLinks calls f for each member that fetches and each in the other partition.
+// crossLinks calls f for each pair of a downloader and a linked member in the other partition.
 func (w *slotSwarm) crossLinks(half int, f func(n, m *slotNode)) {
 	for i, n := range w.nodes[1:] {
 		for k, m := range w.nodes {
@@ -48,7 +47,7 @@ func (w *slotSwarm) crossLinks(half int, f func(n, m *slotNode)) {
 	}
 }
 
-// held is what a member holds now.
+// held returns the pieces that a member holds.
 func (n *slotNode) held() manifest.Bitmap {
 	if n.fetch == nil {
 		return n.have
@@ -63,7 +62,8 @@ func numbers(b manifest.Bitmap) (out []uint32) {
 	return out
 }
 
-// announceCrossing tells everybody what the others fetch from the other partition.
+// announceCrossing announces the pieces that each member is downloading from the other partition to
+// its own side.
 func (w *slotSwarm) announceCrossing(half int) {
 	for i, n := range w.nodes[1:] {
 		crossing := n.fetch.Crossing()
@@ -78,8 +78,8 @@ func (w *slotSwarm) announceCrossing(half int) {
 	}
 }
 
-// healedHalves is a swarm of which one half has the whole file and the other 40 % of
-// it, just when the partition has healed. knows says who has sessions with whom; nil is
+// healedHalves returns a swarm whose partition has just healed. One half has the whole image, and
+// the other has 40 % of it. knows reports which members have sessions with each other. Nil means
 // all.
 func healedHalves(t *testing.T, each, pieces int, knows func(i, k int) bool) (w *slotSwarm, lacked int) {
 	w = newSlotSwarm(t, 2*each, pieces, uint64(each))
@@ -106,7 +106,7 @@ func healedHalves(t *testing.T, each, pieces int, knows func(i, k int) bool) (w 
 	return w, lacked
 }
 
-// finish runs until all have the file and returns the slots that it took.
+// finish runs until all members have the image, and returns the number of time slots that took.
 func (w *slotSwarm) finish(each int) (slots int) {
 	for slots = 1; !w.step(); slots++ {
 		w.announceCrossing(each)
@@ -115,8 +115,8 @@ func (w *slotSwarm) finish(each int) (slots int) {
 	return slots
 }
 
-// TestOneCopyCrossesAfterHealing: what one half lacks comes across about once, and that
-// takes hardly longer than its members need to pass it on to each other.
+// The pieces that one half lacks cross the partition about once. That takes hardly longer than
+// distributing them within that half.
 func TestOneCopyCrossesAfterHealing(t *testing.T) {
 	for _, each := range []int{1, 2, 4, 8} {
 		w, lacked := healedHalves(t, each, 400, nil)
@@ -127,12 +127,12 @@ func TestOneCopyCrossesAfterHealing(t *testing.T) {
 	}
 }
 
-// TestFewCopiesCrossALargeSwarm: members of larger halves know some of their partition
-// only, for sessions are few. What others than those fetch they may fetch as well.
+// In a larger swarm, sessions are limited, so members are connected to only part of their
+// partition. They may duplicate the downloads of members that they are not connected to.
 func TestFewCopiesCrossALargeSwarm(t *testing.T) {
 	const each = 20
 	w, lacked := healedHalves(t, each, 400, func(i, k int) bool {
-		if i <= each || k == 0 { // the half that has all; the seed
+		if i <= each || k == 0 { // the complete half, or the seed
 			return true
 		}
 		away := (k - i + 4*each) % (2 * each)
@@ -143,9 +143,8 @@ func TestFewCopiesCrossALargeSwarm(t *testing.T) {
 	require.LessOrEqual(t, float64(w.crossed), 4*float64(lacked))
 }
 
-// TestClaimsCostBoundedTime: a member of the half that lacks something says that it
-// fetches all of it, again and again, and fetches nothing. The others wait for twice
-// Starve, once.
+// A member of the incomplete half keeps announcing that it is downloading all missing pieces, but
+// downloads nothing. The others wait only once, for twice Starve.
 func TestClaimsCostBoundedTime(t *testing.T) {
 	const each = 4
 	honest, lacked := healedHalves(t, each, 400, nil)

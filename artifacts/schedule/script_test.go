@@ -14,19 +14,20 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// The scripts say, one command a line:
+// TestScripts runs the scripts in testdata, which have one command per line:
 //
-//	fetch pieces=N kib=N [have=(0,1)]   a fetch of N pieces, seconds start at 0
-//	join P [have=(0,1)|all] [seed]      and leave P, has P 0 1, lacks P 0, offered P 0,
+//	fetch pieces=N kib=N [have=(0,1)]   starts a fetch of N pieces at time 0
+//	join P [have=(0,1)|all] [seed]      also leave P, has P 0 1, lacks P 0, offered P 0,
 //	                                    got P 0, refused P 0, ended P 0, heard P, strike P, lost 0
-//	begun P 0                           the first bytes of a piece come
-//	soon P 0 1, crossing                what a partition peer fetches from another partition; what we do
-//	self NAME                           how the others call us
-//	next [+DURATION]                    time passes; prints what is asked and given up
-//	deadline                            prints when Next wants to be called
+//	begun P 0                           the first bytes of a piece arrive
+//	soon P 0 1                          a peer is downloading pieces from another partition
+//	crossing                            prints the pieces that this node is downloading from there
+//	self NAME                           sets this node's name
+//	next [+DURATION]                    advances time; prints the requests and cancellations
+//	deadline                            prints when Next must be called
 //
-//	offers pieces=N [mine=(0,1)]        a seed; all is its own if mine is not said
-//	next, safe                          prints what is offered; whether the seed may leave
+//	offers pieces=N [mine=(0,1)]        starts a seed, which holds all pieces by default
+//	next, safe                          prints the offers; prints whether the seed may disconnect
 
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -91,7 +92,7 @@ func number(t *testing.T, s string) int {
 	return n
 }
 
-// set reads (0,1), all, or nothing.
+// set parses a set of pieces: "(0,1)", "all" or "".
 func (s *script) set(v string) manifest.Bitmap {
 	var b manifest.Bitmap
 	if v == "all" {

@@ -12,21 +12,21 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// A slotSwarm is a swarm in the model of Mundinger, Weber and Weiss: in each slot
-// every node sends one piece. What a node has is known to all one slot later.
+// A slotSwarm simulates a swarm in the model of Mundinger, Weber and Weiss. In each time slot every
+// node sends one piece, and all nodes learn of new pieces one slot later.
 type slotSwarm struct {
 	t      *testing.T
 	pieces int
 	offers *Offers
 	nodes  []*slotNode // nodes[0] is the seed
 	now    time.Time
-	sent   int // pieces, by the seed
+	sent   int // pieces sent by the seed
 	steps  int
-	// knows says whether member i has a session with k; nil is always.
+	// knows reports whether member i has a session with k. Nil means that all members do.
 	knows func(i, k int) bool
 	// half, unless it is 0, is the last member in the seed's partition.
 	half int
-	// crossing, if set, says which transfers are counted in crossed.
+	// crossing, if set, selects the transfers that are counted in crossed.
 	crossing func(from, to int) bool
 	crossed  int
 }
@@ -35,9 +35,9 @@ type slotNode struct {
 	name      Peer
 	fetch     *Fetch
 	have      manifest.Bitmap
-	queue     []slotAsk       // what it was asked for, oldest first
-	announced manifest.Bitmap // what it has said that it fetches from another partition
-	liar      bool            // it fetches nothing, and nobody waits for it
+	queue     []slotAsk       // requests received, oldest first
+	announced manifest.Bitmap // pieces announced as arriving from another partition
+	liar      bool            // downloads nothing; the test does not wait for it
 }
 
 type slotAsk struct {
@@ -85,7 +85,7 @@ func (w *slotSwarm) check() {
 	}
 }
 
-// step is one slot. It reports whether everybody is done.
+// step simulates one time slot. It reports whether all nodes have finished.
 func (w *slotSwarm) step() bool {
 	w.now = w.now.Add(slot)
 	for _, o := range w.offers.Next() {
@@ -163,7 +163,8 @@ func (w *slotSwarm) node(p Peer) *slotNode {
 	return nil
 }
 
-// run returns the slots and the pieces that the seed sent.
+// run returns the number of time slots until completion, and the number of pieces that the seed
+// sent.
 func (w *slotSwarm) run() (slots, sent int) {
 	for slots = 1; !w.step(); slots++ {
 		require.Less(w.t, slots, 20*w.pieces, "the swarm stalls")
@@ -171,8 +172,8 @@ func (w *slotSwarm) run() (slots, sent int) {
 	return slots, w.sent
 }
 
-// TestTimeIsNearTheBound compares with the least possible number of slots,
-// M + floor(log2 N), and with sending the file once.
+// TestTimeIsNearTheBound compares the duration with the minimum of M + floor(log2 N) slots for M
+// pieces and N downloaders, and the seed's traffic with one copy of the image.
 func TestTimeIsNearTheBound(t *testing.T) {
 	for _, c := range []struct{ fetchers, pieces int }{{1, 64}, {4, 128}, {12, 512}, {20, 400}} {
 		for seed := range uint64(2) {
@@ -200,7 +201,7 @@ func TestEqualSeedsGiveEqualRuns(t *testing.T) {
 	require.Equal(t, asks(), asks())
 }
 
-// TestSwarmFinishesWithoutTheSeed takes the seed away once every piece is out.
+// TestSwarmFinishesWithoutTheSeed removes the seed as soon as Safe returns true.
 func TestSwarmFinishesWithoutTheSeed(t *testing.T) {
 	for seed := range uint64(5) {
 		w := newSlotSwarm(t, 8, 100, seed)

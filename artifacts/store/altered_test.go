@@ -42,7 +42,7 @@ func TestAltered(t *testing.T) {
 		require.NoError(t, os.Chmod(path(n), 0o644))
 	}
 	later := time.Now().Add(time.Minute)
-	require.NoError(t, os.Chtimes(path(0), later, later)) // written anew with the same bytes
+	require.NoError(t, os.Chtimes(path(0), later, later)) // as if rewritten with the same content
 	require.Empty(t, altered())
 	require.True(t, img.Complete())
 
@@ -71,7 +71,7 @@ func TestAltered(t *testing.T) {
 	require.Equal(t, []string{in + "/zz-settings.json", "zz-settings.json"}, added)
 }
 
-// inSameChunk reports whether e has bytes in a chunk of one of files.
+// inSameChunk reports whether e shares a chunk with any of files.
 func inSameChunk(img *Image, files []manifest.Entry, e manifest.Entry) bool {
 	first, end := img.chunksOf(img.find(e.Path))
 	for _, f := range files {

@@ -14,9 +14,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
 
-// TestScribbled lets a payload put other things where the image's files were.
-// Wherever the store meets them, nothing outside the slot changes, no wrong byte
-// comes out, and the image can be mended.
+// TestScribbled replaces the image's files with other objects, as a misbehaving program could.
+// Whenever the store encounters them, it must change nothing outside the slot, return no corrupt
+// data, and be able to repair the image.
 func TestScribbled(t *testing.T) {
 	type scribble struct {
 		name string
@@ -43,7 +43,7 @@ func TestScribbled(t *testing.T) {
 			return first(os.Chmod(filepath.Join(dir, "bin/app"), 0), os.Chmod(filepath.Join(dir, "lib"), 0))
 		}},
 	}
-	for _, name := range []string{"app", "helper"} { // of many chunks, and within one
+	for _, name := range []string{"app", "helper"} { // a file of many chunks, and a file within one chunk
 		scribbles = append(scribbles, []scribble{
 			{name + " becomes a link out", func(dir, outside string) error {
 				return replace(filepath.Join(dir, "bin", name), func(p string) error { return os.Symlink(filepath.Join(outside, name), p) })
@@ -117,7 +117,7 @@ func replace(p string, with func(p string) error) error {
 	return first(os.Chmod(filepath.Dir(p), 0o700), removeAny(p), with(p))
 }
 
-// removeAny removes a file, or a directory with what is in it.
+// removeAny removes a file, or a directory with its contents.
 func removeAny(p string) error {
 	if fi, err := os.Lstat(p); err == nil && fi.IsDir() {
 		return Remove(p)
@@ -125,15 +125,15 @@ func removeAny(p string) error {
 	return os.Remove(p)
 }
 
-// tamper fills an image and lets do change it; what lies outside is checked at
-// the end.
+// tamper fills an image and calls do to modify it. When the test ends, it checks that the files
+// outside the slot are unchanged.
 func tamper(t *testing.T, sealed bool, do func(dir, outside string) error) (*testImage, *storetest.Sample) {
 	sample := storetest.NewSample(9)
 	s := memorySlot(t)
 	outside := filepath.Join(filepath.Dir(s.dir), "outside")
 	require.NoError(t, os.Mkdir(outside, 0o755))
-	// They have the lengths of the image's own, so that only their place
-	// tells them apart.
+	// These files have the same sizes as the image's files, so that only their location
+	// distinguishes them.
 	precious := map[string][]byte{"app": bytes.Repeat([]byte("precious"), 700<<10/8), "helper": bytes.Repeat([]byte("precious"), 3000/8)}
 	for name, b := range precious {
 		require.NoError(t, os.WriteFile(filepath.Join(outside, name), b, 0o644))
@@ -161,7 +161,7 @@ func tamper(t *testing.T, sealed bool, do func(dir, outside string) error) (*tes
 	return img, sample
 }
 
-// repairAndSeal reads, writes and seals until the image is whole, as a node would.
+// repairAndSeal reads, writes and seals until the image is intact, as a node would.
 func repairAndSeal(t *testing.T, img *testImage, sample *storetest.Sample) {
 	for n := range sample.Manifest.Chunks {
 		data, err := img.ReadChunk(n, nil)
@@ -186,8 +186,8 @@ func repairAndSeal(t *testing.T, img *testImage, sample *storetest.Sample) {
 	require.NoError(t, img.Close())
 }
 
-// TestFileVanishesBeforeFlush: what cannot be synced because it is gone is not
-// held, and does not stand in the way of the rest.
+// The chunks of a file that was removed before a flush are marked as missing. The other chunks are
+// still flushed.
 func TestFileVanishesBeforeFlush(t *testing.T) {
 	sample := storetest.NewSample(9)
 	s := newSlot(t)
@@ -212,18 +212,18 @@ func TestFileVanishesBeforeFlush(t *testing.T) {
 	repairAndSeal(t, img, sample)
 }
 
-// TestFileIsMadeAnew: before a file that vanished is there again at its full length, the journal
-// has forgotten its chunks. After a loss of power it would vouch for zeros.
+// Before a removed file is recreated at its full size, its chunks must be removed from the journal.
+// Otherwise the journal would list zero-filled chunks as held after a power failure.
 func TestFileIsMadeAnew(t *testing.T) {
 	sample := storetest.NewSample(9)
 	s := newSlot(t)
-	last := 0 // chunk of bin/app
+	last := 0 // last chunk of bin/app
 	for n := range sample.Manifest.Chunks {
 		if p, _ := sample.Path(n); p == "bin/app" {
 			last = n
 		}
 	}
-	var held []int // by the journal when the file is made for the second time
+	var held []int // chunks in the journal when the file is recreated
 	made := 0
 	img, err := open(Config{Dir: s.dir, Journal: s.journal, Manifest: sample.Manifest}, func(op, path string, _ int) (int, error) {
 		if op == "create" && path == "bin/app" {
@@ -244,12 +244,12 @@ func TestFileIsMadeAnew(t *testing.T) {
 	require.NoError(t, img.Close())
 }
 
-// TestChunkIsWrittenAgain: as TestFileIsMadeAnew, for a file that is made when its chunk is
-// written.
+// TestChunkIsWrittenAgain is like TestFileIsMadeAnew, for a small file that is created when its
+// chunk is written.
 func TestChunkIsWrittenAgain(t *testing.T) {
 	sample := storetest.NewSample(9)
 	s := newSlot(t)
-	var vouched []manifest.Bitmap // by the journal, each time the file is made
+	var vouched []manifest.Bitmap // chunks in the journal each time the file is created
 	img, err := open(Config{Dir: s.dir, Journal: s.journal, Manifest: sample.Manifest}, func(op, path string, _ int) (int, error) {
 		if op == "create" && path == "etc/conf" {
 			saved, err := loadJournal(s.journal)
@@ -272,7 +272,7 @@ func TestChunkIsWrittenAgain(t *testing.T) {
 	require.NoError(t, img.Close())
 }
 
-// TestDirIsLink: what a link leads to is not emptied.
+// The target of a symbolic link is never emptied.
 func TestDirIsLink(t *testing.T) {
 	sample := storetest.NewSample(9)
 	s := newSlot(t)
@@ -286,7 +286,7 @@ func TestDirIsLink(t *testing.T) {
 	require.NoError(t, os.Remove(s.dir))
 }
 
-// TestSealRemovesStrays: only what the manifest lists stays.
+// Seal removes all entries that the manifest does not list.
 func TestSealRemovesStrays(t *testing.T) {
 	sample := storetest.NewSample(9)
 	s := newSlot(t)
@@ -305,7 +305,7 @@ func TestSealRemovesStrays(t *testing.T) {
 	require.NoError(t, img.Close())
 }
 
-// TestPipeDoesNotHang: opening a pipe without a writer would wait for ever.
+// The store must not block on a FIFO that has no writer.
 func TestPipeDoesNotHang(t *testing.T) {
 	sample := storetest.NewSample(9)
 	s := newSlot(t)

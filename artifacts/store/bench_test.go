@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// bigImage is one file of chunks of the average size.
+// bigImage returns an image with one file, made of chunks of the average size.
 func bigImage(chunks int) (*manifest.Manifest, [][]byte) {
 	m := &manifest.Manifest{Format: manifest.Format, PieceBytes: manifest.MinPieceBytes}
 	data := make([][]byte, chunks)

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
 
-// TestCloning needs a file system that can: TMPDIR on btrfs or XFS.
+// TestCloning needs TMPDIR on a file system with reflinks, such as btrfs or XFS.
 func TestCloning(t *testing.T) {
 	dir := t.TempDir()
 	trees := make([]*tree, 2)
@@ -60,8 +60,8 @@ func TestCloning(t *testing.T) {
 	require.NoError(t, errors.Join(old.Close(), img.Close()))
 }
 
-// shared reports whether the first block of the file is some other file's, too
-// (ioctl FS_IOC_FIEMAP, flag FIEMAP_EXTENT_SHARED).
+// shared reports whether the file shares its first block with another file (ioctl FS_IOC_FIEMAP,
+// flag FIEMAP_EXTENT_SHARED).
 func shared(t *testing.T, name string) bool {
 	t.Helper()
 	f, err := os.Open(name)
@@ -74,7 +74,7 @@ func shared(t *testing.T, name string) bool {
 		reserved64                       [2]uint64
 		extentFlags, reserved1, r2, last uint32
 	}
-	ask.length, ask.flags, ask.count = 1<<62, 1, 1 // flag 1 is to sync first
+	ask.length, ask.flags, ask.count = 1<<62, 1, 1 // flag 1 is FIEMAP_FLAG_SYNC
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), 0xC020660B, uintptr(unsafe.Pointer(&ask)))
 	require.Zero(t, errno)
 	require.EqualValues(t, 1, ask.mapped, "%s has no blocks", name)

@@ -20,7 +20,7 @@ func TestContract(t *testing.T) {
 	})
 }
 
-// A slot is a place for an image in a test.
+// A slot is the location of a test image.
 type slot struct{ dir, journal string }
 
 func newSlot(t testing.TB) slot {
@@ -30,8 +30,8 @@ func newSlot(t testing.TB) slot {
 	return s
 }
 
-// memorySlot is a slot in a file system in memory, where there is one: a sync
-// costs nothing there, and what a test cuts does not depend on it.
+// memorySlot returns a slot on an in-memory file system, if there is one. Syncs are free there, and
+// the simulated crashes do not depend on real syncs.
 func memorySlot(t testing.TB) slot {
 	const memory = "/dev/shm"
 	base, err := os.MkdirTemp(memory, "starling-store-")

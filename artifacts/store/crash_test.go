@@ -21,19 +21,19 @@ import (
 
 var errCut = errors.New("the process is dead")
 
-// A faultyDisk is a faultHook: it counts the steps that change the slot, cuts or
-// fails one of them, and remembers what was synced.
+// A faultyDisk provides a faultHook. It counts the operations that change the slot, makes one of
+// them fail, and records what was synced.
 type faultyDisk struct {
 	dir  string
-	at   int   // the step concerned, from 1; zero is none
-	err  error // what it fails with
-	once bool  // only that step fails; otherwise all that follow too
+	at   int   // the step that fails, counted from 1; zero means none
+	err  error // the error of that step
+	once bool  // only that step fails; otherwise all later steps fail too
 
 	mu         sync.Mutex // guards the fields below
 	steps      int
 	failedStep string            // the step that failed
-	synced     map[string][]byte // by path: contents that a power cut cannot take
-	named      map[string]bool   // by path: files whose names it cannot take
+	synced     map[string][]byte // by path: contents that survive a power failure
+	named      map[string]bool   // by path: files whose directory entries survive a power failure
 }
 
 func (d *faultyDisk) step(op, path string, bytes int) (int, error) {
@@ -65,7 +65,7 @@ func (d *faultyDisk) step(op, path string, bytes int) (int, error) {
 	return 0, nil
 }
 
-// files calls f for the path of each file there is.
+// files calls f with the path of each regular file.
 func (d *faultyDisk) files(f func(path string)) {
 	_ = filepath.WalkDir(d.dir, func(p string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
@@ -82,8 +82,8 @@ func (d *faultyDisk) keep(path string) {
 	}
 }
 
-// powerCut takes from the files what was not synced: page by page the old bytes
-// or the new, and files without a synced name altogether or not.
+// powerCut simulates the loss of unsynced data. Each page randomly keeps its old or new content,
+// and files whose directory entry was not synced randomly disappear.
 func (d *faultyDisk) powerCut(t *testing.T, r *rand.Rand) {
 	err := filepath.WalkDir(d.dir, func(p string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
@@ -113,15 +113,15 @@ func (d *faultyDisk) powerCut(t *testing.T, r *rand.Rand) {
 	require.NoError(t, err)
 }
 
-// A processRun is what one process did before it died.
+// A processRun records what one simulated process did before it crashed.
 type processRun struct {
 	returned map[int]bool // chunks whose WriteChunk returned nil
-	flushed  map[int]bool // chunks of which a Flush returned nil
+	flushed  map[int]bool // chunks covered by a successful Flush
 	sealed   bool         // Seal returned nil
 }
 
-// runProcess opens the slot over d and writes the sample in an order that depends on
-// seed, flushing now and then. Calls that fail are repeated three times.
+// runProcess opens the slot with d's faults and writes the sample in an order that depends on seed,
+// flushing periodically. It retries a failed call three times.
 func runProcess(d *faultyDisk, s slot, sample *storetest.Sample, seed uint64) (l processRun, err error) {
 	l = processRun{returned: map[int]bool{}, flushed: map[int]bool{}}
 	retry := func(f func() error) error {
@@ -165,11 +165,11 @@ func runProcess(d *faultyDisk, s slot, sample *storetest.Sample, seed uint64) (l
 	return l, err
 }
 
-// stride trades time for cover: with 1, the crash tests cut at every single step.
+// stride trades test time for coverage. With 1, the crash tests inject a fault at every step.
 var stride = flag.Int("stride", 29, "crash tests cut at every stride-th step")
 
-// everyStep runs f for each stride-th step of a process, until one has fewer, and
-// always for those at which the tree and the first journal are made.
+// everyStep calls f for every stride-th step, until f reports that the process ended before that
+// step. It always includes the first steps, which create the tree and the journal.
 func everyStep(t *testing.T, f func(t *testing.T, at int) (struck bool)) {
 	const first = 6
 	for at := 1; f(t, at); {
@@ -180,8 +180,8 @@ func everyStep(t *testing.T, f func(t *testing.T, at int) (struck bool)) {
 	}
 }
 
-// TestKilled cuts the process at every step, mid-write for writes, and leaves the
-// files as they are. Nothing that was written is fetched again.
+// TestKilled simulates a process crash at every step, including in the middle of writes, and leaves
+// the files as they are. No written chunk may need to be downloaded again.
 func TestKilled(t *testing.T) {
 	sample := storetest.NewSample(3)
 	everyStep(t, func(t *testing.T, at int) bool {
@@ -197,8 +197,8 @@ func TestKilled(t *testing.T) {
 	})
 }
 
-// TestPowerCut also takes away what was not synced. What the journal vouches for
-// is there, and what was flushed is held.
+// TestPowerCut is like TestKilled, but also discards unsynced data. Every chunk in the journal must
+// be intact, and every flushed chunk must be held.
 func TestPowerCut(t *testing.T) {
 	sample := storetest.NewSample(4)
 	everyStep(t, func(t *testing.T, at int) bool {
@@ -217,7 +217,7 @@ func TestPowerCut(t *testing.T) {
 	})
 }
 
-// finish brings an image that was cut to its end, and proves the result.
+// finish completes an interrupted image and verifies the result.
 func finish(t *testing.T, img *testImage, sample *storetest.Sample, l processRun) {
 	t.Helper()
 	require.True(t, !l.sealed || img.Sealed(), "a seal survives")
@@ -229,8 +229,8 @@ func finish(t *testing.T, img *testImage, sample *storetest.Sample, l processRun
 	require.NoError(t, Remove(img.slot.dir))
 }
 
-// TestStepFails fails one step with each error a disk has. The call reports it or
-// heals, and repeated calls come to a sealed image.
+// TestStepFails makes one step fail with each kind of disk error. The call must report the error or
+// recover, and retries must produce a sealed image.
 func TestStepFails(t *testing.T) {
 	sample := storetest.NewSample(5)
 	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EIO, syscall.EROFS, syscall.EMFILE} {
@@ -248,8 +248,8 @@ func TestStepFails(t *testing.T) {
 	}
 }
 
-// TestDiskFull fills the disk for good at some write: the error says so, what is
-// held stays, and the image goes on when there is room.
+// TestDiskFull makes the disk full from a certain write on. Calls must return ErrFull, held chunks
+// must stay held, and writing must resume when there is space again.
 func TestDiskFull(t *testing.T) {
 	sample := storetest.NewSample(6)
 	s := newSlot(t)
@@ -282,7 +282,7 @@ func TestDiskFull(t *testing.T) {
 	require.NoError(t, img.Close())
 }
 
-// TestFlushCannotSync drops what the kernel may have dropped.
+// After a failed sync, Flush drops the chunks that the kernel may have discarded.
 func TestFlushCannotSync(t *testing.T) {
 	sample := storetest.NewSample(6)
 	s := newSlot(t)
@@ -314,8 +314,8 @@ func TestFlushCannotSync(t *testing.T) {
 	require.NoError(t, img.Close())
 }
 
-// TestNameOfASmallFileIsSynced: a file that is made when its chunk is written is there after a
-// flush, also if that syncs single files.
+// A small file, which is created when its chunk is written, is durable after a flush. That must
+// also hold if the flush syncs files individually.
 func TestNameOfASmallFileIsSynced(t *testing.T) {
 	data := []byte("small")
 	m := &manifest.Manifest{
@@ -335,8 +335,8 @@ func TestNameOfASmallFileIsSynced(t *testing.T) {
 	require.NoError(t, img.Close())
 }
 
-// TestKilledWhileMending loses a file, and then the process at every step of the
-// Open that makes it again. What is held afterwards is there.
+// TestKilledWhileMending removes a file, and then simulates a crash at every step of the Open that
+// recreates it. Every chunk that is held afterwards must be intact.
 func TestKilledWhileMending(t *testing.T) {
 	sample := storetest.NewSample(3)
 	everyStep(t, func(t *testing.T, at int) bool {
@@ -348,7 +348,7 @@ func TestKilledWhileMending(t *testing.T) {
 		require.NoError(t, os.Truncate(filepath.Join(s.dir, "lib/b.so"), 10))
 		d := &faultyDisk{dir: s.dir, at: at, err: errCut, synced: map[string][]byte{}, named: map[string]bool{}}
 		if img, err := open(Config{Dir: s.dir, Journal: s.journal, Manifest: sample.Manifest}, d.step); err == nil {
-			_ = img.Close() // it is dead, or at the end of its steps
+			_ = img.Close() // may hit the injected crash
 		}
 		img = openSlot(t, s, sample.Manifest)
 		finish(t, img, sample, processRun{})

@@ -12,7 +12,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
 
-// TestLossOfPower is TestPowerCut on a real disk: what Flush and Seal have said is there.
+// TestLossOfPower is like TestPowerCut on a real file system. Data must survive once Flush or Seal
+// has returned.
 func TestLossOfPower(t *testing.T) {
 	dir, cut := durabletest.Battery(t)
 	sample := storetest.NewSample(4)
@@ -20,7 +21,7 @@ func TestLossOfPower(t *testing.T) {
 		return slot{dir: filepath.Join(dir, "slot"), journal: filepath.Join(dir, "slot.journal")}
 	}
 	img := openSlot(t, at(dir), sample.Manifest)
-	for n := range 3 { // the first flush syncs the whole file system, the others a file
+	for n := range 3 { // the first flush syncs the whole file system, later ones a single file
 		require.NoError(t, img.WriteChunk(n, sample.Chunk(n)))
 		require.NoError(t, img.Flush())
 		after := openSlot(t, at(cut()), sample.Manifest)
@@ -38,7 +39,8 @@ func TestLossOfPower(t *testing.T) {
 	require.NoError(t, img.Close())
 }
 
-// What somebody has mounted in a slot is theirs. It is not emptied, and the error says what to do.
+// A file system that is mounted inside a slot is not emptied, and the error tells the user to
+// unmount it.
 func TestAMountInASlotIsNotEmptied(t *testing.T) {
 	disk, _ := durabletest.Disk(t, "1m")
 	thesis := filepath.Join(disk, "thesis")

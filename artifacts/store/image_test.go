@@ -91,7 +91,7 @@ func TestErrors(t *testing.T) {
 	require.ErrorIs(t, img.WriteChunk(3, sample.Chunk(3)), ErrClosed)
 }
 
-// TestReadOnly serves a tree that is not the store's, and never writes.
+// A read-only image serves an existing tree and never writes to it.
 func TestReadOnly(t *testing.T) {
 	sample := storetest.NewSample(2)
 	s := newSlot(t)
@@ -131,8 +131,8 @@ func TestReadOnly(t *testing.T) {
 	require.NoError(t, ro.Close())
 }
 
-// TestCopyFrom copies what two releases share, though part of it is damaged in
-// the old one, and then what the image holds at another place.
+// TestCopyFrom copies the chunks that two releases share, although one is corrupt in the old
+// release. It then copies an image's duplicate chunks within that image.
 func TestCopyFrom(t *testing.T) {
 	before, after := storetest.NewSample(1), storetest.NewSample(2)
 	old := openSlot(t, newSlot(t), before.Manifest)
@@ -182,7 +182,7 @@ func TestCopyFrom(t *testing.T) {
 	require.NoError(t, errors.Join(old.Close(), self.Close()))
 }
 
-// TestFlushesByItself needs no timer: the next write looks at the clock.
+// Automatic flushes need no timer, because each write checks the clock.
 func TestFlushesByItself(t *testing.T) {
 	sample := storetest.NewSample(1)
 	s := newSlot(t)
@@ -249,7 +249,7 @@ func TestSpace(t *testing.T) {
 	require.NoDirExists(t, dir)
 }
 
-// What is to be removed counts as free, if it lies on the same disk.
+// Directories that will be removed count as free space if they are on the same file system.
 func TestSpaceThatOthersGiveBack(t *testing.T) {
 	dir := t.TempDir()
 	old := filepath.Join(dir, "old")
@@ -277,8 +277,8 @@ func TestFullKeepsOtherErrors(t *testing.T) {
 	require.ErrorIs(t, noSpace(syscall.EDQUOT), ErrFull)
 }
 
-// TestReadOnlyOfWhatWasCutOff opens for reading what a power cut left of a write, and of a
-// removal, whose journal went first.
+// TestReadOnlyOfWhatWasCutOff opens a partly written image read-only, and then a partly removed
+// image whose journal is already gone.
 func TestReadOnlyOfWhatWasCutOff(t *testing.T) {
 	sample := storetest.NewSample(2)
 	s := newSlot(t)

@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
 
-// TestJournalDamaged flips each byte of a journal, and cuts it at each length.
-// Open hashes what the files hold and loses nothing that is whole.
+// TestJournalDamaged corrupts each byte of a journal, and truncates it to various lengths. Open
+// must hash the files and recover every intact chunk.
 func TestJournalDamaged(t *testing.T) {
 	sample := storetest.NewSample(8)
 	s := memorySlot(t)
@@ -47,7 +47,7 @@ func TestJournalDamaged(t *testing.T) {
 	check("longer", append(good[:len(good):len(good)], 0))
 }
 
-// TestJournalOfAnotherImage empties the slot, and only the slot.
+// With the journal of another image, Open empties the slot and nothing else.
 func TestJournalOfAnotherImage(t *testing.T) {
 	s := newSlot(t)
 	old, next := storetest.NewSample(1), storetest.NewSample(2)
@@ -68,8 +68,8 @@ func TestJournalOfAnotherImage(t *testing.T) {
 	require.FileExists(t, neighbour)
 }
 
-// TestTornJournalsAreRemoved: each loss of power may leave half a journal beside the slot. Files
-// of others stay.
+// Open removes the temporary journal files that a power failure can leave next to the slot. It
+// keeps unrelated files.
 func TestTornJournalsAreRemoved(t *testing.T) {
 	sample, s := storetest.NewSample(1), newSlot(t)
 	for _, name := range []string{"begun anew", "taken up"} {
@@ -92,7 +92,7 @@ func FuzzJournal(f *testing.F) {
 	f.Add(r.encode())
 	f.Add((&record{}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// The checksum would hide everything behind it, so it is put right too.
+		// Random input rarely passes the checksum, so also test it with a corrected checksum.
 		for _, b := range [][]byte{b, fixChecksum(b)} {
 			r, err := decodeRecord(b)
 			if err != nil {

@@ -11,8 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
 
-// TestSealedTree compares a sealed slot with the sample by other means than the
-// store's own.
+// TestSealedTree compares a sealed slot with the sample, without using the store's own checks.
 func TestSealedTree(t *testing.T) {
 	sample := storetest.NewSample(2)
 	s := newSlot(t)
@@ -62,7 +61,7 @@ func TestVerify(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(dir string) error
-		want   string // empty: nothing wrong
+		want   string // expected error text; empty for no error
 	}{
 		{"nothing", func(string) error { return nil }, ""},
 		{"write bits", func(d string) error { return os.Chmod(filepath.Join(d, "bin/app"), 0o755) }, ""},

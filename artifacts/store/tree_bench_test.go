@@ -19,10 +19,11 @@ import (
 const (
 	benchFiles     = 100_000
 	benchFileBytes = 1 << 10
-	benchRunChunks = 8 // written at once, as by a fetch on a fast link
+	benchRunChunks = 8 // chunks per write, as in a download on a fast link
 )
 
-// workspace is an image of many small files, 100 to a directory, and its stream.
+// workspace returns the manifest and the content of an image with many small files, 100 per
+// directory.
 func workspace() (*manifest.Manifest, []byte) {
 	stream := make([]byte, benchFiles*benchFileBytes)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(stream)
@@ -67,9 +68,9 @@ func archive(b *testing.B, path string, m *manifest.Manifest, stream []byte) {
 	require.NoError(b, f.Close())
 }
 
-// BenchmarkTree takes in a tree of 100,000 files, makes it ready to run, opens it again and
-// reads all of it, and copies it to another slot, in turns with tar -x and a sync of the same tree. Each part is in seconds;
-// x-tar is how many times as long as tar the first two take.
+// BenchmarkTree writes a tree of 100,000 files, seals it, reopens it, reads it, and copies it to
+// another slot. It alternates with tar -x and a sync of the same tree. Each step is reported in
+// seconds. x-tar is the time for writing and sealing as a multiple of the time for tar.
 func BenchmarkTree(b *testing.B) {
 	m, stream := workspace()
 	dir := b.TempDir()

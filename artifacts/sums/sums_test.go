@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestAgainstStandardLibrary compares with the standard library: no parts and many,
-// empty ones, whole blocks and not, ends on either side of where the padding needs a
-// block more.
+// TestAgainstStandardLibrary compares the digests with those of crypto/sha256. It covers zero to
+// many parts, empty parts, whole and partial blocks, and lengths on both sides of the point where
+// the padding needs another block.
 func TestAgainstStandardLibrary(t *testing.T) {
 	t.Run("the fastest", func(t *testing.T) { againstStandardLibrary(t, Of) })
 	for _, k := range kernels {
@@ -46,7 +46,8 @@ func againstStandardLibrary(t *testing.T, of func([][]byte) [][sha256.Size]byte)
 	}
 }
 
-// BenchmarkOf hashes so many chunks in turns with the standard library. x-stdlib is how many times as long it takes.
+// BenchmarkOf hashes batches of chunks, alternating with the standard library. x-stdlib is the time
+// as a multiple of the standard library's time.
 func BenchmarkOf(b *testing.B) {
 	for _, n := range []int{3, 6, 16} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// sample is what a stream says for one piece of two chunks: it is asked for, comes, and
-// is announced.
+// sample returns the frames for one piece of two chunks: the request, the data and the
+// announcement.
 func sample() []Frame {
 	chunk := bytes.Repeat([]byte("bytes of an image"), manifest.AverageChunkBytes/17)
 	return []Frame{
@@ -18,7 +18,7 @@ func sample() []Frame {
 	}
 }
 
-// BenchmarkWrite encodes all that is said for one piece.
+// BenchmarkWrite encodes all frames for one piece.
 func BenchmarkWrite(b *testing.B) {
 	frames := sample()
 	var out bytes.Buffer
@@ -38,7 +38,7 @@ func BenchmarkWrite(b *testing.B) {
 	}
 }
 
-// BenchmarkRead decodes it.
+// BenchmarkRead decodes all frames for one piece.
 func BenchmarkRead(b *testing.B) {
 	var all bytes.Buffer
 	frames := sample()

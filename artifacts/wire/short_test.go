@@ -26,7 +26,7 @@ func TestShortFramesAreCanonical(t *testing.T) {
 	}
 }
 
-// FuzzShort: what is read without reflection is what reflection reads.
+// FuzzShort checks that the fast path decodes the same frames as package canonical.
 func FuzzShort(f *testing.F) {
 	for _, frame := range shortFrames() {
 		body := canonical.Encode(frame)

@@ -41,7 +41,7 @@ func TestFramesRoundTrip(t *testing.T) {
 	require.Equal(t, io.EOF, err)
 }
 
-// TestVectors pins the bytes: members of other versions must read them.
+// TestVectors pins the encoding, which other versions must be able to read.
 func TestVectors(t *testing.T) {
 	for _, f := range frames {
 		var b bytes.Buffer
@@ -54,7 +54,7 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// TestBounds: the largest of everything passes, and one more does not.
+// The largest allowed frame of each kind is accepted, and a larger one is rejected.
 func TestBounds(t *testing.T) {
 	full := func(n int) manifest.Bitmap { return manifest.Bitmap(bytes.Repeat([]byte{0xff}, n)) }
 	many := func(n int) (out []uint32) {

@@ -28,7 +28,7 @@ func TestRandomBytesAreNoise(t *testing.T) {
 	require.LessOrEqual(t, missed, 2)
 }
 
-// TestWhatCompressesIsNone takes what zstd makes smaller by a twentieth or more.
+// Data that zstd shrinks by 5 % or more is not classified as noise.
 func TestWhatCompressesIsNone(t *testing.T) {
 	text := bytes.Repeat([]byte("the cart waits at the dock until its battery is full. "), chunkBytes/50)
 	var counting, weights []byte

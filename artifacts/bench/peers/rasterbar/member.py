@@ -1,6 +1,6 @@
-"""A member of a measured swarm that runs libtorrent (python3-libtorrent of the
-distribution): TCP only, no DHT, addresses given. The option "super" turns
-super-seeding on. Orders and notices are those of package peer."""
+"""A benchmark member that runs libtorrent (the distribution's python3-libtorrent) with
+TCP only, static peer addresses and no DHT. The option "super" enables super-seeding.
+Package peer defines the orders and notices."""
 import json
 import os
 import resource
@@ -33,7 +33,7 @@ def peak_rss():
 
 
 def port_of(host):
-    """A free port: the session is told one, so that its address is known."""
+    """Returns an unused port to configure, so that the session's address is known."""
     import socket
     with socket.socket() as s:
         s.bind((host, 0))
@@ -62,7 +62,7 @@ def open_session():
 
 
 def fetch(handle):
-    """Says done when every piece is verified and the files are finished."""
+    """Reports done when every piece is verified and the files are finished."""
     while not handle.status().is_seeding:
         time.sleep(0.01)
     tell("done")
@@ -92,7 +92,7 @@ def main():
         elif order["Do"] == "leave":
             break
     session.pause()
-    os._exit(0)  # the session's own end waits for trackers that are not there
+    os._exit(0)  # a normal shutdown would wait for trackers that do not exist
 
 
 main()
