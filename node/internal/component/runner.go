@@ -71,7 +71,6 @@ type Standing struct {
 	update.Status
 	Committed manifest.Ref // the release in the committed slot, which may always run
 	Filled    [2]bool      // whether each slot holds an image, complete or not
-	Gate      install.GateState
 
 	record update.Record
 }
@@ -82,7 +81,7 @@ func (r *Runner) Close() error { return r.images.Close() }
 // publish stores a new snapshot of the component's state and signals the changes.
 func (r *Runner) publish() {
 	rec := r.u.Record()
-	s := &Standing{Status: r.u.Status(), Gate: r.cfg.Gate.State(), record: rec}
+	s := &Standing{Status: r.u.Status(), record: rec}
 	for i := range rec.Slots {
 		s.Filled[i] = rec.Slots[i].State != update.Empty
 	}
