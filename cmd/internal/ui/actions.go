@@ -14,52 +14,56 @@ import (
 )
 
 const (
-	// actTime bounds a command.
-	actTime = 2 * time.Minute
-	// maxWrong passphrases in a row make a door on a network read-only.
+	// actionTimeout limits the duration of an action.
+	actionTimeout = 2 * time.Minute
+	// maxWrong is the number of consecutive wrong passphrases that makes a remote listener
+	// read-only.
 	maxWrong = 5
 )
 
-// Hands perform the actions that a user requests on the page.
+// Hands performs the actions that a user requests on the page.
 type Hands struct {
 	// Run performs an action. It returns ErrPassphrase if the passphrase is neither empty nor correct.
 	Run action.Func
-	// Unlocked reports whether the operator's key opens without a passphrase.
+	// Unlocked reports whether the operator's key can be used without a passphrase.
 	Unlocked func() bool
 
-	// Each runs one command at a time, and they do not wait for each other: a halt is never behind anything else.
-	halting, steering sync.Mutex
-	// plan is the last that was shown, signed, and planID its name for the page; guarded by steering.
+	// Each mutex serialises one class of actions. They are separate so that a freeze never waits
+	// for another action.
+	freezeMu, rolloutMu sync.Mutex
+	// plan is the last signed plan that was shown, and planID identifies it to the page. Both are
+	// guarded by rolloutMu.
 	plan   []byte
 	planID string
 }
 
-// ErrPassphrase is the error of Hands.Run for a wrong one.
+// ErrPassphrase is the error of an action whose passphrase is wrong.
 var ErrPassphrase = problem(api.Refused, "type it again", "that is not the passphrase of the operator's key")
 
-// A Wish is what a person has filled in.
+// A Wish is the request body of an action.
 type Wish struct {
 	Passphrase string `json:"passphrase"`
 	Reason     string `json:"reason,omitempty"`
 	Rollout    uint64 `json:"rollout,omitempty"`
-	// Release, as COMPONENT/VERSION, and Preset, "bench", "careful" or none, make a plan. Plan is that of a Done.
+	// Release (COMPONENT/VERSION) and Preset ("bench", "careful" or empty) are the inputs of the
+	// plan action. Plan is the plan ID from its response, for the start action.
 	Release string `json:"release,omitempty"`
 	Preset  string `json:"preset,omitempty"`
 	Plan    string `json:"plan,omitempty"`
 }
 
-// Done is what a command has printed.
+// Done is the response body of an action.
 type Done struct {
 	Text string `json:"text"`
-	Plan string `json:"plan,omitempty"` // starts the plan that Text shows
+	Plan string `json:"plan,omitempty"` // the ID with which to start the plan that Text shows
 }
 
-// readOnly is why nothing can be done through a door, or empty.
+// readOnly returns why actions are unavailable on the listener d, or "" if they are available.
 func (p *Page) readOnly(d *Door) string {
 	switch {
 	case p.Hands == nil:
 		return p.ReadOnly
-	case d.overheard:
+	case d.unencrypted:
 		return "This address is for looking only. To freeze all updates, on the laptop: starling freeze. For an address that can: starling ui --phone --act"
 	case d.remote && d.wrong.Load() >= maxWrong:
 		return "The passphrase was wrong too often. On the laptop, starling ui --phone --act gives a new address."
@@ -82,17 +86,17 @@ func (p *Page) act(life context.Context, d *Door, r *http.Request) (*Done, error
 		return nil, problem(api.Usage, "type it", "this needs the passphrase of the operator's key")
 	}
 	if kind == action.Freeze {
-		h.halting.Lock()
-		defer h.halting.Unlock()
-	} else if h.steering.TryLock() {
-		defer h.steering.Unlock()
+		h.freezeMu.Lock()
+		defer h.freezeMu.Unlock()
+	} else if h.rolloutMu.TryLock() {
+		defer h.rolloutMu.Unlock()
 	} else {
 		return nil, problem(api.Locked, "try again when it is over; a freeze works meanwhile", "another action of this page is under way")
 	}
-	if why := p.readOnly(d); why != "" { // since it has waited
+	if why := p.readOnly(d); why != "" { // may have changed while waiting for the lock
 		return nil, problem(api.Refused, "", "%s", why)
 	}
-	ctx, cancel := context.WithTimeout(life, actTime)
+	ctx, cancel := context.WithTimeout(life, actionTimeout)
 	defer cancel()
 	done, err := h.do(ctx, kind, &w)
 	if err == ErrPassphrase {

@@ -18,14 +18,15 @@ import (
 	"rsc.io/qr"
 )
 
-// Phone opens a door at an address of this machine on a network, for some time. One that acts is
-// encrypted, for a passphrase goes through it, with a certificate that is made for it alone.
+// Phone opens a listener on a network address of this machine, which expires after life. If acts is
+// true, the listener allows actions. It then uses TLS with a new self-signed certificate, because
+// requests contain the passphrase.
 func Phone(at netip.Addr, acts bool, life time.Duration) (*Door, error) {
 	d, err := open(netip.AddrPortFrom(at, 0))
 	if err != nil {
 		return nil, err
 	}
-	d.remote, d.overheard, d.until = true, !acts, time.Now().Add(life).Round(0)
+	d.remote, d.unencrypted, d.until = true, !acts, time.Now().Add(life).Round(0)
 	if !acts {
 		return d, nil
 	}
@@ -52,8 +53,8 @@ func certificate(at netip.Addr, until time.Time) (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
 }
 
-// Code draws text as a QR code for a terminal, two rows in a line. With colours it is black on white in any
-// terminal; without, it is right where the ground is dark.
+// Code renders text as a QR code for a terminal, with two rows per line. With colours, it is black
+// on white on any terminal. Without colours, it assumes a dark background.
 func Code(text string, colours bool) (string, error) {
 	code, err := qr.Encode(text, qr.L)
 	if err != nil {

@@ -15,18 +15,21 @@ import (
 )
 
 const (
-	// playEvery is between two frames of the past, and maxSpeed how much faster than life it may go.
+	// playEvery is the interval between frames during playback, and maxSpeed is the highest
+	// playback speed.
 	playEvery, maxSpeed = 500 * time.Millisecond, 3600
-	// writeTime bounds the sending of one frame. A slow reader gets fewer, never old ones.
-	writeTime = 20 * time.Second
+	// writeTimeout limits the time to send one frame. A slow client skips frames instead of
+	// receiving stale ones.
+	writeTimeout = 20 * time.Second
 )
 
-// stream sends frames as server-sent events, each as its change from the one before: those of now, or
-// with at those from then on, speed times as fast. It ends when there are no more: with speed 0, after one.
+// stream sends frames as server-sent events, each encoded as a change from the previous one. It
+// sends live frames by default. With the parameter "at", it plays the history from that time at the
+// given speed, and ends with the last frame. Speed 0 sends a single frame.
 func (p *Page) stream(w http.ResponseWriter, r *http.Request) {
 	frames := p.follow(r.Context())
 	if r.FormValue("at") != "" {
-		at, err := moment(r.FormValue("at"))
+		at, err := parseMillis(r.FormValue("at"))
 		if err != nil {
 			fail(w, err)
 			return
@@ -40,9 +43,9 @@ func (p *Page) stream(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	out := http.NewResponseController(w)
-	say := func(event string, v any) bool {
+	emit := func(event string, v any) bool {
 		data, err := json.Marshal(v)
-		if err != nil || out.SetWriteDeadline(time.Now().Add(writeTime)) != nil {
+		if err != nil || out.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil {
 			return false
 		}
 		_, err = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", event, data)
@@ -51,18 +54,18 @@ func (p *Page) stream(w http.ResponseWriter, r *http.Request) {
 	var sent *sight.Frame
 	for f, err := range frames {
 		if err != nil {
-			say("problem", api.ProblemOf(err))
+			emit("problem", api.ProblemOf(err))
 			return
 		}
-		if !say("change", sight.Diff(sent, f)) {
-			return // the page sees a stream without its end, and says so
+		if !emit("change", sight.Diff(sent, f)) {
+			return // the page reports a stream that lacks the end event
 		}
 		sent = f
 	}
-	say("end", struct{}{})
+	emit("end", struct{}{})
 }
 
-// follow yields the newest frame, whenever there is one.
+// follow yields the newest frame each time it changes.
 func (p *Page) follow(ctx context.Context) iter.Seq2[*sight.Frame, error] {
 	return func(yield func(*sight.Frame, error) bool) {
 		for {
@@ -79,7 +82,7 @@ func (p *Page) follow(ctx context.Context) iter.Seq2[*sight.Frame, error] {
 	}
 }
 
-// play yields the frame that held at each step of the time, which is its Time.
+// play yields the frame that was current at each playback step, with its Time set to that step.
 func (p *Page) play(ctx context.Context, at time.Time, speed int) iter.Seq2[*sight.Frame, error] {
 	return func(yield func(*sight.Frame, error) bool) {
 		from, to := p.History.Span()
@@ -89,7 +92,7 @@ func (p *Page) play(ctx context.Context, at time.Time, speed int) iter.Seq2[*sig
 		tick := time.NewTicker(playEvery)
 		defer tick.Stop()
 		var held *sight.Frame
-		// show yields held for each step before end, and reports whether to go on.
+		// show yields held for each step before end, and reports whether to continue.
 		show := func(end time.Time) bool {
 			for ; held != nil && at.Before(end); at = at.Add(playEvery * time.Duration(speed)) {
 				if !yield(&sight.Frame{Time: at, Head: held.Head, Members: held.Members}, nil) || speed == 0 {

@@ -18,7 +18,7 @@ import (
 
 var update = flag.Bool("update", false, "write web/src/types.ts")
 
-// The page is type-checked against what its server sends.
+// The page's TypeScript types match what the server sends.
 func TestTypesOfThePage(t *testing.T) {
 	var out strings.Builder
 	out.WriteString("// Written by `go test ./cmd/internal/ui -run TestTypes -update` from the Go types of the same names.\n\n")

@@ -1,8 +1,9 @@
-// Package ui serves the page on which people look at a swarm, living or recorded.
+// Package ui serves the web page that shows a live or recorded swarm.
 //
-// A Page has what is shown: a sight.History, and for a living swarm a Watcher and a way to run
-// commands. A Door is one address at which it is served, with a token and what its holder may do.
-// The page's sources are in web/, which builds dist/; README.md says how, and lists the routes.
+// A [Page] holds the content: a sight.History and, for a live swarm, a watcher and an action
+// handler. It is served on one or more listeners, each with its own token and permissions. The
+// page's sources are in web/ and are built into dist/. README.md describes the build and lists the
+// routes.
 package ui
 
 import (
@@ -26,45 +27,48 @@ import (
 var dist embed.FS
 
 const (
-	// listedEvents and logLines bound an answer.
+	// listedEvents and logLines limit the size of a response.
 	listedEvents, logLines = 200, 50
-	// askTime is how long a member has to answer.
-	askTime = 15 * time.Second
+	// memberTimeout limits a request to a member.
+	memberTimeout = 15 * time.Second
 )
 
-// A Page is what is shown. It may have several doors.
+// A Page holds the content of the web page. It can be served on several listeners.
 type Page struct {
 	History *sight.History
-	// Watcher is that of a living swarm; for a recording it is nil, and Name is its file's.
+	// Watcher polls a live swarm. For a recording it is nil, and Name is the recording's file name.
 	Watcher *sight.Watcher
 	Name    string
-	// Hands sign what a person asks for. If there are none, ReadOnly says why, and what to do.
+	// Hands performs and signs the user's actions. If it is nil, ReadOnly explains why and what to
+	// do instead.
 	Hands    *Hands
 	ReadOnly string
 }
 
-// Hello is what the page needs to know of its server.
+// Hello describes the server's capabilities to the page.
 type Hello struct {
-	Recording string `json:"recording,omitempty"` // its name; empty is a living swarm
-	// From and To are the times that can be shown.
+	Recording string `json:"recording,omitempty"` // the recording's name; empty for a live swarm
+	// From and To delimit the available history.
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
-	// ReadOnly is why nothing can be done here; empty is that it can. Unlocked says that a halt needs no passphrase.
+	// ReadOnly explains why actions are unavailable, or is empty if they are available. Unlocked
+	// reports that a freeze needs no passphrase.
 	ReadOnly string    `json:"read_only,omitempty"`
 	Unlocked bool      `json:"unlocked"`
-	Until    time.Time `json:"until,omitzero"` // when the door closes
+	Until    time.Time `json:"until,omitzero"` // when the listener expires
 }
 
-// Found are events that were searched for, the newest first.
+// Found is the result of an event search, newest first.
 type Found struct {
 	Events []sight.Event `json:"events"`
 	Total  int           `json:"total"`
 }
 
-// handler is the page behind a door. What a person has begun there ends with life, not with the request.
+// handler returns the HTTP handler for the listener d. Actions run under the context life, so they
+// continue if their request is cancelled.
 func (p *Page) handler(life context.Context, d *Door) http.Handler {
 	routes := http.NewServeMux()
-	answer := func(pattern string, f func(*http.Request) (any, error)) {
+	handle := func(pattern string, f func(*http.Request) (any, error)) {
 		routes.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			if v, err := f(r); err != nil {
 				fail(w, err)
@@ -73,25 +77,25 @@ func (p *Page) handler(life context.Context, d *Door) http.Handler {
 			}
 		})
 	}
-	answer("GET /api/hello", func(*http.Request) (any, error) { return p.hello(d), nil })
-	answer("GET /api/events", p.events)
-	answer("GET /api/rollouts/{id}/curves", p.curves)
-	answer("GET /api/members/{name}", p.ofMember(func(ctx context.Context, cl *api.Client, id member.ID) (any, error) { return cl.Explain(ctx, id) }))
-	answer("GET /api/members/{name}/metrics", p.ofMember(func(ctx context.Context, cl *api.Client, id member.ID) (any, error) {
-		p.Watcher.Ask(ctx, string(id)) // somebody looks at it
+	handle("GET /api/hello", func(*http.Request) (any, error) { return p.hello(d), nil })
+	handle("GET /api/events", p.events)
+	handle("GET /api/rollouts/{id}/curves", p.curves)
+	handle("GET /api/members/{name}", p.ofMember(func(ctx context.Context, cl *api.Client, id member.ID) (any, error) { return cl.Explain(ctx, id) }))
+	handle("GET /api/members/{name}/metrics", p.ofMember(func(ctx context.Context, cl *api.Client, id member.ID) (any, error) {
+		p.Watcher.Ask(ctx, string(id)) // refresh the member that is being viewed
 		return cl.Metrics(ctx, id, true)
 	}))
 	logs := p.ofMember(func(ctx context.Context, cl *api.Client, id member.ID) (any, error) {
 		return cl.Logs(ctx, &node.LogsRequest{Node: string(id), Lines: logLines})
 	})
-	answer("GET /api/members/{name}/logs", func(r *http.Request) (any, error) {
-		if d.overheard {
+	handle("GET /api/members/{name}/logs", func(r *http.Request) (any, error) {
+		if d.unencrypted {
 			return nil, problem(api.Refused, "on the laptop: starling logs "+r.PathValue("name"), "logs may hold secrets, and this address is not encrypted")
 		}
 		return logs(r)
 	})
-	answer("POST /api/actions/{name}", func(r *http.Request) (any, error) { return p.act(life, d, r) })
-	answer("/api/", func(r *http.Request) (any, error) {
+	handle("POST /api/actions/{name}", func(r *http.Request) (any, error) { return p.act(life, d, r) })
+	handle("/api/", func(r *http.Request) (any, error) {
 		return nil, problem(api.Usage, "load the page again", "no %s %s", r.Method, r.URL.Path)
 	})
 	routes.HandleFunc("GET /api/stream", p.stream)
@@ -113,7 +117,7 @@ func (p *Page) events(r *http.Request) (any, error) {
 	_, until := p.History.Span()
 	if r.FormValue("until") != "" {
 		var err error
-		if until, err = moment(r.FormValue("until")); err != nil {
+		if until, err = parseMillis(r.FormValue("until")); err != nil {
 			return nil, err
 		}
 	}
@@ -130,7 +134,7 @@ func (p *Page) curves(r *http.Request) (any, error) {
 	return nil, problem(api.Usage, "starling rollout ls", "rollout %q was not seen here", r.PathValue("id"))
 }
 
-// ofMember makes an answer of a question about a member of the living swarm.
+// ofMember returns a handler that runs a query about a member of the live swarm.
 func (p *Page) ofMember(ask func(context.Context, *api.Client, member.ID) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		if p.Watcher == nil {
@@ -140,14 +144,14 @@ func (p *Page) ofMember(ask func(context.Context, *api.Client, member.ID) (any, 
 		if cl == nil {
 			return nil, problem(api.Unreachable, "starling status", "no node answers on this machine")
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), askTime)
+		ctx, cancel := context.WithTimeout(r.Context(), memberTimeout)
 		defer cancel()
 		return ask(ctx, cl, member.ID(r.PathValue("name")))
 	}
 }
 
-// moment reads milliseconds since 1970.
-func moment(text string) (time.Time, error) {
+// parseMillis parses a time in Unix milliseconds.
+func parseMillis(text string) (time.Time, error) {
 	ms, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
 		return time.Time{}, problem(api.Usage, "", "%q is no time: want milliseconds since 1970", text)
@@ -175,5 +179,5 @@ func send(w http.ResponseWriter, status int, v any) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_, _ = w.Write(data) // who has left cannot be told
+	_, _ = w.Write(data) // the client may have disconnected
 }

@@ -30,7 +30,7 @@ var (
 	actions  = []string{"freeze", "unfreeze", "pause", "resume", "rollback", "plan", "start"}
 )
 
-// A visit is a page behind a door, with hands that only note what they would run.
+// A visit is a page on a listener, with an action handler that only records its calls.
 type visit struct {
 	door     *Door
 	page     *Page
@@ -40,7 +40,7 @@ type visit struct {
 
 func visitAt(t *testing.T, d *Door, err error) *visit {
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = d.Close() }) // it may have been served
+	t.Cleanup(func() { _ = d.Close() }) // Serve may have closed it
 	v := &visit{door: d, page: &Page{History: sight.NewHistory(1 << 20)}}
 	v.page.Hands = &Hands{Unlocked: func() bool { return v.unlocked }, Run: func(_ context.Context, passphrase []byte, q action.Request) (action.Result, error) {
 		if len(passphrase) > 0 && string(passphrase) != "right" {
@@ -59,7 +59,7 @@ func phone(t *testing.T, acts bool, life time.Duration) *visit {
 	return visitAt(t, d, err)
 }
 
-// ask sends what the door's own page would, with further headers in pairs.
+// ask sends a request as the page itself would. headers holds additional name and value pairs.
 func (v *visit) ask(path, body string, headers ...string) *httptest.ResponseRecorder {
 	own := v.door.scheme + "://" + v.door.listener.Addr().String()
 	r := httptest.NewRequest(map[bool]string{true: "GET", false: "POST"}[body == ""], own+path, strings.NewReader(body))
@@ -69,14 +69,14 @@ func (v *visit) ask(path, body string, headers ...string) *httptest.ResponseReco
 	}
 	r.Host = r.Header.Get("Host")
 	w := httptest.NewRecorder()
-	v.page.handler(context.Background(), v.door).ServeHTTP(patient{w}, r)
+	v.page.handler(context.Background(), v.door).ServeHTTP(deadlineRecorder{w}, r)
 	return w
 }
 
-// patient is a recorder that takes deadlines, as a connection does.
-type patient struct{ *httptest.ResponseRecorder }
+// deadlineRecorder is a ResponseRecorder that accepts write deadlines, like a real connection.
+type deadlineRecorder struct{ *httptest.ResponseRecorder }
 
-func (patient) SetWriteDeadline(time.Time) error { return nil }
+func (deadlineRecorder) SetWriteDeadline(time.Time) error { return nil }
 
 const signed = `{"passphrase": "right", "rollout": 3, "reason": "--clear", "release": "--help"}`
 
@@ -152,7 +152,7 @@ func TestOnlyAFreezeHereGoesWithoutThePassphrase(t *testing.T) {
 
 func TestAFreezeWaitsForNoOtherAction(t *testing.T) {
 	v := local(t)
-	v.page.Hands.steering.Lock()
+	v.page.Hands.rolloutMu.Lock()
 	require.Contains(t, v.ask("/api/actions/pause", signed).Body.String(), "another action")
 	require.Equal(t, 200, v.ask("/api/actions/freeze", signed).Code)
 }
@@ -178,7 +178,7 @@ func TestAPhone(t *testing.T) {
 	require.NoError(t, late.door.Serve(t.Context(), late.page))
 }
 
-// This one uses a real socket, on loopback.
+// This test uses a real socket on loopback.
 func TestAPhoneThatActsHasTheCertificateThatIsPrinted(t *testing.T) {
 	v := phone(t, true, time.Hour)
 	ctx, stop := context.WithCancel(t.Context())

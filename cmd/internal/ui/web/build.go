@@ -1,4 +1,5 @@
-// Web builds the page from src/ into ../dist, which is committed, or into the directory that is named. Its libraries come from `npm ci`.
+// Web builds the page from src/ into ../dist, which is committed, or into the directory given as
+// its argument. Run "npm ci" first to install its libraries.
 package main
 
 import (
@@ -12,7 +13,7 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 )
 
-// bundled are the libraries that end in the page; their licences go with it.
+// bundled lists the libraries that are included in the page, together with their licences.
 var bundled = []string{"preact", "uplot", "d3-force", "d3-dispatch", "d3-quadtree", "d3-timer"}
 
 func main() {

@@ -18,25 +18,26 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// policy lets the page load its own three files and talk to its own server, and nothing else.
+// policy is the Content-Security-Policy. It restricts the page to its own files and its own server.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
-// A Door is an address at which a page is served to whoever has its token.
+// A Door is a listener that serves the page to clients that present its token.
 type Door struct {
 	listener net.Listener
 	scheme   string
 	token    string
-	// remote says that it is on a network, and overheard that nothing is encrypted there.
-	remote, overheard bool
-	until             time.Time    // zero is for ever
-	wrong             atomic.Int32 // passphrases in a row
+	// remote is set for a listener on a network address, and unencrypted for a remote listener
+	// without TLS.
+	remote, unencrypted bool
+	until               time.Time    // expiry time; zero means never
+	wrong               atomic.Int32 // consecutive wrong passphrases
 
-	// Fingerprint is the SHA-256 of its certificate, if it has one.
+	// Fingerprint is the SHA-256 hash of the listener's TLS certificate, if it has one.
 	Fingerprint string
 }
 
-// Local opens a door on this machine alone; port 0 is any.
+// Local opens a listener on the loopback address. Port 0 selects a free port.
 func Local(port uint16) (*Door, error) {
 	return open(netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port))
 }
@@ -49,18 +50,20 @@ func open(at netip.AddrPort) (*Door, error) {
 	return &Door{listener: l, scheme: "http", token: rand.Text()}, nil
 }
 
-// URL is what a person opens. The token is in its fragment, which browsers send to nobody.
+// URL returns the address to open in a browser. The token is in the fragment, which browsers do not
+// transmit.
 func (d *Door) URL() string {
 	return d.scheme + "://" + d.listener.Addr().String() + "/#" + d.token
 }
 
-// Until is when it closes; zero is never.
+// Until returns when the listener expires, or the zero time if it never does.
 func (d *Door) Until() time.Time { return d.until }
 
-// Close frees the address of a door that is not served.
+// Close closes a listener that is not being served.
 func (d *Door) Close() error { return d.listener.Close() }
 
-// Serve shows a page until ctx ends or the door's time is over, and closes it. No viewer makes that later.
+// Serve serves p until ctx ends or the listener expires, and then closes it. Open connections do
+// not delay this.
 func (d *Door) Serve(ctx context.Context, p *Page) error {
 	life := ctx
 	if !d.until.IsZero() {
@@ -70,7 +73,7 @@ func (d *Door) Serve(ctx context.Context, p *Page) error {
 	}
 	server := &http.Server{
 		Handler: p.handler(life, d), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
-		ErrorLog: log.New(io.Discard, "", 0), // a phone that doubts the certificate, a port scan
+		ErrorLog: log.New(io.Discard, "", 0), // suppress certificate rejections and port scans
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(d.listener) }()
@@ -84,7 +87,8 @@ func (d *Door) Serve(ctx context.Context, p *Page) error {
 	}
 }
 
-// guard lets anybody have the files, which say nothing of any swarm, and the routes only this door's own page.
+// guard serves the static files to any client, because they contain no swarm data. It restricts the
+// API routes to same-origin requests with this listener's token.
 func (d *Door) guard(routes, files http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range map[string]string{
@@ -97,7 +101,7 @@ func (d *Door) guard(routes, files http.Handler) http.Handler {
 		const again = "open the whole address that starling has printed, with what follows the #"
 		origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
 		switch {
-		case !d.isCalled(r.Host):
+		case !d.isAllowedHost(r.Host):
 			refuse(http.StatusMisdirectedRequest, again, "this page is not served under that name")
 		case !strings.HasPrefix(r.URL.Path, "/api/"):
 			files.ServeHTTP(w, r)
@@ -105,7 +109,7 @@ func (d *Door) guard(routes, files http.Handler) http.Handler {
 			refuse(http.StatusForbidden, again, "another site has asked for this")
 		case subtle.ConstantTimeCompare([]byte(r.Header.Get("Authorization")), []byte("Bearer "+d.token)) != 1:
 			refuse(http.StatusUnauthorized, again, "the address has no token, or that of an earlier run")
-		case !d.until.IsZero() && time.Now().Round(0).After(d.until): // timers stand still while a laptop sleeps
+		case !d.until.IsZero() && time.Now().Round(0).After(d.until): // timers do not advance while a laptop sleeps
 			refuse(http.StatusUnauthorized, "on the laptop: starling ui --phone", "this address has had its hour")
 		default:
 			routes.ServeHTTP(w, r)
@@ -113,9 +117,9 @@ func (d *Door) guard(routes, files http.Handler) http.Handler {
 	})
 }
 
-// isCalled reports whether a Host header names this door, and no name that a site could point here. Any port
-// will do: ssh may forward another.
-func (d *Door) isCalled(host string) bool {
+// isAllowedHost reports whether a Host header names this listener. It rejects DNS names, which
+// could be used for DNS rebinding. Any port is accepted, because ssh may forward a different one.
+func (d *Door) isAllowedHost(host string) bool {
 	name := (&url.URL{Host: host}).Hostname()
 	ip, err := netip.ParseAddr(name)
 	if !d.remote {
