@@ -15,25 +15,26 @@ import (
 )
 
 const (
-	// maxPassphrase bounds the bytes that are typed; more are left out.
+	// maxPassphrase limits the length of a typed passphrase in bytes. Further input is ignored.
 	maxPassphrase = 1024
-	// noteTime is how long it is said that a command has succeeded. A problem stays until Esc.
+	// noteTime is how long a success message is shown. An error stays until Esc is pressed.
 	noteTime = 10 * time.Second
 )
 
 // A task is an action that a key has requested, and its progress.
 type task struct {
 	request  action.Request
-	question string // that y answers before it runs; empty is none
+	question string // confirmation prompt; empty if none is needed
 	step     step
-	wrong    bool // the last passphrase was
+	wrong    bool // the last passphrase was wrong
 
-	said    string
+	output  string
 	err     error
-	endedAt time.Time // by the frames' clock
+	endedAt time.Time // in frame time
 }
 
-// A step is how far an action is. It runs without a passphrase first, for the key may be unlocked.
+// A step is the state of a task. A task first runs without a passphrase, because the key may be
+// unlocked.
 type step int
 
 const (
@@ -43,18 +44,18 @@ const (
 	finished
 )
 
-// acted says how a run of an action has ended.
-type acted struct {
-	task *task
-	said string
-	err  error
+// taskResult is the message that reports the result of running a task.
+type taskResult struct {
+	task   *task
+	output string
+	err    error
 }
 
 func (a *task) pending() bool { return a != nil && a.step != finished }
 
-// asking is the action whose question has the keys, or nil. A halt goes first.
-func (m *model) asking() *task {
-	for _, a := range []*task{m.halt, m.steer} {
+// prompting returns the task whose prompt receives the keys, or nil. A freeze has priority.
+func (m *model) prompting() *task {
+	for _, a := range []*task{m.freeze, m.control} {
 		if a != nil && (a.step == confirming || a.step == unlocking) {
 			return a
 		}
@@ -62,26 +63,28 @@ func (m *model) asking() *task {
 	return nil
 }
 
-// askHalt is never refused for another action, nor for what the frames say or do not say.
-func (m *model) askHalt() {
-	if !m.halt.pending() {
-		m.halt = &task{request: action.Request{Kind: action.Freeze}, question: "Freeze all updates within reach? It stops no motor."}
+// requestFreeze prompts for a freeze. It works regardless of other tasks and of the frames'
+// contents.
+func (m *model) requestFreeze() {
+	if !m.freeze.pending() {
+		m.freeze = &task{request: action.Request{Kind: action.Freeze}, question: "Freeze all updates within reach? It stops no motor."}
 	}
 }
 
-// pauseOrResume asks before it resumes: the rollout may have been held for a failure just as p was
-// pressed to pause it, and a resume excuses the robots that stood in its way.
+// pauseOrResume pauses the rollout, or prompts before resuming it. The prompt is needed because a
+// failure may have held the rollout just before the user pressed p to pause it, and a resume
+// excuses the failed robots.
 func (m *model) pauseOrResume() tea.Cmd {
-	if m.steer.pending() {
+	if m.control.pending() {
 		return nil
 	}
 	id := fmt.Sprint(m.rollout.ID)
 	if m.rollout.Status == "held" {
-		m.steer = &task{request: action.Request{Kind: action.Resume, Rollout: m.rollout.ID}, question: "Resume rollout " + id + "? Robots that stood in its way are excused."}
+		m.control = &task{request: action.Request{Kind: action.Resume, Rollout: m.rollout.ID}, question: "Resume rollout " + id + "? Robots that stood in its way are excused."}
 		return nil
 	}
-	m.steer = &task{request: action.Request{Kind: action.Pause, Rollout: m.rollout.ID}}
-	return m.start(m.steer, nil)
+	m.control = &task{request: action.Request{Kind: action.Pause, Rollout: m.rollout.ID}}
+	return m.start(m.control, nil)
 }
 
 func (m *model) start(a *task, passphrase []byte) tea.Cmd {
@@ -89,36 +92,37 @@ func (m *model) start(a *task, passphrase []byte) tea.Cmd {
 	return func() tea.Msg {
 		defer clear(passphrase)
 		result, err := m.view.Act(m.ctx, passphrase, a.request)
-		return acted{a, result.Text, err}
+		return taskResult{a, result.Text, err}
 	}
 }
 
-func (m *model) finish(msg acted) {
+func (m *model) finish(msg taskResult) {
 	a := msg.task
 	if a.wrong = errors.Is(msg.err, ErrPassphrase); a.wrong || errors.Is(msg.err, ErrLocked) {
 		a.step = unlocking
 		return
 	}
-	a.step, a.said, a.err, a.endedAt = finished, msg.said, msg.err, m.now()
+	a.step, a.output, a.err, a.endedAt = finished, msg.output, msg.err, m.now()
 }
 
-// shorten drops what a pause or resume has printed once the verdict says the same: that goes on, and this would grow old.
-func (m *model) shorten() {
-	if a := m.steer; a != nil && m.rollout != nil && strings.HasPrefix(a.said, m.rollout.Text+"\n") {
-		a.said = ""
+// dropRedundantOutput clears the output of a pause or resume once the status line shows the same
+// text. The status line stays current, whereas the output would become stale.
+func (m *model) dropRedundantOutput() {
+	if a := m.control; a != nil && m.rollout != nil && strings.HasPrefix(a.output, m.rollout.Text+"\n") {
+		a.output = ""
 	}
 }
 
-// answer takes a key for the question of a.
-func (m *model) answer(a *task, key tea.KeyPressMsg) tea.Cmd {
+// handlePromptKey handles a key press for the prompt of a.
+func (m *model) handlePromptKey(a *task, key tea.KeyPressMsg) tea.Cmd {
 	switch name := key.String(); {
 	case a.step == confirming && (name == "y" || name == "Y"):
 		return m.start(a, nil)
-	case a.step == confirming && name == "h" || name == "alt+h": // that is Esc and h, pressed fast
-		if a != m.halt {
+	case a.step == confirming && name == "h" || name == "alt+h": // Esc followed quickly by h
+		if a != m.freeze {
 			m.erase(len(m.typed))
-			m.steer = nil
-			m.askHalt()
+			m.control = nil
+			m.requestFreeze()
 		}
 	case a.step == confirming || name == "esc":
 		m.erase(len(m.typed))
@@ -138,19 +142,19 @@ func (m *model) answer(a *task, key tea.KeyPressMsg) tea.Cmd {
 	return nil
 }
 
-// How an action ends that was given up: before it ran, and while it did.
+// The errors of a task that was abandoned before it ran, and while it was running.
 var (
 	errNotDone = errors.New("nothing was done")
 	errCutOff  = &api.Problem{Schema: api.ProblemSchema, Code: api.Interrupted, Reason: "it was not waited for, and may or may not have been heard", Next: "starling status"}
 )
 
-// write adds to the passphrase, if one is asked for.
+// write appends text to the passphrase, if a passphrase prompt is open.
 func (m *model) write(text string) {
-	if a := m.asking(); a == nil || a.step != unlocking || len(m.typed)+len(text) > maxPassphrase {
+	if a := m.prompting(); a == nil || a.step != unlocking || len(m.typed)+len(text) > maxPassphrase {
 		return
 	}
 	if m.typed == nil {
-		m.typed = make([]byte, 0, maxPassphrase) // it never grows, which would leave copies
+		m.typed = make([]byte, 0, maxPassphrase) // reallocation would leave copies in memory
 	}
 	m.typed = append(m.typed, text...)
 }
@@ -160,7 +164,7 @@ func (m *model) erase(bytes int) {
 	m.typed = m.typed[:len(m.typed)-bytes]
 }
 
-// note says what an action does or has done, each sentence in at most so many lines.
+// note renders the progress or the result of a task, with each message limited to most lines.
 func (m *model) note(a *task, most int) (lines []string) {
 	st := m.style
 	switch {
@@ -176,14 +180,14 @@ func (m *model) note(a *task, most int) (lines []string) {
 		return st.wrap(plain, st.shape(sight.Idle)+" ", a.request.String()+": "+a.err.Error(), m.width, 1)
 	default:
 		lines = st.wrap(green, st.shape(sight.Done)+" ", a.request.String(), m.width, 1)
-		for line := range strings.Lines(a.said) {
+		for line := range strings.Lines(a.output) {
 			lines = append(lines, st.wrap(plain, "  ", line, m.width, max(1, most-1))...)
 		}
 	}
 	return lines
 }
 
-// prompt is the question of a, and the keys that answer it.
+// prompt renders the prompt of a and the keys that answer it.
 func (m *model) prompt(a *task) []string {
 	st := m.style
 	if a.step == confirming {
@@ -194,7 +198,7 @@ func (m *model) prompt(a *task) []string {
 		lines = st.wrap(red, st.shape(sight.Failed)+" ", "that is not the passphrase; type it again", m.width, 1)
 	}
 	lines = append(lines, st.wrap(bold, "", "Passphrase for "+a.request.String()+" (not shown):", m.width, 2)...)
-	if a == m.halt {
+	if a == m.freeze {
 		return append(lines, m.keys("enter sign", "esc do nothing"))
 	}
 	return append(lines, m.keys("enter sign", "esc do nothing", "esc,h freeze"))

@@ -8,32 +8,34 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 )
 
-// A branch is a stage with its robots, or the robots that no known stage has. A robot is in one branch.
+// A branch holds a stage and its robots, or the robots that are in no known stage. Each robot is in
+// exactly one branch.
 type branch struct {
 	name   string
-	stage  *sight.Stage // nil for the other robots
-	robots []*robot     // the most urgent first
+	stage  *sight.Stage // nil for the branch of the other robots
+	robots []*robot     // most urgent first
 }
 
-// others names the branch of the robots that no known stage has.
+// others is the name of the branch for robots that are in no known stage.
 const others = "other robots"
 
 func (b *branch) open() bool { return b.stage != nil && b.stage.Open }
 
-// A robot is a member in the light of one rollout.
+// A robot is the state of a member with respect to one rollout.
 type robot struct {
 	name     string
 	mark     sight.Mark
 	text     string
-	since    time.Time // when it went away; zero if it is there
+	since    time.Time // when it went offline; zero if it is online
 	fetching bool
 	progress int  // per mille
-	turn     bool // it may switch now
+	turn     bool // its batch is open
 	missing  bool
-	shown    bool // it has a row, and is not only counted
+	shown    bool // it has its own row instead of only being counted
 }
 
-// branchesOf sorts the robots of a scene into the stages of r. The open stage chooses first.
+// branchesOf assigns the robots of a scene to the stages of r. A robot that is in several stages
+// goes to the open one.
 func branchesOf(s Scene, r *sight.Rollout) []*branch {
 	members := make(map[string]*sight.Member, len(s.Frame.Members))
 	for _, m := range s.Frame.Members {
@@ -81,19 +83,20 @@ func robotOf(m *sight.Member, component string) *robot {
 		out.since = m.Since
 	case p != nil:
 		out.mark, out.text, out.fetching, out.progress = p.Mark, p.Text, p.Phase == "fetching", int(p.Progress)
-	default: // its mark is that of another component
+	default: // the member's mark belongs to another component
 		out.mark = sight.Idle
 	}
 	return out
 }
 
-// urgency is lower for a robot that needs a look more. Below calm it needs one.
+// urgency ranks r by the attention that it needs. Lower is more urgent, and values below calm need
+// attention.
 func (r *robot) urgency() int {
 	at := slices.Index(byUrgency, r.mark)
 	switch {
 	case r.mark == sight.Failed:
 		return 0
-	case r.missing || r.turn && r.mark != sight.Done: // the rollout waits for these
+	case r.missing || r.turn && r.mark != sight.Done: // the rollout is waiting for these
 		return at
 	case r.mark == sight.Away || r.mark == sight.Busy:
 		return len(byUrgency) + at
@@ -101,15 +104,18 @@ func (r *robot) urgency() int {
 	return calm + at
 }
 
-const calm = 12 // twice as many as there are marks
+const calm = 12 // twice the number of marks
 
 func moreUrgent(a, b *robot) int { return cmp.Compare(a.urgency(), b.urgency()) }
 
-// choose gives rows to robots, at most so many beside those of the unfolded branches. First come the
-// selected one, those that have failed or are missing, and those of the open stage that need a look.
-// The rest of the open stage has rows if all of it fits, and so have those that need a look in
-// other stages, and then all: a few of many that are alike would say less than their count.
-func choose(all []*branch, rows int, selected string, unfolded map[string]bool) {
+// selectVisible marks the robots that get their own row. It selects at most rows robots, in
+// addition to those of unfolded branches.
+//
+// It starts with the selected robot, the failed and missing robots, and the urgent robots of the
+// open stage. It then adds three groups in order, each only if it fits entirely: the rest of the
+// open stage, the urgent robots of other stages, and all remaining robots. A count is more
+// informative than an arbitrary few of many similar robots.
+func selectVisible(all []*branch, rows int, selected string, unfolded map[string]bool) {
 	var first, quiet, elsewhere, everybody []*robot
 	anyOpen := slices.ContainsFunc(all, func(b *branch) bool { return b.open() && len(b.robots) > 0 })
 	for _, b := range all {

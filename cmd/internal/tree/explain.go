@@ -12,48 +12,48 @@ import (
 )
 
 const (
-	// explainEvery is how often an explanation that is being read is asked for again.
+	// explainEvery is the refresh interval of an open explanation.
 	explainEvery = 2 * time.Second
-	// explainTime is how long the node has for it.
-	explainTime = 10 * time.Second
+	// explainTimeout limits the request for an explanation.
+	explainTimeout = 10 * time.Second
 )
 
-// A panel stands in the tree's place, and says why the rollout or a robot stands as it does.
+// A panel replaces the tree and explains the state of the rollout or of one robot.
 type panel struct {
-	robot string // empty for the rollout, whose explanation the frames have
+	robot string // empty for the rollout, whose explanation is in the frames
 	top   int
 
-	asking  bool
-	askedAt time.Time // by the frames' clock
-	answer  *node.Explanation
-	err     error
+	loading     bool
+	requestedAt time.Time // in frame time
+	answer      *node.Explanation
+	err         error
 }
 
-// explained is the answer for a panel, which may have been closed since.
-type explained struct {
+// explainResult is the message with the response for a panel, which may have been closed since.
+type explainResult struct {
 	panel  *panel
 	answer *node.Explanation
 	err    error
 }
 
-// refresh asks for the open panel's explanation if that is due.
+// refresh requests the open panel's explanation if it is due.
 func (m *model) refresh() tea.Cmd {
 	p, now := m.panel, m.scene.Frame.Time
-	if p == nil || p.robot == "" || p.asking || now.Sub(p.askedAt).Abs() < explainEvery {
+	if p == nil || p.robot == "" || p.loading || now.Sub(p.requestedAt).Abs() < explainEvery {
 		return nil
 	}
-	p.asking, p.askedAt = true, now
+	p.loading, p.requestedAt = true, now
 	return func() tea.Msg {
-		ctx, cancel := context.WithTimeout(m.ctx, explainTime)
+		ctx, cancel := context.WithTimeout(m.ctx, explainTimeout)
 		defer cancel()
 		answer, err := m.view.Explain(ctx, p.robot)
-		return explained{p, answer, err}
+		return explainResult{p, answer, err}
 	}
 }
 
-// explanation is the whole screen with a panel in it.
+// explanation renders the whole screen with a panel.
 func (s *screen) explanation(p *panel, foot []string) []string {
-	above := append(s.head(), s.standing()...)
+	above := append(s.header(), s.banners()...)
 	above = append(above, "")
 	room := max(0, s.height-len(above)-len(foot))
 	return s.fill(slices.Concat(above, s.window(s.panelLines(p), &p.top, room)), foot)
@@ -61,29 +61,29 @@ func (s *screen) explanation(p *panel, foot []string) []string {
 
 func (s *screen) panelLines(p *panel) (lines []string) {
 	st := s.style
-	say := func(text string, details []string, next string) {
-		lines = append(lines, st.wrap(plain, "", text, s.width, whole)...)
+	add := func(text string, details []string, next string) {
+		lines = append(lines, st.wrap(plain, "", text, s.width, unlimited)...)
 		for _, d := range details {
-			lines = append(lines, st.wrap(plain, "  - ", d, s.width, whole)...)
+			lines = append(lines, st.wrap(plain, "  - ", d, s.width, unlimited)...)
 		}
-		lines = append(lines, st.wrap(bold, "→ ", next, s.width, whole)...)
+		lines = append(lines, st.wrap(bold, "→ ", next, s.width, unlimited)...)
 	}
 	switch {
 	case p.robot == "":
-		say(s.rollout.Text, append(slices.Clone(s.rollout.Details), s.scene.Frame.Head.Quorum), s.next())
+		add(s.rollout.Text, append(slices.Clone(s.rollout.Details), s.scene.Frame.Head.Quorum), s.next())
 		for _, w := range s.warnings() {
 			lines = append(lines, "")
-			lines = append(lines, st.wrap(yellow, "! ", w.Text, s.width, whole)...)
-			lines = append(lines, st.wrap(bold, "→ ", w.Next, s.width, whole)...)
+			lines = append(lines, st.wrap(yellow, "! ", w.Text, s.width, unlimited)...)
+			lines = append(lines, st.wrap(bold, "→ ", w.Next, s.width, unlimited)...)
 		}
 	case p.err != nil:
 		problem := api.ProblemOf(p.err)
-		say(p.robot+" cannot be explained: "+problem.Reason, nil, problem.Next)
+		add(p.robot+" cannot be explained: "+problem.Reason, nil, problem.Next)
 	case p.answer == nil:
-		say("asking about "+p.robot+"…", nil, "")
+		add("asking about "+p.robot+"…", nil, "")
 	default:
-		say(p.answer.Text, p.answer.Details, p.answer.Next)
-		lines = append(lines, st.wrap(faint, "", p.robot+" as seen by "+string(p.answer.SeenBy)+" at "+clock(p.answer.Time), s.width, whole)...)
+		add(p.answer.Text, p.answer.Details, p.answer.Next)
+		lines = append(lines, st.wrap(faint, "", p.robot+" as seen by "+string(p.answer.SeenBy)+" at "+clock(p.answer.Time), s.width, unlimited)...)
 	}
 	return lines
 }

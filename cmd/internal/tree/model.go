@@ -9,22 +9,23 @@ import (
 	tea "charm.land/bubbletea/v2"
 )
 
-// A model is the state of a view. Bubble Tea's loop owns it; commands read only view and ctx.
+// A model is the state of a View. Bubble Tea's event loop owns it, and commands read only view and
+// ctx.
 type model struct {
 	screen
 	view *View
-	ctx  context.Context // of Run: Update has no argument for it
+	ctx  context.Context // the context of Run, because Update has no parameter for it
 
 	panel *panel // nil while the tree is shown
-	// halt and steer, which pauses and resumes, are the last action of each kind, or nil.
-	// Neither waits for the other.
-	halt, steer *task
-	typed       []byte // of a passphrase
+	// freeze and control are the latest freeze task and the latest pause or resume task, or nil.
+	// They run independently.
+	freeze, control *task
+	typed           []byte // the passphrase typed so far
 
 	over, left, interrupted bool
 }
 
-// isOver says that View.Over is closed.
+// isOver is the message that View.Over was closed.
 type isOver struct{}
 
 func (m *model) Init() tea.Cmd { return nil }
@@ -39,24 +40,24 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		cmd = m.refresh()
 	case isOver:
 		m.over = true
-	case acted:
+	case taskResult:
 		m.finish(msg)
-	case explained:
-		msg.panel.asking, msg.panel.answer, msg.panel.err = false, msg.answer, msg.err
+	case explainResult:
+		msg.panel.loading, msg.panel.answer, msg.panel.err = false, msg.answer, msg.err
 	case tea.PasteMsg:
 		m.write(strings.TrimRight(msg.Content, "\r\n"))
 	case tea.KeyPressMsg:
 		cmd = m.press(msg)
 	}
-	m.shorten()
-	if m.interrupted || (m.over || m.left) && !m.halt.pending() && !m.steer.pending() {
+	m.dropRedundantOutput()
+	if m.interrupted || (m.over || m.left) && !m.freeze.pending() && !m.control.pending() {
 		cmd = tea.Quit
 	}
 	return m, cmd
 }
 
 func (m *model) press(key tea.KeyPressMsg) tea.Cmd {
-	switch name, a := key.String(), m.asking(); {
+	switch name, a := key.String(), m.prompting(); {
 	case name == "ctrl+c":
 		m.interrupted = true
 	case name == "ctrl+z":
@@ -64,12 +65,12 @@ func (m *model) press(key tea.KeyPressMsg) tea.Cmd {
 	case name == "ctrl+l":
 		return tea.ClearScreen
 	case a != nil:
-		return m.answer(a, key)
+		return m.handlePromptKey(a, key)
 	case name == "h" || name == "alt+h":
-		m.askHalt()
+		m.requestFreeze()
 	case name == "q":
 		m.left = true
-	case m.rollout == nil: // the other keys are about it
+	case m.rollout == nil: // the remaining keys need a rollout
 	case name == "p":
 		return m.pauseOrResume()
 	case name == "e" && m.panel == nil:
@@ -83,19 +84,19 @@ func (m *model) press(key tea.KeyPressMsg) tea.Cmd {
 	return nil
 }
 
-// back closes the panel, or else puts away what has been said, and the selection.
+// back closes the panel if it is open. Otherwise, it clears the finished tasks and the selection.
 func (m *model) back() {
 	if m.panel != nil {
 		m.panel = nil
 		return
 	}
-	if !m.halt.pending() {
-		m.halt = nil
+	if !m.freeze.pending() {
+		m.freeze = nil
 	}
-	if !m.steer.pending() {
-		m.steer = nil
+	if !m.control.pending() {
+		m.control = nil
 	}
-	m.selected = spot{}
+	m.selected = rowID{}
 }
 
 func (m *model) navigate(key string) {
@@ -105,7 +106,7 @@ func (m *model) navigate(key string) {
 	case m.panel != nil:
 		m.panel.top += by
 	case by != 0:
-		m.move(by, m.foot())
+		m.move(by, m.footer())
 	case key == "enter" || key == "space":
 		m.unfold(!m.unfolded[m.selected.branch])
 	case key == "right" || key == "left":
@@ -113,7 +114,7 @@ func (m *model) navigate(key string) {
 	}
 }
 
-// now is the time by the frames' clock; zero before the first.
+// now returns the time of the current frame, or zero before the first.
 func (m *model) now() time.Time {
 	if m.scene.Frame == nil {
 		return time.Time{}
@@ -127,11 +128,11 @@ func (m *model) View() tea.View {
 	return v
 }
 
-// lines are the whole screen.
+// lines renders the whole screen.
 func (m *model) lines() []string {
-	switch foot := m.foot(); {
+	switch foot := m.footer(); {
 	case m.rollout == nil && m.scene.Frame != nil && m.scene.Frame.Head.Lost != "":
-		return m.fill(m.standing(), foot)
+		return m.fill(m.banners(), foot)
 	case m.rollout == nil:
 		return m.fill([]string{m.style.draw("asking the node…")}, foot)
 	case m.panel != nil:
@@ -141,11 +142,11 @@ func (m *model) lines() []string {
 	}
 }
 
-// foot is what keys have done, and what they can do now.
-func (m *model) foot() []string {
+// footer renders the task results and the key hints.
+func (m *model) footer() []string {
 	most := max(2, m.height/8)
-	lines := append(m.note(m.steer, most), m.note(m.halt, most)...)
-	if a := m.asking(); a != nil {
+	lines := append(m.note(m.control, most), m.note(m.freeze, most)...)
+	if a := m.prompting(); a != nil {
 		return append(lines, m.prompt(a)...)
 	}
 	switch {
@@ -164,7 +165,7 @@ func (m *model) foot() []string {
 	switch {
 	case m.panel != nil:
 		keys = append(keys, "esc back", "q leave", "j/k scroll")
-	case m.selected == spot{}:
+	case m.selected == rowID{}:
 		keys = append(keys, "e explain", "q leave (it goes on)", "j/k select")
 	case m.unfolded[m.selected.branch]:
 		keys = append(keys, "e explain", "q leave", "enter fold", "j/k select")
@@ -174,7 +175,8 @@ func (m *model) foot() []string {
 	return append(lines, m.keys(keys...))
 }
 
-// keys is a line with as many as fit of keys, each with what it does after a space.
+// keys renders as many key hints as fit on one line. Each argument is a key, a space and a
+// description.
 func (m *model) keys(keys ...string) (line string) {
 	for i, k := range keys {
 		key, does, _ := strings.Cut(k, " ")
@@ -192,15 +194,15 @@ func (m *model) keys(keys ...string) (line string) {
 func (m *model) ending() Ending {
 	clear(m.typed)
 	end := Ending{Left: m.left && !m.interrupted, Interrupted: m.interrupted, Scene: m.scene}
-	for _, a := range []*task{m.steer, m.halt} {
+	for _, a := range []*task{m.control, m.freeze} {
 		if a.pending() {
 			if a.err = errNotDone; a.step == running {
 				a.err = errCutOff
 			}
 			a.step = finished
 		}
-		if a != nil && (a == m.halt || a.err != nil || m.left) { // else the last tree says what has come of it
-			end.Notes = append(end.Notes, m.note(a, whole)...)
+		if a != nil && (a == m.freeze || a.err != nil || m.left) { // otherwise the final tree shows the result
+			end.Notes = append(end.Notes, m.note(a, unlimited)...)
 		}
 	}
 	return end

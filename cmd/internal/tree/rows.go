@@ -13,57 +13,61 @@ import (
 
 // A row is a line of the tree.
 type row struct {
-	spot spot // zero if it cannot be selected
+	id   rowID // zero if the row cannot be selected
 	text string
 }
 
-// A spot is what is selected. It stays on a robot while rows come and go.
-type spot struct {
+// A rowID identifies a selectable row. A selection stays on its robot while rows are added and
+// removed.
+type rowID struct {
 	branch, robot string
-	count         bool // the line that counts a branch's folded robots
+	count         bool // the summary row of a branch's folded robots
 }
 
-// is reports whether two spots are the same; a robot may have moved to another branch.
-func (a spot) is(b spot) bool { return a != spot{} && (a == b || a.robot != "" && a.robot == b.robot) }
+// is reports whether two IDs refer to the same row, even if its robot has moved to another branch.
+func (a rowID) is(b rowID) bool {
+	return a != rowID{} && (a == b || a.robot != "" && a.robot == b.robot)
+}
 
 const (
-	// minRobots have rows however low the screen is; then the tree scrolls.
+	// minRobots is the number of robots that are shown on even the smallest screen. The tree then
+	// scrolls.
 	minRobots = 3
-	// maxName bounds the columns of a robot's name.
+	// maxName limits the width of a robot's name, in columns.
 	maxName = 20
-	// gutter is left of the tree, for the sign of what is selected.
+	// gutter is the width of the left margin, which holds the selection marker.
 	gutter = 2
 )
 
-// rows are the tree with as many robots as fit into so many lines.
+// rows renders the tree with as many robots as fit into the given number of lines.
 func (s *screen) rows(lines int) []row {
 	for robots := max(lines, minRobots); ; {
 		all := branchesOf(s.scene, s.rollout)
-		choose(all, robots, s.selected.robot, s.unfolded)
+		selectVisible(all, robots, s.selected.robot, s.unfolded)
 		rows, chosen := s.rowsOf(all), 0
 		for _, r := range rows {
-			if r.spot.robot != "" && !s.unfolded[r.spot.branch] {
+			if r.id.robot != "" && !s.unfolded[r.id.branch] {
 				chosen++
 			}
 		}
 		if len(rows) <= lines || robots == minRobots {
 			return rows
 		}
-		over := len(rows) - lines - len(all) // each branch may lose the line of its count
+		over := len(rows) - lines - len(all) // each branch may drop its summary row
 		robots = max(minRobots, min(robots, chosen)-max(1, over))
 	}
 }
 
-// columns are the widths that line up the rows of a tree.
+// columns holds the column widths that align the rows of a tree.
 type columns struct{ stage, count, robot int }
 
 func (s *screen) rowsOf(all []*branch) (rows []row) {
 	var col columns
 	for _, b := range all {
-		col.stage, col.count = max(col.stage, widthOf(s.style.tame(b.name))), max(col.count, len(b.count()))
+		col.stage, col.count = max(col.stage, widthOf(s.style.sanitize(b.name))), max(col.count, len(b.count()))
 		for _, r := range b.robots {
 			if r.shown {
-				col.robot = min(maxName, max(col.robot, widthOf(s.style.tame(r.name))))
+				col.robot = min(maxName, max(col.robot, widthOf(s.style.sanitize(r.name))))
 			}
 		}
 	}
@@ -77,7 +81,7 @@ func (s *screen) rowsOf(all []*branch) (rows []row) {
 	return rows
 }
 
-// count is how many of a stage's robots run the release.
+// count formats how many of a stage's robots run the release.
 func (b *branch) count() string {
 	switch {
 	case b.stage == nil:
@@ -106,14 +110,14 @@ func (s *screen) branchRows(b *branch, col columns, fork, trunk string) []row {
 	if b.open() {
 		ink = bold
 	}
-	at := spot{branch: b.name}
+	at := rowID{branch: b.name}
 	head := lines(fork) + mark + " " + s.name(at, ink, b.name, col.stage) + fmt.Sprintf("  %*s", col.count, b.count())
 	if left := s.watchLeft(b); left > 0 {
 		head += "  " + st.paint(bold, "watch "+countdown(left)+" left")
 	}
-	counted := len(folded) > 0 && (len(shown) > 0 || b.open()) // in a line of their own
+	counted := len(folded) > 0 && (len(shown) > 0 || b.open()) // they get a summary row
 	if !counted {
-		if b.stage != nil { // the count says the rest
+		if b.stage != nil { // the stage's count covers the others
 			folded = slices.DeleteFunc(folded, func(r *robot) bool { return r.urgency() >= calm })
 		}
 		if len(folded) > 0 {
@@ -121,11 +125,11 @@ func (s *screen) branchRows(b *branch, col columns, fork, trunk string) []row {
 		}
 	}
 	var below []string
-	switch text := st.tame(rule); {
+	switch text := st.sanitize(rule); {
 	case widthOf(head)+2+widthOf(text) <= width:
 		head += "  " + st.paint(faint, text)
 	case b.open() || s.unfolded[b.name]:
-		below = st.wrap(faint, "  ", rule, width-2*widthOf(trunk), whole)
+		below = st.wrap(faint, "  ", rule, width-2*widthOf(trunk), unlimited)
 	case width-widthOf(head) > maxName:
 		head += "  " + st.paint(faint, st.cut(text, width-widthOf(head)-2))
 	}
@@ -141,11 +145,11 @@ func (s *screen) branchRows(b *branch, col columns, fork, trunk string) []row {
 		if twig = "├─ "; i == len(shown)-1 && !counted {
 			twig = "└─ "
 		}
-		at := spot{branch: b.name, robot: r.name}
+		at := rowID{branch: b.name, robot: r.name}
 		rows = append(rows, row{at, lines(trunk+twig) + st.mark(r.mark) + " " + s.name(at, plain, r.name, col.robot) + "  " + s.robotText(r)})
 	}
 	if counted {
-		at, more := spot{branch: b.name, count: true}, fmt.Sprintf("%d more", len(folded))
+		at, more := rowID{branch: b.name, count: true}, fmt.Sprintf("%d more", len(folded))
 		if len(shown) == 0 {
 			more = fmt.Sprintf("all %d", len(folded))
 		}
@@ -155,12 +159,12 @@ func (s *screen) branchRows(b *branch, col columns, fork, trunk string) []row {
 	return rows
 }
 
-// name is that of a row, in so many columns.
-func (s *screen) name(at spot, ink ansi.Style, name string, width int) string {
+// name renders the name of a row at the given width, highlighted if it is selected.
+func (s *screen) name(at rowID, ink ansi.Style, name string, width int) string {
 	if s.selected.is(at) {
 		ink = inverse
 	}
-	return s.style.paint(ink, s.style.fit(s.style.tame(name), width))
+	return s.style.paint(ink, s.style.fit(s.style.sanitize(name), width))
 }
 
 func (s *screen) watchLeft(b *branch) time.Duration {
@@ -171,7 +175,7 @@ func (s *screen) watchLeft(b *branch) time.Duration {
 }
 
 func (s *screen) robotText(r *robot) string {
-	text := s.style.tame(r.text)
+	text := s.style.sanitize(r.text)
 	switch {
 	case r.fetching:
 		return s.style.bar(r.progress, min(20, s.width/6)) + "  " + text
@@ -181,7 +185,7 @@ func (s *screen) robotText(r *robot) string {
 	return text
 }
 
-// tally counts robots by mark, with words if these fit into so many columns.
+// tally renders the number of robots with each mark, with labels if they fit into width.
 func (s *screen) tally(robots []*robot, width int) string {
 	n := map[sight.Mark]int{}
 	for _, r := range robots {

@@ -1,13 +1,15 @@
-// Package tree draws a rollout on a terminal: its stages, the robots that need a look, and what to
-// do next. All that it says of the swarm comes from a sight.Frame, so the page has the same words.
+// Package tree draws a rollout on a terminal: its stages, the robots that need attention, and the
+// suggested next command. All swarm data comes from a sight.Frame, so the wording matches the web
+// page.
 //
-// A View takes the whole screen, follows the Scenes that it is sent, and lets keys pause, explain
-// and halt. Picture is one scene as plain lines, for what stays on the screen afterwards.
+// A [View] is the interactive full-screen display. It shows the scenes that it receives, and has
+// keys to pause, explain and freeze. [Picture] renders one scene as static text, to remain on the
+// screen after the view exits.
 //
-//	Scene → branches (robots by stage, the most urgent first) → rows that fit → screen
+//	Scene → branches (robots by stage, most urgent first) → rows that fit → screen
 //
-// Colours are written with x/ansi and not with Lip Gloss: whatever links that looks at the terminal
-// when it starts, and in tmux runs "tmux info", for every command.
+// Colours use x/ansi instead of Lip Gloss. A program that links Lip Gloss probes the terminal at
+// the start of every command, and runs "tmux info" under tmux.
 package tree
 
 import (
@@ -27,65 +29,69 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// MinWidth is the fewest columns that the tree is made for. In fewer its lines are cut.
+// MinWidth is the narrowest terminal that the layout supports, in columns. Lines are truncated on a
+// narrower one.
 const MinWidth = 60
 
-// Errors of View.Act that have the passphrase asked for.
+// The errors of View.Act that make the view prompt for the passphrase.
 var (
-	// ErrLocked says that the key needs a passphrase, and there was none.
+	// ErrLocked means that the key needs a passphrase and none was given.
 	ErrLocked = errors.New("tree: the key needs its passphrase")
-	// ErrPassphrase says that the passphrase was not that of the key.
+	// ErrPassphrase means that the passphrase was wrong.
 	ErrPassphrase = errors.New("tree: wrong passphrase")
 )
 
-// A Scene is one rollout in a frame.
+// A Scene selects one rollout in a frame.
 type Scene struct {
 	Frame   *sight.Frame
 	Rollout uint64
-	// Missing are robots that the end of the rollout has not reached. They are shown first.
+	// Missing lists the robots that are still pending after the rollout has ended. They are shown
+	// first.
 	Missing []string
 }
 
-// A View is the live tree on one terminal.
+// A View is the interactive tree on one terminal.
 type View struct {
 	In, Out *os.File
-	Env     []string // as os.Environ has it
+	Env     []string // in the format of os.Environ
 	Style   Style
-	// Scenes are shown as they come. One that lacks its rollout leaves that as it was last seen.
+	// Scenes supplies the scenes to show. If a scene lacks its rollout, the last known state of the
+	// rollout is kept.
 	Scenes <-chan Scene
-	// Over is closed when there is nothing more to watch. The view ends when no question is open and
-	// no command under way, so that the rest of a passphrase is never typed at the shell.
+	// Over is closed when there is nothing more to show. The view ends once no prompt is open and
+	// no action is running, so that the rest of a passphrase is never typed into the shell.
 	Over <-chan struct{}
 	// Act performs an action. Two calls may run at once: a freeze, and one other.
 	Act action.Func
-	// Explain says why a robot stands as it does.
+	// Explain returns the explanation of a robot's state.
 	Explain func(ctx context.Context, robot string) (*node.Explanation, error)
 }
 
-// An Ending is how a view has ended.
+// An Ending describes how a view ended.
 type Ending struct {
-	// Left says that q was pressed, Interrupted that Ctrl-C was or that a signal came.
-	// With neither, Over was closed.
+	// Left reports that the user pressed q. Interrupted reports Ctrl-C or a signal. If neither is
+	// set, Over was closed.
 	Left, Interrupted bool
-	// Scene was the last on the screen; its Frame is nil if there was none.
+	// Scene is the last scene that was shown. Its Frame is nil if there was none.
 	Scene Scene
-	// Notes are lines on what keys have done that may not have been read yet.
+	// Notes holds the results of actions that the user may not have seen yet.
 	Notes []string
 }
 
-// Run shows the view until it is over, somebody leaves, or ctx ends. The terminal is as it was then.
+// Run shows the view until Over is closed, the user quits, or ctx ends. It restores the terminal
+// before it returns.
 func (v *View) Run(ctx context.Context) (Ending, error) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	defer stop()
 	m := &model{view: v, ctx: ctx, screen: screen{style: v.Style, unfolded: map[string]bool{}}}
 	p := tea.NewProgram(m, tea.WithInput(v.In), tea.WithOutput(v.Out), tea.WithEnvironment(v.Env),
-		tea.WithColorProfile(colorprofile.ANSI), // named, so that nothing is looked up or run to find it
+		tea.WithColorProfile(colorprofile.ANSI), // explicit, to avoid probing the terminal
 		tea.WithContext(ctx), tea.WithoutSignalHandler())
 	var feeding sync.WaitGroup
 	feeding.Go(func() { v.feed(ctx, p) })
 	_, err := p.Run()
 	end := m.ending()
-	if ctx.Err() != nil { // also where the terminal has gone, and could not be written to
+	if ctx.Err() != nil { // also covers write errors after a hangup
 		end.Left, end.Interrupted, err = false, true, nil
 	}
 	stop()

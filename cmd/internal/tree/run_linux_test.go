@@ -22,7 +22,7 @@ import (
 
 var update = flag.Bool("update", false, "write the screens in testdata anew")
 
-// A rig is a view in a terminal emulator. The test answers its commands.
+// A rig is a view in a terminal emulator. The test supplies the results of its actions.
 type rig struct {
 	*terminaltest.Terminal
 	t      *testing.T
@@ -81,7 +81,7 @@ func receive[T any](t *testing.T, from <-chan T) (v T) {
 	return v
 }
 
-// runs waits for a command, and returns what takes its end.
+// runs waits for an action, and returns the channel on which to send its result.
 func (r *rig) runs(line, passphrase string) chan<- error {
 	r.t.Helper()
 	c := receive(r.t, r.calls)
@@ -89,12 +89,12 @@ func (r *rig) runs(line, passphrase string) chan<- error {
 	return c.answer
 }
 
-// is waits for the screen of a file in testdata.
+// is waits until the screen matches a golden file.
 func (r *rig) is(name string) {
 	r.t.Helper()
 	path := filepath.Join("testdata", name+".txt")
 	if *update {
-		time.Sleep(300 * time.Millisecond) // there is nothing to compare with: whoever updates reads the diff
+		time.Sleep(300 * time.Millisecond) // no expected screen to wait for; review the diff
 		require.NoError(r.t, os.WriteFile(path, []byte(r.Screen()), 0o644))
 	}
 	want, err := os.ReadFile(path)
@@ -151,7 +151,7 @@ func TestItFollowsResizesAndScenes(t *testing.T) {
 	r.is("large-80x24")
 	for _, size := range [][2]int{{120, 40}, {60, 20}} {
 		r.Resize(size[0], size[1])
-		require.NoError(t, syscall.Kill(os.Getpid(), syscall.SIGWINCH)) // the terminal does not control this process
+		require.NoError(t, syscall.Kill(os.Getpid(), syscall.SIGWINCH)) // this is not the process's controlling terminal
 		r.is(fmt.Sprintf("large-%dx%d", size[0], size[1]))
 	}
 }
@@ -175,7 +175,7 @@ func TestThePassphraseIsAskedForAndNotShown(t *testing.T) {
 func TestAHaltWaitsForNothing(t *testing.T) {
 	r := newRig(t, Style{}, 80, 24)
 	r.Shows(`^\[h\] freeze`)
-	r.Type("hy") // before any scene
+	r.Type("hy") // before the first scene
 	r.runs("freeze", "") <- nil
 	r.Shows(`^✔ starling freeze\n  all have heard it$`)
 
@@ -185,14 +185,14 @@ func TestAHaltWaitsForNothing(t *testing.T) {
 	pause := r.runs("rollout pause 18", "")
 	r.Type("h")
 	r.Shows(`^Freeze all updates`)
-	pause <- ErrLocked // its question does not take the halt's place
+	pause <- ErrLocked // its prompt does not replace the freeze prompt
 	r.Type("y")
 	r.runs("freeze", "") <- ErrLocked
 	r.Shows(`^Passphrase for starling freeze`)
 	r.Type("secret\r")
 	r.runs("freeze", "secret") <- nil
 	r.Shows(`^✔ starling freeze\n(.|\n)*^Passphrase for starling rollout pause`)
-	r.Type("sec\x1bhy") // nor for a passphrase that is half typed
+	r.Type("sec\x1bhy") // a half-typed passphrase does not block it either
 	r.runs("freeze", "") <- nil
 }
 
@@ -207,7 +207,7 @@ func TestNothingIsDoneWithoutAYes(t *testing.T) {
 	require.Empty(t, r.calls)
 }
 
-// What is left of a passphrase would be typed at the shell, and a halt be cut off.
+// Ending early would send the rest of a passphrase to the shell, or interrupt a freeze.
 func TestTheEndWaitsForQuestionsAndCommands(t *testing.T) {
 	r := newRig(t, Style{}, 80, 24)
 	r.Shows(`^\[h\] freeze`)

@@ -18,8 +18,8 @@ func TestMain(m *testing.M) {
 
 var noon = time.Date(2027, 3, 1, 12, 4, 31, 0, time.UTC)
 
-// swarm is rollout 18 in its first wave, with a canary stage of a tenth of so many robots before it and
-// a last wave of half of them after it.
+// swarm returns rollout 18 in its first wave. A tenth of the robots were canaries, and half are in
+// the last wave.
 func swarm(robots int) Scene {
 	f := &sight.Frame{Time: noon, Members: []*sight.Member{{Name: "laptop", Mark: sight.Idle}}}
 	var names []string
@@ -86,7 +86,7 @@ func large() Scene {
 	return s
 }
 
-// held has a rollout held, updates frozen, and the agent gone.
+// held returns a scene with a held rollout, frozen updates and an unreachable agent.
 func held() Scene {
 	s := large()
 	h, r := s.Frame.Head, s.Frame.Rollout(18)
@@ -98,7 +98,7 @@ func held() Scene {
 	return s
 }
 
-// older is seen through an agent that tells of no stages.
+// older returns a scene from an older agent, which does not report stages.
 func older() Scene {
 	s := small()
 	r := s.Frame.Rollout(18)
@@ -106,7 +106,7 @@ func older() Scene {
 	return s
 }
 
-// done is over, and two robots are missing.
+// done returns a completed rollout with two robots pending.
 func done() Scene {
 	s := swarm(200)
 	r := s.Frame.Rollout(18)
@@ -129,7 +129,7 @@ func done() Scene {
 
 const evil = "\x1b]0;title\a\x1b[2J\r\u009b2J\xff\u202e 日本語のロボット 👩\u200d🔧 e\u0301\u0301\u0301\u0301 "
 
-// hostile has steering and wide characters in every text.
+// hostile returns a scene with control sequences and wide characters in every text.
 func hostile() Scene {
 	s := small()
 	f, r := s.Frame, s.Frame.Rollout(18)

@@ -10,33 +10,35 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// A screen lays a scene out. It does no I/O and reads no clock.
+// A screen lays out a scene. It does no I/O and reads no clock.
 type screen struct {
 	style         Style
 	width, height int
 	scene         Scene
-	rollout       *sight.Rollout // as it was last seen; nil before that
+	rollout       *sight.Rollout // the last known state; nil before the first
 
-	selected spot
-	unfolded map[string]bool // branches, by name
-	top      int             // the first row that is in sight
+	selected rowID
+	unfolded map[string]bool // by branch name
+	top      int             // index of the first visible row
 }
 
 const (
-	// minRows of the tree are in sight before anything else has lines, but for questions and keys.
+	// minRows is the number of tree rows that take priority over everything except the header,
+	// prompts and key hints.
 	minRows = 4
-	// airyHeight is that from which on there are empty lines around the tree.
-	airyHeight = 24
+	// paddedHeight is the minimum screen height for blank lines around the tree.
+	paddedHeight = 24
 )
 
-// Picture is a scene as lines for a terminal of this size, without keys and without scrolling.
+// Picture renders a scene as static text for a terminal of the given size, without key hints or
+// scrolling.
 func Picture(scene Scene, style Style, width, height int) string {
 	s := &screen{style: style, width: width, height: height}
 	if s.show(scene); s.rollout == nil {
 		return ""
 	}
-	lines, verdict := slices.Concat(s.head(), s.alerts()), s.verdict(whole)
-	const prompt = 3 // lines for what is printed after it
+	lines, verdict := slices.Concat(s.header(), s.alerts()), s.verdict(unlimited)
+	const prompt = 3 // lines reserved for subsequent output
 	for _, r := range s.rows(height - len(lines) - len(verdict) - prompt) {
 		lines = append(lines, style.cut(strings.Repeat(" ", gutter)+r.text, width))
 	}
@@ -50,7 +52,7 @@ func (s *screen) show(scene Scene) {
 	s.scene = scene
 }
 
-// seenAt is the time that the scene tells of.
+// seenAt returns the time at which the scene's data was current.
 func (s *screen) seenAt() time.Time {
 	if h := s.scene.Frame.Head; h.Lost != "" {
 		return h.LostAt
@@ -58,18 +60,18 @@ func (s *screen) seenAt() time.Time {
 	return s.scene.Frame.Time
 }
 
-// head says what is on its way, and who sees it.
-func (s *screen) head() []string {
+// header renders the rollout's title and status, and the observing node.
+func (s *screen) header() []string {
 	st, r, h := s.style, s.rollout, s.scene.Frame.Head
 	release := r.To
 	if r.From != "" {
 		release = r.From + " → " + r.To
 	}
-	status := "  " + st.mark(r.Mark) + " " + st.tame(r.Status)
+	status := "  " + st.mark(r.Mark) + " " + st.sanitize(r.Status)
 	if r.Robots > 0 {
 		status += fmt.Sprintf("  %d/%d run it", r.Run, r.Robots)
 	}
-	title := st.cut(st.tame(fmt.Sprintf("#%d %s %s", r.ID, r.Component, release)), s.width-widthOf(status))
+	title := st.cut(st.sanitize(fmt.Sprintf("#%d %s %s", r.ID, r.Component, release)), s.width-widthOf(status))
 	seen := "as seen by " + h.SeenBy + " at " + clock(s.seenAt())
 	if h.Lost != "" {
 		seen += ", " + age(s.scene.Frame.Time.Sub(h.LostAt)) + " ago"
@@ -80,18 +82,18 @@ func (s *screen) head() []string {
 	if all := seen + "; swarm " + h.Swarm; widthOf(all) <= s.width {
 		seen = all
 	}
-	return []string{st.paint(bold, title) + status, st.paint(faint, st.cut(st.tame(seen), s.width))}
+	return []string{st.paint(bold, title) + status, st.paint(faint, st.cut(st.sanitize(seen), s.width))}
 }
 
-// warnings are those that the verdict and the line of a freeze do not say.
+// warnings returns the warnings that the status text and the freeze banner do not already show.
 func (s *screen) warnings() []node.Warning {
 	return slices.DeleteFunc(slices.Clone(s.scene.Frame.Head.Warnings), func(w node.Warning) bool {
 		return w.Code == "halted" || w.Text == s.rollout.Text
 	})
 }
 
-// standing says if what is shown is old, and if updates are frozen.
-func (s *screen) standing() (lines []string) {
+// banners renders the notices for stale data and for frozen updates.
+func (s *screen) banners() (lines []string) {
 	st, h := s.style, s.scene.Frame.Head
 	if h.Lost != "" {
 		lines = st.wrap(alarm, "? ", "nothing new is seen: "+h.Lost, s.width, 2)
@@ -102,9 +104,10 @@ func (s *screen) standing() (lines []string) {
 	return lines
 }
 
-// alerts are what needs a person. The explanation has all warnings in full.
+// alerts renders the banners and the abbreviated warnings. The explanation panel shows all warnings
+// in full.
 func (s *screen) alerts() []string {
-	st, lines := s.style, s.standing()
+	st, lines := s.style, s.banners()
 	warnings, room := s.warnings(), max(2, s.height/8)
 	for i, w := range warnings {
 		if i == room-1 && len(warnings) > room {
@@ -119,7 +122,7 @@ func (s *screen) alerts() []string {
 	return lines
 }
 
-// verdict is where the rollout stands and what to do next, each in at most so many lines.
+// verdict renders the rollout's status and the next command, each limited to most lines.
 func (s *screen) verdict(most int) []string {
 	lines := s.style.wrap(plain, "", s.rollout.Text, s.width, most)
 	return append(lines, s.style.wrap(bold, "→ ", s.next(), s.width, most)...)
@@ -131,15 +134,16 @@ func (s *screen) next() string {
 			return w.Next
 		}
 	}
-	if s.rollout.Next == "starling watch" { // that is this
+	if s.rollout.Next == "starling watch" { // the user is already running it
 		return ""
 	}
 	return s.rollout.Next
 }
 
-// around are the lines above and below the tree, and how many are left for it. foot is always shown.
-func (s *screen) around(foot []string) (above, below []string, room int) {
-	above, below = s.head(), foot
+// layout returns the lines above and below the tree, and the height that remains for it. foot is
+// always included.
+func (s *screen) layout(foot []string) (above, below []string, room int) {
+	above, below = s.header(), foot
 	room = s.height - len(above) - len(below)
 	take := func(lines []string) []string {
 		lines = lines[:min(len(lines), max(0, room-minRows))]
@@ -148,35 +152,35 @@ func (s *screen) around(foot []string) (above, below []string, room int) {
 	}
 	above = append(above, take(s.alerts())...)
 	below = append(take(s.verdict(max(2, s.height/8))), below...)
-	if s.height >= airyHeight {
+	if s.height >= paddedHeight {
 		above, below = append(above, take([]string{""})...), append(take([]string{""}), below...)
 	}
 	return above, below, max(room, 0)
 }
 
-// tree is the whole screen with the tree in it.
+// tree renders the whole screen with the tree.
 func (s *screen) tree(foot []string) []string {
-	above, below, room := s.around(foot)
+	above, below, room := s.layout(foot)
 	rows := s.rows(room)
-	at := slices.IndexFunc(rows, func(r row) bool { return s.selected.is(r.spot) })
+	at := slices.IndexFunc(rows, func(r row) bool { return s.selected.is(r.id) })
 	lines := make([]string, len(rows))
 	for i, r := range rows {
 		if lines[i] = strings.Repeat(" ", gutter) + r.text; i == at {
 			lines[i] = s.style.draw("› ") + r.text
 		}
 	}
-	if at >= 0 { // with a line on either side, which may say what is out of sight
+	if at >= 0 { // keep a line free on each side for the scroll indicators
 		s.top = max(min(s.top, at-1), at+2-room)
 	} else if open := slices.IndexFunc(s.rollout.Stages, func(st sight.Stage) bool { return st.Open }); open >= 0 {
-		s.top = slices.IndexFunc(rows, func(r row) bool { return r.spot.branch == s.rollout.Stages[open].Name }) - 1
+		s.top = slices.IndexFunc(rows, func(r row) bool { return r.id.branch == s.rollout.Stages[open].Name }) - 1
 	} else {
 		s.top = 0
 	}
 	return s.fill(slices.Concat(above, s.window(lines, &s.top, room), below[:len(below)-len(foot)]), foot)
 }
 
-// window is so many of the lines from top on, which it keeps within them. Its first and last line say
-// how many are out of sight.
+// window returns at most room lines starting at *top, which it clamps to the valid range. Scroll
+// indicators replace the first and last line if lines are hidden.
 func (s *screen) window(lines []string, top *int, room int) []string {
 	*top = max(0, min(*top, len(lines)-room))
 	if len(lines) <= room {
@@ -195,7 +199,7 @@ func (s *screen) window(lines []string, top *int, room int) []string {
 	return out
 }
 
-// fill makes a screen of lines at its top and foot at its bottom.
+// fill returns a full screen with lines at the top and foot at the bottom.
 func (s *screen) fill(lines, foot []string) []string {
 	foot = foot[max(0, len(foot)-s.height):]
 	out := make([]string, s.height)
@@ -207,27 +211,28 @@ func (s *screen) fill(lines, foot []string) []string {
 	return out
 }
 
-// move selects the row so many below the selected one. Above the first there is the rollout itself.
+// move moves the selection down by the given number of rows. Moving above the first row selects the
+// rollout itself.
 func (s *screen) move(by int, foot []string) {
-	_, _, room := s.around(foot)
-	spots, at := []spot{{}}, 0
+	_, _, room := s.layout(foot)
+	spots, at := []rowID{{}}, 0
 	for _, r := range s.rows(room) {
-		if s.selected.is(r.spot) {
+		if s.selected.is(r.id) {
 			at = len(spots)
 		}
-		if r.spot != (spot{}) {
-			spots = append(spots, r.spot)
+		if r.id != (rowID{}) {
+			spots = append(spots, r.id)
 		}
 	}
 	s.selected = spots[max(0, min(at+by, len(spots)-1))]
 }
 
-// unfold gives rows to all robots of the selected branch, or takes them again.
+// unfold expands or collapses the selected branch.
 func (s *screen) unfold(all bool) {
-	if s.selected == (spot{}) {
+	if s.selected == (rowID{}) {
 		return
 	}
 	if s.unfolded[s.selected.branch] = all; s.selected.count || !all {
-		s.selected = spot{branch: s.selected.branch}
+		s.selected = rowID{branch: s.selected.branch}
 	}
 }

@@ -23,8 +23,8 @@ func (m *model) presses(keys string) {
 	}
 }
 
-// At every size the screen is filled and no more, steers the terminal by colours alone, says the same
-// without them, and has the key that halts, or its question.
+// At every size, the output fills the screen exactly and contains no control sequences except
+// colours. It has the same text without colours, and shows the freeze key or its prompt.
 func TestEveryScreenFits(t *testing.T) {
 	for name, scene := range map[string]Scene{"small": small(), "held": held(), "older": older(), "done": done(), "hostile": hostile()} {
 		for _, size := range [][2]int{{1, 1}, {20, 3}, {60, 8}, {61, 24}, {250, 70}} {
@@ -53,7 +53,7 @@ func TestEveryScreenFits(t *testing.T) {
 func TestEveryRobotCanBeSelected(t *testing.T) {
 	m := modelOf(large(), Style{}, 60, 12)
 	seen := map[string]bool{}
-	for was := (spot{branch: "none"}); m.selected != was; {
+	for was := (rowID{branch: "none"}); m.selected != was; {
 		was = m.selected
 		if m.presses("j"); !m.unfolded[m.selected.branch] {
 			m.presses(" ")
@@ -70,7 +70,7 @@ func TestTheSelectionStaysWithItsRobot(t *testing.T) {
 	m := modelOf(large(), Style{}, 80, 24)
 	m.presses("jjjjj")
 	require.Equal(t, "r079", m.selected.robot)
-	m.Update(swarm(200)) // in which it needs no look
+	m.Update(swarm(200)) // a scene in which the robot needs no attention
 	require.Regexp(t, `(?m)^›.* r079 +staged`, strings.Join(m.lines(), "\n"))
 }
 

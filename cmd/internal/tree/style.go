@@ -14,18 +14,18 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/sight"
 )
 
-// A Style is what a terminal can show. Shapes and words never depend on Colour.
+// A Style describes the capabilities of a terminal. Symbols and text never depend on Colour.
 type Style struct {
 	ASCII, Colour bool
 }
 
-// NeedsASCII reports whether the locale that getenv tells of is another than UTF-8.
+// NeedsASCII reports whether the locale in the environment is not UTF-8.
 func NeedsASCII(getenv func(string) string) bool {
 	locale := strings.ToLower(cmp.Or(getenv("LC_ALL"), getenv("LC_CTYPE"), getenv("LANG")))
 	return !strings.Contains(locale, "utf-8") && !strings.Contains(locale, "utf8")
 }
 
-// Inks are among the terminal's own colours, which its owner has chosen to be readable.
+// The text styles use only the terminal's palette, which the user has configured to be readable.
 var (
 	plain   = ansi.Style{}
 	bold    = ansi.Style{}.Bold()
@@ -39,7 +39,7 @@ var (
 	alarm   = ansi.Style{}.Bold().ForegroundColor(ansi.Red)
 )
 
-// marks are drawn and named as in the page.
+// marks holds the symbol and label of each mark. They match the web page.
 var marks = map[sight.Mark]struct {
 	shape, ascii, words string
 	ink                 ansi.Style
@@ -52,12 +52,12 @@ var marks = map[sight.Mark]struct {
 	sight.Idle:    {"○", "o", "keeps its release", plain},
 }
 
-// byUrgency are the marks, from the one that needs a look most.
+// byUrgency lists the marks, most urgent first.
 var byUrgency = []sight.Mark{sight.Failed, sight.Away, sight.Busy, sight.Waiting, sight.Idle, sight.Done}
 
 var toASCII = strings.NewReplacer("→", "->", "…", "...", "├", "|", "└", "`", "│", "|", "─", "-", "█", "#", "░", ".", "›", ">", "↑", "^", "↓", "v", "×", "x")
 
-// draw is text of this package's own, in characters that the terminal has.
+// draw converts trusted text to characters that the terminal supports.
 func (s Style) draw(text string) string {
 	if s.ASCII {
 		return toASCII.Replace(text)
@@ -82,21 +82,21 @@ func (s Style) shape(m sight.Mark) string {
 func (s Style) mark(m sight.Mark) string { return s.paint(marks[m].ink, s.shape(m)) }
 
 const (
-	// maxText bounds the bytes that are looked at of one text; the rest is cut.
+	// maxText limits the bytes of one text that are processed. The rest is truncated.
 	maxText = 8 << 10
-	// maxAccents bounds those on one letter: more of them are drawn over other lines.
+	// maxAccents limits the combining marks on one character. More would overlap other lines.
 	maxAccents = 2
 )
 
-// tame is text from elsewhere as one line that a terminal shows and does not obey. What would steer it
-// is written out as starling logs does; what joins characters to one of a width that terminals
-// disagree on is left out.
-func (s Style) tame(text string) string {
+// sanitize converts untrusted text to one line that is safe to print. Control characters are
+// escaped as in "starling logs". Joiners and modifiers are dropped, because terminals disagree on
+// the width of the result.
+func (s Style) sanitize(text string) string {
 	if len(text) > maxText {
 		text = strings.ToValidUTF8(text[:maxText], "") + "…"
 	}
 	var out strings.Builder
-	accents := maxAccents // there is no letter for them yet
+	accents := maxAccents // drop combining marks without a base character
 	for text = s.draw(text); text != ""; {
 		r, size := utf8.DecodeRuneInString(text)
 		accent := unicode.In(r, unicode.Mn, unicode.Me)
@@ -121,27 +121,28 @@ func isSkinTone(r rune) bool { return r >= 0x1f3fb && r <= 0x1f3ff }
 
 func widthOf(text string) int { return ansi.StringWidthWc(text) }
 
-// cut is text in at most so many columns; its end shows if something is left out.
+// cut truncates text to width columns, with an ellipsis if it is shortened.
 func (s Style) cut(text string, width int) string {
 	return ansi.TruncateWc(text, max(width, 0), s.draw("…"))
 }
 
-// fit is text in just so many columns.
+// fit truncates or pads text to exactly width columns.
 func (s Style) fit(text string, width int) string {
 	text = s.cut(text, width)
 	return text + strings.Repeat(" ", max(0, width-widthOf(text)))
 }
 
-// whole is as many lines as a text takes.
-const whole = maxText
+// unlimited is a line limit that no text reaches.
+const unlimited = maxText
 
-// wrap is text from elsewhere in at most so many lines, the first after lead and the others below it.
-// It breaks at spaces only, so that a flag stays whole, and within a word that fills a line.
+// wrap sanitises and wraps text into at most the given number of lines. The first line starts with
+// lead, and the others are indented to match. It breaks at spaces, so that flags stay intact, and
+// splits a word only if it fills a whole line.
 func (s Style) wrap(ink ansi.Style, lead, text string, width, lines int) []string {
 	lead = s.draw(lead)
 	room := max(2, width-widthOf(lead))
 	var out []string
-	for rest := strings.TrimSpace(s.tame(text)); rest != ""; {
+	for rest := strings.TrimSpace(s.sanitize(text)); rest != ""; {
 		line := ansi.TruncateWc(rest, room, "")
 		switch space := strings.LastIndexByte(line, ' '); {
 		case line == rest:
@@ -157,7 +158,7 @@ func (s Style) wrap(ink ansi.Style, lead, text string, width, lines int) []strin
 	return out
 }
 
-// bar shows a share in so many columns, and as a number.
+// bar renders a progress bar of the given width, followed by the percentage.
 func (s Style) bar(permille, width int) string {
 	permille = min(permille, 1000)
 	full := permille * width / 1000
@@ -167,7 +168,7 @@ func (s Style) bar(permille, width int) string {
 // countdown rounds d up to seconds. It shows units, because 1:12 may be minutes or hours.
 func countdown(d time.Duration) string { return (d + time.Second - 1).Truncate(time.Second).String() }
 
-// age is 14s, 3m, 2h or 5d.
+// age formats d in one unit, such as 14s, 3m, 2h or 5d.
 func age(d time.Duration) string {
 	switch n := int64(max(d, 0) / time.Second); {
 	case n < 120:

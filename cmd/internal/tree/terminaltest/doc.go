@@ -1,3 +1,3 @@
-// Package terminaltest is a terminal for tests on Linux: an emulator on a pseudo terminal, whose screen
-// is read and whose keys are pressed as a person would.
+// Package terminaltest provides a terminal emulator on a pseudo-terminal for tests on Linux. Tests
+// read its screen and press its keys like a user.
 package terminaltest

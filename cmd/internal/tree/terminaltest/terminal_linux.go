@@ -16,16 +16,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// patience bounds a wait for what the screen is to show.
-const patience = time.Minute
+// waitTimeout limits how long a test waits for the expected screen.
+const waitTimeout = time.Minute
 
-// A Terminal lasts as long as its test.
+// A Terminal is an emulated terminal that is closed when its test ends.
 type Terminal struct {
-	// TTY is what a program has as its input and output.
+	// TTY is the terminal device to use as a program's input and output.
 	TTY *os.File
 
 	t      *testing.T
-	person *os.File
+	master *os.File
 	was    unix.Termios
 
 	mu       sync.Mutex
@@ -33,13 +33,13 @@ type Terminal struct {
 	written  []byte
 }
 
-// New makes a terminal, or skips the test where there are none.
+// New creates a terminal, or skips the test if pseudo-terminals are unavailable.
 func New(t *testing.T, width, height int) *Terminal {
 	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
 		t.Skipf("no pseudo terminals here: %v", err)
 	}
-	term := &Terminal{t: t, person: os.NewFile(uintptr(fd), "ptmx"), emulator: vt.NewEmulator(width, height)}
+	term := &Terminal{t: t, master: os.NewFile(uintptr(fd), "ptmx"), emulator: vt.NewEmulator(width, height)}
 	require.NoError(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
 	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
 	require.NoError(t, err)
@@ -50,14 +50,14 @@ func New(t *testing.T, width, height int) *Terminal {
 
 	// Both copies end with an error when the terminal is closed.
 	var drawing, answering sync.WaitGroup
-	drawing.Go(func() { _, _ = io.Copy(screen{term}, term.person) })
+	drawing.Go(func() { _, _ = io.Copy(screen{term}, term.master) })
 	answering.Go(func() {
-		_, _ = io.Copy(term.person, term.emulator)
+		_, _ = io.Copy(term.master, term.emulator)
 		_, _ = io.Copy(io.Discard, term.emulator)
 	})
 	t.Cleanup(func() {
 		term.TTY.Close()
-		term.person.Close()
+		term.master.Close()
 		drawing.Wait()
 		term.emulator.InputPipe().(io.Closer).Close()
 		answering.Wait()
@@ -65,7 +65,7 @@ func New(t *testing.T, width, height int) *Terminal {
 	return term
 }
 
-// A screen takes what the program writes.
+// A screen receives the program's output.
 type screen struct{ *Terminal }
 
 func (s screen) Write(p []byte) (int, error) {
@@ -81,7 +81,8 @@ func (term *Terminal) modes() unix.Termios {
 	return *state
 }
 
-// Resize changes the window. The kernel tells the processes whose controlling terminal this is.
+// Resize changes the window size. The kernel signals the processes that have this controlling
+// terminal.
 func (term *Terminal) Resize(width, height int) {
 	term.mu.Lock()
 	term.emulator.Resize(width, height)
@@ -89,13 +90,13 @@ func (term *Terminal) Resize(width, height int) {
 	require.NoError(term.t, unix.IoctlSetWinsize(int(term.TTY.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: uint16(width), Row: uint16(height)}))
 }
 
-// Type presses keys, given as the bytes that they send.
+// Type sends key presses, given as the bytes that the keys produce.
 func (term *Terminal) Type(keys string) {
-	_, err := term.person.WriteString(keys)
+	_, err := term.master.WriteString(keys)
 	require.NoError(term.t, err)
 }
 
-// Screen is the text that is shown, without spaces at the ends of lines.
+// Screen returns the visible text, without trailing spaces.
 func (term *Terminal) Screen() string {
 	term.mu.Lock()
 	defer term.mu.Unlock()
@@ -106,19 +107,19 @@ func (term *Terminal) Screen() string {
 	return strings.TrimRight(strings.Join(lines, "\n"), "\n") + "\n"
 }
 
-// Written is all that the program has sent to the terminal.
+// Written returns everything that the program has written to the terminal.
 func (term *Terminal) Written() string {
 	term.mu.Lock()
 	defer term.mu.Unlock()
 	return string(term.written)
 }
 
-// Until waits for a screen of which so is true, and returns it.
+// Until waits for a screen that satisfies the predicate, and returns it.
 func (term *Terminal) Until(what string, so func(screen string) bool) string {
 	term.t.Helper()
 	look := time.NewTicker(2 * time.Millisecond)
 	defer look.Stop()
-	for late := time.Now().Add(patience); ; <-look.C {
+	for late := time.Now().Add(waitTimeout); ; <-look.C {
 		s := term.Screen()
 		if so(s) {
 			return s
@@ -129,14 +130,14 @@ func (term *Terminal) Until(what string, so func(screen string) bool) string {
 	}
 }
 
-// Shows waits for a screen that matches a pattern, in which ^ and $ are the ends of lines.
+// Shows waits for a screen that matches a multi-line regular expression, and returns it.
 func (term *Terminal) Shows(pattern string) string {
 	term.t.Helper()
 	return term.Until(pattern, regexp.MustCompile("(?m)"+pattern).MatchString)
 }
 
-// Restored fails the test unless the terminal is as a shell wants it: its modes as they were,
-// the main screen, and a cursor.
+// Restored fails the test unless the terminal is ready for a shell, with its original modes, the
+// main screen and a visible cursor.
 func (term *Terminal) Restored() {
 	term.t.Helper()
 	require.Equal(term.t, term.was, term.modes())
