@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -79,7 +80,7 @@ func (m *model) pauseOrResume() tea.Cmd {
 		return nil
 	}
 	id := fmt.Sprint(m.rollout.ID)
-	if m.rollout.Status == "held" {
+	if m.rollout.Status == order.Held.String() {
 		m.control = &task{request: action.Request{Kind: action.Resume, Rollout: m.rollout.ID}, question: "Resume rollout " + id + "? Robots that stood in its way are excused."}
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cmd/internal/sight"
+	"github.com/starling-swarm/starling/gossip/member"
 )
 
 // A branch holds a stage and its robots, or the robots that are in no known stage. Each robot is in
@@ -82,7 +83,7 @@ func robotOf(m *sight.Member, component string) *robot {
 	case m.Mark == sight.Away:
 		out.since = m.Since
 	case p != nil:
-		out.mark, out.text, out.fetching, out.progress = p.Mark, p.Text, p.Phase == "fetching", int(p.Progress)
+		out.mark, out.text, out.fetching, out.progress = p.Mark, p.Text, p.Phase == member.Fetching.String(), int(p.Progress)
 	default: // the member's mark belongs to another component
 		out.mark = sight.Idle
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	tea "charm.land/bubbletea/v2"
+
+	"github.com/starling-swarm/starling/consensus/order"
 )
 
 // A model is the state of a View. Bubble Tea's event loop owns it, and commands read only view and
@@ -157,9 +159,9 @@ func (m *model) footer() []string {
 	}
 	keys := []string{"h freeze"}
 	switch m.rollout.Status {
-	case "running":
+	case order.Running.String():
 		keys = append(keys, "p pause")
-	case "held":
+	case order.Held.String():
 		keys = append(keys, "p resume")
 	}
 	switch {
