@@ -103,15 +103,15 @@ func (s *screen) branchRows(b *branch, col columns, fork, trunk string) []row {
 			folded = append(folded, r)
 		}
 	}
-	mark, ink, rule := " ", plain, ""
+	mark, attrs, rule := " ", plain, ""
 	if b.stage != nil {
 		mark, rule = st.mark(b.stage.Mark), b.stage.Rule
 	}
 	if b.open() {
-		ink = bold
+		attrs = bold
 	}
 	at := rowID{branch: b.name}
-	head := lines(fork) + mark + " " + s.name(at, ink, b.name, col.stage) + fmt.Sprintf("  %*s", col.count, b.count())
+	head := lines(fork) + mark + " " + s.name(at, attrs, b.name, col.stage) + fmt.Sprintf("  %*s", col.count, b.count())
 	if left := s.watchLeft(b); left > 0 {
 		head += "  " + st.paint(bold, "watch "+countdown(left)+" left")
 	}
@@ -160,11 +160,11 @@ func (s *screen) branchRows(b *branch, col columns, fork, trunk string) []row {
 }
 
 // name renders the name of a row at the given width, highlighted if it is selected.
-func (s *screen) name(at rowID, ink ansi.Style, name string, width int) string {
+func (s *screen) name(at rowID, attrs ansi.Style, name string, width int) string {
 	if s.selected.is(at) {
-		ink = inverse
+		attrs = inverse
 	}
-	return s.style.paint(ink, s.style.fit(s.style.sanitize(name), width))
+	return s.style.paint(attrs, s.style.fit(s.style.sanitize(name), width))
 }
 
 func (s *screen) watchLeft(b *branch) time.Duration {

@@ -42,7 +42,7 @@ var (
 // marks holds the symbol and label of each mark. They match the web page.
 var marks = map[sight.Mark]struct {
 	shape, ascii, words string
-	ink                 ansi.Style
+	attrs               ansi.Style
 }{
 	sight.Done:    {"✔", "+", "runs it", green},
 	sight.Busy:    {"◐", "*", "on its way", cyan},
@@ -65,11 +65,11 @@ func (s Style) draw(text string) string {
 	return text
 }
 
-func (s Style) paint(ink ansi.Style, text string) string {
-	if !s.Colour || len(ink) == 0 || text == "" {
+func (s Style) paint(attrs ansi.Style, text string) string {
+	if !s.Colour || len(attrs) == 0 || text == "" {
 		return text
 	}
-	return ink.Styled(text)
+	return attrs.Styled(text)
 }
 
 func (s Style) shape(m sight.Mark) string {
@@ -79,7 +79,7 @@ func (s Style) shape(m sight.Mark) string {
 	return marks[m].shape
 }
 
-func (s Style) mark(m sight.Mark) string { return s.paint(marks[m].ink, s.shape(m)) }
+func (s Style) mark(m sight.Mark) string { return s.paint(marks[m].attrs, s.shape(m)) }
 
 const (
 	// maxText limits the bytes of one text that are processed. The rest is truncated.
@@ -138,7 +138,7 @@ const unlimited = maxText
 // wrap sanitises and wraps text into at most the given number of lines. The first line starts with
 // lead, and the others are indented to match. It breaks at spaces, so that flags stay intact, and
 // splits a word only if it fills a whole line.
-func (s Style) wrap(ink ansi.Style, lead, text string, width, lines int) []string {
+func (s Style) wrap(attrs ansi.Style, lead, text string, width, lines int) []string {
 	lead = s.draw(lead)
 	room := max(2, width-widthOf(lead))
 	var out []string
@@ -152,7 +152,7 @@ func (s Style) wrap(ink ansi.Style, lead, text string, width, lines int) []strin
 			line = line[:space]
 		}
 		rest = strings.TrimLeft(strings.TrimPrefix(rest, line), " ")
-		out = append(out, s.paint(ink, lead+line))
+		out = append(out, s.paint(attrs, lead+line))
 		lead = strings.Repeat(" ", widthOf(lead))
 	}
 	return out
